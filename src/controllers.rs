@@ -1,4 +1,5 @@
-//! One controller for each custom resource. They share a [`context::Context`] and the [`runner`], and never import each other.
+//! One controller for each custom resource. They share a [`context::Context`] and the [`runner`],
+//! and never import each other.
 
 pub mod context;
 pub mod error;

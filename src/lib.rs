@@ -1,8 +1,8 @@
 //! The Redrive operator: the Kubernetes side of `redrive-core`.
 //!
-//! [`manager`] runs the [`controllers`] while this process holds the lease. A controller observes, plans, applies and reports, and
-//! leaves the rules for messages and replays to the core. [`connect`] reads the Secrets that a queue names, and [`runtime`] has
-//! what every operator needs.
+//! [`manager`] runs the [`controllers`] while this process holds the lease. A controller observes,
+//! plans, applies and reports, and leaves the rules for messages and replays to the core.
+//! [`connect`] reads the Secrets that a queue names, and [`runtime`] has what every operator needs.
 //!
 //! ```no_run
 //! # use clap::Parser;

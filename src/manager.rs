@@ -1,5 +1,5 @@
-//! The lifecycle of an operator process. It waits for the CRDs, runs the controllers whenever it is the leader, and shuts down
-//! gracefully on SIGTERM.
+//! The lifecycle of an operator process. It waits for the CRDs, runs the controllers whenever it is
+//! the leader, and shuts down gracefully on SIGTERM.
 
 use crate::api::{DLQReplay, ShareGroupDLQ};
 use crate::connect::LoginPolicy;
@@ -36,7 +36,8 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tower::timeout::TimeoutLayer;
 
-/// How long the controllers get to finish after SIGTERM. Together with releasing the lease, shutdown stays under ten seconds.
+/// How long the controllers get to finish after SIGTERM. Together with releasing the lease,
+/// shutdown stays under ten seconds.
 const GRACE_PERIOD: Duration = Duration::from_secs(6);
 
 /// How long queued Events get to be written while the lease is released.
@@ -53,7 +54,10 @@ pub enum RunError {
     #[error("no API server is configured: run in a pod, or set KUBECONFIG ({0})")]
     NoApiServer(#[source] kube::Error),
     #[error("can't listen on {address}: {source}; choose another address with --listen")]
-    ListenFailed { address: SocketAddr, source: io::Error },
+    ListenFailed {
+        address: SocketAddr,
+        source: io::Error,
+    },
     #[error("the server for probes and metrics failed: {0}")]
     ServeFailed(#[source] io::Error),
     #[error("can't install signal handlers: {0}")]
@@ -67,7 +71,9 @@ pub async fn run(config: Config) -> Result<(), RunError> {
     let (client, watch_client) = clients().await.map_err(RunError::NoApiServer)?;
     let shutdown = shutdown_on_signals().map_err(RunError::SignalHandlerFailed)?;
     let address = config.listen;
-    let listener = listen(address).await.map_err(|source| RunError::ListenFailed { address, source })?;
+    let listener = listen(address)
+        .await
+        .map_err(|source| RunError::ListenFailed { address, source })?;
     let address = listener.local_addr().unwrap_or(address);
     let metrics = Metrics::default();
     telemetry::report_panics(metrics.clone());
@@ -102,7 +108,10 @@ pub async fn run(config: Config) -> Result<(), RunError> {
 /// Falls back to IPv4 if the kernel has no IPv6.
 async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     match TcpListener::bind(address).await {
-        Err(error) if address.ip() == Ipv6Addr::UNSPECIFIED && error.kind() != io::ErrorKind::AddrInUse => {
+        Err(error)
+            if address.ip() == Ipv6Addr::UNSPECIFIED
+                && error.kind() != io::ErrorKind::AddrInUse =>
+        {
             TcpListener::bind((Ipv4Addr::UNSPECIFIED, address.port())).await
         }
         bound => bound,
@@ -111,12 +120,15 @@ async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
 
 /// Returns a client with a request timeout, and one without it for long-running watches.
 async fn clients() -> kube::Result<(Client, Client)> {
-    let mut config = kube::Config::infer().await.map_err(kube::Error::InferConfig)?;
+    let mut config = kube::Config::infer()
+        .await
+        .map_err(kube::Error::InferConfig)?;
     // Watches restart more often than this, and a list sends data sooner.
     config.read_timeout = Some(READ_TIMEOUT);
     // The time a connection was idle does not count.
     config.reset_reader_on_write = true;
-    let request_client = ClientBuilder::try_from(config.clone())?.with_layer(&TimeoutLayer::new(REQUEST_TIMEOUT));
+    let request_client =
+        ClientBuilder::try_from(config.clone())?.with_layer(&TimeoutLayer::new(REQUEST_TIMEOUT));
     Ok((request_client.build(), Client::try_from(config)?))
 }
 
@@ -139,7 +151,10 @@ fn shutdown_on_signals() -> io::Result<CancellationToken> {
 
 /// The host name identifies the pod, and the random suffix distinguishes two processes in it.
 fn unique_identity() -> String {
-    let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    let host = rustix::system::uname()
+        .nodename()
+        .to_string_lossy()
+        .into_owned();
     format!("{host}_{}", uuid::Uuid::new_v4())
 }
 
@@ -159,7 +174,12 @@ struct Manager {
 impl Manager {
     async fn manage(&self, shutdown: CancellationToken) -> Result<(), RunError> {
         let candidate = self.candidate();
-        let crds_exist = async { tokio::join!(self.wait_for_crd::<ShareGroupDLQ>(), self.wait_for_crd::<DLQReplay>()) };
+        let crds_exist = async {
+            tokio::join!(
+                self.wait_for_crd::<ShareGroupDLQ>(),
+                self.wait_for_crd::<DLQReplay>()
+            )
+        };
         tokio::select! {
             _ = crds_exist => {}
             () = shutdown.cancelled() => return Ok(()),
@@ -175,20 +195,33 @@ impl Manager {
     }
 
     fn candidate(&self) -> Candidate {
-        let namespace = self.config.lease_namespace.as_deref().unwrap_or(self.client.default_namespace());
+        let namespace = self
+            .config
+            .lease_namespace
+            .as_deref()
+            .unwrap_or(self.client.default_namespace());
         let name = &self.config.lease_name;
         let duration = self.config.lease_duration();
-        Candidate::new(self.client.clone(), namespace, name, &self.identity, duration, self.health.clone())
+        Candidate::new(
+            self.client.clone(),
+            namespace,
+            name,
+            &self.identity,
+            duration,
+            self.health.clone(),
+        )
     }
 
-    /// Waits until the kind can be listed in at least one namespace, as others may have been deleted. It doesn't read the CRD itself,
-    /// because an operator that is limited to some namespaces has no permission to.
+    /// Waits until the kind can be listed in at least one namespace, as others may have been
+    /// deleted. It doesn't read the CRD itself, because an operator that is limited to some
+    /// namespaces has no permission to.
     async fn wait_for_crd<K>(&self)
     where
         K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + std::fmt::Debug,
         K: serde::de::DeserializeOwned,
     {
-        let namespaced_api = |namespace: &String| Api::<K>::namespaced(self.client.clone(), namespace);
+        let namespaced_api =
+            |namespace: &String| Api::<K>::namespaced(self.client.clone(), namespace);
         let apis: Vec<_> = match self.config.namespaces.as_slice() {
             [] => vec![Api::all(self.client.clone())],
             named => named.iter().map(namespaced_api).collect(),
@@ -202,7 +235,9 @@ impl Manager {
             let message = match &error {
                 // The request names no object, so a 404 means that the kind is missing.
                 kube::Error::Api(status) if status.code == 404 => {
-                    format!("the CRD for {kind} is not installed: kubectl apply --server-side -f crds/")
+                    format!(
+                        "the CRD for {kind} is not installed: kubectl apply --server-side -f crds/"
+                    )
                 }
                 error => format!("{kind}s can't be listed yet: {}", error_message(error)),
             };
@@ -228,7 +263,8 @@ impl Manager {
             () = wait_for_controllers(&mut controllers) => false,
             () = grace_period_expired(shutdown) => false,
         };
-        // Abort whatever still runs: at once after losing the lease, and after the grace period on SIGTERM.
+        // Abort whatever still runs: at once after losing the lease, and after the grace period on
+        // SIGTERM.
         controllers.shutdown().await;
         self.metrics.set_leader(false);
         if lost {
@@ -236,11 +272,18 @@ impl Manager {
             return Ok(());
         }
         tokio::join!(term.release(), context.events.flush(EVENT_FLUSH_TIMEOUT));
-        if shutdown.is_cancelled() { Ok(()) } else { Err(RunError::ControllerStopped) }
+        if shutdown.is_cancelled() {
+            Ok(())
+        } else {
+            Err(RunError::ControllerStopped)
+        }
     }
 
     fn context(&self, term: &Term<'_>) -> Context {
-        let resolver = KubeResolver { client: self.client.clone(), connections: self.connections.clone() };
+        let resolver = KubeResolver {
+            client: self.client.clone(),
+            connections: self.connections.clone(),
+        };
         Context {
             client: self.client.clone(),
             watch_client: self.watch_client.clone(),
@@ -252,7 +295,10 @@ impl Manager {
             connections: self.connections.clone(),
             corrections: self.corrections.clone(),
             ledgers: Default::default(),
-            memory: MemoryBudget::new(memory_limit::read(), self.metrics.waiting_for_memory.clone()),
+            memory: MemoryBudget::new(
+                memory_limit::read(),
+                self.metrics.waiting_for_memory.clone(),
+            ),
             queues: Default::default(),
             replays: Default::default(),
             edit_key: Default::default(),

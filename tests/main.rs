@@ -1,4 +1,5 @@
-//! End-to-end tests. They are one binary so that the API server, broker and Java clients start only once per run.
+//! End-to-end tests. They are one binary so that the API server, broker and Java clients start only
+//! once per run.
 
 // The simulation nests the futures of whole controllers.
 #![recursion_limit = "256"]

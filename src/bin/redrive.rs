@@ -34,15 +34,16 @@ enum Command {
     Reference,
 }
 
-/// Scans and replays need tens of MiB for a few seconds. glibc would keep that memory in each worker thread's arena, so the process
-/// would grow with every peak.
+/// Scans and replays need tens of MiB for a few seconds. glibc would keep that memory in each
+/// worker thread's arena, so the process would grow with every peak.
 #[cfg(all(feature = "jemalloc", target_os = "linux"))]
 mod allocator {
     #[global_allocator]
     static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-    /// A background thread returns free pages after a second, even if the operator is idle. Tasks move between threads, so
-    /// each further arena would keep its own copy of a peak. Huge pages would make memory depend on the node's setting.
+    /// A background thread returns free pages after a second, even if the operator is idle. Tasks
+    /// move between threads, so each further arena would keep its own copy of a peak. Huge pages
+    /// would make memory depend on the node's setting.
     // SAFETY: jemalloc reads this symbol as a pointer to a NUL-terminated string.
     #[unsafe(export_name = "malloc_conf")]
     static OPTIONS: &u8 = &b"background_thread:true,dirty_decay_ms:1000,narenas:1,thp:never\0"[0];
@@ -54,7 +55,9 @@ const STACK_BYTES: usize = 16 << 20;
 fn main() -> ExitCode {
     let result = match Arguments::parse().command {
         Command::Run(config) => run(*config),
-        Command::Crds { write: Some(folder) } => write_crds(&folder),
+        Command::Crds {
+            write: Some(folder),
+        } => write_crds(&folder),
         Command::Crds { write: None } => print_crds(),
         Command::Reference => write!(std::io::stdout(), "{}", api::reference()).map_err(Into::into),
     };
@@ -71,9 +74,13 @@ fn run(config: Config) -> Result<(), Box<dyn Error>> {
     let config = config.normalized()?;
     redrive::kafka::reader::set_max_decompressed_mib(config.max_unpacked_mib);
     telemetry::start(config.log_format);
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().thread_stack_size(STACK_BYTES).build()?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .thread_stack_size(STACK_BYTES)
+        .build()?;
     let result = runtime.block_on(manager::run(config));
-    // A DNS lookup blocks a thread and may outlive its task, but it must not keep the process alive.
+    // A DNS lookup blocks a thread and may outlive its task, but it must not keep the process
+    // alive.
     runtime.shutdown_timeout(Duration::from_secs(1));
     Ok(result?)
 }

@@ -23,7 +23,11 @@ impl Resolver for KubeResolver {
 
     fn reread<'a>(&'a self, namespace: &'a str, kafka: &'a Kafka) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            if let Err(error) = self.connections.resolve(&self.client, namespace, kafka).await {
+            if let Err(error) = self
+                .connections
+                .resolve(&self.client, namespace, kafka)
+                .await
+            {
                 tracing::warn!(namespace, %error, "cannot read the connection settings again");
             }
         })
@@ -36,12 +40,21 @@ impl Resolver for KubeResolver {
         topic: &'a str,
     ) -> BoxFuture<'a, Option<String>> {
         Box::pin(async move {
-            let search = Search { namespace, owner: "", cluster: kafka.strimzi_cluster.as_ref()?, topic };
+            let search = Search {
+                namespace,
+                owner: "",
+                cluster: kafka.strimzi_cluster.as_ref()?,
+                topic,
+            };
             // If the search fails, the general remedy still applies.
-            match KafkaTopicFinder::default().find(&self.client, &search, None).await.lookup {
-                Ok(KafkaTopicLookup::Found { topic: kafka_topic, .. })
-                    if search.matches(&kafka_topic) && kafka_topic.is_managed =>
-                {
+            match KafkaTopicFinder::default()
+                .find(&self.client, &search, None)
+                .await
+                .lookup
+            {
+                Ok(KafkaTopicLookup::Found {
+                    topic: kafka_topic, ..
+                }) if search.matches(&kafka_topic) && kafka_topic.is_managed => {
                     Some(kafka_topic.qualified_name())
                 }
                 _ => None,
@@ -54,7 +67,12 @@ impl Resolver for KubeResolver {
         namespace: &'a str,
         registry: &'a SchemaRegistry,
     ) -> BoxFuture<'a, Result<RegistrySettings, ResolveError>> {
-        Box::pin(async move { Ok(self.connections.resolve_registry(&self.client, namespace, registry).await?) })
+        Box::pin(async move {
+            Ok(self
+                .connections
+                .resolve_registry(&self.client, namespace, registry)
+                .await?)
+        })
     }
 
     fn config_map<'a>(
@@ -65,19 +83,30 @@ impl Resolver for KubeResolver {
         Box::pin(async move {
             match object::get(&Api::namespaced(self.client.clone(), namespace), name).await {
                 Ok(config_map) => Ok(config_map.map(files)),
-                Err(error) => {
-                    Err(ConnectError::from_get_error("spec.payload.schemas", format!("ConfigMap {name}"), error).into())
-                }
+                Err(error) => Err(ConnectError::from_get_error(
+                    "spec.payload.schemas",
+                    format!("ConfigMap {name}"),
+                    error,
+                )
+                .into()),
             }
         })
     }
 }
 
-/// `kubectl create configmap` puts a file in `data` or `binaryData` depending on whether it is valid UTF-8, which says nothing
-/// about its format.
+/// `kubectl create configmap` puts a file in `data` or `binaryData` depending on whether it is
+/// valid UTF-8, which says nothing about its format.
 fn files(config_map: ConfigMap) -> Files {
-    let text = config_map.data.into_iter().flatten().map(|(key, text)| (key, text.into_bytes()));
-    let binary = config_map.binary_data.into_iter().flatten().map(|(key, bytes)| (key, bytes.0));
+    let text = config_map
+        .data
+        .into_iter()
+        .flatten()
+        .map(|(key, text)| (key, text.into_bytes()));
+    let binary = config_map
+        .binary_data
+        .into_iter()
+        .flatten()
+        .map(|(key, bytes)| (key, bytes.0));
     text.chain(binary).collect()
 }
 

@@ -1,7 +1,8 @@
 //! Resolves `spec.kafka` and its Secrets to the settings of a Kafka client.
 //!
-//! Secrets are read by name during a reconcile, once for all concurrent reconciles, and are never listed or watched. The operator
-//! therefore needs only `get`, and picks up changed credentials within one resync.
+//! Secrets are read by name during a reconcile, once for all concurrent reconciles, and are never
+//! listed or watched. The operator therefore needs only `get`, and picks up changed credentials
+//! within one resync.
 
 mod binding;
 mod login;
@@ -43,14 +44,21 @@ pub struct ConnectionResolver {
 impl ConnectionResolver {
     /// `resync` is the interval between reconciles of an object.
     pub fn new(resync: Duration) -> Self {
-        Self { last_resolved: IdleCache::for_interval(resync), ..Self::default() }
+        Self {
+            last_resolved: IdleCache::for_interval(resync),
+            ..Self::default()
+        }
     }
 
     pub fn with_policy(self, policy: LoginPolicy) -> Self {
-        Self { policy: Arc::new(policy), ..self }
+        Self {
+            policy: Arc::new(policy),
+            ..self
+        }
     }
 
-    /// Returns the current settings, or the previous ones while the API server fails or a Strimzi cluster reports no address.
+    /// Returns the current settings, or the previous ones while the API server fails or a Strimzi
+    /// cluster reports no address.
     pub async fn resolve(
         &self,
         client: &Client,
@@ -59,45 +67,77 @@ impl ConnectionResolver {
     ) -> Result<Settings, ConnectError> {
         let key = key(namespace, kafka);
         let resolve = async {
-            // The result is usually cached, so boxing keeps this large future out of every reconcile.
+            // The result is usually cached, so boxing keeps this large future out of every
+            // reconcile.
             let result = Box::pin(self.read(client, namespace, kafka)).await;
             self.cache_or_fall_back(&key, result)
         };
         self.resolved.get_or_fetch(key.clone(), resolve).await
     }
 
-    async fn read(&self, client: &Client, namespace: &str, kafka: &api::Kafka) -> Result<Settings, ConnectError> {
-        let secrets = Secrets { api: Api::namespaced(client.clone(), namespace), namespace, cache: &self.secrets };
+    async fn read(
+        &self,
+        client: &Client,
+        namespace: &str,
+        kafka: &api::Kafka,
+    ) -> Result<Settings, ConnectError> {
+        let secrets = Secrets {
+            api: Api::namespaced(client.clone(), namespace),
+            namespace,
+            cache: &self.secrets,
+        };
         if let Some(binding) = &kafka.binding_secret {
-            return binding::settings(&secrets.get("spec.kafka.bindingSecret", &binding.name).await?);
+            return binding::settings(
+                &secrets
+                    .get("spec.kafka.bindingSecret", &binding.name)
+                    .await?,
+            );
         }
         let mut settings = match (&kafka.strimzi_cluster, &kafka.bootstrap_servers) {
             (Some(cluster), _) => {
                 let listener = strimzi::listener(client, namespace, cluster).await?;
-                let tls = secrets.strimzi_tls(&listener, cluster, kafka.tls.as_ref()).await?;
-                Settings { tls, ..Settings::plaintext(listener.address) }
+                let tls = secrets
+                    .strimzi_tls(&listener, cluster, kafka.tls.as_ref())
+                    .await?;
+                Settings {
+                    tls,
+                    ..Settings::plaintext(listener.address)
+                }
             }
-            (None, Some(servers)) => {
-                Settings { tls: secrets.tls(kafka.tls.as_ref()).await?, ..Settings::plaintext(servers.trim()) }
-            }
+            (None, Some(servers)) => Settings {
+                tls: secrets.tls(kafka.tls.as_ref()).await?,
+                ..Settings::plaintext(servers.trim())
+            },
             (None, None) => return Err(ConnectError::NoConnection),
         };
         if let Some(sasl) = &kafka.sasl {
-            settings.sasl = Some(secrets.sasl(sasl, &settings.bootstrap_servers, &self.policy).await?);
+            settings.sasl = Some(
+                secrets
+                    .sasl(sasl, &settings.bootstrap_servers, &self.policy)
+                    .await?,
+            );
         }
         Ok(settings)
     }
 
-    fn cache_or_fall_back(&self, key: &Key, result: Result<Settings, ConnectError>) -> Result<Settings, ConnectError> {
+    fn cache_or_fall_back(
+        &self,
+        key: &Key,
+        result: Result<Settings, ConnectError>,
+    ) -> Result<Settings, ConnectError> {
         match (result, self.last_resolved.get(key)) {
             (
-                Err(error @ (ConnectError::ApiServerUnavailable { .. } | ConnectError::ListenerNotReady { .. })),
+                Err(
+                    error @ (ConnectError::ApiServerUnavailable { .. }
+                    | ConnectError::ListenerNotReady { .. }),
+                ),
                 Some(previous),
             ) => {
                 tracing::warn!(namespace = key.0, %error, "using the previous connection settings");
                 Ok(previous)
             }
-            // Prefer the previous settings if they are equal, because they hold the current OAuth token.
+            // Prefer the previous settings if they are equal, because they hold the current OAuth
+            // token.
             (Ok(settings), Some(previous)) if previous == settings => Ok(previous),
             (Ok(settings), _) => {
                 self.last_resolved.insert(key.clone(), settings.clone());
@@ -126,11 +166,17 @@ struct Secrets<'a> {
 
 impl Secrets<'_> {
     async fn tls(&self, tls: Option<&api::Tls>) -> Result<Option<Tls>, ConnectError> {
-        let Some(api::Tls { ca_secret, .. }) = tls else { return Ok(None) };
-        let ca = self.ca("spec.kafka.tls.caSecret", ca_secret.as_ref()).await?;
+        let Some(api::Tls { ca_secret, .. }) = tls else {
+            return Ok(None);
+        };
+        let ca = self
+            .ca("spec.kafka.tls.caSecret", ca_secret.as_ref())
+            .await?;
         Ok(Some(Tls {
             ca,
-            identity: self.identity(TLS_CLIENT, tls.and_then(|tls| tls.client_secret.as_ref())).await?,
+            identity: self
+                .identity(TLS_CLIENT, tls.and_then(|tls| tls.client_secret.as_ref()))
+                .await?,
             with_system_roots: false,
         }))
     }
@@ -145,8 +191,10 @@ impl Secrets<'_> {
         if !listener.is_tls || tls.is_some_and(|tls| tls.ca_secret.is_some()) {
             return self.tls(tls).await;
         }
-        // `tls: {}` asks for the system roots. With a client certificate, they apply only if the listener has its own certificate.
-        let with_system_roots = tls.is_some_and(|tls| tls.client_secret.is_none() || listener.has_own_certificate);
+        // `tls: {}` asks for the system roots. With a client certificate, they apply only if the
+        // listener has its own certificate.
+        let with_system_roots =
+            tls.is_some_and(|tls| tls.client_secret.is_none() || listener.has_own_certificate);
         let mut trusted = listener.certificates.clone();
         let needs_cluster_ca = trusted.is_empty() && !with_system_roots;
         if !listener.has_own_certificate {
@@ -162,26 +210,52 @@ impl Secrets<'_> {
         let ca = (!trusted.is_empty()).then(|| trusted.join("\n"));
         Ok(Some(Tls {
             ca,
-            identity: self.identity(TLS_CLIENT, tls.and_then(|tls| tls.client_secret.as_ref())).await?,
+            identity: self
+                .identity(TLS_CLIENT, tls.and_then(|tls| tls.client_secret.as_ref()))
+                .await?,
             with_system_roots,
         }))
     }
 
-    /// Unlike the status, this Secret holds both CAs during a rotation. Secrets in other namespaces are never read.
-    async fn cluster_ca(&self, cluster: &api::StrimziCluster, is_needed: bool) -> Result<Option<String>, ConnectError> {
-        if cluster.namespace.as_deref().is_some_and(|namespace| namespace != self.namespace) {
+    /// Unlike the status, this Secret holds both CAs during a rotation. Secrets in other namespaces
+    /// are never read.
+    async fn cluster_ca(
+        &self,
+        cluster: &api::StrimziCluster,
+        is_needed: bool,
+    ) -> Result<Option<String>, ConnectError> {
+        if cluster
+            .namespace
+            .as_deref()
+            .is_some_and(|namespace| namespace != self.namespace)
+        {
             return Ok(None);
         }
-        match self.get(strimzi::FIELD, &format!("{}-cluster-ca-cert", cluster.name)).await {
-            Err(ConnectError::SecretNotFound { .. } | ConnectError::Forbidden { .. }) if !is_needed => Ok(None),
-            Err(ConnectError::SecretNotFound { secret, .. }) => Err(ConnectError::ClusterCaNotFound { secret }),
+        match self
+            .get(strimzi::FIELD, &format!("{}-cluster-ca-cert", cluster.name))
+            .await
+        {
+            Err(ConnectError::SecretNotFound { .. } | ConnectError::Forbidden { .. })
+                if !is_needed =>
+            {
+                Ok(None)
+            }
+            Err(ConnectError::SecretNotFound { secret, .. }) => {
+                Err(ConnectError::ClusterCaNotFound { secret })
+            }
             values => values?.all_cas().map(Some),
         }
     }
 
     /// `None` means the system roots.
-    async fn ca(&self, field: &'static str, ca: Option<&api::CaSecret>) -> Result<Option<String>, ConnectError> {
-        let Some(ca) = ca else { return system_roots(field).map(|()| None) };
+    async fn ca(
+        &self,
+        field: &'static str,
+        ca: Option<&api::CaSecret>,
+    ) -> Result<Option<String>, ConnectError> {
+        let Some(ca) = ca else {
+            return system_roots(field).map(|()| None);
+        };
         let values = self.get(field, &ca.name).await?;
         let pem = match &ca.key {
             Some(key) => values.ca(key)?,
@@ -195,7 +269,9 @@ impl Secrets<'_> {
         field: &'static str,
         client: Option<&api::ClientSecret>,
     ) -> Result<Option<Identity>, ConnectError> {
-        let Some(client) = client else { return Ok(None) };
+        let Some(client) = client else {
+            return Ok(None);
+        };
         let values = self.get(field, &client.name).await?;
         match (client.cert_key.as_str(), client.key_key.as_str()) {
             // With the default key names, also accept a Secret of type kubernetes.io/tls.
@@ -207,18 +283,40 @@ impl Secrets<'_> {
     }
 
     async fn get(&self, field: &'static str, secret: &str) -> Result<SecretValues, ConnectError> {
-        let read = async { Ok(object::get(&self.api, secret).await?.map(SecretContents::from)) };
-        match self.cache.get_or_fetch((self.namespace.into(), secret.into()), read).await {
-            Ok(Some(contents)) => Ok(SecretValues { field, secret: secret.into(), contents }),
-            Ok(None) => Err(ConnectError::SecretNotFound { field, secret: secret.into() }),
-            Err(error) => Err(ConnectError::from_get_error(field, format!("Secret {secret}"), error)),
+        let read = async {
+            Ok(object::get(&self.api, secret)
+                .await?
+                .map(SecretContents::from))
+        };
+        match self
+            .cache
+            .get_or_fetch((self.namespace.into(), secret.into()), read)
+            .await
+        {
+            Ok(Some(contents)) => Ok(SecretValues {
+                field,
+                secret: secret.into(),
+                contents,
+            }),
+            Ok(None) => Err(ConnectError::SecretNotFound {
+                field,
+                secret: secret.into(),
+            }),
+            Err(error) => Err(ConnectError::from_get_error(
+                field,
+                format!("Secret {secret}"),
+                error,
+            )),
         }
     }
 }
 
 /// Checks that the system roots are usable, for a `field` that names no CA.
 fn system_roots(field: &str) -> Result<(), ConnectError> {
-    check_system_roots().map_err(|source| ConnectError::InvalidTls { what: field.into(), source })
+    check_system_roots().map_err(|source| ConnectError::InvalidTls {
+        what: field.into(),
+        source,
+    })
 }
 
 #[cfg(test)]
@@ -229,8 +327,13 @@ mod tests {
     fn transient_error_keeps_the_previous_settings() {
         let connections = ConnectionResolver::default();
         let key = ("shop".to_owned(), "{}".to_owned());
-        let get_failed =
-            |error| Err(ConnectError::from_get_error("spec.kafka.sasl.secret", "Secret user".into(), error));
+        let get_failed = |error| {
+            Err(ConnectError::from_get_error(
+                "spec.kafka.sasl.secret",
+                "Secret user".into(),
+                error,
+            ))
+        };
         let transient = get_failed(GetError::Transient("429".into()));
         let forbidden = get_failed(GetError::Forbidden("no".into()));
         assert_eq!(
@@ -239,8 +342,17 @@ mod tests {
             "there are no previous settings"
         );
         let settings = Settings::plaintext("kafka:9092");
-        assert_eq!(connections.cache_or_fall_back(&key, Ok(settings.clone())), Ok(settings.clone()));
-        assert_eq!(connections.cache_or_fall_back(&key, transient), Ok(settings));
-        assert_eq!(connections.cache_or_fall_back(&key, forbidden.clone()), forbidden);
+        assert_eq!(
+            connections.cache_or_fall_back(&key, Ok(settings.clone())),
+            Ok(settings.clone())
+        );
+        assert_eq!(
+            connections.cache_or_fall_back(&key, transient),
+            Ok(settings)
+        );
+        assert_eq!(
+            connections.cache_or_fall_back(&key, forbidden.clone()),
+            forbidden
+        );
     }
 }

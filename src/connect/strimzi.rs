@@ -41,16 +41,25 @@ pub(crate) async fn listener(
         Some(kafka) if namespace == object_namespace || allows(&kafka, object_namespace) => {
             read(&kafka.data, namespace, cluster)
         }
-        None if namespace == object_namespace => Err(ConnectError::ClusterNotFound { cluster: cluster.name.clone() }),
+        None if namespace == object_namespace => Err(ConnectError::ClusterNotFound {
+            cluster: cluster.name.clone(),
+        }),
         _ => Err(not_allowed(&cluster.name, namespace, object_namespace)),
     }
 }
 
-pub(crate) async fn find(client: &Client, namespace: &str, name: &str) -> Result<Option<DynamicObject>, ConnectError> {
+pub(crate) async fn find(
+    client: &Client,
+    namespace: &str,
+    name: &str,
+) -> Result<Option<DynamicObject>, ConnectError> {
     let get_failed = |error| ConnectError::from_get_error(FIELD, format!("Kafka {name}"), error);
     for version in VERSIONS {
         // If this API version is not served, the next one may be.
-        if let Some(kafka) = object::get(&api(client, namespace, version, "Kafka"), name).await.map_err(get_failed)? {
+        if let Some(kafka) = object::get(&api(client, namespace, version, "Kafka"), name)
+            .await
+            .map_err(get_failed)?
+        {
             return Ok(Some(kafka));
         }
     }
@@ -58,23 +67,39 @@ pub(crate) async fn find(client: &Client, namespace: &str, name: &str) -> Result
 }
 
 fn allows(kafka: &DynamicObject, namespace: &str) -> bool {
-    let allowed = kafka.annotations().get(ALLOWED_NAMESPACES).map_or("", String::as_str);
+    let allowed = kafka
+        .annotations()
+        .get(ALLOWED_NAMESPACES)
+        .map_or("", String::as_str);
     allowed
         .split(|character: char| character == ',' || character.is_whitespace())
         .any(|entry| entry == namespace || entry == "*")
 }
 
-/// The message doesn't reveal whether the `Kafka` exists. Its command fails rather than overwrite an existing list.
+/// The message doesn't reveal whether the `Kafka` exists. Its command fails rather than overwrite
+/// an existing list.
 fn not_allowed(name: &str, namespace: &str, object_namespace: &str) -> ConnectError {
     let reason = format!(
-        "namespace {namespace} has no Kafka {name} that allows namespace {object_namespace} to use it. If both names are right, ask its owner to add {object_namespace} to the list in \
-         its annotation, or to create the list: kubectl -n {namespace} annotate kafka {name} {ALLOWED_NAMESPACES}={object_namespace}"
+        "namespace {namespace} has no Kafka {name} that allows namespace {object_namespace} to \
+         use it. If both names are right, ask its owner to add {object_namespace} to the list in \
+         its annotation, or to create the list: kubectl -n {namespace} annotate kafka {name} \
+         {ALLOWED_NAMESPACES}={object_namespace}"
     );
-    ConnectError::Forbidden { field: FIELD, reason }
+    ConnectError::Forbidden {
+        field: FIELD,
+        reason,
+    }
 }
 
-fn read(kafka: &Value, namespace: &str, cluster: &StrimziCluster) -> Result<Listener, ConnectError> {
-    let not_found = |reason: String| ConnectError::ListenerNotFound { cluster: cluster.name.clone(), reason };
+fn read(
+    kafka: &Value,
+    namespace: &str,
+    cluster: &StrimziCluster,
+) -> Result<Listener, ConnectError> {
+    let not_found = |reason: String| ConnectError::ListenerNotFound {
+        cluster: cluster.name.clone(),
+        reason,
+    };
     let listeners = list(&kafka["spec"]["kafka"]["listeners"]);
     let name = |listener: &Value| listener["name"].as_str().unwrap_or_default().to_owned();
     let names = || listeners.iter().map(name).collect::<Vec<_>>().join(", ");
@@ -86,32 +111,53 @@ fn read(kafka: &Value, namespace: &str, cluster: &StrimziCluster) -> Result<List
     let [chosen] = chosen.as_slice() else {
         let problem = match &cluster.listener {
             Some(wanted) => format!("has no listener {wanted}"),
-            None => format!("has {} internal listeners; choose one with strimziCluster.listener", chosen.len()),
+            None => format!(
+                "has {} internal listeners; choose one with strimziCluster.listener",
+                chosen.len()
+            ),
         };
         return Err(not_found(format!("{problem} (it has {})", names())));
     };
-    let status = list(&kafka["status"]["listeners"]).iter().find(|status| name(status) == name(chosen));
-    let address = status.and_then(|status| status["bootstrapServers"].as_str()).map(str::to_owned);
-    let address = address.or_else(|| internal_address(chosen, namespace, cluster)).ok_or_else(|| {
-        ConnectError::ListenerNotReady { cluster: cluster.name.clone(), what: "an address", listener: name(chosen) }
-    })?;
-    let certificates = status.map(|status| list(&status["certificates"])).unwrap_or_default();
+    let status = list(&kafka["status"]["listeners"])
+        .iter()
+        .find(|status| name(status) == name(chosen));
+    let address = status
+        .and_then(|status| status["bootstrapServers"].as_str())
+        .map(str::to_owned);
+    let address = address
+        .or_else(|| internal_address(chosen, namespace, cluster))
+        .ok_or_else(|| ConnectError::ListenerNotReady {
+            cluster: cluster.name.clone(),
+            what: "an address",
+            listener: name(chosen),
+        })?;
+    let certificates = status
+        .map(|status| list(&status["certificates"]))
+        .unwrap_or_default();
     Ok(Listener {
         name: name(chosen),
         address,
         is_tls: chosen["tls"] == true,
         has_own_certificate: chosen["configuration"]["brokerCertChainAndKey"].is_object(),
-        certificates: certificates.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
+        certificates: certificates
+            .iter()
+            .filter_map(Value::as_str)
+            .map(str::to_owned)
+            .collect(),
     })
 }
 
-/// Returns the address that Strimzi gives an internal listener. The status lists no addresses while the cluster is paused or unready.
+/// Returns the address that Strimzi gives an internal listener. The status lists no addresses while
+/// the cluster is paused or unready.
 fn internal_address(listener: &Value, namespace: &str, cluster: &StrimziCluster) -> Option<String> {
     if listener["type"] != "internal" {
         return None;
     }
     let port = listener["port"].as_u64()?;
-    Some(format!("{}-kafka-bootstrap.{namespace}.svc:{port}", cluster.name))
+    Some(format!(
+        "{}-kafka-bootstrap.{namespace}.svc:{port}",
+        cluster.name
+    ))
 }
 
 fn list(value: &Value) -> &[Value] {
@@ -138,20 +184,28 @@ mod tests {
     }
 
     fn cluster(listener: Option<&str>) -> StrimziCluster {
-        StrimziCluster { name: "c".into(), namespace: None, listener: listener.map(str::to_owned) }
+        StrimziCluster {
+            name: "c".into(),
+            namespace: None,
+            listener: listener.map(str::to_owned),
+        }
     }
 
     #[test]
     fn listener_has_address_and_tls() {
         let plain = read(&kafka(), "ns", &cluster(Some("plain"))).unwrap();
-        assert_eq!((plain.address.as_str(), plain.is_tls), ("c-kafka-bootstrap.ns.svc:9092", false));
+        assert_eq!(
+            (plain.address.as_str(), plain.is_tls),
+            ("c-kafka-bootstrap.ns.svc:9092", false)
+        );
         assert!(read(&kafka(), "ns", &cluster(Some("tls"))).unwrap().is_tls);
     }
 
     #[test]
     fn internal_listener_has_an_address_before_the_cluster_is_ready() {
         let mut kafka = kafka();
-        kafka["status"] = json!({"conditions": [{"type": "ReconciliationPaused", "status": "True"}]});
+        kafka["status"] =
+            json!({"conditions": [{"type": "ReconciliationPaused", "status": "True"}]});
         let tls = read(&kafka, "ns", &cluster(Some("tls"))).unwrap();
         assert_eq!(tls.address, "c-kafka-bootstrap.ns.svc:9093");
     }
@@ -160,10 +214,18 @@ mod tests {
     fn unusable_listener_is_explained() {
         for (listener, expected) in [
             (None, "2 internal listeners; choose one"),
-            (Some("other"), "no listener other (it has plain, tls, outside)"),
-            (Some("outside"), "has not yet reported an address for its listener outside"),
+            (
+                Some("other"),
+                "no listener other (it has plain, tls, outside)",
+            ),
+            (
+                Some("outside"),
+                "has not yet reported an address for its listener outside",
+            ),
         ] {
-            let error = read(&kafka(), "ns", &cluster(listener)).unwrap_err().to_string();
+            let error = read(&kafka(), "ns", &cluster(listener))
+                .unwrap_err()
+                .to_string();
             assert!(error.contains(expected), "{error}");
         }
     }

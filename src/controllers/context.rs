@@ -1,6 +1,7 @@
 //! What the controllers share during one term of leadership.
 //!
-//! It is separate from the manager, so that controllers know nothing about leader election, probes or signals.
+//! It is separate from the manager, so that controllers know nothing about leader election, probes
+//! or signals.
 
 use super::queue_cache::QueueCache;
 use super::replay_cache::ReplayCache;
@@ -59,7 +60,10 @@ impl Context {
     /// Returns the parts of the context that a resolved queue holds on to.
     pub fn services(&self) -> Services {
         Services {
-            resolver: Arc::new(KubeResolver { client: self.client.clone(), connections: self.connections.clone() }),
+            resolver: Arc::new(KubeResolver {
+                client: self.client.clone(),
+                connections: self.connections.clone(),
+            }),
             ledger: self.config.ledger(),
             clusters: self.clusters.clone(),
             ledgers: self.ledgers.clone(),
@@ -81,7 +85,8 @@ impl Context {
     }
 
     pub fn follower(&self, settings: &Settings) -> Arc<Follower> {
-        self.ledgers.follower(settings, &self.clusters.admin(settings))
+        self.ledgers
+            .follower(settings, &self.clusters.admin(settings))
     }
 
     pub fn namespaced<K>(&self, namespace: &str) -> Api<K>
@@ -92,15 +97,30 @@ impl Context {
         Api::namespaced(self.client.clone(), namespace)
     }
 
-    /// Reads the queue that a replay or a query refers to. Returns `None` if it or its CRD does not exist.
-    pub async fn get_queue(&self, namespace: &str, queue: &DlqRef) -> kube::Result<Option<Box<dyn QueueResource>>> {
+    /// Reads the queue that a replay or a query refers to. Returns `None` if it or its CRD does not
+    /// exist.
+    pub async fn get_queue(
+        &self,
+        namespace: &str,
+        queue: &DlqRef,
+    ) -> kube::Result<Option<Box<dyn QueueResource>>> {
         match queue.kind {
-            QueueKind::ShareGroupDLQ => self.get_boxed::<ShareGroupDLQ>(namespace, &queue.name).await,
-            QueueKind::ConsumerGroupDLQ => self.get_boxed::<ConsumerGroupDLQ>(namespace, &queue.name).await,
+            QueueKind::ShareGroupDLQ => {
+                self.get_boxed::<ShareGroupDLQ>(namespace, &queue.name)
+                    .await
+            }
+            QueueKind::ConsumerGroupDLQ => {
+                self.get_boxed::<ConsumerGroupDLQ>(namespace, &queue.name)
+                    .await
+            }
         }
     }
 
-    async fn get_boxed<K>(&self, namespace: &str, name: &str) -> kube::Result<Option<Box<dyn QueueResource>>>
+    async fn get_boxed<K>(
+        &self,
+        namespace: &str,
+        name: &str,
+    ) -> kube::Result<Option<Box<dyn QueueResource>>>
     where
         K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
             + QueueResource
@@ -121,7 +141,11 @@ impl Context {
         if self.config.namespaces.is_empty() {
             return vec![Api::all(self.watch_client.clone())];
         }
-        self.config.namespaces.iter().map(|namespace| Api::namespaced(self.watch_client.clone(), namespace)).collect()
+        self.config
+            .namespaces
+            .iter()
+            .map(|namespace| Api::namespaced(self.watch_client.clone(), namespace))
+            .collect()
     }
 
     pub fn report_watch_error(&self, controller: &str, error: &kube::runtime::watcher::Error) {
@@ -135,10 +159,12 @@ impl Context {
         let name = object.name_any();
         let namespace = object.namespace().unwrap_or_default();
         let note = format!(
-            "this object can't be read and is ignored: {error}. Fix it with: kubectl -n {namespace} edit {controller} {name}"
+            "this object can't be read and is ignored: {error}. Fix it with: kubectl -n \
+             {namespace} edit {controller} {name}"
         );
         tracing::error!(%name, namespace, "{note}");
         self.metrics.failed(controller, "InvalidObject");
-        self.events.warning(&object.object_ref(&()), "InvalidObject", "Parse", note);
+        self.events
+            .warning(&object.object_ref(&()), "InvalidObject", "Parse", note);
     }
 }

@@ -36,19 +36,24 @@ impl From<kube::Error> for ReconcileError {
 impl ReconcileError {
     pub fn from_status_write(error: kube::Error) -> Self {
         match error {
-            kube::Error::Api(response) if is_rejection(response.code) => Self::StatusRejected(response.message),
+            kube::Error::Api(response) if is_rejection(response.code) => {
+                Self::StatusRejected(response.message)
+            }
             error => error.into(),
         }
     }
 
-    /// Whether the object was modified or deleted during the reconcile, which should then be repeated.
+    /// Whether the object was modified or deleted during the reconcile, which should then be
+    /// repeated.
     pub fn is_outdated(&self) -> bool {
-        let (Self::ApiRequestFailed(error) | Self::FinalizerWriteFailed(error)) = self else { return false };
+        let (Self::ApiRequestFailed(error) | Self::FinalizerWriteFailed(error)) = self else {
+            return false;
+        };
         matches!(&**error, kube::Error::Api(response) if response.is_conflict() || response.is_not_found())
     }
 
-    /// Returns the `kind` label of the error metric. The values are released and alerts depend on them, so they stay even
-    /// where they differ from the variant's name.
+    /// Returns the `kind` label of the error metric. The values are released and alerts depend on
+    /// them, so they stay even where they differ from the variant's name.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::ApiRequestFailed(_) => "AskApiServer",
@@ -78,7 +83,11 @@ mod tests {
         for (code, reason, kind, is_outdated) in table {
             let response = Status::failure("why", reason).with_code(code);
             let error = ReconcileError::from_status_write(kube::Error::Api(response.boxed()));
-            assert_eq!((error.kind(), error.is_outdated()), (kind, is_outdated), "{code}");
+            assert_eq!(
+                (error.kind(), error.is_outdated()),
+                (kind, is_outdated),
+                "{code}"
+            );
         }
     }
 }

@@ -32,7 +32,9 @@ use tokio::sync::SemaphorePermit;
 use tokio::time::{Duration, Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-const QUERY_TYPES: [&str; 8] = ["messages", "message", "export", "groups", "why", "activity", "sent", "discover"];
+const QUERY_TYPES: [&str; 8] = [
+    "messages", "message", "export", "groups", "why", "activity", "sent", "discover",
+];
 /// A shorter wait is not worth a status write.
 const SHORT_WAIT: Duration = Duration::from_millis(500);
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -45,7 +47,8 @@ const FIRST_STATUS_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Only metadata is watched, so that the cache holds no results.
 type Query = PartialObjectMeta<DLQQuery>;
-/// The spec is untyped, so that a query that cannot be parsed still gets an error status and is deleted.
+/// The spec is untyped, so that a query that cannot be parsed still gets an error status and is
+/// deleted.
 type UntypedQuery = Object<Value, DLQQueryStatus>;
 
 struct Controller {
@@ -59,16 +62,24 @@ struct Controller {
 /// Runs until `shutdown`. The next leader answers the queries that are still pending.
 pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
     let runner = Runner::new(&context);
-    let controller =
-        Controller { context, limits: Limits::default(), audit: Audit::default(), superseded: IdleCache::default() };
-    shutdown.run_until_cancelled(runner.run(Arc::new(controller), shutdown.clone())).await;
+    let controller = Controller {
+        context,
+        limits: Limits::default(),
+        audit: Audit::default(),
+        superseded: IdleCache::default(),
+    };
+    shutdown
+        .run_until_cancelled(runner.run(Arc::new(controller), shutdown.clone()))
+        .await;
 }
 
 impl Supervised for Query {
     const CONTROLLER: &'static str = "dlqquery";
 
     async fn write_internal_error(&self, context: &Context) -> kube::Result<()> {
-        apply_status(&context.client, self, None, &status::internal_error()).await.map(drop)
+        apply_status(&context.client, self, None, &status::internal_error())
+            .await
+            .map(drop)
     }
 }
 
@@ -95,27 +106,47 @@ impl Reconciler for Controller {
 
 impl Controller {
     async fn answer(&self, query: &Query, spec: Value) -> kube::Result<()> {
-        let query_type = QUERY_TYPES.into_iter().find(|name| spec.get(name).is_some()).unwrap_or("unknown");
+        let query_type = QUERY_TYPES
+            .into_iter()
+            .find(|name| spec.get(name).is_some())
+            .unwrap_or("unknown");
         let result = match serde_json::from_value(spec) {
             Ok(spec) => self.read_within_limits(query, &spec).await?,
             Err(error) => Err(QueryError::InvalidSpec(error.to_string())),
         };
-        let reason = result.as_ref().map_or_else(QueryError::reason, |_| QueryReason::Answered);
+        let reason = result
+            .as_ref()
+            .map_or_else(QueryError::reason, |_| QueryReason::Answered);
         let bytes = result.as_ref().map_or(0, |page| page.answer.len());
         apply_status(&self.context.client, query, None, &status::finished(result)).await?;
-        self.context.metrics.query_finished(query_type, &reason.to_string(), bytes);
+        self.context
+            .metrics
+            .query_finished(query_type, &reason.to_string(), bytes);
         Ok(())
     }
 
     /// The outer error is retried. The inner one is the query's result.
-    async fn read_within_limits(&self, query: &Query, spec: &DLQQuerySpec) -> kube::Result<Result<Page, QueryError>> {
+    async fn read_within_limits(
+        &self,
+        query: &Query,
+        spec: &DLQQuerySpec,
+    ) -> kube::Result<Result<Page, QueryError>> {
         let namespace = query.namespace().unwrap_or_default();
         let DlqRef { kind, name } = spec.dlq_ref.clone();
         let dlq = match self.reconciled_queue(&namespace, &spec.dlq_ref).await {
             Ok(Some(dlq)) => dlq,
-            Ok(None) => return Ok(Err(QueryError::QueueNotFound { kind, namespace, name })),
+            Ok(None) => {
+                return Ok(Err(QueryError::QueueNotFound {
+                    kind,
+                    namespace,
+                    name,
+                }));
+            }
             Err(kube::Error::SerdeError(error)) => {
-                return Ok(Err(QueryError::QueueNotReady { name, cause: error.to_string() }));
+                return Ok(Err(QueryError::QueueNotReady {
+                    name,
+                    cause: error.to_string(),
+                }));
             }
             Err(error) => return Err(error),
         };
@@ -130,18 +161,28 @@ impl Controller {
         let Some(_permits) = self.acquire(query, &limits).await? else {
             return Ok(Err(QueryError::WaitTimeout(WAIT_TIMEOUT.as_secs())));
         };
-        let superseded = self.superseded.get_or_insert_with((uid, spec.unmask.is_some()), Arc::default);
-        let page = self.read_with_progress(query, &superseded, &*dlq, spec).await?;
+        let superseded = self
+            .superseded
+            .get_or_insert_with((uid, spec.unmask.is_some()), Arc::default);
+        let page = self
+            .read_with_progress(query, &superseded, &*dlq, spec)
+            .await?;
         if let Ok(page) = &page {
             limits.consume(page.answer.len());
-            let read = Read { query: &query.metadata, spec, dlq: &*dlq, contents: &page.contents };
+            let read = Read {
+                query: &query.metadata,
+                spec,
+                dlq: &*dlq,
+                contents: &page.contents,
+            };
             self.audit.record(&self.context, read).await;
         }
         Ok(page)
     }
 
-    /// Reads until the time limit, and starts over if a slow broker fails the read. The status shows the requester that the
-    /// operator is at work. Writing it fails once the query is deleted, which ends the read.
+    /// Reads until the time limit, and starts over if a slow broker fails the read. The status
+    /// shows the requester that the operator is at work. Writing it fails once the query is
+    /// deleted, which ends the read.
     async fn read_with_progress(
         &self,
         query: &Query,
@@ -165,24 +206,38 @@ impl Controller {
                 Err(_) => {}
             }
 
-            let settings = context.connections.last_resolved(dlq.queue_namespace(), dlq.kafka());
+            let settings = context
+                .connections
+                .last_resolved(dlq.queue_namespace(), dlq.kafka());
             let cluster = settings.as_ref().map(|settings| &settings.cluster_state);
             let is_slow = has_restarted || cluster.is_some_and(ClusterState::is_slow);
             if let Some(error) = timeout_error(dlq, cluster, started.elapsed(), is_slow) {
                 return Ok(Err(error));
             }
             next_report = (Instant::now() + PROGRESS_INTERVAL).min(started + READ_TIMEOUT);
-            apply_status(&context.client, query, None, &status::reading(started.elapsed(), READ_TIMEOUT, is_slow))
-                .await?;
+            apply_status(
+                &context.client,
+                query,
+                None,
+                &status::reading(started.elapsed(), READ_TIMEOUT, is_slow),
+            )
+            .await?;
         }
     }
 
-    /// Waits briefly for a new queue's first status, because users query a queue right after they declare it.
-    async fn reconciled_queue(&self, namespace: &str, queue: &DlqRef) -> kube::Result<Option<Box<dyn QueueResource>>> {
+    /// Waits briefly for a new queue's first status, because users query a queue right after they
+    /// declare it.
+    async fn reconciled_queue(
+        &self,
+        namespace: &str,
+        queue: &DlqRef,
+    ) -> kube::Result<Option<Box<dyn QueueResource>>> {
         let deadline = Instant::now() + FIRST_STATUS_TIMEOUT;
         loop {
             let dlq = self.context.get_queue(namespace, queue).await?;
-            if dlq.as_ref().is_none_or(|dlq| !dlq.conditions().is_empty()) || Instant::now() >= deadline {
+            if dlq.as_ref().is_none_or(|dlq| !dlq.conditions().is_empty())
+                || Instant::now() >= deadline
+            {
                 return Ok(dlq);
             }
             sleep(FIRST_STATUS_POLL_INTERVAL).await;
@@ -199,7 +254,13 @@ impl Controller {
         if let Ok(permits) = timeout(SHORT_WAIT, &mut permits).await {
             return Ok(permits.ok());
         }
-        apply_status(&self.context.client, query, None, &status::waiting(limits.is_throttled())).await?;
+        apply_status(
+            &self.context.client,
+            query,
+            None,
+            &status::waiting(limits.is_throttled()),
+        )
+        .await?;
         let permits = timeout(WAIT_TIMEOUT, permits).await;
         // This fails if the requester has deleted the query in the meantime.
         self.api(query).get_metadata(&query.name_any()).await?;
@@ -207,9 +268,14 @@ impl Controller {
     }
 
     async fn delete(&self, query: &Query) -> kube::Result<()> {
-        let same_uid =
-            DeleteParams::default().preconditions(Preconditions { uid: query.uid(), resource_version: None });
-        self.api(query).delete(&query.name_any(), &same_uid).await.map(drop)
+        let same_uid = DeleteParams::default().preconditions(Preconditions {
+            uid: query.uid(),
+            resource_version: None,
+        });
+        self.api(query)
+            .delete(&query.name_any(), &same_uid)
+            .await
+            .map(drop)
     }
 
     fn api(&self, query: &Query) -> Api<UntypedQuery> {
@@ -227,26 +293,50 @@ async fn read(
 ) -> Result<Page, QueryError> {
     let recipient = spec.answer_to.as_deref().map(Recipient::new).transpose()?;
     if let Some(request) = &spec.discover {
-        let settings = context.connections.resolve(&context.client, dlq.queue_namespace(), dlq.kafka()).await;
+        let settings = context
+            .connections
+            .resolve(&context.client, dlq.queue_namespace(), dlq.kafka())
+            .await;
         let settings = settings.map_err(|error| not_ready(dlq, error.to_string()))?;
         let admin = context.clusters.admin(&settings);
-        return discover::answer(&admin, &settings, &context.config.required_prefix, request, recipient.as_ref()).await;
+        return discover::answer(
+            &admin,
+            &settings,
+            &context.config.required_prefix,
+            request,
+            recipient.as_ref(),
+        )
+        .await;
     }
     let mut queue = resolve_queue(context, dlq).await?;
-    // A broker answers a connection's requests in turn, and on a slow one the polls keep the shared connection busy.
+    // A broker answers a connection's requests in turn, and on a slow one the polls keep the shared
+    // connection busy.
     if queue.settings.cluster_state.is_slow() {
         queue.admin = Admin::connect(&queue.settings);
     }
     let last_count = LastCount::of(dlq);
-    query::answer(spec, recipient.as_ref(), &queue, &context.backlogs, &last_count, superseded, &context.edit_key).await
+    query::answer(
+        spec,
+        recipient.as_ref(),
+        &queue,
+        &context.backlogs,
+        &last_count,
+        superseded,
+        &context.edit_key,
+    )
+    .await
 }
 
-/// Resolves the queue even if it is not Ready, because a broken queue is the one that users want to inspect.
+/// Resolves the queue even if it is not Ready, because a broken queue is the one that users want to
+/// inspect.
 async fn resolve_queue(context: &Context, dlq: &dyn QueueResource) -> Result<Queue, QueryError> {
     let topic = dlq.queue_status().and_then(|status| status.topic.as_ref());
     let topic = topic.ok_or_else(|| not_ready(dlq, ready_message(dlq)))?;
     // The Secrets are read for each query, because a rotated password must apply at once.
-    let settings = context.connections.resolve(&context.client, dlq.queue_namespace(), dlq.kafka()).await;
+    let settings = context
+        .connections
+        .resolve(&context.client, dlq.queue_namespace(), dlq.kafka())
+        .await;
     let settings = settings.map_err(|error| not_ready(dlq, error.to_string()))?;
     Queue::resolve(dlq, topic.name.clone(), settings, context.services())
         .ok_or_else(|| not_ready(dlq, ready_message(dlq)))
@@ -263,7 +353,10 @@ fn timeout_error(
         return None;
     }
     let Some(cluster) = cluster else {
-        return Some(not_ready(dlq, "the Kubernetes API server did not return its connection settings in time".into()));
+        return Some(not_ready(
+            dlq,
+            "the Kubernetes API server did not return its connection settings in time".into(),
+        ));
     };
     // Readers retry a failed login, so that is the cause if one failed during the query.
     if let Some(error) = cluster.login_failure_within(elapsed) {
@@ -273,14 +366,24 @@ fn timeout_error(
         return None;
     }
     let limit = READ_TIMEOUT.as_secs();
-    Some(if is_slow { QueryError::KafkaSlow(limit) } else { QueryError::ReadTimeout(limit) })
+    Some(if is_slow {
+        QueryError::KafkaSlow(limit)
+    } else {
+        QueryError::ReadTimeout(limit)
+    })
 }
 
 fn ready_message(dlq: &dyn QueueResource) -> String {
     let ready = conditions::find(dlq.conditions(), conditions::READY);
-    ready.map_or("the operator has not checked it yet. Retry in a moment".into(), |ready| ready.message.clone())
+    ready.map_or(
+        "the operator has not checked it yet. Retry in a moment".into(),
+        |ready| ready.message.clone(),
+    )
 }
 
 fn not_ready(dlq: &dyn QueueResource, cause: String) -> QueryError {
-    QueryError::QueueNotReady { name: dlq.queue_name().into(), cause }
+    QueryError::QueueNotReady {
+        name: dlq.queue_name().into(),
+        cause,
+    }
 }

@@ -1,4 +1,5 @@
-//! The controllers of the two kinds of queue, and the service that counts the open messages of both.
+//! The controllers of the two kinds of queue, and the service that counts the open messages of
+//! both.
 
 pub(crate) mod common;
 mod consumer;
@@ -20,24 +21,34 @@ pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
     let share_queues = share_runner.objects();
     let consumer_runner = Runner::new(&context);
     let consumer_queues = consumer_runner.objects();
-    let queues = AllQueues { share: share_queues.stores.clone(), consumer: consumer_queues.stores.clone() };
+    let queues = AllQueues {
+        share: share_queues.stores.clone(),
+        consumer: consumer_queues.stores.clone(),
+    };
     let counts = CountService::new(outdated_sender, queues);
 
     context.metrics.watch_queues(share_queues.stores.clone());
-    let share = share::controller::Controller::new(context.clone(), share_queues.clone(), counts.clone());
+    let share =
+        share::controller::Controller::new(context.clone(), share_queues.clone(), counts.clone());
     let share = task::spawn(share_runner.run(Arc::new(share), shutdown.clone()));
 
-    context.metrics.watch_consumer_queues(consumer_queues.stores.clone());
+    context
+        .metrics
+        .watch_consumer_queues(consumer_queues.stores.clone());
     context.queues.set(share_queues, consumer_queues.clone());
-    let consumer = consumer::controller::Controller::new(context.clone(), consumer_queues, counts.clone());
+    let consumer =
+        consumer::controller::Controller::new(context.clone(), consumer_queues, counts.clone());
     let consumer = task::spawn(consumer_runner.run(Arc::new(consumer), shutdown));
 
     let enqueue_outdated = async {
         while let Some(queue) = outdated.recv().await {
-            context.queues.enqueue(queue.kind, &queue.namespace, &queue.name);
+            context
+                .queues
+                .enqueue(queue.kind, &queue.namespace, &queue.name);
         }
     };
-    // The polls keep running during the last reconciles, which may be waiting for a lock that one holds.
+    // The polls keep running during the last reconciles, which may be waiting for a lock that one
+    // holds.
     tokio::select! {
         _ = futures::future::join(share, consumer) => {}
         () = counts.poll(&context) => {}

@@ -1,4 +1,5 @@
-//! Lets other controllers read the caches of the queue controllers, so that they need no second watch.
+//! Lets other controllers read the caches of the queue controllers, so that they need no second
+//! watch.
 
 use super::runner::Objects;
 use crate::api::{AutoReplayState, ConsumerGroupDLQ, QueueKind, QueueResource, ShareGroupDLQ};
@@ -31,17 +32,27 @@ impl QueueCache {
     }
 
     /// Returns `None` unless the queue's status reports automatic replay.
-    pub fn auto_replay_state(&self, kind: QueueKind, namespace: &str, name: &str) -> Option<AutoReplayState> {
+    pub fn auto_replay_state(
+        &self,
+        kind: QueueKind,
+        namespace: &str,
+        name: &str,
+    ) -> Option<AutoReplayState> {
         let (share, consumer) = self.0.lock().clone();
-        let state = |queue: &dyn QueueResource| Some(queue.queue_status()?.auto_replay.as_ref()?.state);
+        let state =
+            |queue: &dyn QueueResource| Some(queue.queue_status()?.auto_replay.as_ref()?.state);
         match kind {
             QueueKind::ShareGroupDLQ => state(share.get(namespace, name)?.0.as_ref().ok()?),
             QueueKind::ConsumerGroupDLQ => state(consumer.get(namespace, name)?.0.as_ref().ok()?),
         }
     }
 
-    /// Returns copies of the matching queues. They are sorted, because a store's order varies between processes.
-    pub fn filter(&self, is_wanted: impl Fn(&dyn QueueResource) -> bool) -> Vec<Box<dyn QueueResource>> {
+    /// Returns copies of the matching queues. They are sorted, because a store's order varies
+    /// between processes.
+    pub fn filter(
+        &self,
+        is_wanted: impl Fn(&dyn QueueResource) -> bool,
+    ) -> Vec<Box<dyn QueueResource>> {
         let (share, consumer) = self.0.lock().clone();
         let mut found: Vec<Box<dyn QueueResource>> = Vec::new();
         for guarded in share.stores.iter().flat_map(Store::state) {
@@ -58,7 +69,9 @@ impl QueueCache {
                 found.push(Box::new(queue.clone()));
             }
         }
-        found.sort_by(|a, b| (a.queue_namespace(), a.queue_name()).cmp(&(b.queue_namespace(), b.queue_name())));
+        found.sort_by(|a, b| {
+            (a.queue_namespace(), a.queue_name()).cmp(&(b.queue_namespace(), b.queue_name()))
+        });
         found
     }
 }
@@ -66,7 +79,8 @@ impl QueueCache {
 impl Directory for QueueCache {
     fn find(&self, cluster_id: &str, group: &str, topics: &BTreeSet<String>) -> Vec<DeclaredQueue> {
         let queues = self.filter(|queue| {
-            topic_on(cluster_id, queue).is_some_and(|topic| queue.group_id() == group || topics.contains(topic))
+            topic_on(cluster_id, queue)
+                .is_some_and(|topic| queue.group_id() == group || topics.contains(topic))
         });
         let declared = queues.iter().filter_map(|queue| {
             Some(DeclaredQueue {
@@ -74,7 +88,10 @@ impl Directory for QueueCache {
                 reference: queue.dlq_ref(),
                 group: queue.group_id().into(),
                 topic: topic_on(cluster_id, queue.as_ref())?.into(),
-                format: queue.application().map(Format::of_application).unwrap_or_default(),
+                format: queue
+                    .application()
+                    .map(Format::of_application)
+                    .unwrap_or_default(),
             })
         });
         declared.collect()
@@ -87,5 +104,9 @@ fn topic_on<'q>(cluster_id: &str, queue: &'q dyn QueueResource) -> Option<&'q st
     if status.broker.as_ref()?.cluster_id.as_deref()? != cluster_id {
         return None;
     }
-    status.topic.as_ref().map(|topic| topic.name.as_str()).or(queue.declared_topic())
+    status
+        .topic
+        .as_ref()
+        .map(|topic| topic.name.as_str())
+        .or(queue.declared_topic())
 }

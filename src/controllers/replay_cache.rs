@@ -18,12 +18,21 @@ impl ReplayCache {
     }
 
     /// Applies `read` to each DLQReplay of a queue, in no particular order.
-    pub fn of_queue<T>(&self, namespace: &str, queue: &DlqRef, read: impl Fn(&DLQReplay) -> Option<T>) -> Vec<T> {
+    pub fn of_queue<T>(
+        &self,
+        namespace: &str,
+        queue: &DlqRef,
+        read: impl Fn(&DLQReplay) -> Option<T>,
+    ) -> Vec<T> {
         let refers = |replay: &DLQReplay| {
             replay.spec.dlq_ref == *queue && replay.metadata.namespace.as_deref() == Some(namespace)
         };
         let stores = self.0.lock().clone();
-        let replays = stores.iter().flat_map(|store| store.state_filter(|replay| replay.0.as_ref().is_ok_and(refers)));
-        replays.filter_map(|replay| read(replay.0.as_ref().ok()?)).collect()
+        let replays = stores
+            .iter()
+            .flat_map(|store| store.state_filter(|replay| replay.0.as_ref().is_ok_and(refers)));
+        replays
+            .filter_map(|replay| read(replay.0.as_ref().ok()?))
+            .collect()
     }
 }

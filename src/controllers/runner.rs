@@ -1,4 +1,5 @@
-//! Watches one kind of object and runs its reconciles, with the same backoff, error reporting and shutdown for every controller.
+//! Watches one kind of object and runs its reconciles, with the same backoff, error reporting and
+//! shutdown for every controller.
 
 mod objects;
 
@@ -44,20 +45,29 @@ pub trait Reconciler: Send + Sync + 'static {
     /// Whether an upgrade may install the kind after the operator.
     const IS_OPTIONAL: bool;
 
-    fn reconcile(&self, object: &Self::Object) -> impl Future<Output = Result<Action, ReconcileError>> + Send;
+    fn reconcile(
+        &self,
+        object: &Self::Object,
+    ) -> impl Future<Output = Result<Action, ReconcileError>> + Send;
 
     /// Called for each event of the watch with this number, once its store has the change.
     fn on_event(&self, _watch: usize, _event: &Event<Self::Object>) {}
 
     /// Returns when to retry after an error, given the object's backoff.
-    fn on_error(&self, _object: &Self::Object, _error: &ReconcileError, backoff: Duration) -> Duration {
+    fn on_error(
+        &self,
+        _object: &Self::Object,
+        _error: &ReconcileError,
+        backoff: Duration,
+    ) -> Duration {
         backoff
     }
 
     /// Frees the state of a deleted object.
     fn forget(&self, _namespace: &str, _name: &str) {}
 
-    /// While this is true, the runner is polled on a timer instead of on every wake, because each poll visits all running reconciles.
+    /// While this is true, the runner is polled on a timer instead of on every wake, because each
+    /// poll visits all running reconciles.
     fn is_busy(&self) -> bool {
         false
     }
@@ -85,9 +95,18 @@ impl<R: Reconciler> Runner<R> {
             let (store, writer) = reflector::store();
             let (trigger, requests) = mpsc::unbounded_channel();
             objects.add_watch(store, trigger);
-            watches.push(Watch { number, api, writer, requests });
+            watches.push(Watch {
+                number,
+                api,
+                writer,
+                requests,
+            });
         }
-        Self { context: context.clone(), objects: Arc::new(objects), watches }
+        Self {
+            context: context.clone(),
+            objects: Arc::new(objects),
+            watches,
+        }
     }
 
     pub fn objects(&self) -> Arc<Objects<R::Object>> {
@@ -96,8 +115,18 @@ impl<R: Reconciler> Runner<R> {
 
     /// Runs until `shutdown`, then finishes the reconciles in flight.
     pub async fn run(self, reconciler: Arc<R>, shutdown: CancellationToken) {
-        let running = Arc::new(Running { context: self.context, objects: self.objects, reconciler, shutdown });
-        join_all(self.watches.into_iter().map(|watch| running.clone().run_watch(watch))).await;
+        let running = Arc::new(Running {
+            context: self.context,
+            objects: self.objects,
+            reconciler,
+            shutdown,
+        });
+        join_all(
+            self.watches
+                .into_iter()
+                .map(|watch| running.clone().run_watch(watch)),
+        )
+        .await;
     }
 }
 
@@ -109,18 +138,34 @@ struct Running<R: Reconciler> {
 }
 
 impl<R: Reconciler> Running<R> {
-    async fn run_watch(self: Arc<Self>, Watch { number, api, writer, mut requests }: Watch<R::Object>) {
+    async fn run_watch(
+        self: Arc<Self>,
+        Watch {
+            number,
+            api,
+            writer,
+            mut requests,
+        }: Watch<R::Object>,
+    ) {
         let store = writer.as_reader();
-        let changes =
-            self.changes(number, api, writer).take_until(self.shutdown.cancelled()).map(|changed| match changed {
+        let changes = self
+            .changes(number, api, writer)
+            .take_until(self.shutdown.cancelled())
+            .map(|changed| match changed {
                 Ok(object) => self.objects.enqueue(number, ObjectRef::from_obj(&object)),
-                Err(error) => self.context.report_watch_error(R::Object::CONTROLLER, &error),
+                Err(error) => self
+                    .context
+                    .report_watch_error(R::Object::CONTROLLER, &error),
             });
-        let requests = stream::poll_fn(move |task| requests.poll_recv(task)).map(Ok::<_, Infallible>);
+        let requests =
+            stream::poll_fn(move |task| requests.poll_recv(task)).map(Ok::<_, Infallible>);
         let results = applier(
-            // kube polls every running reconcile whenever one of them wakes, so each gets its own task. Without `unconstrained`,
-            // the pending ones would use up the cooperative budget before it reaches a ready one.
-            |object, running: Arc<Self>| unconstrained(task::spawn(running.reconcile(object))).map(Ok::<_, Infallible>),
+            // kube polls every running reconcile whenever one of them wakes, so each gets its own
+            // task. Without `unconstrained`, the pending ones would use up the cooperative budget
+            // before it reaches a ready one.
+            |object, running: Arc<Self>| {
+                unconstrained(task::spawn(running.reconcile(object))).map(Ok::<_, Infallible>)
+            },
             |_, never, _| match *never {},
             self.clone(),
             store.clone(),
@@ -134,7 +179,8 @@ impl<R: Reconciler> Running<R> {
                 self.reconciler.forget(namespace, &deleted.name);
             }
         });
-        // kube waits for the first list even after a shutdown, and it never arrives if the kind is not installed.
+        // kube waits for the first list even after a shutdown, and it never arrives if the kind is
+        // not installed.
         let shutdown_before_first_list = async {
             self.shutdown.cancelled().await;
             if matches!(store.wait_until_ready().now_or_never(), Some(Ok(()))) {
@@ -143,7 +189,10 @@ impl<R: Reconciler> Running<R> {
         };
         // The watch is polled separately from the reconciles because it yields one event at a time.
         let work = async {
-            tokio::join!(changes.collect::<()>(), throttled(results.collect::<()>(), || self.reconciler.is_busy()))
+            tokio::join!(
+                changes.collect::<()>(),
+                throttled(results.collect::<()>(), || self.reconciler.is_busy())
+            )
         };
         tokio::select! {
             _ = work => {}
@@ -158,30 +207,42 @@ impl<R: Reconciler> Running<R> {
         api: Api<R::Object>,
         writer: Writer<R::Object>,
     ) -> BoxStream<'_, watcher::Result<R::Object>> {
-        let events =
-            if R::IS_OPTIONAL { watch_when_installed(api).boxed() } else { watcher(api, watch_config()).boxed() };
+        let events = if R::IS_OPTIONAL {
+            watch_when_installed(api).boxed()
+        } else {
+            watcher(api, watch_config()).boxed()
+        };
         let changes = events
             .default_backoff()
             .modify(|object| object.meta_mut().managed_fields = None)
             .reflect(writer)
-            .map_ok(move |event| stream::iter(self.stored_objects(watch, event)).map(Arc::unwrap_or_clone).map(Ok))
+            .map_ok(move |event| {
+                stream::iter(self.stored_objects(watch, event))
+                    .map(Arc::unwrap_or_clone)
+                    .map(Ok)
+            })
             .try_flatten();
         if R::IGNORES_STATUS {
             return changes
-                .predicate_filter(predicates::generation.combine(predicates::annotations), Default::default())
+                .predicate_filter(
+                    predicates::generation.combine(predicates::annotations),
+                    Default::default(),
+                )
                 .boxed();
         }
         changes.boxed()
     }
 
-    /// Returns the objects that the event added to the store. A list reaches the store only with its last page. A reconcile
-    /// requested before that would not find a new object and would never be retried.
+    /// Returns the objects that the event added to the store. A list reaches the store only with
+    /// its last page. A reconcile requested before that would not find a new object and would never
+    /// be retried.
     fn stored_objects(&self, watch: usize, event: Event<R::Object>) -> Vec<Arc<R::Object>> {
         self.reconciler.on_event(watch, &event);
         match event {
             Event::Apply(object) => return vec![Arc::new(object)],
             Event::InitDone => return self.objects.list(watch),
-            // This reconcile finds no object, so the state is freed after any reconcile that is still running.
+            // This reconcile finds no object, so the state is freed after any reconcile that is
+            // still running.
             Event::Delete(object) => self.objects.enqueue(watch, ObjectRef::from_obj(&object)),
             Event::Init | Event::InitApply(_) => {}
         }
@@ -190,13 +251,16 @@ impl<R: Reconciler> Running<R> {
 
     async fn reconcile(self: Arc<Self>, object: Arc<R::Object>) -> Action {
         let controller = R::Object::CONTROLLER;
-        let delay = match supervise(&self.context, &*object, self.reconciler.reconcile(&object)).await {
+        let delay = match supervise(&self.context, &*object, self.reconciler.reconcile(&object))
+            .await
+        {
             Some(Ok(action)) => return action,
             Some(Err(error)) if error.is_outdated() => return Action::requeue(CONFLICT_DELAY),
             Some(Err(error)) => {
                 tracing::warn!(%error, "reconcile failed, retrying");
                 self.context.metrics.failed(controller, error.kind());
-                self.reconciler.on_error(&object, &error, self.objects.backoff.next_delay(&*object))
+                self.reconciler
+                    .on_error(&object, &error, self.objects.backoff.next_delay(&*object))
             }
             None => self.objects.backoff.next_delay(&*object),
         };
@@ -208,7 +272,11 @@ impl<R: Reconciler> Running<R> {
 async fn throttled(runner: impl Future<Output = ()>, is_busy: impl Fn() -> bool) {
     let mut runner = pin!(unconstrained(runner));
     while futures::poll!(&mut runner).is_pending() {
-        if is_busy() { tokio::time::sleep(BUSY_POLL_INTERVAL).await } else { futures::pending!() }
+        if is_busy() {
+            tokio::time::sleep(BUSY_POLL_INTERVAL).await
+        } else {
+            futures::pending!()
+        }
     }
 }
 

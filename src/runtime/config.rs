@@ -39,7 +39,8 @@ pub struct Config {
     /// Prefix of the transactional IDs that replays use. It cannot change once a queue has replayed
     #[arg(long, env = "REDRIVE_TRANSACTIONAL_ID_PREFIX", default_value = DEFAULT_TRANSACTIONAL_ID_PREFIX, value_parser = topic)]
     pub transactional_id_prefix: String,
-    /// Audiences for which a queue may have a ServiceAccount token issued as its OAuth client assertion, separated by commas
+    /// Audiences for which a queue may have a ServiceAccount token issued as its OAuth client
+    /// assertion, separated by commas
     #[arg(long, env = "REDRIVE_ASSERTION_AUDIENCES", default_value = "api://AzureADTokenExchange", value_delimiter = ',', value_parser = audience)]
     pub assertion_audiences: Vec<String>,
     /// URL of AWS STS, such as a VPC endpoint. Default: that of each queue's region
@@ -54,7 +55,8 @@ pub struct Config {
     /// Maximum decompressed size of one record batch, in MiB. Raise the memory limit along with it
     #[arg(long, env = "REDRIVE_MAX_UNPACKED_MIB", default_value_t = DEFAULT_MAX_DECOMPRESSED_MIB, value_parser = clap::value_parser!(u16).range(8..=1024))]
     pub max_unpacked_mib: u16,
-    /// Listen address for /healthz, /readyz and /metrics. Default: port 8080 on all IPv4 and IPv6 addresses
+    /// Listen address for /healthz, /readyz and /metrics. Default: port 8080 on all IPv4 and IPv6
+    /// addresses
     #[arg(long, env = "REDRIVE_LISTEN", default_value = "[::]:8080")]
     pub listen: SocketAddr,
     /// Format of the log on stderr
@@ -78,7 +80,10 @@ fn topic(text: &str) -> Result<String, &'static str> {
 
 fn topic_prefix(text: &str) -> Result<String, &'static str> {
     let text = text.trim();
-    let is_legal = text.len() <= 249 && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+    let is_legal = text.len() <= 249
+        && text
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
     if !is_legal {
         return Err("a topic name may have up to 249 letters, digits, '.', '_' and '-'");
     }
@@ -97,7 +102,9 @@ fn lease_name(text: &str) -> Result<String, &'static str> {
 fn audience(text: &str) -> Result<String, &'static str> {
     match text.trim() {
         "" => Err("an audience is empty"),
-        audience if audience.contains("kubernetes.default") => Err("this audience is the API server's own"),
+        audience if audience.contains("kubernetes.default") => {
+            Err("this audience is the API server's own")
+        }
         audience => Ok(audience.into()),
     }
 }

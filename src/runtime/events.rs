@@ -1,8 +1,9 @@
 //! Publishes Kubernetes Events, which users see in `kubectl describe` and `kubectl events`.
 //!
-//! An identical warning for the same object within six minutes increments that Event's series instead of creating another Event.
-//! A background task writes Events one at a time, so reconciles never wait for them. Status writes go first, because the API server
-//! is the bottleneck when many objects change.
+//! An identical warning for the same object within six minutes increments that Event's series
+//! instead of creating another Event. A background task writes Events one at a time, so reconciles
+//! never wait for them. Status writes go first, because the API server is the bottleneck when many
+//! objects change.
 
 use super::Metrics;
 use k8s_openapi::api::core::v1::ObjectReference;
@@ -40,7 +41,8 @@ pub struct StatusWriteGuard(watch::Sender<usize>);
 
 impl Drop for StatusWriteGuard {
     fn drop(&mut self) {
-        self.0.send_modify(|pending_statuses| *pending_statuses -= 1);
+        self.0
+            .send_modify(|pending_statuses| *pending_statuses -= 1);
     }
 }
 
@@ -61,17 +63,35 @@ struct QueuedEvent {
 impl Events {
     /// Starts the writer task, so it needs a tokio runtime. `identity` names this operator replica.
     pub fn new(client: Client, identity: &str, metrics: Metrics) -> Self {
-        let reporter = Reporter { controller: "redrive.dev/operator".into(), instance: Some(identity.into()) };
+        let reporter = Reporter {
+            controller: "redrive.dev/operator".into(),
+            instance: Some(identity.into()),
+        };
         let (queue, tasks) = mpsc::channel(MAX_QUEUED);
         let (pending_statuses, pending_receiver) = watch::channel(0);
-        let recorders = Recorders { client, reporter, warnings: HashMap::new() };
-        redrive_core::task::spawn(write_all(recorders, tasks, pending_receiver, metrics.clone())).detach();
-        Self { queue, pending_statuses, metrics }
+        let recorders = Recorders {
+            client,
+            reporter,
+            warnings: HashMap::new(),
+        };
+        redrive_core::task::spawn(write_all(
+            recorders,
+            tasks,
+            pending_receiver,
+            metrics.clone(),
+        ))
+        .detach();
+        Self {
+            queue,
+            pending_statuses,
+            metrics,
+        }
     }
 
     /// Delays Events until the returned guard is dropped.
     pub fn delay_for_status_write(&self) -> StatusWriteGuard {
-        self.pending_statuses.send_modify(|pending_statuses| *pending_statuses += 1);
+        self.pending_statuses
+            .send_modify(|pending_statuses| *pending_statuses += 1);
         StatusWriteGuard(self.pending_statuses.clone())
     }
 
@@ -89,20 +109,52 @@ impl Events {
         }
     }
 
-    /// Publishes a Normal Event. `reason` and `action` are CamelCase words, and `note` is a sentence.
-    pub fn normal(&self, object: &ObjectReference, reason: &str, action: &str, note: impl Into<String>) {
+    /// Publishes a Normal Event. `reason` and `action` are CamelCase words, and `note` is a
+    /// sentence.
+    pub fn normal(
+        &self,
+        object: &ObjectReference,
+        reason: &str,
+        action: &str,
+        note: impl Into<String>,
+    ) {
         self.publish((EventType::Normal, ""), object, reason, action, note.into());
     }
 
     /// Publishes a Warning Event.
-    pub fn warning(&self, object: &ObjectReference, reason: &str, action: &str, note: impl Into<String>) {
+    pub fn warning(
+        &self,
+        object: &ObjectReference,
+        reason: &str,
+        action: &str,
+        note: impl Into<String>,
+    ) {
         let note = note.into();
-        self.publish((EventType::Warning, &note), object, reason, action, note.clone());
+        self.publish(
+            (EventType::Warning, &note),
+            object,
+            reason,
+            action,
+            note.clone(),
+        );
     }
 
-    /// Publishes a recurring warning whose note varies. All of them count toward one series, which keeps the first note.
-    pub fn recurring_warning(&self, object: &ObjectReference, reason: &str, action: &str, note: impl Into<String>) {
-        self.publish((EventType::Warning, reason), object, reason, action, note.into());
+    /// Publishes a recurring warning whose note varies. All of them count toward one series, which
+    /// keeps the first note.
+    pub fn recurring_warning(
+        &self,
+        object: &ObjectReference,
+        reason: &str,
+        action: &str,
+        note: impl Into<String>,
+    ) {
+        self.publish(
+            (EventType::Warning, reason),
+            object,
+            reason,
+            action,
+            note.into(),
+        );
     }
 
     /// Warnings with the same `series` key are aggregated.
@@ -115,10 +167,25 @@ impl Events {
         note: String,
     ) {
         let note = Some(truncated(note));
-        let event = Event { type_, reason: reason.into(), note, action: action.into(), secondary: None };
+        let event = Event {
+            type_,
+            reason: reason.into(),
+            note,
+            action: action.into(),
+            secondary: None,
+        };
         let deadline = Instant::now() + MAX_DELAY;
-        let queued = QueuedEvent { event, series: series.to_owned(), object: object.clone(), deadline };
-        if self.queue.try_send(Task::Publish(Box::new(queued))).is_err() {
+        let queued = QueuedEvent {
+            event,
+            series: series.to_owned(),
+            object: object.clone(),
+            deadline,
+        };
+        if self
+            .queue
+            .try_send(Task::Publish(Box::new(queued)))
+            .is_err()
+        {
             report_dropped(&self.metrics, reason, object, "the queue is full");
         }
     }
@@ -127,13 +194,22 @@ impl Events {
 struct Recorders {
     client: Client,
     reporter: Reporter,
-    /// One recorder per series, because a recorder aggregates its recent Events and keeps only the first note.
+    /// One recorder per series, because a recorder aggregates its recent Events and keeps only the
+    /// first note.
     warnings: HashMap<String, Recorder>,
 }
 
 impl Recorders {
     /// Normal Events are never aggregated, so each gets a new recorder.
-    async fn publish(&mut self, QueuedEvent { event, series, object, .. }: &QueuedEvent) -> Result<(), kube::Error> {
+    async fn publish(
+        &mut self,
+        QueuedEvent {
+            event,
+            series,
+            object,
+            ..
+        }: &QueuedEvent,
+    ) -> Result<(), kube::Error> {
         let recorder = || Recorder::new(self.client.clone(), self.reporter.clone());
         if event.type_ == EventType::Normal {
             return recorder().publish(event, object).await;
@@ -141,7 +217,11 @@ impl Recorders {
         if self.warnings.len() >= MAX_SERIES {
             self.warnings.clear();
         }
-        self.warnings.entry(series.clone()).or_insert_with(recorder).publish(event, object).await
+        self.warnings
+            .entry(series.clone())
+            .or_insert_with(recorder)
+            .publish(event, object)
+            .await
     }
 }
 
@@ -155,9 +235,11 @@ async fn write_all(
         match task {
             Task::Publish(queued) => {
                 // A timeout is fine: status writes may delay an Event, but must not drop it.
-                let _ =
-                    timeout_at(queued.deadline, pending_statuses.wait_for(|pending_statuses| *pending_statuses == 0))
-                        .await;
+                let _ = timeout_at(
+                    queued.deadline,
+                    pending_statuses.wait_for(|pending_statuses| *pending_statuses == 0),
+                )
+                .await;
                 write(&mut recorders, &queued, &metrics).await;
             }
             // The caller may have timed out already.
@@ -172,13 +254,23 @@ async fn write(recorders: &mut Recorders, queued: &QueuedEvent, metrics: &Metric
     match timeout(WRITE_TIMEOUT, recorders.publish(queued)).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => report_dropped(metrics, &event.reason, object, &error.to_string()),
-        Err(_) => report_dropped(metrics, &event.reason, object, &format!("no response within {WRITE_TIMEOUT:?}")),
+        Err(_) => report_dropped(
+            metrics,
+            &event.reason,
+            object,
+            &format!("no response within {WRITE_TIMEOUT:?}"),
+        ),
     }
 }
 
 fn report_dropped(metrics: &Metrics, reason: &str, object: &ObjectReference, cause: &str) {
     metrics.failed("events", "PublishEvent");
-    tracing::warn!(cause, reason, object = object.name, "an Event could not be written");
+    tracing::warn!(
+        cause,
+        reason,
+        object = object.name,
+        "an Event could not be written"
+    );
 }
 
 fn truncated(mut note: String) -> String {

@@ -1,7 +1,8 @@
 //! Serves /healthz, /readyz and /metrics.
 //!
-//! A replica is ready when the CRDs exist and the API server has responded recently, whether or not it is the leader. Kafka is not
-//! checked, because an outage of one cluster would then take the operator away from all the others.
+//! A replica is ready when the CRDs exist and the API server has responded recently, whether or not
+//! it is the leader. Kafka is not checked, because an outage of one cluster would then take the
+//! operator away from all the others.
 
 use super::Metrics;
 use axum::Router;
@@ -31,7 +32,11 @@ pub struct Health {
 impl Health {
     /// The replica becomes unready when the API server has not responded for `timeout`.
     pub fn new(timeout: Duration) -> Self {
-        Self { list_errors: Arc::default(), last_response: Arc::default(), timeout }
+        Self {
+            list_errors: Arc::default(),
+            last_response: Arc::default(),
+            timeout,
+        }
     }
 
     /// Records why objects of `kind` can't be listed yet, or `None` once they can.
@@ -88,7 +93,10 @@ async fn readyz(State(state): State<AppState>) -> (StatusCode, String) {
 }
 
 async fn scrape(State(state): State<AppState>) -> Response {
-    let content_type = [(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")];
+    let content_type = [(
+        header::CONTENT_TYPE,
+        "application/openmetrics-text; version=1.0.0; charset=utf-8",
+    )];
     match state.metrics.encode() {
         Ok(body) => (content_type, body).into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
@@ -107,8 +115,14 @@ mod tests {
         assert_eq!(health.unready_reason().as_deref(), Some("no such kind"));
         health.set_list_error("DLQReplay", None);
         assert_eq!(health.unready_reason(), None);
-        let timed_out = Health { timeout: Duration::ZERO, ..health };
+        let timed_out = Health {
+            timeout: Duration::ZERO,
+            ..health
+        };
         std::thread::sleep(Duration::from_millis(5));
-        assert_eq!(timed_out.unready_reason().as_deref(), Some("the API server is not responding"));
+        assert_eq!(
+            timed_out.unready_reason().as_deref(),
+            Some("the API server is not responding")
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! Waits for a kind that an upgrade may install after the operator. The other controllers must keep working meanwhile.
+//! Waits for a kind that an upgrade may install after the operator. The other controllers must keep
+//! working meanwhile.
 
 use super::watch_config;
 use futures::{Stream, StreamExt, stream};

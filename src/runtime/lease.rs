@@ -1,11 +1,13 @@
 //! Leader election with a `coordination.k8s.io/v1` Lease.
 //!
-//! This is hand-written because the sending protocol needs two things that no crate for kube exposes: the term (`leaseTransitions`,
-//! which rises with every new holder), and a local deadline that is certain to pass before another replica takes over. The leader
-//! counts from *before* it sent a renewal, and stops after two thirds of the lease duration. Other replicas count the full duration
-//! from *after* they saw the renewal, on their own clocks. Clocks are never compared.
+//! This is hand-written because the sending protocol needs two things that no crate for kube
+//! exposes: the term (`leaseTransitions`, which rises with every new holder), and a local deadline
+//! that is certain to pass before another replica takes over. The leader counts from *before* it
+//! sent a renewal, and stops after two thirds of the lease duration. Other replicas count the full
+//! duration from *after* they saw the renewal, on their own clocks. Clocks are never compared.
 //!
-//! Every write carries the resourceVersion that it is based on, so one of two concurrent writers gets a conflict.
+//! Every write carries the resourceVersion that it is based on, so one of two concurrent writers
+//! gets a conflict.
 
 use super::health::Health;
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
@@ -96,7 +98,10 @@ impl Candidate {
         }
     }
 
-    async fn attempt(&self, observed: &mut Option<Observation>) -> Result<Option<Term<'_>>, LeaseError> {
+    async fn attempt(
+        &self,
+        observed: &mut Option<Observation>,
+    ) -> Result<Option<Term<'_>>, LeaseError> {
         let current = self.read().await?;
         let next = next_action(current.as_ref(), observed, boot_time(), self.duration);
         let lease = match next {
@@ -106,8 +111,14 @@ impl Candidate {
         };
         let sent_at = boot_time();
         let written = match next {
-            Action::Create => self.write(self.api.create(&PostParams::default(), &lease)).await,
-            _ => self.write(self.api.replace(&self.name, &PostParams::default(), &lease)).await,
+            Action::Create => {
+                self.write(self.api.create(&PostParams::default(), &lease))
+                    .await
+            }
+            _ => {
+                self.write(self.api.replace(&self.name, &PostParams::default(), &lease))
+                    .await
+            }
         };
         match written {
             Ok(lease) => Ok(Some(Term::new(self, lease, sent_at))),
@@ -122,20 +133,27 @@ impl Candidate {
 
     async fn read(&self) -> Result<Option<Lease>, LeaseError> {
         let read = timeout(self.request_timeout(), self.api.get_opt(&self.name)).await;
-        let lease = read.map_err(|_| LeaseError::Timeout(self.request_timeout()))?.map_err(LeaseError::ReadFailed)?;
+        let lease = read
+            .map_err(|_| LeaseError::Timeout(self.request_timeout()))?
+            .map_err(LeaseError::ReadFailed)?;
         self.health.saw_api_server();
         Ok(lease)
     }
 
-    async fn write(&self, request: impl Future<Output = kube::Result<Lease>>) -> Result<Lease, LeaseError> {
+    async fn write(
+        &self,
+        request: impl Future<Output = kube::Result<Lease>>,
+    ) -> Result<Lease, LeaseError> {
         let response = timeout(self.request_timeout(), request).await;
-        let lease =
-            response.map_err(|_| LeaseError::Timeout(self.request_timeout()))?.map_err(LeaseError::WriteFailed)?;
+        let lease = response
+            .map_err(|_| LeaseError::Timeout(self.request_timeout()))?
+            .map_err(LeaseError::WriteFailed)?;
         self.health.saw_api_server();
         Ok(lease)
     }
 
-    /// Returns the lease with this replica as the holder of a new term. Fields set by other clients are kept.
+    /// Returns the lease with this replica as the holder of a new term. Fields set by other clients
+    /// are kept.
     fn claimed(&self, mut lease: Lease) -> Lease {
         let now = Some(MicroTime(jiff::Timestamp::now()));
         let term = transitions(&lease) + 1;
@@ -172,8 +190,8 @@ fn transitions(lease: &Lease) -> i32 {
     spec(lease).lease_transitions.unwrap_or(0)
 }
 
-/// A held lease may be taken once it has been unchanged for its full duration. That also applies if it names this replica, because an
-/// earlier process with the same identity may still be running.
+/// A held lease may be taken once it has been unchanged for its full duration. That also applies if
+/// it names this replica, because an earlier process with the same identity may still be running.
 fn next_action(
     lease: Option<&Lease>,
     observed: &mut Option<Observation>,
@@ -181,12 +199,18 @@ fn next_action(
     own_duration: Duration,
 ) -> Action {
     let Some(lease) = lease else {
-        let Some(previous) = observed else { return Action::Create };
+        let Some(previous) = observed else {
+            return Action::Create;
+        };
         // The lease was deleted, and its holder may not have noticed yet.
         if previous.resource_version.take().is_some() {
             previous.since = now;
         }
-        return if now.saturating_sub(previous.since) < previous.duration { Action::Wait } else { Action::Create };
+        return if now.saturating_sub(previous.since) < previous.duration {
+            Action::Wait
+        } else {
+            Action::Create
+        };
     };
     let spec = spec(lease);
     if spec.holder_identity.as_deref().unwrap_or("").is_empty() {
@@ -197,10 +221,23 @@ fn next_action(
         Some(previous) if previous.resource_version == resource_version => previous.since,
         _ => now,
     };
-    let holder_duration = Duration::from_secs(spec.lease_duration_seconds.unwrap_or(0).unsigned_abs().into());
+    let holder_duration = Duration::from_secs(
+        spec.lease_duration_seconds
+            .unwrap_or(0)
+            .unsigned_abs()
+            .into(),
+    );
     let duration = holder_duration.max(own_duration);
-    *observed = Some(Observation { resource_version, since, duration });
-    if now.saturating_sub(since) < duration { Action::Wait } else { Action::TakeOver }
+    *observed = Some(Observation {
+        resource_version,
+        since,
+        duration,
+    });
+    if now.saturating_sub(since) < duration {
+        Action::Wait
+    } else {
+        Action::TakeOver
+    }
 }
 
 /// The lease while this replica holds it.
@@ -212,11 +249,25 @@ pub struct Term<'a> {
 
 impl<'a> Term<'a> {
     fn new(candidate: &'a Candidate, lease: Lease, sent_at: Duration) -> Self {
-        let Candidate { namespace, name, identity, .. } = candidate;
+        let Candidate {
+            namespace,
+            name,
+            identity,
+            ..
+        } = candidate;
         let installation = format!("{namespace}/{name}/{}", lease.uid().unwrap_or_default());
         let term = u64::from(transitions(&lease).unsigned_abs());
-        let leadership = Leadership::new(identity, &installation, term, sent_at + candidate.validity());
-        Self { candidate, lease, leadership }
+        let leadership = Leadership::new(
+            identity,
+            &installation,
+            term,
+            sent_at + candidate.validity(),
+        );
+        Self {
+            candidate,
+            lease,
+            leadership,
+        }
     }
 
     pub fn leadership(&self) -> Leadership {
@@ -250,14 +301,19 @@ impl<'a> Term<'a> {
         let mut lease = self.lease.clone();
         lease.spec.get_or_insert_default().renew_time = Some(MicroTime(jiff::Timestamp::now()));
         let api = &self.candidate.api;
-        match self.candidate.write(api.replace(&self.candidate.name, &PostParams::default(), &lease)).await {
+        match self
+            .candidate
+            .write(api.replace(&self.candidate.name, &PostParams::default(), &lease))
+            .await
+        {
             Ok(lease) => {
                 self.lease = lease;
                 self.leadership.extend(sent_at + self.candidate.validity());
                 Ok(())
             }
             Err(error) => {
-                // The write may have succeeded, or another client may have annotated the lease, so reread it before retrying.
+                // The write may have succeeded, or another client may have annotated the lease, so
+                // reread it before retrying.
                 self.refresh().await?;
                 Err(error)
             }
@@ -268,9 +324,14 @@ impl<'a> Term<'a> {
         let lease = self.candidate.read().await?.unwrap_or_default();
         let cached = spec(&self.lease);
         let current = spec(&lease);
-        if (&cached.holder_identity, cached.lease_transitions) != (&current.holder_identity, current.lease_transitions)
+        if (&cached.holder_identity, cached.lease_transitions)
+            != (&current.holder_identity, current.lease_transitions)
         {
-            return Err(LeaseError::Lost(current.holder_identity.unwrap_or_else(|| "no replica".into())));
+            return Err(LeaseError::Lost(
+                current
+                    .holder_identity
+                    .unwrap_or_else(|| "no replica".into()),
+            ));
         }
         self.lease = lease;
         Ok(())
@@ -292,7 +353,10 @@ impl<'a> Term<'a> {
         let mut lease = self.lease.clone();
         lease.spec.get_or_insert_default().holder_identity = Some(String::new());
         let api = &self.candidate.api;
-        self.candidate.write(api.replace(&self.candidate.name, &PostParams::default(), &lease)).await.map(drop)
+        self.candidate
+            .write(api.replace(&self.candidate.name, &PostParams::default(), &lease))
+            .await
+            .map(drop)
     }
 }
 
@@ -304,14 +368,20 @@ mod tests {
     const DURATION: Duration = Duration::from_secs(15);
 
     fn held(by: &str, version: &str, seconds: i32) -> Lease {
-        let metadata = ObjectMeta { resource_version: Some(version.into()), ..Default::default() };
+        let metadata = ObjectMeta {
+            resource_version: Some(version.into()),
+            ..Default::default()
+        };
         let spec = LeaseSpec {
             holder_identity: Some(by.into()),
             lease_duration_seconds: Some(seconds),
             lease_transitions: Some(4),
             ..Default::default()
         };
-        Lease { metadata, spec: Some(spec) }
+        Lease {
+            metadata,
+            spec: Some(spec),
+        }
     }
 
     fn at(seconds: u64) -> Duration {
@@ -321,27 +391,59 @@ mod tests {
     #[test]
     fn missing_or_released_lease_is_acquired_at_once() {
         let mut observed = None;
-        assert_eq!(next_action(None, &mut observed, at(5), DURATION), Action::Create);
-        assert_eq!(next_action(Some(&held("", "1", 15)), &mut observed, at(5), DURATION), Action::TakeOver);
-        assert_eq!(next_action(Some(&Lease::default()), &mut observed, at(5), DURATION), Action::TakeOver);
+        assert_eq!(
+            next_action(None, &mut observed, at(5), DURATION),
+            Action::Create
+        );
+        assert_eq!(
+            next_action(Some(&held("", "1", 15)), &mut observed, at(5), DURATION),
+            Action::TakeOver
+        );
+        assert_eq!(
+            next_action(Some(&Lease::default()), &mut observed, at(5), DURATION),
+            Action::TakeOver
+        );
     }
 
     #[test]
     fn deleted_lease_is_recreated_after_it_expires() {
         let mut observed = None;
-        assert_eq!(next_action(Some(&held("b", "1", 15)), &mut observed, at(0), DURATION), Action::Wait);
-        assert_eq!(next_action(None, &mut observed, at(20), DURATION), Action::Wait);
-        assert_eq!(next_action(None, &mut observed, at(34), DURATION), Action::Wait);
-        assert_eq!(next_action(None, &mut observed, at(35), DURATION), Action::Create);
+        assert_eq!(
+            next_action(Some(&held("b", "1", 15)), &mut observed, at(0), DURATION),
+            Action::Wait
+        );
+        assert_eq!(
+            next_action(None, &mut observed, at(20), DURATION),
+            Action::Wait
+        );
+        assert_eq!(
+            next_action(None, &mut observed, at(34), DURATION),
+            Action::Wait
+        );
+        assert_eq!(
+            next_action(None, &mut observed, at(35), DURATION),
+            Action::Create
+        );
     }
 
     #[test]
     fn held_lease_is_taken_only_after_it_expires() {
         let mut observed = None;
-        let mut action = |version, now| next_action(Some(&held("b", version, 15)), &mut observed, at(now), DURATION);
+        let mut action = |version, now| {
+            next_action(
+                Some(&held("b", version, 15)),
+                &mut observed,
+                at(now),
+                DURATION,
+            )
+        };
         assert_eq!(action("1", 100), Action::Wait);
         assert_eq!(action("1", 114), Action::Wait);
-        assert_eq!(action("2", 115), Action::Wait, "a renewal restarts the wait");
+        assert_eq!(
+            action("2", 115),
+            Action::Wait,
+            "a renewal restarts the wait"
+        );
         assert_eq!(action("2", 129), Action::Wait);
         assert_eq!(action("2", 130), Action::TakeOver);
     }
@@ -350,17 +452,35 @@ mod tests {
     fn longer_duration_applies() {
         let mut observed = None;
         let lease = held("b", "1", 60);
-        assert_eq!(next_action(Some(&lease), &mut observed, at(0), DURATION), Action::Wait);
-        assert_eq!(next_action(Some(&lease), &mut observed, at(59), DURATION), Action::Wait);
-        assert_eq!(next_action(Some(&lease), &mut observed, at(60), DURATION), Action::TakeOver);
+        assert_eq!(
+            next_action(Some(&lease), &mut observed, at(0), DURATION),
+            Action::Wait
+        );
+        assert_eq!(
+            next_action(Some(&lease), &mut observed, at(59), DURATION),
+            Action::Wait
+        );
+        assert_eq!(
+            next_action(Some(&lease), &mut observed, at(60), DURATION),
+            Action::TakeOver
+        );
         let (mut observed, lease) = (None, held("b", "1", 1));
-        assert_eq!(next_action(Some(&lease), &mut observed, at(0), DURATION), Action::Wait);
-        assert_eq!(next_action(Some(&lease), &mut observed, at(14), DURATION), Action::Wait);
+        assert_eq!(
+            next_action(Some(&lease), &mut observed, at(0), DURATION),
+            Action::Wait
+        );
+        assert_eq!(
+            next_action(Some(&lease), &mut observed, at(14), DURATION),
+            Action::Wait
+        );
     }
 
     #[test]
     fn lease_with_own_identity_must_expire_too() {
         let mut observed = None;
-        assert_eq!(next_action(Some(&held("own", "1", 15)), &mut observed, at(0), DURATION), Action::Wait);
+        assert_eq!(
+            next_action(Some(&held("own", "1", 15)), &mut observed, at(0), DURATION),
+            Action::Wait
+        );
     }
 }

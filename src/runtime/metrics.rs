@@ -74,19 +74,59 @@ impl Default for Metrics {
         let objects = Objects::default();
         registry.register_collector(Box::new(objects.clone()));
         Self {
-            reconciles: register(&mut registry, "reconciles", "Reconciles, by controller and outcome"),
+            reconciles: register(
+                &mut registry,
+                "reconciles",
+                "Reconciles, by controller and outcome",
+            ),
             errors: register(&mut registry, "errors", "Errors, by controller and kind"),
             sent: register(&mut registry, "messages_sent", "Messages sent by replays"),
-            sent_with_edit: register(&mut registry, "messages_sent_with_edit", "Messages sent by replays with an edit"),
-            settled: register(&mut registry, "messages_settled", "Replayed messages a consumer has settled"),
-            returned: register(&mut registry, "messages_returned", "Replayed messages that were dead-lettered again"),
-            reopened: register(&mut registry, "messages_reopened", "Messages whose dismissal was undone"),
-            queries: register(&mut registry, "queries", "Finished DLQQueries, by query type and reason"),
-            result_bytes: register(&mut registry, "query_answer_bytes", "Bytes in the results of DLQQueries"),
-            messages_read: register(&mut registry, "messages_read", "Messages whose contents queries have returned"),
+            sent_with_edit: register(
+                &mut registry,
+                "messages_sent_with_edit",
+                "Messages sent by replays with an edit",
+            ),
+            settled: register(
+                &mut registry,
+                "messages_settled",
+                "Replayed messages a consumer has settled",
+            ),
+            returned: register(
+                &mut registry,
+                "messages_returned",
+                "Replayed messages that were dead-lettered again",
+            ),
+            reopened: register(
+                &mut registry,
+                "messages_reopened",
+                "Messages whose dismissal was undone",
+            ),
+            queries: register(
+                &mut registry,
+                "queries",
+                "Finished DLQQueries, by query type and reason",
+            ),
+            result_bytes: register(
+                &mut registry,
+                "query_answer_bytes",
+                "Bytes in the results of DLQQueries",
+            ),
+            messages_read: register(
+                &mut registry,
+                "messages_read",
+                "Messages whose contents queries have returned",
+            ),
             schema_registries: RegistryMetrics::register(&mut registry),
-            waiting_for_memory: register(&mut registry, "waiting_for_memory", "Scans and replays that wait for memory"),
-            leader: register(&mut registry, "leader", "1 while this replica is the leader"),
+            waiting_for_memory: register(
+                &mut registry,
+                "waiting_for_memory",
+                "Scans and replays that wait for memory",
+            ),
+            leader: register(
+                &mut registry,
+                "leader",
+                "1 while this replica is the leader",
+            ),
             objects,
             registry: Arc::new(registry),
         }
@@ -101,12 +141,22 @@ fn register<M: Metric + Clone + Default>(registry: &mut Registry, name: &str, he
 
 impl Metrics {
     pub fn reconciled(&self, controller: &str, outcome: Outcome) {
-        self.reconciles.get_or_create(&ReconcileLabels { controller: controller.into(), outcome }).inc();
+        self.reconciles
+            .get_or_create(&ReconcileLabels {
+                controller: controller.into(),
+                outcome,
+            })
+            .inc();
     }
 
     /// `kind` is the name of an error variant or of a condition's reason.
     pub fn failed(&self, controller: &str, kind: &str) {
-        self.errors.get_or_create(&ErrorLabels { controller: controller.into(), kind: kind.into() }).inc();
+        self.errors
+            .get_or_create(&ErrorLabels {
+                controller: controller.into(),
+                kind: kind.into(),
+            })
+            .inc();
     }
 
     pub fn sent(&self, messages: u64) {
@@ -130,12 +180,19 @@ impl Metrics {
     }
 
     pub fn query_finished(&self, question: &str, reason: &str, bytes: usize) {
-        self.queries.get_or_create(&QueryLabels { question: question.into(), reason: reason.into() }).inc();
+        self.queries
+            .get_or_create(&QueryLabels {
+                question: question.into(),
+                reason: reason.into(),
+            })
+            .inc();
         self.result_bytes.inc_by(bytes as u64);
     }
 
     pub fn messages_read(&self, question: &'static str, unmasked: bool, messages: usize) {
-        self.messages_read.get_or_create(&ReadLabels { question, unmasked }).inc_by(messages as u64);
+        self.messages_read
+            .get_or_create(&ReadLabels { question, unmasked })
+            .inc_by(messages as u64);
     }
 
     /// Exports metrics for these queues while this replica is the leader.
@@ -152,7 +209,8 @@ impl Metrics {
         self.objects.watched().replays = stores;
     }
 
-    /// A follower drops its per-object metrics. The new leader exports them, and sums would otherwise count them twice.
+    /// A follower drops its per-object metrics. The new leader exports them, and sums would
+    /// otherwise count them twice.
     pub fn set_leader(&self, leading: bool) {
         self.leader.set(leading.into());
         if !leading {
@@ -210,7 +268,10 @@ mod tests {
         assert!(!metrics.encode()?.contains("redrive_backlog_messages{"));
         watch.apply_watcher_event(&Event::Apply(queue("True")));
         metrics.set_leader(false);
-        assert!(!metrics.encode()?.contains("orders"), "a follower exports no backlog");
+        assert!(
+            !metrics.encode()?.contains("orders"),
+            "a follower exports no backlog"
+        );
         Ok(())
     }
 }

@@ -23,7 +23,10 @@ pub enum GetError {
 }
 
 /// Returns `None` if the object or its kind doesn't exist.
-pub async fn get<K: Clone + Debug + DeserializeOwned>(api: &Api<K>, name: &str) -> Result<Option<K>, GetError> {
+pub async fn get<K: Clone + Debug + DeserializeOwned>(
+    api: &Api<K>,
+    name: &str,
+) -> Result<Option<K>, GetError> {
     match timeout(REQUEST_TIMEOUT, api.get(name)).await {
         Ok(Ok(object)) => Ok(Some(object)),
         Ok(Err(kube::Error::Api(status))) => match status.code {
@@ -32,12 +35,15 @@ pub async fn get<K: Clone + Debug + DeserializeOwned>(api: &Api<K>, name: &str) 
             code => Err(GetError::Transient(format!("{} ({code})", status.message))),
         },
         Ok(Err(error)) => Err(GetError::Transient(error.to_string())),
-        Err(_) => Err(GetError::Transient(format!("no response within {} s", REQUEST_TIMEOUT.as_secs()))),
+        Err(_) => Err(GetError::Transient(format!(
+            "no response within {} s",
+            REQUEST_TIMEOUT.as_secs()
+        ))),
     }
 }
 
-/// Writes the status with server-side apply and returns the updated object. With a `version`, the write fails with a conflict if the
-/// object has changed since.
+/// Writes the status with server-side apply and returns the updated object. With a `version`, the
+/// write fails with a conflict if the object has changed since.
 pub async fn apply_status<K>(
     client: &Client,
     object: &K,
@@ -45,7 +51,10 @@ pub async fn apply_status<K>(
     status: &impl Serialize,
 ) -> Result<K, kube::Error>
 where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned,
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
+        + Clone
+        + Debug
+        + DeserializeOwned,
 {
     let name = object.name_any();
     // The UID keeps the status off an object that was recreated under the same name.
@@ -55,21 +64,36 @@ where
     }
     let api_version = K::api_version(&());
     let kind = K::kind(&());
-    let patch = json!({"apiVersion": api_version, "kind": kind, "metadata": metadata, "status": status});
+    let patch =
+        json!({"apiVersion": api_version, "kind": kind, "metadata": metadata, "status": status});
     let api = Api::<K>::namespaced(client.clone(), &object.namespace().unwrap_or_default());
-    // Field validation makes the API server parse the patch twice, a tenth of its work. An apply rejects unknown fields anyway.
-    let params = PatchParams::apply(FIELD_MANAGER).force().validation_ignore();
-    api.patch_status(&name, &params, &Patch::Apply(&patch)).await
+    // Field validation makes the API server parse the patch twice, a tenth of its work. An apply
+    // rejects unknown fields anyway.
+    let params = PatchParams::apply(FIELD_MANAGER)
+        .force()
+        .validation_ignore();
+    api.patch_status(&name, &params, &Patch::Apply(&patch))
+        .await
 }
 
 /// Replaces the finalizers and returns the updated metadata.
-pub async fn set_finalizers<K>(client: &Client, object: &K, finalizers: Vec<String>) -> Result<ObjectMeta, kube::Error>
+pub async fn set_finalizers<K>(
+    client: &Client,
+    object: &K,
+    finalizers: Vec<String>,
+) -> Result<ObjectMeta, kube::Error>
 where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned,
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
+        + Clone
+        + Debug
+        + DeserializeOwned,
 {
     // The resourceVersion protects finalizers that another controller added in the meantime.
     let metadata = json!({"finalizers": finalizers, "uid": object.uid(), "resourceVersion": object.resource_version()});
     let patch = Patch::Merge(json!({"metadata": metadata}));
     let api = Api::<K>::namespaced(client.clone(), &object.namespace().unwrap_or_default());
-    Ok(api.patch_metadata(&object.name_any(), &PatchParams::default(), &patch).await?.metadata)
+    Ok(api
+        .patch_metadata(&object.name_any(), &PatchParams::default(), &patch)
+        .await?
+        .metadata)
 }

@@ -11,17 +11,25 @@ pub const AUDIT_TARGET: &str = "redrive::audit";
 
 /// Call once, before anything logs.
 pub fn start(format: LogFormat) {
-    let filter = EnvFilter::builder().with_default_directive(LevelFilter::INFO.into()).from_env_lossy();
-    let filter = filter.add_directive(format!("{AUDIT_TARGET}=info").parse().expect("the directive is valid"));
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(stderr);
+    let filter = EnvFilter::builder()
+        .with_default_directive(LevelFilter::INFO.into())
+        .from_env_lossy();
+    let filter = filter.add_directive(
+        format!("{AUDIT_TARGET}=info")
+            .parse()
+            .expect("the directive is valid"),
+    );
+    let log = tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_writer(stderr);
     match format {
         LogFormat::Text => log.with_ansi(stderr().is_terminal()).init(),
         LogFormat::Json => log.json().flatten_event(true).init(),
     }
 }
 
-/// Logs and counts every panic, including those of tasks that belong to no object. The log has the place and the current span, but
-/// not the panic's message, which may quote payload data.
+/// Logs and counts every panic, including those of tasks that belong to no object. The log has the
+/// place and the current span, but not the panic's message, which may quote payload data.
 pub fn report_panics(metrics: Metrics) {
     std::panic::set_hook(Box::new(move |panic| {
         let location = panic.location().map(ToString::to_string);

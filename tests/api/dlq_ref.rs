@@ -23,13 +23,21 @@ async fn kind_must_be_a_kind_of_queue() {
             ("no kind", json!({}), ACCEPTED),
             ("a share group", kind("ShareGroupDLQ"), ACCEPTED),
             ("a consumer group", kind("ConsumerGroupDLQ"), ACCEPTED),
-            ("another spelling", kind("consumergroupdlq"), "supported values"),
+            (
+                "another spelling",
+                kind("consumergroupdlq"),
+                "supported values",
+            ),
         ]
     };
     let replays = objects::<DLQReplay>("api-ref-replays").await;
-    replays.check_creates(&json!({"dlqRef": {"name": "orders"}}), rows()).await;
+    replays
+        .check_creates(&json!({"dlqRef": {"name": "orders"}}), rows())
+        .await;
     let queries = objects::<DLQQuery>("api-ref-queries").await;
-    queries.check_creates(&json!({"dlqRef": {"name": "orders"}, "groups": {}}), rows()).await;
+    queries
+        .check_creates(&json!({"dlqRef": {"name": "orders"}, "groups": {}}), rows())
+        .await;
 }
 
 #[tokio::test]
@@ -37,18 +45,47 @@ async fn kind_and_consent_are_immutable() {
     let consent = |value: bool| json!({"allowInexactCopies": value});
     let started = |value: bool| json!({"action": "Replay", "allowInexactCopies": value});
     let rows = vec![
-        ("add a kind", json!({}), kind("ConsumerGroupDLQ"), "dlqRef cannot change"),
-        ("remove the kind", kind("ConsumerGroupDLQ"), json!({"dlqRef": {"kind": null}}), "dlqRef cannot change"),
+        (
+            "add a kind",
+            json!({}),
+            kind("ConsumerGroupDLQ"),
+            "dlqRef cannot change",
+        ),
+        (
+            "remove the kind",
+            kind("ConsumerGroupDLQ"),
+            json!({"dlqRef": {"kind": null}}),
+            "dlqRef cannot change",
+        ),
         ("consent in a preview", json!({}), consent(true), ACCEPTED),
         ("consent at the start", json!({}), started(true), ACCEPTED),
-        ("consent after the start", json!({"action": "Replay"}), consent(true), "allowInexactCopies cannot change"),
-        ("withdraw after the start", started(true), consent(false), "allowInexactCopies cannot change"),
-        ("omit false after the start", started(false), json!({"allowInexactCopies": null}), ACCEPTED),
+        (
+            "consent after the start",
+            json!({"action": "Replay"}),
+            consent(true),
+            "allowInexactCopies cannot change",
+        ),
+        (
+            "withdraw after the start",
+            started(true),
+            consent(false),
+            "allowInexactCopies cannot change",
+        ),
+        (
+            "omit false after the start",
+            started(false),
+            json!({"allowInexactCopies": null}),
+            ACCEPTED,
+        ),
     ];
-    objects::<DLQReplay>("api-ref-changes").await.check_updates(&json!({"dlqRef": {"name": "orders"}}), rows).await;
+    objects::<DLQReplay>("api-ref-changes")
+        .await
+        .check_updates(&json!({"dlqRef": {"name": "orders"}}), rows)
+        .await;
 }
 
-/// An older operator would preview the ShareGroupDLQ of the same name, on which the user may have no permissions.
+/// An older operator would preview the ShareGroupDLQ of the same name, on which the user may have
+/// no permissions.
 #[tokio::test]
 async fn preview_that_ignored_the_kind_cannot_be_written() {
     let replays = objects::<DLQReplay>("api-ref-preview").await;
@@ -56,11 +93,26 @@ async fn preview_that_ignored_the_kind_cannot_be_written() {
     let mut status = json!({"preview": {
         "token": "pv1-0123456789abcdef", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 1, "entries": 1,
     }});
-    replays.apply("share", &kind("ShareGroupDLQ")).await.expect("a valid spec");
-    replays.apply_status("share", &status).await.expect("a share group has no format");
-    replays.apply("consumer", &kind("ConsumerGroupDLQ")).await.expect("a valid spec");
-    let error = replays.apply_status("consumer", &status).await.expect_err("a preview without a format");
+    replays
+        .apply("share", &kind("ShareGroupDLQ"))
+        .await
+        .expect("a valid spec");
+    replays
+        .apply_status("share", &status)
+        .await
+        .expect("a share group has no format");
+    replays
+        .apply("consumer", &kind("ConsumerGroupDLQ"))
+        .await
+        .expect("a valid spec");
+    let error = replays
+        .apply_status("consumer", &status)
+        .await
+        .expect_err("a preview without a format");
     assert!(error.contains("ignores dlqRef.kind"), "{error}");
     status["preview"]["format"] = json!("Spring");
-    replays.apply_status("consumer", &status).await.expect("a preview with a format");
+    replays
+        .apply_status("consumer", &status)
+        .await
+        .expect("a preview with a format");
 }

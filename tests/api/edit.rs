@@ -17,27 +17,65 @@ async fn edit_is_valid_immutable_and_never_ignored() {
     let objects = Objects::new::<DLQReplay>(cluster.client().await, "api-edit");
     let edit = |edit: Value| json!({"edit": edit});
     let creates = vec![
-        ("headers alone", edit(json!({"rules": null, "setHeaders": [{"name": "a", "value": ""}]})), ACCEPTED),
+        (
+            "headers alone",
+            edit(json!({"rules": null, "setHeaders": [{"name": "a", "value": ""}]})),
+            ACCEPTED,
+        ),
         ("empty", edit(json!({"rules": null})), "the edit is empty"),
-        ("rules and a value", edit(json!({"sealedValue": "AA=="})), "remove it or rules"),
+        (
+            "rules and a value",
+            edit(json!({"sealedValue": "AA=="})),
+            "remove it or rules",
+        ),
     ];
     objects.check_creates(&spec("Preview"), creates).await;
     let updates = vec![
-        ("change", json!({}), edit(json!({"rules": [".a = 2"]})), "edit cannot change"),
+        (
+            "change",
+            json!({}),
+            edit(json!({"rules": [".a = 2"]})),
+            "edit cannot change",
+        ),
         ("remove", json!({}), edit(Value::Null), "edit cannot change"),
-        ("add", edit(Value::Null), spec("Preview"), "edit cannot change"),
+        (
+            "add",
+            edit(Value::Null),
+            spec("Preview"),
+            "edit cannot change",
+        ),
         ("start", json!({}), json!({"action": "Replay"}), ACCEPTED),
     ];
     objects.check_updates(&spec("Preview"), updates).await;
 
-    // An operator starts a replay only once its preview is stored, and an older one writes a preview without `edit`.
+    // An operator starts a replay only once its preview is stored, and an older one writes a
+    // preview without `edit`.
     let time = "2026-01-01T00:00:00Z";
     let status = json!({"preview": {
         "token": "pv1-0123456789abcdef", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 1, "entries": 1,
     }});
-    objects.apply("direct", &spec("Replay")).await.expect("a valid spec");
-    assert!(objects.apply_status("direct", &status).await.is_err_and(|error| error.contains(IGNORED)));
-    objects.apply("previewed", &spec("Preview")).await.expect("a valid spec");
-    objects.apply_status("previewed", &status).await.expect("the plugin needs this preview to notice");
-    assert!(objects.apply("previewed", &spec("Replay")).await.is_err_and(|error| error.contains(IGNORED)));
+    objects
+        .apply("direct", &spec("Replay"))
+        .await
+        .expect("a valid spec");
+    assert!(
+        objects
+            .apply_status("direct", &status)
+            .await
+            .is_err_and(|error| error.contains(IGNORED))
+    );
+    objects
+        .apply("previewed", &spec("Preview"))
+        .await
+        .expect("a valid spec");
+    objects
+        .apply_status("previewed", &status)
+        .await
+        .expect("the plugin needs this preview to notice");
+    assert!(
+        objects
+            .apply("previewed", &spec("Replay"))
+            .await
+            .is_err_and(|error| error.contains(IGNORED))
+    );
 }

@@ -15,8 +15,18 @@ async fn only_a_preview_that_applied_the_filters_can_be_started() {
         ("released-filter", json!({"keys": ["a"]}), None, true),
         ("ignored-where", json!({"where": [".a"]}), None, false),
         ("ignored-returned", json!({"returned": false}), None, false),
-        ("ignored-state", json!({"state": "Dismissed"}), Some(3), false),
-        ("ignored-dismissal", json!({"dismissedBy": "a"}), Some(3), false),
+        (
+            "ignored-state",
+            json!({"state": "Dismissed"}),
+            Some(3),
+            false,
+        ),
+        (
+            "ignored-dismissal",
+            json!({"dismissedBy": "a"}),
+            Some(3),
+            false,
+        ),
         ("applied", json!({"minAttempts": 1}), Some(2), true),
     ] {
         let spec = |action: &str| json!({"dlqRef": {"name": "orders"}, "action": action, "selection": selection});
@@ -26,11 +36,20 @@ async fn only_a_preview_that_applied_the_filters_can_be_started() {
         if let Some(version) = version {
             status["preview"]["selectionVersion"] = json!(version);
         }
-        objects.apply(name, &spec("Preview")).await.expect("a valid spec");
-        objects.apply_status(name, &status).await.expect("a valid status");
+        objects
+            .apply(name, &spec("Preview"))
+            .await
+            .expect("a valid spec");
+        objects
+            .apply_status(name, &status)
+            .await
+            .expect("a valid status");
         match objects.apply(name, &spec("Replay")).await {
             Ok(_) => assert!(can_start, "{name} was started"),
-            Err(error) => assert!(!can_start && error.contains("ignores a filter"), "{name}: {error}"),
+            Err(error) => assert!(
+                !can_start && error.contains("ignores a filter"),
+                "{name}: {error}"
+            ),
         }
     }
 }
@@ -50,7 +69,10 @@ async fn reopening_must_select_dismissed_messages() {
         let spec = json!({"dlqRef": {"name": "orders"}, "action": action, "reopen": true, "selection": selection});
         match objects.apply(name, &spec).await {
             Ok(_) => assert!(is_valid, "{name} was accepted"),
-            Err(error) => assert!(!is_valid && error.contains("reopen undoes dismissals"), "{name}: {error}"),
+            Err(error) => assert!(
+                !is_valid && error.contains("reopen undoes dismissals"),
+                "{name}: {error}"
+            ),
         }
     }
 }

@@ -25,10 +25,17 @@ const COMMANDS: [(&str, &[&str]); 6] = [
 /// Declares the queues. The first has the scenario's name.
 async fn install(kafka: &'static Kafka, name: &str, queues: usize) -> (Scenario, Vec<String>) {
     Cluster::shared().await.create_namespace(name).await;
-    let scenario = Scenario::start_with_operator(kafka, name, 1, Operator::start(name, &ARGUMENTS).await).await;
-    let world = World { client: scenario.dlqs().into_client(), namespace: name.into() };
-    let names: Vec<_> =
-        [name.to_owned()].into_iter().chain((1..queues).map(|index| format!("{name}-{index}"))).collect();
+    let scenario =
+        Scenario::start_with_operator(kafka, name, 1, Operator::start(name, &ARGUMENTS).await)
+            .await;
+    let world = World {
+        client: scenario.dlqs().into_client(),
+        namespace: name.into(),
+    };
+    let names: Vec<_> = [name.to_owned()]
+        .into_iter()
+        .chain((1..queues).map(|index| format!("{name}-{index}")))
+        .collect();
     for queue in &names {
         scenario.clients.create_topic(queue, 1, json!({})).await;
         let spec = json!({"topic": {"create": "Always"}, "groupConfig": {"share.auto.offset.reset": "earliest"}});
@@ -40,15 +47,33 @@ async fn install(kafka: &'static Kafka, name: &str, queues: usize) -> (Scenario,
     (scenario, names)
 }
 
-/// Gives every queue a year of replays, and deletes all dead letters but the last week's. The first queue's are many.
+/// Gives every queue a year of replays, and deletes all dead letters but the last week's. The first
+/// queue's are many.
 async fn add_year(scenario: &Scenario, queues: &[String], closed: usize) {
     let mut backfill = Backfill::new(scenario.kafka, &scenario.namespace).await;
     for queue in queues {
-        expire(scenario, queue, &backfill.add_replays(queue, (365 - RETAINED_DAYS) * REPLAYS_PER_DAY, 1).await).await;
+        expire(
+            scenario,
+            queue,
+            &backfill
+                .add_replays(queue, (365 - RETAINED_DAYS) * REPLAYS_PER_DAY, 1)
+                .await,
+        )
+        .await;
     }
     let replays = RETAINED_DAYS * REPLAYS_PER_DAY;
     for queue in queues {
-        backfill.add_replays(queue, replays, if *queue == scenario.name { closed.div_ceil(replays) } else { 1 }).await;
+        backfill
+            .add_replays(
+                queue,
+                replays,
+                if *queue == scenario.name {
+                    closed.div_ceil(replays)
+                } else {
+                    1
+                },
+            )
+            .await;
     }
 }
 
@@ -56,7 +81,10 @@ async fn expire(scenario: &Scenario, queue: &str, dead_letters: &[i64]) {
     let before = dead_letters[dead_letters.len() - 1] + 1;
     scenario
         .clients
-        .request("deleteRecords", json!({"topic": format!("dlq.{queue}"), "partition": 0, "before": before}))
+        .request(
+            "deleteRecords",
+            json!({"topic": format!("dlq.{queue}"), "partition": 0, "before": before}),
+        )
         .await;
 }
 
@@ -76,7 +104,12 @@ async fn measure_restart(scenario: &mut Scenario) {
 
 async fn until_counted(scenario: &Scenario) {
     let counted = async || {
-        let queues = scenario.dlqs().list(&Default::default()).await.expect("the queues").items;
+        let queues = scenario
+            .dlqs()
+            .list(&Default::default())
+            .await
+            .expect("the queues")
+            .items;
         queues.iter().all(|queue| {
             let backlog = &json!(queue)["status"]["backlog"];
             backlog["notReplayed"] == 0 && backlog["messages"].as_u64() > Some(0)
@@ -131,7 +164,8 @@ async fn after_a_year() {
     }
     for (index, (command, _)) in COMMANDS.iter().enumerate() {
         let (measured, baseline) = (median(&old_rounds, index), median(&new_rounds, index));
-        let [measured_text, baseline_text] = [measured, baseline].map(|time| format!("{} ms", time.as_millis()));
+        let [measured_text, baseline_text] =
+            [measured, baseline].map(|time| format!("{} ms", time.as_millis()));
         print_row(
             &format!("{command} after a year vs. a new installation"),
             measured_text,
@@ -146,24 +180,37 @@ async fn after_a_year() {
     );
 }
 
-/// Each queue has had a run every minute, with as many messages as those of the `busy` benchmark have on an ordinary day.
+/// Each queue has had a run every minute, with as many messages as those of the `busy` benchmark
+/// have on an ordinary day.
 #[tokio::test]
 #[ignore = "benchmark: run with make bench"]
 async fn after_a_busy_month() {
     const RUNS_PER_DAY: usize = 24 * 60;
     const MESSAGES: usize = 12;
 
-    let (mut scenario, queues) = install(start_broker().await, "bench-month", env_number("BENCH_QUEUES", 10)).await;
+    let (mut scenario, queues) = install(
+        start_broker().await,
+        "bench-month",
+        env_number("BENCH_QUEUES", 10),
+    )
+    .await;
     scenario.operator.terminate();
     scenario.operator.until_exited().await;
     let mut backfill = Backfill::new(scenario.kafka, &scenario.namespace).await;
     backfill.is_scattered = true;
     for queue in &queues {
-        let expired = backfill.add_replays(queue, (30 - RETAINED_DAYS) * RUNS_PER_DAY, MESSAGES).await;
+        let expired = backfill
+            .add_replays(queue, (30 - RETAINED_DAYS) * RUNS_PER_DAY, MESSAGES)
+            .await;
         expire(&scenario, queue, &expired).await;
-        backfill.add_replays(queue, RETAINED_DAYS * RUNS_PER_DAY, MESSAGES).await;
+        backfill
+            .add_replays(queue, RETAINED_DAYS * RUNS_PER_DAY, MESSAGES)
+            .await;
     }
 
     measure_restart(&mut scenario).await;
-    println!("peak memory of the operator: {} MiB", scenario.operator.peak_memory() >> 20);
+    println!(
+        "peak memory of the operator: {} MiB",
+        scenario.operator.peak_memory() >> 20
+    );
 }

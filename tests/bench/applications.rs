@@ -1,4 +1,5 @@
-//! Measures the preview of Spring dead letters with stack traces, against kafka-consumer-perf-test on both topics.
+//! Measures the preview of Spring dead letters with stack traces, against kafka-consumer-perf-test
+//! on both topics.
 
 use super::{TIMEOUT, consumer_time, env_number, print_comparison, start_broker};
 use crate::support::GroupScenario;
@@ -24,7 +25,9 @@ async fn spring_dead_letters() {
     let count = env_number("BENCH_LETTERS", 100_000).next_multiple_of(10 * BATCH_SIZE);
     // Each size has its own operator, so that the peaks show whether memory is flat.
     for count in [count / 10, count] {
-        let scenario = GroupScenario::start_on(start_broker().await, &format!("bench-applications-{count}")).await;
+        let scenario =
+            GroupScenario::start_on(start_broker().await, &format!("bench-applications-{count}"))
+                .await;
         fill(&scenario, count).await;
         measure(&scenario, count).await;
         scenario.base.kafka.kill(0);
@@ -36,22 +39,38 @@ async fn measure(scenario: &GroupScenario, count: usize) {
     let baseline = consumer_time(base.kafka, &scenario.dead_letter_topic, count).await
         + consumer_time(base.kafka, &base.name, count).await;
     // Bypass the fault-injecting proxy, which would distort the results.
-    scenario.apply_queue(json!({"kafka": {"bootstrapServers": base.kafka.direct()}})).await;
+    scenario
+        .apply_queue(json!({"kafka": {"bootstrapServers": base.kafka.direct()}}))
+        .await;
     scenario.until_open(count).await;
     let start = Instant::now();
     scenario.create_replay("preview", json!({})).await;
-    let replay = base.until_replay_within(TIMEOUT, "preview", "a preview", |status| status.preview.is_some()).await;
-    let label = format!("previewing {count} Spring dead letters vs. kafka-consumer-perf-test on both topics");
+    let replay = base
+        .until_replay_within(TIMEOUT, "preview", "a preview", |status| {
+            status.preview.is_some()
+        })
+        .await;
+    let label = format!(
+        "previewing {count} Spring dead letters vs. kafka-consumer-perf-test on both topics"
+    );
     print_comparison(&label, start.elapsed(), baseline);
-    let payload = replay.status.and_then(|status| status.preview?.payload).expect("the preview counts payloads");
+    let payload = replay
+        .status
+        .and_then(|status| status.preview?.payload)
+        .expect("the preview counts payloads");
     assert_eq!(payload.original as usize, count);
-    println!("peak memory of the operator: {} MiB", base.operator.peak_memory() >> 20);
+    println!(
+        "peak memory of the operator: {} MiB",
+        base.operator.peak_memory() >> 20
+    );
 }
 
 /// Produces `count` source records and a dead letter for each, and commits past them.
 pub async fn fill(scenario: &GroupScenario, count: usize) {
     let base = &scenario.base;
-    let mut sender = Sender::take_over(&base.kafka.settings(), "filling").await.expect("a producer");
+    let mut sender = Sender::take_over(&base.kafka.settings(), "filling")
+        .await
+        .expect("a producer");
     let value = Bytes::from(vec![b'v'; VALUE_BYTES]);
     let trace = stack_trace();
     for _ in 0..count / BATCH_SIZE {
@@ -60,19 +79,37 @@ pub async fn fill(scenario: &GroupScenario, count: usize) {
             OutgoingRecord::new(to, None, Some(value.clone()))
         };
         let records = (0..BATCH_SIZE).map(record).collect();
-        let (next_sender, positions, _) = sender.transact(records, |_| Vec::new()).await.expect("the records are sent");
+        let (next_sender, positions, _) = sender
+            .transact(records, |_| Vec::new())
+            .await
+            .expect("the records are sent");
         let dead_letters = positions
             .iter()
-            .map(|position| dead_letter(scenario, position.to.partition, position.offset, &value, &trace))
+            .map(|position| {
+                dead_letter(
+                    scenario,
+                    position.to.partition,
+                    position.offset,
+                    &value,
+                    &trace,
+                )
+            })
             .collect();
-        sender = next_sender.transact(dead_letters, |_| Vec::new()).await.expect("the dead letters are sent").0;
+        sender = next_sender
+            .transact(dead_letters, |_| Vec::new())
+            .await
+            .expect("the dead letters are sent")
+            .0;
     }
     commit_all(scenario).await;
 }
 
 pub async fn commit_all(scenario: &GroupScenario) {
     let base = &scenario.base;
-    let ends = base.clients.request("offsets", json!({"topic": base.name})).await;
+    let ends = base
+        .clients
+        .request("offsets", json!({"topic": base.name}))
+        .await;
     for partition in 0..PARTITIONS {
         let end = &ends[partition.to_string()]["end"];
         let commit = json!({"group": scenario.group, "topic": base.name, "partition": partition, "offset": end});
@@ -82,12 +119,19 @@ pub async fn commit_all(scenario: &GroupScenario) {
 
 /// The root cause comes last, as in a real trace.
 fn stack_trace() -> String {
-    let frame = "\tat org.springframework.kafka.listener.KafkaMessageListenerContainer.invoke(Container.java:2800)\n";
+    let frame = "\tat org.springframework.kafka.listener.KafkaMessageListenerContainer.\
+                 invoke(Container.java:2800)\n";
     let frames = frame.repeat(TRACE_BYTES / frame.len());
     format!("{WRAPPER}: Listener failed\n{frames}Caused by: {CAUSE}: no IBAN\n\t... 12 more\n")
 }
 
-fn dead_letter(scenario: &GroupScenario, partition: i32, offset: i64, value: &Bytes, trace: &str) -> OutgoingRecord {
+fn dead_letter(
+    scenario: &GroupScenario,
+    partition: i32,
+    offset: i64,
+    value: &Bytes,
+    trace: &str,
+) -> OutgoingRecord {
     let message = format!("Listener failed; no IBAN in order {offset}");
     let headers: [(&str, &[u8]); 8] = [
         ("kafka_dlt-exception-fqcn", WRAPPER.as_bytes()),
@@ -97,9 +141,18 @@ fn dead_letter(scenario: &GroupScenario, partition: i32, offset: i64, value: &By
         ("kafka_dlt-original-topic", scenario.base.name.as_bytes()),
         ("kafka_dlt-original-partition", &partition.to_be_bytes()),
         ("kafka_dlt-original-offset", &offset.to_be_bytes()),
-        ("kafka_dlt-original-consumer-group", scenario.group.as_bytes()),
+        (
+            "kafka_dlt-original-consumer-group",
+            scenario.group.as_bytes(),
+        ),
     ];
-    let headers = headers.iter().map(|(key, value)| Header::new(key, Some(value))).collect();
+    let headers = headers
+        .iter()
+        .map(|(key, value)| Header::new(key, Some(value)))
+        .collect();
     let to = TopicPartition::new(&scenario.dead_letter_topic, partition);
-    OutgoingRecord { headers, ..OutgoingRecord::new(to.into(), None, Some(value.clone())) }
+    OutgoingRecord {
+        headers,
+        ..OutgoingRecord::new(to.into(), None, Some(value.clone()))
+    }
 }

@@ -1,4 +1,5 @@
-//! Automatic replay for three busy services, through an outage, a rolling deployment and an operator restart.
+//! Automatic replay for three busy services, through an outage, a rolling deployment and an
+//! operator restart.
 
 mod report;
 mod usage;
@@ -17,7 +18,11 @@ use tokio::time::{Instant, sleep_until};
 use usage::Usage;
 
 const NAME: &str = "bench-busy";
-const LOAD: Load = Load { records_per_second: 10, flaky_per_thousand: 10, poison_per_thousand: 2 };
+const LOAD: Load = Load {
+    records_per_second: 10,
+    flaky_per_thousand: 10,
+    poison_per_thousand: 2,
+};
 const MINUTE: Duration = Duration::from_secs(60);
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_secs(15);
 const MAX_MIB: u64 = 128;
@@ -27,7 +32,8 @@ const MAX_MIB: u64 = 128;
 async fn automatic_replay_keeps_up() {
     let length = MINUTE * env_number("BENCH_MINUTES", 30) as u32;
     let policy = std::env::var("BENCH_POLICY").unwrap_or("{}".into());
-    let mut bench = Bench::start(&serde_json::from_str(&policy).expect("BENCH_POLICY is JSON")).await;
+    let mut bench =
+        Bench::start(&serde_json::from_str(&policy).expect("BENCH_POLICY is JSON")).await;
 
     bench.run_until(length / 6).await;
     bench.outage().await;
@@ -40,7 +46,9 @@ async fn automatic_replay_keeps_up() {
     bench.drain(&cutoffs, length / 3).await;
 
     bench.usage.add_process(&bench.scenario.operator);
-    bench.usage.print(&bench.scenario, &bench.gate, bench.start.elapsed());
+    bench
+        .usage
+        .print(&bench.scenario, &bench.gate, bench.start.elapsed());
     bench.print_alerts().await;
     let mut misses = Vec::new();
     for (service, cutoff) in bench.services.iter().zip(cutoffs) {
@@ -58,7 +66,9 @@ async fn automatic_replay_keeps_up() {
 }
 
 fn is_debug_operator() -> bool {
-    Operator::program().parent().is_some_and(|folder| folder.ends_with("debug"))
+    Operator::program()
+        .parent()
+        .is_some_and(|folder| folder.ends_with("debug"))
 }
 
 /// Uses the operator's default resync interval, which the tests otherwise shorten.
@@ -81,7 +91,9 @@ struct Bench {
 impl Bench {
     async fn start(policy: &Value) -> Self {
         let time = jiff::Timestamp::now().strftime("%Y%m%d-%H%M%S").to_string();
-        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("busy").join(time);
+        let folder = Path::new(env!("CARGO_TARGET_TMPDIR"))
+            .with_file_name("busy")
+            .join(time);
         std::fs::create_dir_all(&folder).expect("a folder for the logs");
         println!("\nautoReplay: {policy}\nlogs: {}", folder.display());
 
@@ -89,16 +101,39 @@ impl Bench {
         let cluster = Cluster::shared().await;
         cluster.create_namespace(NAME).await;
         let gate = ApiGate::start(cluster);
-        let scenario = Scenario::start_with_operator(kafka, NAME, 1, start_operator(&gate).await).await;
-        let prometheus = Prometheus::start(&scenario.operator, rule_file("prometheusRule.enabled=true").await);
+        let scenario =
+            Scenario::start_with_operator(kafka, NAME, 1, start_operator(&gate).await).await;
+        let prometheus = Prometheus::start(
+            &scenario.operator,
+            rule_file("prometheusRule.enabled=true").await,
+        );
 
-        let kinds = [ClientKind::Share, ClientKind::Spring, ClientKind::Librdkafka];
-        let kinds = kinds.into_iter().cycle().take(env_number("BENCH_SERVICES", kinds.len())).zip(0..);
-        let services =
-            join_all(kinds.map(|(kind, seed)| Service::start(&scenario, kind, seed, LOAD, policy, &folder))).await;
+        let kinds = [
+            ClientKind::Share,
+            ClientKind::Spring,
+            ClientKind::Librdkafka,
+        ];
+        let kinds = kinds
+            .into_iter()
+            .cycle()
+            .take(env_number("BENCH_SERVICES", kinds.len()))
+            .zip(0..);
+        let services = join_all(
+            kinds.map(|(kind, seed)| Service::start(&scenario, kind, seed, LOAD, policy, &folder)),
+        )
+        .await;
         prometheus.finds("redrive_leader == 1").await;
         let usage = Usage::start(&scenario, &gate, &services).await;
-        Self { services, scenario, gate, prometheus, usage, folder, earlier_log: String::new(), start: Instant::now() }
+        Self {
+            services,
+            scenario,
+            gate,
+            prometheus,
+            usage,
+            folder,
+            earlier_log: String::new(),
+            start: Instant::now(),
+        }
     }
 
     fn announce(&self, event: &str) {
@@ -106,15 +141,20 @@ impl Bench {
         println!("{:2}:{:02} {event}", seconds / 60, seconds % 60);
     }
 
-    /// Lets the services run until this long after the start, and prints their progress at least once a minute.
+    /// Lets the services run until this long after the start, and prints their progress at least
+    /// once a minute.
     async fn run_until(&self, elapsed: Duration) {
         while self.start.elapsed() < elapsed {
             sleep_until((self.start + elapsed).min(Instant::now() + MINUTE)).await;
             for service in &self.services {
                 let recovery = service.recovery(service.produced()).await;
                 let state = service.queue().await["status"]["autoReplay"]["state"].clone();
-                let (waiting, failed) = (recovery.unprocessed().count(), recovery.recoverable.len());
-                self.announce(&format!("{}: {waiting} of {failed} wait, {state}", service.name));
+                let (waiting, failed) =
+                    (recovery.unprocessed().count(), recovery.recoverable.len());
+                self.announce(&format!(
+                    "{}: {waiting} of {failed} wait, {state}",
+                    service.name
+                ));
             }
             self.save_log();
         }
@@ -137,24 +177,33 @@ impl Bench {
         start..now_millis()
     }
 
-    /// Kills the operator, whose successor waits for the lease to expire. Returns when there was no leader.
+    /// Kills the operator, whose successor waits for the lease to expire. Returns when there was no
+    /// leader.
     async fn restart_operator(&mut self) -> Range<i64> {
         let start = now_millis();
         self.announce("the operator is killed");
         self.usage.add_process(&self.scenario.operator);
         self.scenario.operator.kill();
         self.scenario.operator.until_exited().await;
-        let killed = std::mem::replace(&mut self.scenario.operator, start_operator(&self.gate).await);
+        let killed = std::mem::replace(
+            &mut self.scenario.operator,
+            start_operator(&self.gate).await,
+        );
         self.earlier_log += &killed.log();
 
         let port = self.scenario.operator.port;
         self.prometheus.set_targets(&[port]);
-        self.prometheus.finds(&format!(r#"redrive_leader{{instance="127.0.0.1:{port}"}} == 1"#)).await;
+        self.prometheus
+            .finds(&format!(
+                r#"redrive_leader{{instance="127.0.0.1:{port}"}} == 1"#
+            ))
+            .await;
         self.announce("a new operator leads");
         start..now_millis()
     }
 
-    /// Waits up to `limit` for the orders before each service's cutoff. Traffic and failures continue.
+    /// Waits up to `limit` for the orders before each service's cutoff. Traffic and failures
+    /// continue.
     async fn drain(&self, cutoffs: &[usize], limit: Duration) {
         self.announce("later orders are not judged");
         let deadline = Instant::now() + limit;
@@ -173,14 +222,22 @@ impl Bench {
 
     async fn print_alerts(&self) {
         for (title, query) in [
-            ("Alerts that fired", r#"max_over_time(ALERTS{alertstate="firing"}[30d])"#),
+            (
+                "Alerts that fired",
+                r#"max_over_time(ALERTS{alertstate="firing"}[30d])"#,
+            ),
             ("Alerts that are pending", r#"ALERTS{alertstate="pending"}"#),
         ] {
             let alerts = self.prometheus.query(query).await.expect("the alerts");
             println!("\n{title}: {}", alerts.len());
             for alert in alerts {
-                let name = alert["metric"]["alertname"].as_str().expect("the alert's name");
-                println!("  {name} {}", alert["metric"]["name"].as_str().unwrap_or_default());
+                let name = alert["metric"]["alertname"]
+                    .as_str()
+                    .expect("the alert's name");
+                println!(
+                    "  {name} {}",
+                    alert["metric"]["name"].as_str().unwrap_or_default()
+                );
             }
         }
     }

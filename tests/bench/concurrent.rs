@@ -12,7 +12,9 @@ const MESSAGES: usize = 1000;
 async fn time_replays(scenario: &Scenario, names: &[String]) -> Duration {
     let start = Instant::now();
     let replay = async |queue: &String| {
-        scenario.create_replay(queue, queues::replay_spec(queue, "Replay")).await;
+        scenario
+            .create_replay(queue, queues::replay_spec(queue, "Replay"))
+            .await;
         queues::until_settled(scenario, queue, MESSAGES).await;
     };
     join_all(names.iter().map(replay)).await;
@@ -28,7 +30,12 @@ async fn replays() {
     let operator = Operator::start(NAME, &["--resync-seconds", "60"]).await;
     let scenario = Scenario::start_with_operator(kafka, NAME, 1, operator).await;
     let names = queues::declare(&scenario, count + 1, &kafka.direct()).await;
-    join_all(names.iter().map(|queue| queues::produce_dead_letters(&scenario, queue, MESSAGES))).await;
+    join_all(
+        names
+            .iter()
+            .map(|queue| queues::produce_dead_letters(&scenario, queue, MESSAGES)),
+    )
+    .await;
     let alone = time_replays(&scenario, &names[..1]).await;
     let together = time_replays(&scenario, &names[1..]).await;
     print_comparison(
@@ -36,9 +43,22 @@ async fn replays() {
         together,
         alone,
     );
-    println!("CPU time of the operator: {}", format_seconds(scenario.operator.cpu_time()));
-    println!("peak memory of the operator: {} MiB", scenario.operator.peak_memory() >> 20);
+    println!(
+        "CPU time of the operator: {}",
+        format_seconds(scenario.operator.cpu_time())
+    );
+    println!(
+        "peak memory of the operator: {} MiB",
+        scenario.operator.peak_memory() >> 20
+    );
     for queue in &names {
-        assert_eq!(scenario.replayed(queue, queue, "read_uncommitted").await.len(), MESSAGES, "{queue}");
+        assert_eq!(
+            scenario
+                .replayed(queue, queue, "read_uncommitted")
+                .await
+                .len(),
+            MESSAGES,
+            "{queue}"
+        );
     }
 }

@@ -1,7 +1,10 @@
 //! Replays 1 KiB JSON with and without an edit rule.
 
 use super::filtering::json_order;
-use super::{TIMEOUT, env_number, fill_with, ledger_entries, print_comparison, print_row, start_scenario, timestamps};
+use super::{
+    TIMEOUT, env_number, fill_with, ledger_entries, print_comparison, print_row, start_scenario,
+    timestamps,
+};
 use crate::support::{Scenario, message, reason};
 use redrive::api::DLQReplayStatus;
 use serde_json::{Value, json};
@@ -19,10 +22,25 @@ async fn json_with_a_rule() {
         let edit = json!({"edit": {"rules": [".total.currency |= ascii_downcase"]}, "onUnsendable": "Skip"});
         let edited = replay(&scenario, &format!("edited-{round}"), edit).await;
         let format_rate = |rate: f64| format!("{rate:.0} records/s");
-        let label = format!("sending {} records of 1 KiB JSON with an edit rule vs. without", edited.sent);
-        print_row(&label, format_rate(edited.rate), format_rate(plain.rate), edited.rate / plain.rate);
-        print_comparison(&format!("previewing and {label}"), edited.elapsed, plain.elapsed);
-        println!("peak memory of the operator: {} MiB before the edit, {} MiB after", plain.peak_mib, edited.peak_mib);
+        let label = format!(
+            "sending {} records of 1 KiB JSON with an edit rule vs. without",
+            edited.sent
+        );
+        print_row(
+            &label,
+            format_rate(edited.rate),
+            format_rate(plain.rate),
+            edited.rate / plain.rate,
+        );
+        print_comparison(
+            &format!("previewing and {label}"),
+            edited.elapsed,
+            plain.elapsed,
+        );
+        println!(
+            "peak memory of the operator: {} MiB before the edit, {} MiB after",
+            plain.peak_mib, edited.peak_mib
+        );
     }
 }
 
@@ -44,7 +62,9 @@ async fn replay(scenario: &Scenario, name: &str, mut spec: Value) -> Measurement
     let start = Instant::now();
     scenario.create_replay(name, spec).await;
     let is_finished = |status: &DLQReplayStatus| status.completion_time.is_some();
-    let replay = scenario.until_replay_within(TIMEOUT, name, "the replay to finish", is_finished).await;
+    let replay = scenario
+        .until_replay_within(TIMEOUT, name, "the replay to finish", is_finished)
+        .await;
     let elapsed = start.elapsed();
     let status = replay.status.expect("a status");
     assert_eq!(reason(&status), "SentWithoutCheck", "{}", message(&status));
@@ -53,9 +73,18 @@ async fn replay(scenario: &Scenario, name: &str, mut spec: Value) -> Measurement
         entries.retain(|entry| entry["uid"].as_str() == replay.metadata.uid.as_deref());
         entries
     };
-    let first = timestamps(&own_entries("intent").await).min().expect("an intent");
-    let last = timestamps(&own_entries("outcome").await).max().expect("an outcome");
+    let first = timestamps(&own_entries("intent").await)
+        .min()
+        .expect("an intent");
+    let last = timestamps(&own_entries("outcome").await)
+        .max()
+        .expect("an outcome");
     let sent = status.progress.map_or(0, |progress| progress.sent);
     let rate = sent as f64 * 1000.0 / (last - first) as f64;
-    Measurement { sent, rate, elapsed, peak_mib: scenario.operator.peak_memory() >> 20 }
+    Measurement {
+        sent,
+        rate,
+        elapsed,
+        peak_mib: scenario.operator.peak_memory() >> 20,
+    }
 }

@@ -1,4 +1,5 @@
-//! Measures `why` on a large queue, in which half of all orders fail for a combination of two fields.
+//! Measures `why` on a large queue, in which half of all orders fail for a combination of two
+//! fields.
 
 use super::{FILL_BATCH_SIZE, TIMEOUT, env_number, format_seconds, start_scenario};
 use crate::query::run_query;
@@ -30,34 +31,65 @@ fn has_cause(id: usize) -> bool {
 fn order(id: usize) -> Vec<u8> {
     let item = |index: usize| {
         let (sku, quantity) = ((id * 31 + index) % 997, 1 + index);
-        format!(r#"{{"sku":"sku-{sku}","qty":{quantity},"title":"An item with a name of an ordinary length"}}"#)
+        format!(
+            r#"{{"sku":"sku-{sku}","qty":{quantity},"title":"An item with a name of an ordinary length"}}"#
+        )
     };
     let items = Vec::from_iter((0..11).map(item)).join(",");
     let (currency, cents) = (if is_chf(id) { "CHF" } else { "EUR" }, id * 7919 % 100_003);
     let total = format!(r#"{{"currency":"{currency}","cents":{cents}}}"#);
-    let iban = if lacks_iban(id) { "null".into() } else { format!(r#""CH{id:019}""#) };
-    format!(r#"{{"orderId":"o-{id}","total":{total},"payment":{{"iban":{iban}}},"items":[{items}]}}"#).into_bytes()
+    let iban = if lacks_iban(id) {
+        "null".into()
+    } else {
+        format!(r#""CH{id:019}""#)
+    };
+    format!(
+        r#"{{"orderId":"o-{id}","total":{total},"payment":{{"iban":{iban}}},"items":[{items}]}}"#
+    )
+    .into_bytes()
 }
 
-/// Produces twice `count` orders and the dead letters of those that fail, and moves the group past all of them.
+/// Produces twice `count` orders and the dead letters of those that fail, and moves the group past
+/// all of them.
 async fn fill(scenario: &Scenario, count: usize) {
-    let mut sender = Sender::take_over(&scenario.kafka.settings(), "filling").await.expect("a producer");
-    let partitions: Vec<_> =
-        (0..PARTITIONS).map(|partition| Arc::new(TopicPartition::new(&scenario.name, partition as i32))).collect();
+    let mut sender = Sender::take_over(&scenario.kafka.settings(), "filling")
+        .await
+        .expect("a producer");
+    let partitions: Vec<_> = (0..PARTITIONS)
+        .map(|partition| Arc::new(TopicPartition::new(&scenario.name, partition as i32)))
+        .collect();
     let mut ends = [0; PARTITIONS];
     for first in (0..2 * count).step_by(FILL_BATCH_SIZE) {
         let ids = first..first + FILL_BATCH_SIZE;
-        let record = |id: usize| OutgoingRecord::new(partitions[id % PARTITIONS].clone(), None, Some(order(id).into()));
+        let record = |id: usize| {
+            OutgoingRecord::new(
+                partitions[id % PARTITIONS].clone(),
+                None,
+                Some(order(id).into()),
+            )
+        };
         let records = ids.clone().map(record).collect();
-        let (next_sender, positions, _) = sender.transact(records, |_| Vec::new()).await.expect("the orders are sent");
+        let (next_sender, positions, _) = sender
+            .transact(records, |_| Vec::new())
+            .await
+            .expect("the orders are sent");
         let mut dead_letters = Vec::new();
         for (id, position) in ids.zip(&positions) {
             ends[id % PARTITIONS] = position.offset + 1;
             if has_cause(id) {
-                dead_letters.push(outgoing_dead_letter(&scenario.name, position.to.partition, position.offset, 1));
+                dead_letters.push(outgoing_dead_letter(
+                    &scenario.name,
+                    position.to.partition,
+                    position.offset,
+                    1,
+                ));
             }
         }
-        sender = next_sender.transact(dead_letters, |_| Vec::new()).await.expect("the dead letters are sent").0;
+        sender = next_sender
+            .transact(dead_letters, |_| Vec::new())
+            .await
+            .expect("the dead letters are sent")
+            .0;
     }
     for (partition, end) in ends.into_iter().enumerate() {
         let offset = json!({"group": scenario.name, "topic": scenario.name, "partition": partition, "offset": end});
@@ -73,23 +105,52 @@ async fn why_on_a_large_queue() {
     fill(&scenario, count).await;
     // The operator counts new dead letters as they arrive, and `why` builds on that count.
     let counted = || async {
-        let dlq = scenario.dlqs().get(&scenario.name).await.expect("the queue");
-        json!(dlq.status)["backlog"]["notReplayed"].as_u64().unwrap_or_default()
+        let dlq = scenario
+            .dlqs()
+            .get(&scenario.name)
+            .await
+            .expect("the queue");
+        json!(dlq.status)["backlog"]["notReplayed"]
+            .as_u64()
+            .unwrap_or_default()
     };
-    until_within(TIMEOUT, "the open count", counted, |open| *open >= count as u64).await;
+    until_within(TIMEOUT, "the open count", counted, |open| {
+        *open >= count as u64
+    })
+    .await;
 
-    for (label, question) in
-        [("why", json!({})), ("why --where", json!({"selection": {"where": [".total.cents > 50000"]}}))]
-    {
+    for (label, question) in [
+        ("why", json!({})),
+        (
+            "why --where",
+            json!({"selection": {"where": [".total.cents > 50000"]}}),
+        ),
+    ] {
         let mut slowest = Duration::ZERO;
         for _ in 0..ROUNDS {
             let start = Instant::now();
             let answer = run_query::<WhyQuestion>(&scenario, question.clone()).await;
             slowest = slowest.max(start.elapsed());
-            assert_eq!(answer.findings[0].expression, r#".total.currency == "CHF" and .payment.iban == null"#);
-            assert_eq!(answer.causes.iter().map(|cause| cause.messages).sum::<u64>(), answer.messages);
+            assert_eq!(
+                answer.findings[0].expression,
+                r#".total.currency == "CHF" and .payment.iban == null"#
+            );
+            assert_eq!(
+                answer
+                    .causes
+                    .iter()
+                    .map(|cause| cause.messages)
+                    .sum::<u64>(),
+                answer.messages
+            );
         }
-        println!("{label} on {count} dead letters, slowest of {ROUNDS}: {}", format_seconds(slowest));
+        println!(
+            "{label} on {count} dead letters, slowest of {ROUNDS}: {}",
+            format_seconds(slowest)
+        );
     }
-    println!("peak memory of the operator: {} MiB", scenario.operator.peak_memory() >> 20);
+    println!(
+        "peak memory of the operator: {} MiB",
+        scenario.operator.peak_memory() >> 20
+    );
 }

@@ -55,7 +55,15 @@ fn avro_order(index: usize) -> Bytes {
     }
     let string = |text: &str| [long(text.len()), text.into()].concat();
     let (currency, iban) = payment(index);
-    let item = |item| [string(&format!("SKU-{index:05}-{item}")), string(TITLE), long(item), long(12_990)].concat();
+    let item = |item| {
+        [
+            string(&format!("SKU-{index:05}-{item}")),
+            string(TITLE),
+            long(item),
+            long(12_990),
+        ]
+        .concat()
+    };
     let items = [long(ITEMS), (0..ITEMS).flat_map(item).collect(), long(0)].concat();
     let iban = iban.map_or(long(0), |iban| [long(1), string(iban)].concat());
     [long(index), items, string(currency), iban].concat().into()
@@ -81,23 +89,52 @@ async fn json_and_avro() {
 
 async fn add_avro_schema(scenario: &Scenario) {
     let file = format!("--from-literal=order.avsc={AVRO_SCHEMA}");
-    let create = ["create", "configmap", "schemas", "-n", &scenario.namespace, &file];
-    Cluster::shared().await.kubectl(&create).await.expect("the ConfigMap is created");
+    let create = [
+        "create",
+        "configmap",
+        "schemas",
+        "-n",
+        &scenario.namespace,
+        &file,
+    ];
+    Cluster::shared()
+        .await
+        .kubectl(&create)
+        .await
+        .expect("the ConfigMap is created");
     let payload = json!({"schemas": [{"topic": scenario.name, "configMap": {"name": "schemas"}}]});
     let kafka = json!({"bootstrapServers": scenario.kafka.direct()});
-    scenario.apply_dlq(json!({"kafka": kafka, "topic": {"partitions": 1}, "payload": payload})).await;
+    scenario
+        .apply_dlq(json!({"kafka": kafka, "topic": {"partitions": 1}, "payload": payload}))
+        .await;
     scenario.until_dlq("SchemasReady", "True").await;
 }
 
-/// Reads only the source topic, whereas Redrive also reads the dead letters. `grep` drops the scenario's first two records, which are not JSON.
+/// Reads only the source topic, whereas Redrive also reads the dead letters. `grep` drops the
+/// scenario's first two records, which are not JSON.
 async fn kcat_and_jq(scenario: &Scenario, matches: usize) -> Duration {
     let script = r#"set -o pipefail; "$1" -q -b "$2" -C -t "$3" -o beginning -e -X fetch.wait.max.ms=1 | grep '^{' | "$4" -c "select($5)""#;
     let mut pipeline = Command::new("bash");
-    pipeline.args(["-c", script, "bash"]).arg(tool("kcat")).args([&scenario.kafka.direct(), &scenario.name]);
+    pipeline
+        .args(["-c", script, "bash"])
+        .arg(tool("kcat"))
+        .args([&scenario.kafka.direct(), &scenario.name]);
     let start = Instant::now();
-    let output = pipeline.arg(tool("jq")).arg(FILTER).output().await.expect("a shell");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    assert_eq!(String::from_utf8_lossy(&output.stdout).lines().count(), matches);
+    let output = pipeline
+        .arg(tool("jq"))
+        .arg(FILTER)
+        .output()
+        .await
+        .expect("a shell");
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    assert_eq!(
+        String::from_utf8_lossy(&output.stdout).lines().count(),
+        matches
+    );
     start.elapsed()
 }
 
@@ -105,15 +142,41 @@ async fn measure(scenario: &Scenario, format: &str, matches: usize, baseline: Du
     let selection = json!({"where": [FILTER]});
     let peak_mib_before = scenario.operator.peak_memory() >> 20;
     let start = Instant::now();
-    scenario.create_replay("where", json!({"selection": selection})).await;
-    let replay = scenario.until_replay_within(TIMEOUT, "where", "a preview", |status| status.preview.is_some()).await;
-    print_comparison(&format!("previewing with --where over {format} vs. kcat \\| jq"), start.elapsed(), baseline);
-    assert_eq!(replay.status.and_then(|status| status.preview).map(|preview| preview.messages as usize), Some(matches));
+    scenario
+        .create_replay("where", json!({"selection": selection}))
+        .await;
+    let replay = scenario
+        .until_replay_within(TIMEOUT, "where", "a preview", |status| {
+            status.preview.is_some()
+        })
+        .await;
+    print_comparison(
+        &format!("previewing with --where over {format} vs. kcat \\| jq"),
+        start.elapsed(),
+        baseline,
+    );
+    assert_eq!(
+        replay
+            .status
+            .and_then(|status| status.preview)
+            .map(|preview| preview.messages as usize),
+        Some(matches)
+    );
 
     let start = Instant::now();
-    let answer = run_query::<MessagesQuestion>(scenario, json!({"selection": selection, "limit": matches + 1})).await;
-    print_comparison(&format!("listing with --where over {format} vs. kcat \\| jq"), start.elapsed(), baseline);
+    let answer = run_query::<MessagesQuestion>(
+        scenario,
+        json!({"selection": selection, "limit": matches + 1}),
+    )
+    .await;
+    print_comparison(
+        &format!("listing with --where over {format} vs. kcat \\| jq"),
+        start.elapsed(),
+        baseline,
+    );
     assert_eq!(answer.messages.len(), matches);
     let peak_mib = scenario.operator.peak_memory() >> 20;
-    println!("peak memory of the operator: {peak_mib_before} MiB before filtering, {peak_mib} MiB after");
+    println!(
+        "peak memory of the operator: {peak_mib_before} MiB before filtering, {peak_mib} MiB after"
+    );
 }

@@ -17,13 +17,18 @@ async fn export_with_masks() {
     let scenario = start_scenario("bench-masking", 2, 1).await;
     fill_with(&scenario, count, order_with_card, 2, 1).await;
     let masks = json!({"mask": [{"path": ".payment.iban", "keepLast": 4}, {"field": "email"}, {"path": "$headers.authorization"}]});
-    let patterns = json!({"mask": [{"pattern": "CardNumber", "keepLast": 4}, {"pattern": "Email"}]});
+    let patterns =
+        json!({"mask": [{"pattern": "CardNumber", "keepLast": 4}, {"pattern": "Email"}]});
     // The first export warms up the broker and the operator.
     export(&scenario, count, json!({"columns": [".orderId"]})).await;
     for (label, payload) in [("three masks", masks), ("both patterns", patterns)] {
         let masked = export(&scenario, count, payload).await;
         let plain = export(&scenario, count, json!({"columns": [".orderId"]})).await;
-        print_comparison(&format!("exporting {count} JSON messages with {label} vs. without"), masked, plain);
+        print_comparison(
+            &format!("exporting {count} JSON messages with {label} vs. without"),
+            masked,
+            plain,
+        );
     }
 }
 
@@ -38,13 +43,24 @@ fn order_with_card(index: usize) -> Bytes {
 async fn export(scenario: &Scenario, count: usize, payload: Value) -> Duration {
     let has_masks = payload.get("mask").is_some();
     let kafka = json!({"bootstrapServers": scenario.kafka.direct()});
-    scenario.apply_dlq(json!({"kafka": kafka, "topic": {"partitions": 1}, "payload": payload})).await;
-    let is_masked = async || run_query::<MessagesQuestion>(scenario, json!({"limit": 1})).await.messages[0].masked;
-    until("the new spec", is_masked, |is_masked| *is_masked == has_masks).await;
+    scenario
+        .apply_dlq(json!({"kafka": kafka, "topic": {"partitions": 1}, "payload": payload}))
+        .await;
+    let is_masked = async || {
+        run_query::<MessagesQuestion>(scenario, json!({"limit": 1}))
+            .await
+            .messages[0]
+            .masked
+    };
+    until("the new spec", is_masked, |is_masked| {
+        *is_masked == has_masks
+    })
+    .await;
     let mut pager = new_pager::<ExportQuestion>(scenario, json!({}));
     let (mut exported, mut elapsed) = (0, Duration::ZERO);
     while let Some(query) = pager.next_query() {
-        // Decrypting a page takes the client as long with masks as without, which would make them look cheaper.
+        // Decrypting a page takes the client as long with masks as without, which would make them
+        // look cheaper.
         let start = Instant::now();
         let answered = round_trip(scenario, &query).await;
         elapsed += start.elapsed();

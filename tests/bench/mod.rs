@@ -1,5 +1,5 @@
-//! Benchmarks, run by `make bench`. Each compares Redrive with a baseline on the same broker in the same run. They do not
-//! test correctness, so `make test` skips them.
+//! Benchmarks, run by `make bench`. Each compares Redrive with a baseline on the same broker in the
+//! same run. They do not test correctness, so `make test` skips them.
 
 mod age;
 mod applications;
@@ -24,8 +24,8 @@ mod takeover;
 mod transactions;
 
 use crate::support::{
-    DEFAULT_JVM_OPTIONS, Kafka, KafkaOptions, Operator, Scenario, java, message, outgoing_dead_letter, reason,
-    until_within,
+    DEFAULT_JVM_OPTIONS, Kafka, KafkaOptions, Operator, Scenario, java, message,
+    outgoing_dead_letter, reason, until_within,
 };
 use bytes::Bytes;
 use redrive::api::DLQReplayStatus;
@@ -43,7 +43,10 @@ const FILL_BATCH_SIZE: usize = 10_000;
 const MAX_REPLAY_MIB: u64 = 200;
 
 fn env_number(name: &str, default: usize) -> usize {
-    std::env::var(name).ok().and_then(|value| value.parse().ok()).unwrap_or(default)
+    std::env::var(name)
+        .ok()
+        .and_then(|value| value.parse().ok())
+        .unwrap_or(default)
 }
 
 fn format_seconds(time: Duration) -> String {
@@ -52,7 +55,12 @@ fn format_seconds(time: Duration) -> String {
 
 /// Prints a table row that compares two durations.
 fn print_comparison(label: &str, measured: Duration, baseline: Duration) {
-    print_row(label, format_seconds(measured), format_seconds(baseline), baseline.div_duration_f64(measured));
+    print_row(
+        label,
+        format_seconds(measured),
+        format_seconds(baseline),
+        baseline.div_duration_f64(measured),
+    );
 }
 
 /// Prints a table row.
@@ -68,22 +76,45 @@ async fn filled_scenario(name: &str, count: usize, size: usize) -> Scenario {
 }
 
 async fn start_broker() -> &'static Kafka {
-    Kafka::dedicated(KafkaOptions { jvm: &DEFAULT_JVM_OPTIONS, ..KafkaOptions::default() }).await
+    Kafka::dedicated(KafkaOptions {
+        jvm: &DEFAULT_JVM_OPTIONS,
+        ..KafkaOptions::default()
+    })
+    .await
 }
 
 /// Starts a scenario with two dead letters on a dedicated broker.
 async fn start_scenario(name: &str, source_partitions: usize, dlq_partitions: usize) -> Scenario {
     let kafka = start_broker().await;
-    kafka.clients().create_topic(name, source_partitions as i32, json!({})).await;
+    kafka
+        .clients()
+        .create_topic(name, source_partitions as i32, json!({}))
+        .await;
     // Bypass the fault-injecting proxy, which would distort the results.
     let dlq = json!({"kafka": {"bootstrapServers": kafka.direct()}, "topic": {"partitions": dlq_partitions}});
-    Scenario::start_with_topic(kafka, name, source_partitions).await.add_dead_letters(2, dlq).await
+    Scenario::start_with_topic(kafka, name, source_partitions)
+        .await
+        .add_dead_letters(2, dlq)
+        .await
 }
 
 /// Produces `count` source records, rounded up to whole batches, and a dead letter for each.
-async fn fill(scenario: &Scenario, count: usize, size: usize, source_partitions: i32, dlq_partitions: i32) {
+async fn fill(
+    scenario: &Scenario,
+    count: usize,
+    size: usize,
+    source_partitions: i32,
+    dlq_partitions: i32,
+) {
     let value = Bytes::from(vec![b'v'; size]);
-    fill_with(scenario, count, |_| value.clone(), source_partitions, dlq_partitions).await;
+    fill_with(
+        scenario,
+        count,
+        |_| value.clone(),
+        source_partitions,
+        dlq_partitions,
+    )
+    .await;
 }
 
 /// Like [`fill`], with a value for each position in a batch.
@@ -94,7 +125,15 @@ async fn fill_with(
     source_partitions: i32,
     dlq_partitions: i32,
 ) {
-    fill_queue(scenario.kafka, &scenario.name, count, value, source_partitions, dlq_partitions).await;
+    fill_queue(
+        scenario.kafka,
+        &scenario.name,
+        count,
+        value,
+        source_partitions,
+        dlq_partitions,
+    )
+    .await;
 }
 
 /// Like [`fill_with`], for the queue whose group and source topic have this name.
@@ -106,22 +145,36 @@ async fn fill_queue(
     source_partitions: i32,
     dlq_partitions: i32,
 ) {
-    let mut sender = Sender::take_over(&kafka.settings(), "filling").await.expect("a producer");
+    let mut sender = Sender::take_over(&kafka.settings(), "filling")
+        .await
+        .expect("a producer");
     let values: Vec<_> = (0..FILL_BATCH_SIZE).map(value).collect();
-    let partitions: Vec<_> =
-        (0..source_partitions).map(|partition| Arc::new(TopicPartition::new(name, partition))).collect();
+    let partitions: Vec<_> = (0..source_partitions)
+        .map(|partition| Arc::new(TopicPartition::new(name, partition)))
+        .collect();
     for _ in 0..count.div_ceil(FILL_BATCH_SIZE) {
-        let record =
-            |i: usize| OutgoingRecord::new(partitions[i % partitions.len()].clone(), None, Some(values[i].clone()));
+        let record = |i: usize| {
+            OutgoingRecord::new(
+                partitions[i % partitions.len()].clone(),
+                None,
+                Some(values[i].clone()),
+            )
+        };
         let (next_sender, positions, _) = sender
             .transact((0..FILL_BATCH_SIZE).map(record).collect(), |_| Vec::new())
             .await
             .expect("the records are sent");
         let dead_letters = positions
             .iter()
-            .map(|position| outgoing_dead_letter(name, position.to.partition, position.offset, dlq_partitions))
+            .map(|position| {
+                outgoing_dead_letter(name, position.to.partition, position.offset, dlq_partitions)
+            })
             .collect();
-        sender = next_sender.transact(dead_letters, |_| Vec::new()).await.expect("the dead letters are sent").0;
+        sender = next_sender
+            .transact(dead_letters, |_| Vec::new())
+            .await
+            .expect("the dead letters are sent")
+            .0;
     }
 }
 
@@ -129,44 +182,93 @@ async fn fill_queue(
 async fn run_kafka_tool(class: &str, arguments: &[&str]) -> String {
     let mut command = java();
     command.arg("-Xmx512m").arg(class).args(arguments);
-    let output = tokio::task::spawn_blocking(move || command.output()).await.expect("a thread").expect("java");
+    let output = tokio::task::spawn_blocking(move || command.output())
+        .await
+        .expect("a thread")
+        .expect("java");
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(output.status.success(), "{stdout}{}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{stdout}{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     stdout
 }
 
-/// Runs a tool twice in one JVM, because a cold one would flatter Redrive. The output ends with the second run.
+/// Runs a tool twice in one JVM, because a cold one would flatter Redrive. The output ends with the
+/// second run.
 async fn run_baseline(class: &str, arguments: &[&str]) -> String {
     let stdout = run_kafka_tool("dev.redrive.test.Warm", &[&[class], arguments].concat()).await;
     println!("{class}, cold and then warm:\n{stdout}");
     stdout
 }
 
-/// Returns the records per second of kafka-producer-perf-test.sh, which by default is idempotent and uses `acks=all`.
-async fn producer_rate(kafka: &Kafka, topic: &str, count: usize, size: usize, extra_arguments: &[&str]) -> f64 {
+/// Returns the records per second of kafka-producer-perf-test.sh, which by default is idempotent
+/// and uses `acks=all`.
+async fn producer_rate(
+    kafka: &Kafka,
+    topic: &str,
+    count: usize,
+    size: usize,
+    extra_arguments: &[&str],
+) -> f64 {
     let servers = format!("bootstrap.servers={}", kafka.direct());
     let count = count.to_string();
     let size = size.to_string();
-    let arguments =
-        ["--topic", topic, "--num-records", &count, "--record-size", &size, "--throughput", "-1", "--producer-props"];
+    let arguments = [
+        "--topic",
+        topic,
+        "--num-records",
+        &count,
+        "--record-size",
+        &size,
+        "--throughput",
+        "-1",
+        "--producer-props",
+    ];
     let stdout = run_baseline(
         "org.apache.kafka.tools.ProducerPerformance",
         &[&arguments[..], &[&servers, "acks=all"], extra_arguments].concat(),
     )
     .await;
-    let last = stdout.lines().rev().find(|line| line.contains("records/sec")).unwrap_or_default();
-    let rate = last.split(", ").nth(1).and_then(|part| part.split(' ').next()?.parse().ok());
+    let last = stdout
+        .lines()
+        .rev()
+        .find(|line| line.contains("records/sec"))
+        .unwrap_or_default();
+    let rate = last
+        .split(", ")
+        .nth(1)
+        .and_then(|part| part.split(' ').next()?.parse().ok());
     rate.unwrap_or_else(|| panic!("a rate in {stdout}"))
 }
 
-/// Returns how long kafka-consumer-perf-test.sh takes to read a topic, excluding the time to join its group.
+/// Returns how long kafka-consumer-perf-test.sh takes to read a topic, excluding the time to join
+/// its group.
 async fn consumer_time(kafka: &Kafka, topic: &str, records: usize) -> Duration {
     let servers = kafka.direct();
     let count = records.to_string();
-    let arguments = ["--bootstrap-server", &servers, "--topic", topic, "--num-records", &count, "--timeout", "60000"];
+    let arguments = [
+        "--bootstrap-server",
+        &servers,
+        "--topic",
+        topic,
+        "--num-records",
+        &count,
+        "--timeout",
+        "60000",
+    ];
     let stdout = run_baseline("org.apache.kafka.tools.ConsumerPerformance", &arguments).await;
-    let fields: Vec<&str> = stdout.lines().last().unwrap_or_default().split(", ").collect();
-    let consumed: usize = fields.get(4).and_then(|field| field.parse().ok()).unwrap_or(0);
+    let fields: Vec<&str> = stdout
+        .lines()
+        .last()
+        .unwrap_or_default()
+        .split(", ")
+        .collect();
+    let consumed: usize = fields
+        .get(4)
+        .and_then(|field| field.parse().ok())
+        .unwrap_or(0);
     assert!(consumed >= records, "{stdout}");
     let millis = fields.get(7).and_then(|field| field.parse().ok());
     Duration::from_millis(millis.unwrap_or_else(|| panic!("a fetch time in {stdout}")))
@@ -175,29 +277,55 @@ async fn consumer_time(kafka: &Kafka, topic: &str, records: usize) -> Duration {
 /// Waits until the operator has completed `count` ShareGroupDLQ reconciles.
 async fn until_reconciled(operator: &Operator, count: usize) {
     let reconciles = || async {
-        let page = operator.get("/metrics").await.expect("the operator's metrics");
-        let lines =
-            page.lines().filter(|line| line.starts_with("redrive_reconciles_total{controller=\"sharegroupdlq\""));
-        lines.filter_map(|line| line.rsplit(' ').next()?.parse::<usize>().ok()).sum::<usize>()
+        let page = operator
+            .get("/metrics")
+            .await
+            .expect("the operator's metrics");
+        let lines = page.lines().filter(|line| {
+            line.starts_with("redrive_reconciles_total{controller=\"sharegroupdlq\"")
+        });
+        lines
+            .filter_map(|line| line.rsplit(' ').next()?.parse::<usize>().ok())
+            .sum::<usize>()
     };
-    until_within(TIMEOUT, "all objects to be reconciled", reconciles, |reconciles| *reconciles >= count).await;
+    until_within(
+        TIMEOUT,
+        "all objects to be reconciled",
+        reconciles,
+        |reconciles| *reconciles >= count,
+    )
+    .await;
 }
 
 /// Returns the ledger entries of one kind.
 async fn ledger_entries(scenario: &Scenario, kind: &str) -> Vec<Value> {
-    let ledger = scenario.clients.read(&scenario.ledger(), "read_committed").await;
-    let parsed = ledger.iter().filter_map(|record| serde_json::from_slice::<Value>(record.value.as_ref()?).ok());
-    parsed.filter(|entry| entry["kind"] == kind).map(|entry| entry["entry"].clone()).collect()
+    let ledger = scenario
+        .clients
+        .read(&scenario.ledger(), "read_committed")
+        .await;
+    let parsed = ledger
+        .iter()
+        .filter_map(|record| serde_json::from_slice::<Value>(record.value.as_ref()?).ok());
+    parsed
+        .filter(|entry| entry["kind"] == kind)
+        .map(|entry| entry["entry"].clone())
+        .collect()
 }
 
 fn timestamps(ledger_entries: &[Value]) -> impl Iterator<Item = i64> {
-    ledger_entries.iter().filter_map(|entry| entry["at"].as_i64())
+    ledger_entries
+        .iter()
+        .filter_map(|entry| entry["at"].as_i64())
 }
 
 /// Returns the records per second between the first intent and the last outcome in the ledger.
 async fn replay_rate(scenario: &Scenario, count: usize) -> f64 {
-    let start = timestamps(&ledger_entries(scenario, "intent").await).min().unwrap_or_default();
-    let end = timestamps(&ledger_entries(scenario, "outcome").await).max().unwrap_or_default();
+    let start = timestamps(&ledger_entries(scenario, "intent").await)
+        .min()
+        .unwrap_or_default();
+    let end = timestamps(&ledger_entries(scenario, "outcome").await)
+        .max()
+        .unwrap_or_default();
     count as f64 * 1000.0 / (end - start) as f64
 }
 
@@ -229,15 +357,28 @@ async fn measure_preview(scenario: &Scenario, count: usize, detail: &str) {
     let name = format!("preview-{count}");
     let start = Instant::now();
     scenario.create_replay(&name, json!({})).await;
-    let replay = scenario.until_replay_within(TIMEOUT, &name, "a preview", |status| status.preview.is_some()).await;
-    let label = format!("previewing {count} dead letters{detail} vs. kafka-consumer-perf-test on both topics");
+    let replay = scenario
+        .until_replay_within(TIMEOUT, &name, "a preview", |status| {
+            status.preview.is_some()
+        })
+        .await;
+    let label = format!(
+        "previewing {count} dead letters{detail} vs. kafka-consumer-perf-test on both topics"
+    );
     print_comparison(&label, start.elapsed(), baseline);
-    let previewed = replay.status.and_then(|status| status.preview).map_or(0, |preview| preview.messages);
+    let previewed = replay
+        .status
+        .and_then(|status| status.preview)
+        .map_or(0, |preview| preview.messages);
     assert_eq!(previewed as usize, count + 2);
-    println!("peak memory of the operator: {} MiB", scenario.operator.peak_memory() >> 20);
+    println!(
+        "peak memory of the operator: {} MiB",
+        scenario.operator.peak_memory() >> 20
+    );
 }
 
-/// Replays every dead letter, and checks that all arrive and that memory and status size stay bounded.
+/// Replays every dead letter, and checks that all arrive and that memory and status size stay
+/// bounded.
 async fn measure_full_replay(scenario: &Scenario, count: usize, max_mib: u64) {
     let target = format!("{}-all", scenario.name);
     scenario.clients.create_topic(&target, 2, json!({})).await;
@@ -252,7 +393,10 @@ async fn measure_full_replay(scenario: &Scenario, count: usize, max_mib: u64) {
         .expect("a status");
     assert_eq!(reason(&status), "SentWithoutCheck", "{}", message(&status));
     let elapsed = start.elapsed();
-    assert_eq!(status.progress.as_ref().map_or(0, |progress| progress.sent) as usize, count);
+    assert_eq!(
+        status.progress.as_ref().map_or(0, |progress| progress.sent) as usize,
+        count
+    );
     // This panics if the target holds fewer than `count` records.
     consumer_time(scenario.kafka, &target, count).await;
     let status_bytes = json!(status).to_string().len();

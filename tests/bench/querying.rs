@@ -35,13 +35,33 @@ async fn median_latency(clients: usize, work: impl AsyncFn()) -> Duration {
 async fn paging_and_search() {
     let count = env_number("BENCH_LETTERS", 1_000_000);
     let scenario = filled_scenario("bench-querying", count, 200).await;
-    let page = async || assert_eq!(run_query::<MessagesQuestion>(&scenario, json!({})).await.messages.len(), 50);
-    let without_kafka = QueryPager::new("missing", MessagesQuestion::default()).next_query().expect("a query");
+    let page = async || {
+        assert_eq!(
+            run_query::<MessagesQuestion>(&scenario, json!({}))
+                .await
+                .messages
+                .len(),
+            50
+        )
+    };
+    let without_kafka = QueryPager::new("missing", MessagesQuestion::default())
+        .next_query()
+        .expect("a query");
     for clients in [1, 20] {
-        let baseline = median_latency(clients, async || drop(round_trip(&scenario, &without_kafka).await)).await;
+        let baseline = median_latency(clients, async || {
+            drop(round_trip(&scenario, &without_kafka).await)
+        })
+        .await;
         let measured = median_latency(clients, page).await;
-        let label = format!("a page of 50 with {clients} concurrent clients vs. the same round trip without Kafka");
-        print_row(&label, format_millis(measured), format_millis(baseline), baseline.div_duration_f64(measured));
+        let label = format!(
+            "a page of 50 with {clients} concurrent clients vs. the same round trip without Kafka"
+        );
+        print_row(
+            &label,
+            format_millis(measured),
+            format_millis(baseline),
+            baseline.div_duration_f64(measured),
+        );
     }
     search(&scenario, count).await;
 }
@@ -55,16 +75,28 @@ async fn search(scenario: &Scenario, count: usize) {
     let mut peak_mib = Vec::new();
     while let Some(query) = pager.next_query() {
         let start = Instant::now();
-        pager.take(&round_trip(scenario, &query).await).expect("a page");
+        pager
+            .take(&round_trip(scenario, &query).await)
+            .expect("a page");
         page_times.push(start.elapsed());
         peak_mib.push(scenario.operator.peak_memory() >> 20);
     }
     assert_eq!(pager.answer.expect("rows").messages.len(), 1);
     let measured = page_times.iter().sum();
-    let label = format!("searching {count} dead letters vs. kafka-consumer-perf-test on both topics");
-    print_row(&label, format_millis(measured), format_millis(baseline), baseline.div_duration_f64(measured));
+    let label =
+        format!("searching {count} dead letters vs. kafka-consumer-perf-test on both topics");
+    print_row(
+        &label,
+        format_millis(measured),
+        format_millis(baseline),
+        baseline.div_duration_f64(measured),
+    );
     let slowest = page_times.iter().copied().max().unwrap_or_default();
-    println!("{} pages, the slowest in {}", page_times.len(), format_millis(slowest));
+    println!(
+        "{} pages, the slowest in {}",
+        page_times.len(),
+        format_millis(slowest)
+    );
     println!(
         "peak memory of the operator: {} MiB after the first page, {} MiB after the last",
         peak_mib[0],

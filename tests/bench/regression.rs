@@ -1,4 +1,5 @@
-//! Measures a clean preview against the released operator. That is a development build, so the current operator must be one too.
+//! Measures a clean preview against the released operator. That is a development build, so the
+//! current operator must be one too.
 
 use super::{TIMEOUT, applications, env_number, fill, print_comparison, start_broker};
 use crate::compat::mixed_versions::start_released_operator;
@@ -14,7 +15,10 @@ const RUNS: usize = 5;
 async fn clean_preview() {
     let kafka = start_broker().await;
     let count = env_number("BENCH_LETTERS", 50_000);
-    for (kind, count) in [(QueueKind::ShareGroupDLQ, count), (QueueKind::ConsumerGroupDLQ, count / 5)] {
+    for (kind, count) in [
+        (QueueKind::ShareGroupDLQ, count),
+        (QueueKind::ConsumerGroupDLQ, count / 5),
+    ] {
         let current = filled(kafka, kind, "current", count).await;
         let released = filled(kafka, kind, "released", count).await;
         let _operator = start_released_operator(&released, free_port()).await;
@@ -53,8 +57,19 @@ async fn filled(kafka: &'static Kafka, kind: QueueKind, version: &str, count: us
 async fn preview(scenario: &Scenario, kind: QueueKind, run: usize, count: usize) -> Duration {
     let name = format!("preview-{run}");
     let start = Instant::now();
-    scenario.create_replay(&name, json!({"dlqRef": {"kind": kind}})).await;
-    let replay = scenario.until_replay_within(TIMEOUT, &name, "a preview", |status| status.preview.is_some()).await;
-    assert!(replay.status.and_then(|status| status.preview).is_some_and(|preview| preview.messages as usize >= count));
+    scenario
+        .create_replay(&name, json!({"dlqRef": {"kind": kind}}))
+        .await;
+    let replay = scenario
+        .until_replay_within(TIMEOUT, &name, "a preview", |status| {
+            status.preview.is_some()
+        })
+        .await;
+    assert!(
+        replay
+            .status
+            .and_then(|status| status.preview)
+            .is_some_and(|preview| preview.messages as usize >= count)
+    );
     start.elapsed()
 }

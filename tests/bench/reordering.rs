@@ -1,8 +1,8 @@
 //! Replays messages that failed in random order, which a replay has to put back into source order.
 
 use super::{
-    FILL_BATCH_SIZE, MAX_REPLAY_MIB, env_number, measure_full_replay, print_row, producer_rate, replay_rate,
-    start_scenario,
+    FILL_BATCH_SIZE, MAX_REPLAY_MIB, env_number, measure_full_replay, print_row, producer_rate,
+    replay_rate, start_scenario,
 };
 use crate::support::{SeededRng, outgoing_dead_letter};
 use redrive::kafka::TopicPartition;
@@ -17,15 +17,26 @@ async fn random_failures() {
     let name = "bench-reordering";
     let count = env_number("BENCH_LETTERS", 1_000_000).next_multiple_of(FILL_BATCH_SIZE);
     let scenario = start_scenario(name, 2, 1).await;
-    let mut sender = Sender::take_over(&scenario.kafka.settings(), "filling").await.expect("a producer");
+    let mut sender = Sender::take_over(&scenario.kafka.settings(), "filling")
+        .await
+        .expect("a producer");
     let value = bytes::Bytes::from(vec![b'v'; SIZE]);
     let partitions = [0, 1].map(|partition| Arc::new(TopicPartition::new(name, partition)));
     let mut sources = Vec::new();
     while sources.len() < count {
-        let record = |index: usize| OutgoingRecord::new(partitions[index % 2].clone(), None, Some(value.clone()));
+        let record = |index: usize| {
+            OutgoingRecord::new(partitions[index % 2].clone(), None, Some(value.clone()))
+        };
         let records = (0..FILL_BATCH_SIZE).map(record).collect();
-        let (next_sender, positions, _) = sender.transact(records, |_| Vec::new()).await.expect("the records are sent");
-        sources.extend(positions.iter().map(|position| (position.to.partition, position.offset)));
+        let (next_sender, positions, _) = sender
+            .transact(records, |_| Vec::new())
+            .await
+            .expect("the records are sent");
+        sources.extend(
+            positions
+                .iter()
+                .map(|position| (position.to.partition, position.offset)),
+        );
         sender = next_sender;
     }
     let mut rng = SeededRng::from_seed(1);
@@ -37,7 +48,11 @@ async fn random_failures() {
             .iter()
             .map(|(partition, offset)| outgoing_dead_letter(&scenario.name, *partition, *offset, 1))
             .collect();
-        sender = sender.transact(dead_letters, |_| Vec::new()).await.expect("the dead letters are sent").0;
+        sender = sender
+            .transact(dead_letters, |_| Vec::new())
+            .await
+            .expect("the dead letters are sent")
+            .0;
     }
 
     let peer = format!("{name}-peer");
@@ -45,6 +60,12 @@ async fn random_failures() {
     let baseline = producer_rate(scenario.kafka, &peer, count, SIZE, &[]).await;
     measure_full_replay(&scenario, count + 2, MAX_REPLAY_MIB).await;
     let measured = replay_rate(&scenario, count).await;
-    let label = format!("sending {count} records that failed in random order vs. kafka-producer-perf-test");
-    print_row(&label, format!("{measured:.0} records/s"), format!("{baseline:.0} records/s"), measured / baseline);
+    let label =
+        format!("sending {count} records that failed in random order vs. kafka-producer-perf-test");
+    print_row(
+        &label,
+        format!("{measured:.0} records/s"),
+        format!("{baseline:.0} records/s"),
+        measured / baseline,
+    );
 }

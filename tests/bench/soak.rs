@@ -1,5 +1,6 @@
-//! Compresses a day of work into an hour while evaluating the chart's alerts: more than a day's worth of resyncs, and 240
-//! incidents on ten queues. With each incident, automatic replay also recovers from an outage on another queue.
+//! Compresses a day of work into an hour while evaluating the chart's alerts: more than a day's
+//! worth of resyncs, and 240 incidents on ten queues. With each incident, automatic replay also
+//! recovers from an outage on another queue.
 
 use super::{TIMEOUT, env_number, queues};
 use crate::install::alerts::{Prometheus, rule_file};
@@ -23,40 +24,70 @@ const MAX_GROWTH: f64 = 1.1;
 async fn incident(scenario: &Scenario, queue: &str, name: &str) {
     queues::produce_dead_letters(scenario, queue, MESSAGES).await;
     let mut pager = QueryPager::new(queue, MessagesQuestion::default());
-    pager.take(&round_trip(scenario, &pager.next_query().expect("a query")).await).expect("a page");
-    scenario.create_replay(name, queues::replay_spec(queue, "Preview")).await;
+    pager
+        .take(&round_trip(scenario, &pager.next_query().expect("a query")).await)
+        .expect("a page");
+    scenario
+        .create_replay(name, queues::replay_spec(queue, "Preview"))
+        .await;
     let token = scenario.until_previewed(name).await.token;
-    scenario.patch_replay(name, json!({"action": "Replay", "previewToken": token})).await;
+    scenario
+        .patch_replay(name, json!({"action": "Replay", "previewToken": token}))
+        .await;
     queues::until_settled(scenario, name, MESSAGES).await;
 }
 
 /// Lets messages fail on a queue with automatic replay, and waits until they have been replayed.
 async fn outage(scenario: &Scenario, queue: &str) {
-    let status = async || scenario.dlqs().get(queue).await.expect("the queue").status.unwrap_or_default();
+    let status = async || {
+        scenario
+            .dlqs()
+            .get(queue)
+            .await
+            .expect("the queue")
+            .status
+            .unwrap_or_default()
+    };
     let last_run = |status: &ShareGroupDLQStatus| status.auto_replay.as_ref()?.last_run.clone();
     let before = last_run(&status().await).map_or(0, |run| run.number);
     queues::produce_dead_letters(scenario, queue, MESSAGES).await;
     let has_recovered = |status: &ShareGroupDLQStatus| {
         let backlog = status.backlog.clone().unwrap_or_default();
-        let has_run = last_run(status).is_some_and(|run| run.number > before && run.end_time.is_some());
+        let has_run =
+            last_run(status).is_some_and(|run| run.number > before && run.end_time.is_some());
         has_run && backlog.not_replayed == Some(0) && !backlog.provisional
     };
     until_within(TIMEOUT, "the automatic replay", status, has_recovered).await;
 }
 
-/// Deletes all but the newest dead letters, as retention would over a longer time. A preview's read buffers depend on the size of
-/// the topic, and would otherwise hide whether anything accumulates.
+/// Deletes all but the newest dead letters, as retention would over a longer time. A preview's read
+/// buffers depend on the size of the topic, and would otherwise hide whether anything accumulates.
 async fn apply_retention(scenario: &Scenario, queue: &str) {
     let topic = format!("dlq.{queue}");
-    let end =
-        scenario.clients.request("offsets", json!({"topic": topic})).await["0"]["end"].as_u64().expect("an offset");
+    let end = scenario
+        .clients
+        .request("offsets", json!({"topic": topic}))
+        .await["0"]["end"]
+        .as_u64()
+        .expect("an offset");
     let before = end.saturating_sub(env_number("BENCH_LETTERS", 500) as u64);
-    scenario.clients.request("deleteRecords", json!({"topic": topic, "partition": 0, "before": before})).await;
+    scenario
+        .clients
+        .request(
+            "deleteRecords",
+            json!({"topic": topic, "partition": 0, "before": before}),
+        )
+        .await;
 }
 
 async fn enable_auto_replay(scenario: &Scenario, queue: &str) {
-    let patch = json!({"spec": {"autoReplay": {"delay": "2s", "selection": {"causes": ["Rejected"]}}}});
-    scenario.dlqs().patch(queue, &PatchParams::default(), &Patch::Merge(patch)).await.expect("set autoReplay");
+    let patch =
+        json!({"spec": {"autoReplay": {"delay": "2s", "selection": {"causes": ["Rejected"]}}}});
+    scenario
+        .dlqs()
+        .patch(queue, &PatchParams::default(), &Patch::Merge(patch))
+        .await
+        .expect("set autoReplay");
 }
 
 /// What the operator used between two reports.
@@ -67,27 +98,54 @@ struct Usage {
     api_requests: usize,
 }
 
-async fn report(scenario: &Scenario, gate: &ApiGate, incidents: usize, mut allocated: Vec<u64>) -> Usage {
-    let automatic = scenario.replays().list_metadata(&ListParams::default().labels(AUTO_REPLAY_RUN)).await;
+async fn report(
+    scenario: &Scenario,
+    gate: &ApiGate,
+    incidents: usize,
+    mut allocated: Vec<u64>,
+) -> Usage {
+    let automatic = scenario
+        .replays()
+        .list_metadata(&ListParams::default().labels(AUTO_REPLAY_RUN))
+        .await;
     let automatic = automatic.expect("list the replays").items.len();
-    assert!(automatic <= MAX_AUTOMATIC_REPLAYS, "{automatic} automatic DLQReplays exist");
+    assert!(
+        automatic <= MAX_AUTOMATIC_REPLAYS,
+        "{automatic} automatic DLQReplays exist"
+    );
     let memory = scenario.operator.peak_memory() >> 20;
     allocated.sort_unstable();
     let allocated = allocated[allocated.len() / 2] as f64 / f64::from(1 << 20);
     let files = scenario.operator.open_files();
     let kafka: usize = scenario.kafka.proxy.take_request_counts().values().sum();
     let api = gate.take_requests().len();
-    println!("| {incidents} | {memory} MiB | {allocated:.1} MiB | {files} | {kafka} | {api} | {automatic} |");
-    Usage { allocated, kafka_requests: kafka, api_requests: api }
+    println!(
+        "| {incidents} | {memory} MiB | {allocated:.1} MiB | {files} | {kafka} | {api} | \
+         {automatic} |"
+    );
+    Usage {
+        allocated,
+        kafka_requests: kafka,
+        api_requests: api,
+    }
 }
 
-/// Compares the last period with the second, because caches and connection pools fill during the first.
+/// Compares the last period with the second, because caches and connection pools fill during the
+/// first.
 fn assert_flat(periods: &[Usage]) {
-    let [_, early, .., late] = periods else { panic!("the soak is too short") };
+    let [_, early, .., late] = periods else {
+        panic!("the soak is too short")
+    };
     let growth = [
         ("allocated memory", late.allocated / early.allocated),
-        ("requests to Kafka", late.kafka_requests as f64 / early.kafka_requests as f64),
-        ("requests to the API server", late.api_requests as f64 / early.api_requests as f64),
+        (
+            "requests to Kafka",
+            late.kafka_requests as f64 / early.kafka_requests as f64,
+        ),
+        (
+            "requests to the API server",
+            late.api_requests as f64 / early.api_requests as f64,
+        ),
     ];
     for (name, ratio) in growth {
         assert!(ratio <= MAX_GROWTH, "{name} grew by a factor of {ratio:.2}");
@@ -103,7 +161,10 @@ async fn sustained_load_fires_no_alerts() {
     let gate = ApiGate::start(cluster);
     let operator = Operator::start_behind(&gate, NAME, &["--resync-seconds", "2"]).await;
     let scenario = Scenario::start_with_operator(kafka, NAME, 1, operator).await;
-    let prometheus = Prometheus::start(&scenario.operator, rule_file("prometheusRule.enabled=true").await);
+    let prometheus = Prometheus::start(
+        &scenario.operator,
+        rule_file("prometheusRule.enabled=true").await,
+    );
     let mut names = queues::declare(&scenario, 11, &kafka.proxied()).await;
     let automatic = names.pop().expect("a queue");
     enable_auto_replay(&scenario, &automatic).await;
@@ -111,22 +172,36 @@ async fn sustained_load_fires_no_alerts() {
     let mut interval = tokio::time::interval(Duration::from_secs(60) / INCIDENTS_PER_MINUTE as u32);
     interval.tick().await;
     println!(
-        "\n| incidents | peak memory | allocated | open files | requests to Kafka | to the API server | automatic DLQReplays |"
+        "\n| incidents | peak memory | allocated | open files | requests to Kafka | to the API \
+         server | automatic DLQReplays |"
     );
     let mut periods = Vec::new();
     let mut allocated = Vec::new();
     for (index, queue) in (1..=incidents).zip(names.iter().cycle()) {
         let name = format!("incident-{index}");
-        tokio::join!(incident(&scenario, queue, &name), outage(&scenario, &automatic));
-        tokio::join!(apply_retention(&scenario, queue), apply_retention(&scenario, &automatic));
+        tokio::join!(
+            incident(&scenario, queue, &name),
+            outage(&scenario, &automatic)
+        );
+        tokio::join!(
+            apply_retention(&scenario, queue),
+            apply_retention(&scenario, &automatic)
+        );
         interval.tick().await;
         allocated.push(scenario.operator.allocated_memory());
         if index % incidents.div_ceil(REPORTS) == 0 {
             periods.push(report(&scenario, &gate, index, std::mem::take(&mut allocated)).await);
         }
     }
-    prometheus.finds("max_over_time(redrive_open_messages[30d]) > 0").await;
-    assert_eq!(prometheus.query(r#"max_over_time(ALERTS{alertstate="firing"}[30d])"#).await, Ok(vec![]));
+    prometheus
+        .finds("max_over_time(redrive_open_messages[30d]) > 0")
+        .await;
+    assert_eq!(
+        prometheus
+            .query(r#"max_over_time(ALERTS{alertstate="firing"}[30d])"#)
+            .await,
+        Ok(vec![])
+    );
     println!("no alert fired");
     assert_flat(&periods);
 }

@@ -1,6 +1,9 @@
-//! Measures how fast a new leader resumes a replay when the ledger is long and every entry belongs to the same queue.
+//! Measures how fast a new leader resumes a replay when the ledger is long and every entry belongs
+//! to the same queue.
 
-use super::{TIMEOUT, consumer_time, env_number, filled_scenario, format_seconds, print_comparison};
+use super::{
+    TIMEOUT, consumer_time, env_number, filled_scenario, format_seconds, print_comparison,
+};
 use crate::support::{Operator, Scenario, until_within};
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::OffsetSet;
@@ -20,7 +23,9 @@ fn earlier_replay(index: usize, source_id: TopicId) -> Vec<LedgerEntry> {
     let uid = uuid::Uuid::new_v4().to_string();
     // Every entry is a batch outcome, except for the start and the end.
     let batches = ENTRIES_PER_REPLAY - 2;
-    let offset = |batch: u32| 1_000_000 + (index as i64 * i64::from(batches) + i64::from(batch)) * BATCH_SIZE;
+    let offset = |batch: u32| {
+        1_000_000 + (index as i64 * i64::from(batches) + i64::from(batch)) * BATCH_SIZE
+    };
     let offsets = |from, until| OffsetSet::from_iter(offset(from)..offset(until));
     let outcome = |batch| {
         let sent = offsets(batch, batch + 1);
@@ -38,23 +43,55 @@ fn earlier_replay(index: usize, source_id: TopicId) -> Vec<LedgerEntry> {
             target_offsets: sent,
             attempt: 1,
         };
-        LedgerEntry::Outcome(Outcome { uid: uid.clone(), batch, moves: vec![moved], ..Outcome::default() })
+        LedgerEntry::Outcome(Outcome {
+            uid: uid.clone(),
+            batch,
+            moves: vec![moved],
+            ..Outcome::default()
+        })
     };
-    let start =
-        Start { uid: uid.clone(), group: NAME.into(), selected: [(0, offsets(0, batches))].into(), ..Start::default() };
-    let end = End { uid: uid.clone(), reason: "AllSettled".into(), ..End::default() };
-    [LedgerEntry::Start(start)].into_iter().chain((0..batches).map(outcome)).chain([LedgerEntry::End(end)]).collect()
+    let start = Start {
+        uid: uid.clone(),
+        group: NAME.into(),
+        selected: [(0, offsets(0, batches))].into(),
+        ..Start::default()
+    };
+    let end = End {
+        uid: uid.clone(),
+        reason: "AllSettled".into(),
+        ..End::default()
+    };
+    [LedgerEntry::Start(start)]
+        .into_iter()
+        .chain((0..batches).map(outcome))
+        .chain([LedgerEntry::End(end)])
+        .collect()
 }
 
 async fn fill_ledger(scenario: &Scenario, entries: usize) {
     let admin = Admin::connect(&scenario.kafka.settings());
     let dlq = scenario.dead_letter_topic();
-    let ledger = Ledger::find(&admin, &scenario.ledger()).await.expect("a response").expect("a ledger");
-    let ids = admin.topic_ids(&[dlq.clone(), NAME.into()].into()).await.expect("the topic IDs");
-    let mut sender = Sender::take_over(&scenario.kafka.settings(), "filling").await.expect("a producer");
+    let ledger = Ledger::find(&admin, &scenario.ledger())
+        .await
+        .expect("a response")
+        .expect("a ledger");
+    let ids = admin
+        .topic_ids(&[dlq.clone(), NAME.into()].into())
+        .await
+        .expect("the topic IDs");
+    let mut sender = Sender::take_over(&scenario.kafka.settings(), "filling")
+        .await
+        .expect("a producer");
     for index in 0..entries / ENTRIES_PER_REPLAY as usize {
-        let records = earlier_replay(index, ids[NAME]).iter().map(|entry| entry.outgoing(&ledger, ids[&dlq])).collect();
-        sender = sender.transact(records, |_| Vec::new()).await.expect("entries").0;
+        let records = earlier_replay(index, ids[NAME])
+            .iter()
+            .map(|entry| entry.outgoing(&ledger, ids[&dlq]))
+            .collect();
+        sender = sender
+            .transact(records, |_| Vec::new())
+            .await
+            .expect("entries")
+            .0;
     }
 }
 
@@ -70,21 +107,36 @@ async fn with_a_long_ledger() {
     let spec = json!({"action": "Replay", "strategy": "AllAtOnce", "target": {"topic": "to"}, "messagesPerSecond": 10});
     scenario.create_replay("slow", spec).await;
     scenario.until_sent("slow", 1).await;
-    println!("a new replay is previewed and sending after {}", format_seconds(start.elapsed()));
+    println!(
+        "a new replay is previewed and sending after {}",
+        format_seconds(start.elapsed())
+    );
 
     scenario.operator.terminate();
     scenario.operator.until_exited().await;
     let end_offset = async || {
-        scenario.clients.request("offsets", json!({"topic": "to"})).await["0"]["end"].as_i64().expect("an offset")
+        scenario
+            .clients
+            .request("offsets", json!({"topic": "to"}))
+            .await["0"]["end"]
+            .as_i64()
+            .expect("an offset")
     };
     let before = end_offset().await;
     let start = Instant::now();
     let new_leader = Operator::start(NAME, &[]).await;
     // One extra offset may be just the previous transaction's marker.
-    until_within(TIMEOUT, "the next batch", end_offset, |offset| *offset > before + 1).await;
+    until_within(TIMEOUT, "the next batch", end_offset, |offset| {
+        *offset > before + 1
+    })
+    .await;
     let label = format!(
-        "from process start to the first batch with {entries} ledger entries vs. kafka-consumer-perf-test on the ledger"
+        "from process start to the first batch with {entries} ledger entries vs. \
+         kafka-consumer-perf-test on the ledger"
     );
     print_comparison(&label, start.elapsed(), baseline);
-    println!("peak memory of the new process: {} MiB", new_leader.peak_memory() >> 20);
+    println!(
+        "peak memory of the new process: {} MiB",
+        new_leader.peak_memory() >> 20
+    );
 }

@@ -1,4 +1,5 @@
-//! Checks the promises of docs/reference/compatibility.md against fixtures that released versions produced.
+//! Checks the promises of docs/reference/compatibility.md against fixtures that released versions
+//! produced.
 
 pub mod dashboard;
 mod interface;
@@ -23,7 +24,8 @@ pub use self::plugin::current_plugin;
 use redrive::api::QueueKind;
 use serde_json::Value;
 
-/// A fixture directory, named after the released commit. Each subdirectory holds a further queue of that release.
+/// A fixture directory, named after the released commit. Each subdirectory holds a further queue of
+/// that release.
 #[derive(Clone, Copy, Debug)]
 struct Release(&'static str);
 
@@ -39,12 +41,20 @@ const EDITS: Release = Release("1a606706/edits");
 const EXPIRED: Release = Release("1a606706/expired");
 const CONSUMER_GROUP_675E2EE2: Release = Release("675e2ee2/consumer-group");
 
-/// The plugin session and the routes of each second fixture include those of the first, so only the second is run.
-const EXTENDED: [(Release, Release); 2] = [(R1A606706, R675E2EE2), (CONSUMER_GROUP, CONSUMER_GROUP_675E2EE2)];
+/// The plugin session and the routes of each second fixture include those of the first, so only the
+/// second is run.
+const EXTENDED: [(Release, Release); 2] = [
+    (R1A606706, R675E2EE2),
+    (CONSUMER_GROUP, CONSUMER_GROUP_675E2EE2),
+];
 
 impl Release {
     fn queue_kind(self) -> QueueKind {
-        if self.0.ends_with("/consumer-group") { QueueKind::ConsumerGroupDLQ } else { QueueKind::ShareGroupDLQ }
+        if self.0.ends_with("/consumer-group") {
+            QueueKind::ConsumerGroupDLQ
+        } else {
+            QueueKind::ShareGroupDLQ
+        }
     }
 
     /// Returns a name for a namespace or topic that is unique to this directory.
@@ -53,7 +63,11 @@ impl Release {
     }
 
     fn path(self, file: &str) -> String {
-        format!("{}/tests/compat/fixtures/{}/{file}", env!("CARGO_MANIFEST_DIR"), self.0)
+        format!(
+            "{}/tests/compat/fixtures/{}/{file}",
+            env!("CARGO_MANIFEST_DIR"),
+            self.0
+        )
     }
 
     fn read(self, file: &str) -> String {
@@ -65,7 +79,10 @@ impl Release {
 
     /// Reads a tab-separated file.
     fn rows(self, file: &str) -> Vec<Vec<String>> {
-        self.read(file).lines().map(|line| line.split('\t').map(String::from).collect()).collect()
+        self.read(file)
+            .lines()
+            .map(|line| line.split('\t').map(String::from).collect())
+            .collect()
     }
 }
 

@@ -1,4 +1,5 @@
-//! Runs the plugin session recorded in plugin.tsv, and compares exit codes, reasons and the shape of the JSON output.
+//! Runs the plugin session recorded in plugin.tsv, and compares exit codes, reasons and the shape
+//! of the JSON output.
 
 use super::queue::Queue;
 use super::{C4CC839, CONSUMER_GROUP_675E2EE2, EXTENDED, R1A606706, R675E2EE2, Release};
@@ -21,7 +22,8 @@ pub fn current_plugin() -> PathBuf {
     std::env::var_os("REDRIVE_PLUGIN").map_or(built, PathBuf::from)
 }
 
-/// Runs plugin commands, and fills in `{queue}`, `{replay}` and `{token}` from the last DLQReplay printed as JSON.
+/// Runs plugin commands, and fills in `{queue}`, `{replay}` and `{token}` from the last DLQReplay
+/// printed as JSON.
 pub struct Session {
     plugin: PathBuf,
     queue: String,
@@ -32,20 +34,39 @@ pub struct Session {
 impl Session {
     pub fn new(plugin: PathBuf, queue: &str) -> Self {
         let dir = tempfile::tempdir().expect("a directory");
-        std::fs::write(dir.path().join("value.json"), r#"{"currency":"USD","id":19}"#).expect("a value for `edit`");
-        Self { plugin, queue: queue.into(), last_replay: Value::Null, dir }
+        std::fs::write(
+            dir.path().join("value.json"),
+            r#"{"currency":"USD","id":19}"#,
+        )
+        .expect("a value for `edit`");
+        Self {
+            plugin,
+            queue: queue.into(),
+            last_replay: Value::Null,
+            dir,
+        }
     }
 
     pub fn replay(&self) -> &str {
-        self.last_replay["metadata"]["name"].as_str().unwrap_or_default()
+        self.last_replay["metadata"]["name"]
+            .as_str()
+            .unwrap_or_default()
     }
 
     pub async fn run(&self, arguments: &str) -> Output {
-        let token = self.last_replay["status"]["preview"]["token"].as_str().unwrap_or_default();
-        let arguments =
-            arguments.replace("{queue}", &self.queue).replace("{replay}", self.replay()).replace("{token}", token);
+        let token = self.last_replay["status"]["preview"]["token"]
+            .as_str()
+            .unwrap_or_default();
+        let arguments = arguments
+            .replace("{queue}", &self.queue)
+            .replace("{replay}", self.replay())
+            .replace("{token}", token);
         let mut command = Cluster::shared().await.user_command(&self.plugin);
-        command.args(["-n", &self.queue]).args(arguments.split(' ')).current_dir(&self.dir).stdin(Stdio::null());
+        command
+            .args(["-n", &self.queue])
+            .args(arguments.split(' '))
+            .current_dir(&self.dir)
+            .stdin(Stdio::null());
         command.output().await.expect("the plugin runs")
     }
 
@@ -63,9 +84,17 @@ impl Session {
 fn shape(value: &Value, path: &str) -> BTreeSet<String> {
     let json_type = match value {
         Value::Object(fields) => {
-            return fields.iter().flat_map(|(name, field)| shape(field, &format!("{path}.{name}"))).collect();
+            return fields
+                .iter()
+                .flat_map(|(name, field)| shape(field, &format!("{path}.{name}")))
+                .collect();
         }
-        Value::Array(items) => return items.iter().flat_map(|item| shape(item, &format!("{path}[]"))).collect(),
+        Value::Array(items) => {
+            return items
+                .iter()
+                .flat_map(|item| shape(item, &format!("{path}[]")))
+                .collect();
+        }
         Value::Null => return BTreeSet::new(),
         Value::Bool(_) => "boolean",
         Value::Number(_) => "number",
@@ -76,11 +105,24 @@ fn shape(value: &Value, path: &str) -> BTreeSet<String> {
 
 /// Lists the reason of a DLQReplay and its problems, each as `Type` or `Type/Subtype`.
 fn reason_and_problems(replay: &Value) -> Vec<String> {
-    let items = |pointer| replay.pointer(pointer).and_then(Value::as_array).into_iter().flatten();
-    let succeeded = items("/status/conditions").filter(|condition| condition["type"] == "Succeeded");
-    let mut names: Vec<_> = succeeded.filter_map(|condition| condition["reason"].as_str()).map(String::from).collect();
+    let items = |pointer| {
+        replay
+            .pointer(pointer)
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten()
+    };
+    let succeeded =
+        items("/status/conditions").filter(|condition| condition["type"] == "Succeeded");
+    let mut names: Vec<_> = succeeded
+        .filter_map(|condition| condition["reason"].as_str())
+        .map(String::from)
+        .collect();
     for problem in items("/status/preview/problems") {
-        let parts: Vec<_> = ["type", "subtype"].iter().filter_map(|field| problem[field].as_str()).collect();
+        let parts: Vec<_> = ["type", "subtype"]
+            .iter()
+            .filter_map(|field| problem[field].as_str())
+            .collect();
         names.push(parts.join("/"));
     }
     names
@@ -89,7 +131,9 @@ fn reason_and_problems(replay: &Value) -> Vec<String> {
 /// The queue list gives up on the cause after three seconds, which a busy machine can exceed.
 fn lacks_cause(list: &Value) -> bool {
     let queue = &list["items"][0];
-    queue.get("queue").is_some_and(Value::is_object) && queue["mainCause"].is_null() && queue["mainException"].is_null()
+    queue.get("queue").is_some_and(Value::is_object)
+        && queue["mainCause"].is_null()
+        && queue["mainException"].is_null()
 }
 
 async fn assert_commands_match(release: Release, queue: &Queue, mut session: Session) {
@@ -101,23 +145,40 @@ async fn assert_commands_match(release: Release, queue: &Queue, mut session: Ses
             (output, printed) = session.run_json(&row[0]).await;
         }
         let stderr = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), row[1].parse().ok(), "{}: {stderr}", row[0]);
+        assert_eq!(
+            output.status.code(),
+            row[1].parse().ok(),
+            "{}: {stderr}",
+            row[0]
+        );
         if output.status.code() == Some(MESSAGES_RETURNED) {
             queue.until_committed().await;
         }
         let names = reason_and_problems(&printed);
         for name in row.get(3).into_iter().flat_map(|names| names.split(' ')) {
-            assert!(names.iter().any(|actual| actual == name), "{} reports {names:?}, without {name}", row[0]);
+            assert!(
+                names.iter().any(|actual| actual == name),
+                "{} reports {names:?}, without {name}",
+                row[0]
+            );
         }
-        let Some(shape_name) = row.get(2).filter(|name| !name.is_empty()) else { continue };
-        let mut expected: BTreeSet<String> = serde_json::from_value(shapes[shape_name].clone()).expect("a shape");
+        let Some(shape_name) = row.get(2).filter(|name| !name.is_empty()) else {
+            continue;
+        };
+        let mut expected: BTreeSet<String> =
+            serde_json::from_value(shapes[shape_name].clone()).expect("a shape");
         let actual = shape(&printed, "");
-        // `rest` prints the DLQReplay that it created, which selects by `remainderOf` where that of c4cc839 listed offsets.
+        // `rest` prints the DLQReplay that it created, which selects by `remainderOf` where that of
+        // c4cc839 listed offsets.
         if actual.contains(".spec.selection.remainderOf:string") {
             expected.retain(|path| !path.starts_with(".spec.selection.offsets[]"));
         }
         let missing: Vec<_> = expected.difference(&actual).collect();
-        assert!(missing.is_empty(), "{} no longer prints {missing:?}: {printed:#}", row[0]);
+        assert!(
+            missing.is_empty(),
+            "{} no longer prints {missing:?}: {printed:#}",
+            row[0]
+        );
     }
 }
 
@@ -126,44 +187,100 @@ async fn assert_session_matches(release: Release, plugin: PathBuf, prefix: &str)
     let name = release.name(prefix);
     let queue = Queue::start(&name, release.queue_kind()).await;
     queue.fill(DEAD_LETTERS, DEAD_LETTERS).await;
-    queue.with_one_failure(assert_commands_match(release, &queue, Session::new(plugin, &name))).await;
+    queue
+        .with_one_failure(assert_commands_match(
+            release,
+            &queue,
+            Session::new(plugin, &name),
+        ))
+        .await;
     let scenario = queue.scenario;
 
-    // The session dismisses offsets 10 to 12 and replays every other dead letter once, including the returned one.
-    let records = scenario.clients.read(&scenario.name, "read_committed").await;
-    let mut replayed: Vec<_> = records.iter().filter_map(|record| record.header("redrive.dead_letter")).collect();
+    // The session dismisses offsets 10 to 12 and replays every other dead letter once, including
+    // the returned one.
+    let records = scenario
+        .clients
+        .read(&scenario.name, "read_committed")
+        .await;
+    let mut replayed: Vec<_> = records
+        .iter()
+        .filter_map(|record| record.header("redrive.dead_letter"))
+        .collect();
     replayed.sort();
     let offsets = (0..10).chain(13..=DEAD_LETTERS);
-    let mut expected: Vec<_> = offsets.map(|offset| format!("{}-0@{offset}", scenario.dead_letter_topic())).collect();
+    let mut expected: Vec<_> = offsets
+        .map(|offset| format!("{}-0@{offset}", scenario.dead_letter_topic()))
+        .collect();
     expected.sort();
     assert_eq!(replayed, expected);
     scenario
 }
 
-/// Lists the operator's metric series, the Event reasons and the record headers, each with a prefix for its kind.
+/// Lists the operator's metric series, the Event reasons and the record headers, each with a prefix
+/// for its kind.
 async fn observed_names(scenario: &Scenario) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
-    let metrics = scenario.operator.get("/metrics").await.expect("the metrics");
+    let metrics = scenario
+        .operator
+        .get("/metrics")
+        .await
+        .expect("the metrics");
     for line in metrics.replace(&scenario.name, "NAME").lines() {
         if let Some(declaration) = line.strip_prefix("# TYPE ") {
             names.insert(format!("metric {declaration}"));
         } else if line.starts_with("redrive_") {
-            names.insert(format!("series {}", line.rsplit_once(' ').expect("a sample").0));
+            names.insert(format!(
+                "series {}",
+                line.rsplit_once(' ').expect("a sample").0
+            ));
         }
     }
-    let list_events = ["-n", &scenario.namespace, "get", "events", "-o", "jsonpath={.items[*].reason}"];
-    let reasons = Cluster::shared().await.kubectl(&list_events).await.expect("the Events");
-    names.extend(reasons.split_whitespace().map(|reason| format!("event {reason}")));
-    for record in scenario.clients.read(&scenario.name, "read_committed").await {
-        names.extend(record.headers.iter().map(|(name, _)| format!("header {}", String::from_utf8_lossy(name))));
+    let list_events = [
+        "-n",
+        &scenario.namespace,
+        "get",
+        "events",
+        "-o",
+        "jsonpath={.items[*].reason}",
+    ];
+    let reasons = Cluster::shared()
+        .await
+        .kubectl(&list_events)
+        .await
+        .expect("the Events");
+    names.extend(
+        reasons
+            .split_whitespace()
+            .map(|reason| format!("event {reason}")),
+    );
+    for record in scenario
+        .clients
+        .read(&scenario.name, "read_committed")
+        .await
+    {
+        names.extend(
+            record
+                .headers
+                .iter()
+                .map(|(name, _)| format!("header {}", String::from_utf8_lossy(name))),
+        );
     }
     names
 }
 
 pub async fn until_names_appear(release: Release, scenario: &Scenario) {
-    let expected: BTreeSet<_> = release.read("names.txt").lines().map(String::from).collect();
+    let expected: BTreeSet<_> = release
+        .read("names.txt")
+        .lines()
+        .map(String::from)
+        .collect();
     let missing = async || &expected - &observed_names(scenario).await;
-    until("every released metric, Event reason and header", missing, BTreeSet::is_empty).await;
+    until(
+        "every released metric, Event reason and header",
+        missing,
+        BTreeSet::is_empty,
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -171,9 +288,23 @@ async fn output_metrics_and_events_of_c4cc839_are_preserved() {
     let scenario = assert_session_matches(C4CC839, current_plugin(), "compat-current").await;
 
     // That plugin's `rest` made this query, which the current one leaves to other clients.
-    let replays = scenario.replays().list(&Default::default()).await.expect("the DLQReplays").items;
-    let started = replays.iter().find(|replay| replay.status.as_ref().is_some_and(|status| !status.sent.is_empty()));
-    run_query::<SentQuestion>(&scenario, json!({"replay": started.expect("a replay").metadata.name})).await;
+    let replays = scenario
+        .replays()
+        .list(&Default::default())
+        .await
+        .expect("the DLQReplays")
+        .items;
+    let started = replays.iter().find(|replay| {
+        replay
+            .status
+            .as_ref()
+            .is_some_and(|status| !status.sent.is_empty())
+    });
+    run_query::<SentQuestion>(
+        &scenario,
+        json!({"replay": started.expect("a replay").metadata.name}),
+    )
+    .await;
 
     until_names_appear(C4CC839, &scenario).await;
 }
@@ -188,14 +319,23 @@ fn session_of_675e2ee2_includes_that_of_1a606706() {
             assert!(later.starts_with(&row), "{new:?} lacks {row}");
         }
 
-        let [shapes, later]: [BTreeMap<String, BTreeSet<String>>; 2] =
-            [old, new].map(|release| serde_json::from_str(&release.read("plugin-output.json")).expect("JSON"));
+        let [shapes, later]: [BTreeMap<String, BTreeSet<String>>; 2] = [old, new].map(|release| {
+            serde_json::from_str(&release.read("plugin-output.json")).expect("JSON")
+        });
         for (name, shape) in shapes {
-            assert!(shape.is_subset(&later[&name]), "{new:?} lacks a part of {name}");
+            assert!(
+                shape.is_subset(&later[&name]),
+                "{new:?} lacks a part of {name}"
+            );
         }
 
-        let [names, later] = [old, new].map(|release| BTreeSet::from_iter(release.rows("names.txt")));
-        assert!(names.is_subset(&later), "{new:?} lacks {:?}", &names - &later);
+        let [names, later] =
+            [old, new].map(|release| BTreeSet::from_iter(release.rows("names.txt")));
+        assert!(
+            names.is_subset(&later),
+            "{new:?} lacks {:?}",
+            &names - &later
+        );
     }
 }
 
@@ -207,7 +347,8 @@ async fn output_metrics_and_events_of_675e2ee2_are_preserved() {
 
 #[tokio::test]
 async fn output_metrics_and_events_of_a_consumer_group_are_preserved() {
-    let scenario = assert_session_matches(CONSUMER_GROUP_675E2EE2, current_plugin(), "compat-current").await;
+    let scenario =
+        assert_session_matches(CONSUMER_GROUP_675E2EE2, current_plugin(), "compat-current").await;
     until_names_appear(CONSUMER_GROUP_675E2EE2, &scenario).await;
 }
 
@@ -215,7 +356,9 @@ async fn output_metrics_and_events_of_a_consumer_group_are_preserved() {
 fn values_at<'v>(root: &'v Value, path: &str) -> Vec<&'v Value> {
     let mut values = vec![root];
     for step in path.split('.') {
-        let fields = values.into_iter().map(|value| &value[step.trim_end_matches("[]")]);
+        let fields = values
+            .into_iter()
+            .map(|value| &value[step.trim_end_matches("[]")]);
         values = if step.ends_with("[]") {
             fields.filter_map(Value::as_array).flatten().collect()
         } else {
@@ -225,7 +368,8 @@ fn values_at<'v>(root: &'v Value, path: &str) -> Vec<&'v Value> {
     values
 }
 
-/// The plugin of 1a606706 fails on a list of objects or an answer that has a single unknown enum value.
+/// The plugin of 1a606706 fails on a list of objects or an answer that has a single unknown enum
+/// value.
 async fn assert_1a606706_knows_enum_values(scenario: &Scenario) {
     let objects = json!({
         "DLQReplay": scenario.replays().list(&Default::default()).await.expect("the DLQReplays").items,
@@ -233,15 +377,25 @@ async fn assert_1a606706_knows_enum_values(scenario: &Scenario) {
     });
     for row in R1A606706.rows("fields.tsv") {
         let schema: Value = serde_json::from_str(&row[1]).expect("JSON");
-        let Some(known) = schema["enum"].as_array() else { continue };
+        let Some(known) = schema["enum"].as_array() else {
+            continue;
+        };
         for value in values_at(&objects, &row[0].replacen('.', "[].", 1)) {
-            assert!(known.contains(value), "1a606706 does not know {value} in {}", row[0]);
+            assert!(
+                known.contains(value),
+                "1a606706 does not know {value} in {}",
+                row[0]
+            );
         }
     }
 
     let all = json!({"selection": {"includeReplayed": true}, "limit": 100});
     let mut messages = run_query::<MessagesQuestion>(scenario, all).await.messages;
-    messages.push(run_query::<MessageQuestion>(scenario, json!({"partition": 0, "offset": 10})).await.message);
+    messages.push(
+        run_query::<MessageQuestion>(scenario, json!({"partition": 0, "offset": 10}))
+            .await
+            .message,
+    );
     let answers = json!({"messages": messages, "log": run_query::<ActivityQuestion>(scenario, json!({})).await});
     // These are the variants in fixtures/1a606706/api.rs.
     for (path, known) in [
@@ -253,11 +407,20 @@ async fn assert_1a606706_knows_enum_values(scenario: &Scenario) {
         let values = values_at(&answers, path);
         assert!(!values.is_empty(), "no answer has {path}");
         for value in values {
-            assert!(known.split(' ').any(|name| value == name), "1a606706 does not know {value} in {path}");
+            assert!(
+                known.split(' ').any(|name| value == name),
+                "1a606706 does not know {value} in {path}"
+            );
         }
     }
     for value in values_at(&answers, "messages[].unconfirmed") {
-        assert!(matches!(value.as_str(), Some("Interrupted" | "Expired" | "Skipped" | "Ambiguous")), "{value}");
+        assert!(
+            matches!(
+                value.as_str(),
+                Some("Interrupted" | "Expired" | "Skipped" | "Ambiguous")
+            ),
+            "{value}"
+        );
     }
 }
 
@@ -266,7 +429,9 @@ async fn released_plugin_works_with_current_operator_for_a_share_group() {
     let plugin = cache("released").join("kubectl-redrive");
     let scenario = assert_session_matches(R675E2EE2, plugin.clone(), "compat-old").await;
 
-    let reopened = Session::new(current_plugin(), &scenario.name).run("reopen {queue} --reason again --yes").await;
+    let reopened = Session::new(current_plugin(), &scenario.name)
+        .run("reopen {queue} --reason again --yes")
+        .await;
     assert!(reopened.status.success(), "{reopened:?}");
     assert_1a606706_knows_enum_values(&scenario).await;
 
@@ -288,5 +453,10 @@ async fn released_plugin_works_with_current_operator_for_a_share_group() {
 
 #[tokio::test]
 async fn released_plugin_works_with_current_operator_for_a_consumer_group() {
-    assert_session_matches(CONSUMER_GROUP_675E2EE2, cache("released").join("kubectl-redrive"), "compat-old").await;
+    assert_session_matches(
+        CONSUMER_GROUP_675E2EE2,
+        cache("released").join("kubectl-redrive"),
+        "compat-old",
+    )
+    .await;
 }

@@ -1,5 +1,5 @@
-//! Restores a fixture that has every record of its queue, so that the current operator finds what it would after an
-//! upgrade. Only IDs and times differ from the recording.
+//! Restores a fixture that has every record of its queue, so that the current operator finds what
+//! it would after an upgrade. Only IDs and times differ from the recording.
 
 use super::Release;
 use super::queue::Queue;
@@ -44,40 +44,61 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// Restores the topics, the ledger, the queue and its unfinished replays. Then starts the current operator, with
-    /// a consumer that accepts every new record.
+    /// Restores the topics, the ledger, the queue and its unfinished replays. Then starts the
+    /// current operator, with a consumer that accepts every new record.
     pub async fn restore(release: Release) -> (Self, Queue) {
         let kafka = Kafka::shared().await;
         let recording: Recording = serde_json::from_str(&release.read("kafka.json")).expect("JSON");
         let old_queue = parse_objects(&release.read("objects.json")).remove(0);
         let name = string_at(&old_queue, "/metadata/name");
-        let age = SignedDuration::from_secs(Timestamp::now().as_second() - recording.recorded_at / 1000);
-        let mut snapshot = Self { release, name: name.into(), ids: vec![["KAFKA".into(), kafka.proxied()]], age };
+        let age =
+            SignedDuration::from_secs(Timestamp::now().as_second() - recording.recorded_at / 1000);
+        let mut snapshot = Self {
+            release,
+            name: name.into(),
+            ids: vec![["KAFKA".into(), kafka.proxied()]],
+            age,
+        };
 
         Cluster::shared().await.create_namespace(name).await;
-        snapshot.create_topics(kafka, &recording.topics, &old_queue).await;
+        snapshot
+            .create_topics(kafka, &recording.topics, &old_queue)
+            .await;
         snapshot.restore_objects().await;
         restore_ledger(&Operator::ledger(name), 1, &snapshot.read("ledger.tsv")).await;
 
         let clients = kafka.clients();
-        futures::future::join_all(recording.topics.iter().map(|topic| snapshot.restore_records(&clients, topic))).await;
+        futures::future::join_all(
+            recording
+                .topics
+                .iter()
+                .map(|topic| snapshot.restore_records(&clients, topic)),
+        )
+        .await;
         snapshot.start_consumer(&clients, &recording.topics).await;
         if old_queue["spec"]["approval"].is_object() {
             snapshot.install_policies().await;
         }
 
-        let scenario = Scenario::start_with_operator(kafka, name, 1, Operator::start(name, &[]).await).await;
+        let scenario =
+            Scenario::start_with_operator(kafka, name, 1, Operator::start(name, &[]).await).await;
         (snapshot, Queue::of(scenario, release.queue_kind()))
     }
 
     /// Reads a file of the fixture with this run's IDs and times.
     pub fn read(&self, file: &str) -> String {
-        let text = self.ids.iter().fold(self.release.read(file), |text, [old, new]| text.replace(old, new));
+        let text = self
+            .ids
+            .iter()
+            .fold(self.release.read(file), |text, [old, new]| {
+                text.replace(old, new)
+            });
         let times = Regex::new(r"\b[0-9]{13}\b|[0-9-]{10}T[0-9:]{8}Z").expect("a pattern");
-        let shifted = times.replace_all(&text, |time: &Captures<'_>| match time[0].parse::<i128>() {
-            Ok(millis) => (millis + self.age.as_millis()).to_string(),
-            Err(_) => (time[0].parse::<Timestamp>().expect("a time") + self.age).to_string(),
-        });
+        let shifted =
+            times.replace_all(&text, |time: &Captures<'_>| match time[0].parse::<i128>() {
+                Ok(millis) => (millis + self.age.as_millis()).to_string(),
+                Err(_) => (time[0].parse::<Timestamp>().expect("a time") + self.age).to_string(),
+            });
         shifted.into()
     }
 
@@ -89,7 +110,12 @@ impl Snapshot {
     async fn create_topics(&mut self, kafka: &Kafka, topics: &[Topic], old_queue: &Value) {
         let ledger = Operator::ledger(&self.name);
         restore_ledger(&ledger, 1, "").await;
-        self.add_topic_id(kafka, &ledger, string_at(old_queue, "/status/broker/ledgerTopicId")).await;
+        self.add_topic_id(
+            kafka,
+            &ledger,
+            string_at(old_queue, "/status/broker/ledgerTopicId"),
+        )
+        .await;
 
         let clients = kafka.clients();
         for topic in topics {
@@ -98,39 +124,66 @@ impl Snapshot {
             self.add_topic_id(kafka, &topic.name, &topic.id).await;
         }
 
-        let cluster_id = Admin::connect(&kafka.settings()).cluster_id().await.expect("the cluster ID");
-        self.ids.push([string_at(old_queue, "/status/broker/clusterId").into(), cluster_id]);
+        let cluster_id = Admin::connect(&kafka.settings())
+            .cluster_id()
+            .await
+            .expect("the cluster ID");
+        self.ids.push([
+            string_at(old_queue, "/status/broker/clusterId").into(),
+            cluster_id,
+        ]);
     }
 
     async fn add_topic_id(&mut self, kafka: &Kafka, topic: &str, old: &str) {
         let new = kafka.topic_id(topic).await;
-        self.ids.push([old.into(), BASE64_URL_SAFE_NO_PAD.encode(new.as_bytes())]);
+        self.ids
+            .push([old.into(), BASE64_URL_SAFE_NO_PAD.encode(new.as_bytes())]);
         self.ids.push([to_uuid(old), new.to_string()]);
     }
 
     /// Returns the queue and the replays that had not finished.
     fn live_objects(&self) -> Vec<Value> {
         let mut objects = parse_objects(&self.read("objects.json"));
-        objects.retain(|object| object["kind"] != "DLQQuery" && object["status"]["completionTime"].is_null());
+        objects.retain(|object| {
+            object["kind"] != "DLQQuery" && object["status"]["completionTime"].is_null()
+        });
         objects
     }
 
-    /// An approval covers its object's UID, so each object is created before its status and annotations are known.
+    /// An approval covers its object's UID, so each object is created before its status and
+    /// annotations are known.
     async fn restore_objects(&mut self) {
         self.rehash("token", "tokenInput");
         for object in self.live_objects() {
             let mut bare = object.clone();
             bare["metadata"] = json!({"name": object["metadata"]["name"]});
-            let create = ["-n", &self.name, "create", "-o", "jsonpath={.metadata.uid}", "-f", "-"];
-            let uid = Cluster::shared().await.kubectl_with_stdin(&create, &bare.to_string()).await;
-            self.ids.push([string_at(&object, "/metadata/uid").into(), uid.expect("the object is accepted")]);
+            let create = [
+                "-n",
+                &self.name,
+                "create",
+                "-o",
+                "jsonpath={.metadata.uid}",
+                "-f",
+                "-",
+            ];
+            let uid = Cluster::shared()
+                .await
+                .kubectl_with_stdin(&create, &bare.to_string())
+                .await;
+            self.ids.push([
+                string_at(&object, "/metadata/uid").into(),
+                uid.expect("the object is accepted"),
+            ]);
         }
         self.rehash("approvalId", "approvalInput");
 
         let mut objects = self.live_objects();
         // The current operator has to arrive at these itself.
         for field in ["backlog", "conditions"] {
-            objects[0]["status"].as_object_mut().expect("a status").remove(field);
+            objects[0]["status"]
+                .as_object_mut()
+                .expect("a status")
+                .remove(field);
         }
         for object in objects {
             restore(&self.name, &object).await;
@@ -139,33 +192,54 @@ impl Snapshot {
 
     /// Computes each hash for this run as the release does, from the exact bytes that it hashed.
     fn rehash(&mut self, field: &str, input_field: &str) {
-        let recorded: Value = serde_json::from_str(&self.release.read("previews.json")).expect("JSON");
+        let recorded: Value =
+            serde_json::from_str(&self.release.read("previews.json")).expect("JSON");
         for (name, preview) in self.previews() {
-            let Some(old) = recorded[&name][field].as_str() else { continue };
-            let hashes = [&recorded[&name], &preview]
-                .map(|preview| hex::encode(&Sha256::digest(preview[input_field].as_str().expect(input_field))[..16]));
-            assert_eq!(hashes[0], old.trim_start_matches("pv1-"), "the {field} of {name}");
+            let Some(old) = recorded[&name][field].as_str() else {
+                continue;
+            };
+            let hashes = [&recorded[&name], &preview].map(|preview| {
+                hex::encode(
+                    &Sha256::digest(preview[input_field].as_str().expect(input_field))[..16],
+                )
+            });
+            assert_eq!(
+                hashes[0],
+                old.trim_start_matches("pv1-"),
+                "the {field} of {name}"
+            );
             self.ids.push(hashes);
         }
     }
 
-    /// Writes each record at its original offset. A gap is a commit marker, so the records before it need a transaction.
+    /// Writes each record at its original offset. A gap is a commit marker, so the records before
+    /// it need a transaction.
     async fn restore_records(&self, clients: &Clients, topic: &Topic) {
         let mut records = Vec::new();
         for row in self.read("records.tsv").lines() {
             let cells: Vec<_> = row.split('\t').collect();
             if cells[0] == topic.name {
-                records.push((cells[1].parse::<i64>().expect("an offset"), encode_record(cells[2])));
+                records.push((
+                    cells[1].parse::<i64>().expect("an offset"),
+                    encode_record(cells[2]),
+                ));
             }
         }
 
         for run in records.chunk_by(|(previous, _), (offset, _)| previous + 1 == *offset) {
             let first = run[0].0;
-            let transaction = if first + run.len() as i64 == topic.end { "none" } else { "commit" };
+            let transaction = if first + run.len() as i64 == topic.end {
+                "none"
+            } else {
+                "commit"
+            };
             let batch: Vec<_> = run.iter().map(|(_, record)| record).collect();
             until_end(clients, &topic.name, first).await;
             clients
-                .request("produce", json!({"topic": topic.name, "records": batch, "transaction": transaction}))
+                .request(
+                    "produce",
+                    json!({"topic": topic.name, "records": batch, "transaction": transaction}),
+                )
                 .await;
         }
         until_end(clients, &topic.name, topic.end).await;
@@ -180,24 +254,47 @@ impl Snapshot {
         for topic in topics.iter().filter(|topic| topic.subscribed) {
             let position = json!({"group": self.name, "topic": topic.name, "partition": 0, "offset": topic.end});
             let request = || clients.try_request(seek, position.clone());
-            until("the group's coordinator", request, Result::is_ok).await.expect("the offset is set");
+            until("the group's coordinator", request, Result::is_ok)
+                .await
+                .expect("the offset is set");
             subscribed.push(&topic.name);
         }
-        let consumer = json!({"name": self.name, "group": self.name, "topics": subscribed, "rules": accept()});
+        let consumer =
+            json!({"name": self.name, "group": self.name, "topics": subscribed, "rules": accept()});
         clients.request(start, consumer).await;
     }
 
-    /// An approval counts only while these policies are in effect. They apply to this namespace alone.
+    /// An approval counts only while these policies are in effect. They apply to this namespace
+    /// alone.
     async fn install_policies(&self) {
         let cluster = Cluster::shared().await;
-        let values = format!("--set=image.repository=redrive,watchNamespaces={{{}}}", self.name);
-        let template = ["template", &self.name, &chart(), &values, "-s", "templates/sensitive-data-policies.yaml"];
+        let values = format!(
+            "--set=image.repository=redrive,watchNamespaces={{{}}}",
+            self.name
+        );
+        let template = [
+            "template",
+            &self.name,
+            &chart(),
+            &values,
+            "-s",
+            "templates/sensitive-data-policies.yaml",
+        ];
         let policies = cluster.helm(&template).await.expect("the chart renders");
-        cluster.kubectl_with_stdin(&["create", "-f", "-"], &policies).await.expect("the policies are accepted");
+        cluster
+            .kubectl_with_stdin(&["create", "-f", "-"], &policies)
+            .await
+            .expect("the policies are accepted");
 
         let replays = kube::Api::<DLQReplay>::namespaced(cluster.client().await, &self.name);
-        let probe = policy_probe(&DlqRef { kind: self.release.queue_kind(), name: self.name.clone() });
-        let dry_run = kube::api::PostParams { dry_run: true, ..Default::default() };
+        let probe = policy_probe(&DlqRef {
+            kind: self.release.queue_kind(),
+            name: self.name.clone(),
+        });
+        let dry_run = kube::api::PostParams {
+            dry_run: true,
+            ..Default::default()
+        };
         let denial = async || replays.create(&dry_run, &probe).await.err();
         until(
             "the policies to take effect",
@@ -209,8 +306,16 @@ impl Snapshot {
 }
 
 async fn until_end(clients: &Clients, topic: &str, end: i64) {
-    let offsets = async || clients.try_request("offsets", json!({"topic": topic})).await.unwrap_or_default();
-    until(&format!("{topic} to end at {end}"), offsets, |offsets| offsets["0"]["end"] == end).await;
+    let offsets = async || {
+        clients
+            .try_request("offsets", json!({"topic": topic}))
+            .await
+            .unwrap_or_default()
+    };
+    until(&format!("{topic} to end at {end}"), offsets, |offsets| {
+        offsets["0"]["end"] == end
+    })
+    .await;
 }
 
 /// Converts a record of records.tsv, which has text, to one for the Java producer.

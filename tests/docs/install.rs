@@ -1,4 +1,5 @@
-//! Runs the documented commands that install, upgrade, uninstall and move Redrive, on a dedicated cluster.
+//! Runs the documented commands that install, upgrade, uninstall and move Redrive, on a dedicated
+//! cluster.
 
 use super::extract::commands;
 use crate::plugin::user::User;
@@ -27,13 +28,23 @@ pub const WITHOUT_HELM: &[&str] = &[
 ];
 
 const SUBSTITUTIONS: [(&str, &str); 6] = [
-    ("dist/redrive-0.2.0.tgz", "charts/redrive --set image.repository=registry.example/redrive"),
+    (
+        "dist/redrive-0.2.0.tgz",
+        "charts/redrive --set image.repository=registry.example/redrive",
+    ),
     ("my-cluster", "our"),
-    ("kafka orders {ALLOWED_NAMESPACES}={object_namespace}", "kafka our redrive.dev/allowed-namespaces=billing"),
+    (
+        "kafka orders {ALLOWED_NAMESPACES}={object_namespace}",
+        "kafka our redrive.dev/allowed-namespaces=billing",
+    ),
     ("-f values.yaml", "-f charts/redrive/values.yaml"),
     ("TAG", "0.1.1"),
-    // The namespace is deleted first, and on a slow machine its objects can disappear before kubectl deletes them.
-    ("delete -k manifests", "delete -k manifests --ignore-not-found"),
+    // The namespace is deleted first, and on a slow machine its objects can disappear before
+    // kubectl deletes them.
+    (
+        "delete -k manifests",
+        "delete -k manifests --ignore-not-found",
+    ),
 ];
 
 #[tokio::test]
@@ -46,15 +57,30 @@ async fn documented_install_commands_succeed() {
         strimzi::install_kafka(&cluster, namespace, "plain", false, "kafka.invalid:9092").await;
     }
     strimzi::install_kafka_topic_crd(&cluster).await;
-    user.shell("kubectl create namespace argocd; kubectl -n argocd create configmap argocd-cm", 0).await;
+    user.shell(
+        "kubectl create namespace argocd; kubectl -n argocd create configmap argocd-cm",
+        0,
+    )
+    .await;
     let supports_mutating_policies = cluster.mutating_policies().await.is_some();
     let mut script = commands(WITH_HELM, &SUBSTITUTIONS);
     script.push("helm uninstall redrive -n redrive-system; kubectl delete -k crds".into());
     script.extend(commands(WITHOUT_HELM, &SUBSTITUTIONS));
     for command in script {
         if supports_mutating_policies || !command.contains("mutatingadmissionpolicy") {
-            user.shell(&format!("set -o pipefail; cd '{}'; {command}", env!("CARGO_MANIFEST_DIR")), 0).await;
+            user.shell(
+                &format!(
+                    "set -o pipefail; cd '{}'; {command}",
+                    env!("CARGO_MANIFEST_DIR")
+                ),
+                0,
+            )
+            .await;
         }
     }
-    user.shell("kubectl -n redrive-system get deployment/redrive crd/dlqreplays.redrive.dev", 0).await;
+    user.shell(
+        "kubectl -n redrive-system get deployment/redrive crd/dlqreplays.redrive.dev",
+        0,
+    )
+    .await;
 }

@@ -34,7 +34,10 @@ const SUBSTITUTIONS: [(&str, &str); 11] = [
     ("{MIN_SHARE_VERSION}", "2"),
     ("--add {}", "--add --allow-principal User:broker"),
     ("{operation} {resource_flag}", "Read --group orders"),
-    ("{}{replicas}{configs}", "redrive.ledger --replication-factor 1 --config cleanup.policy=compact"),
+    (
+        "{}{replicas}{configs}",
+        "redrive.ledger --replication-factor 1 --config cleanup.policy=compact",
+    ),
     ("{topic}", "dlq.orders"),
     ("{group}", "orders"),
     ("{}", "orders"),
@@ -43,16 +46,23 @@ const SUBSTITUTIONS: [(&str, &str); 11] = [
 
 #[tokio::test]
 async fn documented_kafka_commands_succeed() {
-    let properties =
-        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n";
-    let kafka =
-        Kafka::dedicated(KafkaOptions { share_version: 1, properties: properties.into(), ..KafkaOptions::default() })
-            .await;
+    let properties = "authorizer.class.name=org.apache.kafka.metadata.authorizer.\
+                      StandardAuthorizer\nsuper.users=User:ANONYMOUS\n";
+    let kafka = Kafka::dedicated(KafkaOptions {
+        share_version: 1,
+        properties: properties.into(),
+        ..KafkaOptions::default()
+    })
+    .await;
     let clients = kafka.clients();
     let user = User::without_cluster();
     create_empty_group(&clients).await;
     install_tools(&user).await;
-    let prelude = format!("BROKERS={}\n{}", kafka.direct(), commands(&[ACLS_FUNCTION], &[]).concat());
+    let prelude = format!(
+        "BROKERS={}\n{}",
+        kafka.direct(),
+        commands(&[ACLS_FUNCTION], &[]).concat()
+    );
     for command in commands(COMMANDS, &SUBSTITUTIONS) {
         assert!(
             command.starts_with("acls ") || command.contains("$BROKERS"),
@@ -60,17 +70,32 @@ async fn documented_kafka_commands_succeed() {
         );
         let output = user.shell(&format!("{prelude}\n{command}"), 0).await;
         // Some of the tools exit with 0 even when they fail.
-        assert!(!output.contains("Error") && !output.contains("Exception"), "{output}");
+        assert!(
+            !output.contains("Error") && !output.contains("Exception"),
+            "{output}"
+        );
         if command.contains("--reset-offsets") {
-            until("the start offset to be reset", || offsets(&clients), |offsets| offsets[0]["start"] == 2).await;
+            until(
+                "the start offset to be reset",
+                || offsets(&clients),
+                |offsets| offsets[0]["start"] == 2,
+            )
+            .await;
         }
     }
 }
 
-/// Puts a script for each tool on the user's PATH, because Kafka's jars contain only the tools' classes.
+/// Puts a script for each tool on the user's PATH, because Kafka's jars contain only the tools'
+/// classes.
 pub async fn install_tools(user: &User) {
-    let options: Vec<_> = java().get_args().map(|argument| format!("'{}'", argument.display())).collect();
-    let java = format!("java -Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 {}", options.join(" "));
+    let options: Vec<_> = java()
+        .get_args()
+        .map(|argument| format!("'{}'", argument.display()))
+        .collect();
+    let java = format!(
+        "java -Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 {}",
+        options.join(" ")
+    );
     for (name, class) in TOOL_CLASSES {
         let script = format!("#!/bin/sh\nexec {java} org.apache.kafka.tools.{class} \"$@\"\n");
         user.write(&format!("kafka-{name}.sh"), &script);
@@ -79,24 +104,41 @@ pub async fn install_tools(user: &User) {
 }
 
 async fn offsets(clients: &Clients) -> Value {
-    clients.request("shareOffsets", json!({"group": "orders"})).await
+    clients
+        .request("shareOffsets", json!({"group": "orders"}))
+        .await
 }
 
-/// Creates a share group that has an offset but no members, because Kafka alters offsets only for an empty group.
+/// Creates a share group that has an offset but no members, because Kafka alters offsets only for
+/// an empty group.
 async fn create_empty_group(clients: &Clients) {
     clients.create_topic("orders", 1, json!({})).await;
     clients.produce("orders", 5, 1).await;
-    clients.start_share_consumer("docs-consumer", "orders", "orders", accept()).await;
+    clients
+        .start_share_consumer("docs-consumer", "orders", "orders", accept())
+        .await;
     let produce_and_get_offsets = async || {
         clients.produce("orders", 1, 1).await;
-        clients.try_request("shareOffsets", json!({"group": "orders"})).await
+        clients
+            .try_request("shareOffsets", json!({"group": "orders"}))
+            .await
     };
-    let has_advanced =
-        |result: &Result<Value, _>| result.as_ref().is_ok_and(|offsets| offsets[0]["start"].as_i64() > Some(5));
-    until("the group to have an offset", produce_and_get_offsets, has_advanced)
-        .await
-        .expect("the last request succeeded");
+    let has_advanced = |result: &Result<Value, _>| {
+        result
+            .as_ref()
+            .is_ok_and(|offsets| offsets[0]["start"].as_i64() > Some(5))
+    };
+    until(
+        "the group to have an offset",
+        produce_and_get_offsets,
+        has_advanced,
+    )
+    .await
+    .expect("the last request succeeded");
     clients.stop_share_consumer("docs-consumer").await;
     let group = || clients.request("shareGroup", json!({"group": "orders"}));
-    until("a group without members", group, |group| group["members"] == json!([])).await;
+    until("a group without members", group, |group| {
+        group["members"] == json!([])
+    })
+    .await;
 }

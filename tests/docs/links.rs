@@ -7,14 +7,25 @@ use std::path::{Path, PathBuf};
 const INDEX: &str = "docs/README.md";
 
 /// The files and directories whose messages and comments can refer to a documentation page.
-const SOURCES: [&str; 8] = ["src", "crates", "charts", "crds", "manifests", "gitops", "demo", "Makefile"];
+const SOURCES: [&str; 8] = [
+    "src",
+    "crates",
+    "charts",
+    "crds",
+    "manifests",
+    "gitops",
+    "demo",
+    "Makefile",
+];
 
-/// Removes fenced code blocks, in which `#` does not start a heading and brackets do not form a link.
+/// Removes fenced code blocks, in which `#` does not start a heading and brackets do not form a
+/// link.
 fn prose(page: &Path) -> String {
     read(page).split("```").step_by(2).collect()
 }
 
-/// Returns the targets of a page's links and images. External URLs are skipped because tests run offline.
+/// Returns the targets of a page's links and images. External URLs are skipped because tests run
+/// offline.
 fn local_links(page: &Path) -> Vec<String> {
     let mut links = captures(r"\]\(([^)]+)\)", &prose(page));
     links.retain(|link| !link.contains("://"));
@@ -24,17 +35,27 @@ fn local_links(page: &Path) -> Vec<String> {
 /// Converts a heading to the anchor that GitHub generates for it.
 fn anchor(heading: &str) -> String {
     let is_punctuation = |c: char| !c.is_alphanumeric() && !" -_".contains(c);
-    heading.to_lowercase().replace(is_punctuation, "").replace(' ', "-")
+    heading
+        .to_lowercase()
+        .replace(is_punctuation, "")
+        .replace(' ', "-")
 }
 
 /// Returns whether a link's file and anchor exist. The link is relative to `page`.
 fn resolves(page: &Path, link: &str) -> bool {
     let (file, fragment) = link.split_once('#').unwrap_or((link, ""));
-    let target = if file.is_empty() { page.to_owned() } else { page.with_file_name(file) };
+    let target = if file.is_empty() {
+        page.to_owned()
+    } else {
+        page.with_file_name(file)
+    };
     if fragment.is_empty() {
         return target.exists();
     }
-    target.is_file() && captures("(?m)^#+ (.*)", &prose(&target)).iter().any(|heading| anchor(heading) == fragment)
+    target.is_file()
+        && captures("(?m)^#+ (.*)", &prose(&target))
+            .iter()
+            .any(|heading| anchor(heading) == fragment)
 }
 
 #[test]
@@ -64,10 +85,16 @@ fn links_images_and_anchors_resolve() {
 #[test]
 fn index_lists_every_page() {
     let index = Path::new(INDEX);
-    let listed: BTreeSet<PathBuf> = local_links(index).iter().map(|link| index.with_file_name(link)).collect();
+    let listed: BTreeSet<PathBuf> = local_links(index)
+        .iter()
+        .map(|link| index.with_file_name(link))
+        .collect();
     let mut unlisted = pages();
     unlisted.retain(|page| page.starts_with("docs") && page != index && !listed.contains(page));
-    assert!(unlisted.is_empty(), "add these pages to {INDEX}: {unlisted:#?}");
+    assert!(
+        unlisted.is_empty(),
+        "add these pages to {INDEX}: {unlisted:#?}"
+    );
 }
 
 #[test]
@@ -83,7 +110,10 @@ fn pages_mentioned_in_source_exist() {
         }
     }
     assert!(mentions > 0, "the pattern matches no mention of a page");
-    assert!(broken.is_empty(), "broken references to the documentation: {broken:#?}");
+    assert!(
+        broken.is_empty(),
+        "broken references to the documentation: {broken:#?}"
+    );
 }
 
 #[test]
@@ -102,7 +132,10 @@ fn modules_mentioned_in_design_pages_exist() {
 
 #[test]
 fn tests_cited_in_threat_model_exist() {
-    let mut cited = captures(r"(?m)\| `([a-z0-9_]+)` \|$", &read("docs/design/security.md"));
+    let mut cited = captures(
+        r"(?m)\| `([a-z0-9_]+)` \|$",
+        &read("docs/design/security.md"),
+    );
     assert!(!cited.is_empty(), "the pattern matches no test name");
     for file in ["src", "crates", "tests"].into_iter().flat_map(files_under) {
         if has_extension(&file, "rs") {
@@ -110,5 +143,8 @@ fn tests_cited_in_threat_model_exist() {
             cited.retain(|name| !source.contains(&format!("fn {name}(")));
         }
     }
-    assert!(cited.is_empty(), "docs/design/security.md cites tests that do not exist: {cited:#?}");
+    assert!(
+        cited.is_empty(),
+        "docs/design/security.md cites tests that do not exist: {cited:#?}"
+    );
 }

@@ -1,4 +1,5 @@
-//! Checks the documentation: links resolve, every status reason is documented, and the commands work.
+//! Checks the documentation: links resolve, every status reason is documented, and the commands
+//! work.
 
 mod commands;
 mod extract;
@@ -29,7 +30,9 @@ fn files_under(path: impl AsRef<Path>) -> Vec<PathBuf> {
         return vec![path.to_owned()];
     }
     let entries = path.read_dir().expect("the directory is readable");
-    entries.flat_map(|entry| files_under(entry.expect("the entry is readable").path())).collect()
+    entries
+        .flat_map(|entry| files_under(entry.expect("the entry is readable").path()))
+        .collect()
 }
 
 fn has_extension(path: &Path, extension: &str) -> bool {
@@ -51,22 +54,42 @@ fn captures(pattern: &str, text: &str) -> Vec<String> {
     // Compiling a pattern again for each file would take most of the tests' time.
     static COMPILED: Mutex<BTreeMap<String, Regex>> = Mutex::new(BTreeMap::new());
     let mut compiled = COMPILED.lock();
-    let regex = compiled.entry(pattern.into()).or_insert_with(|| Regex::new(pattern).expect("the pattern is valid"));
-    regex.captures_iter(text.as_bytes()).map(|groups| String::from_utf8_lossy(&groups[1]).into_owned()).collect()
+    let regex = compiled
+        .entry(pattern.into())
+        .or_insert_with(|| Regex::new(pattern).expect("the pattern is valid"));
+    regex
+        .captures_iter(text.as_bytes())
+        .map(|groups| String::from_utf8_lossy(&groups[1]).into_owned())
+        .collect()
 }
 
 #[test]
 fn every_reason_and_problem_is_documented() {
-    let queue_reasons = captures("(?m)^    ([A-Z][A-Za-z]+),$", &read("crates/api/src/share_group_dlq/reason.rs"));
+    let queue_reasons = captures(
+        "(?m)^    ([A-Z][A-Za-z]+),$",
+        &read("crates/api/src/share_group_dlq/reason.rs"),
+    );
     let names_by_page = [
         ("docs/reference/queue-reasons.md", queue_reasons),
-        ("docs/reference/replay-states.md", Reason::ALL.map(|reason| reason.to_string()).into()),
-        ("docs/reference/preview-problems.md", ProblemType::ALL.map(|problem| problem.to_string()).into()),
+        (
+            "docs/reference/replay-states.md",
+            Reason::ALL.map(|reason| reason.to_string()).into(),
+        ),
+        (
+            "docs/reference/preview-problems.md",
+            ProblemType::ALL.map(|problem| problem.to_string()).into(),
+        ),
     ];
     for (page, names) in names_by_page {
-        assert!(names.len() > 20, "too few names were found for {page}: {names:?}");
+        assert!(
+            names.len() > 20,
+            "too few names were found for {page}: {names:?}"
+        );
         let text = read(page);
-        let missing: Vec<_> = names.iter().filter(|name| !text.contains(&format!("`{name}`"))).collect();
+        let missing: Vec<_> = names
+            .iter()
+            .filter(|name| !text.contains(&format!("`{name}`")))
+            .collect();
         assert!(missing.is_empty(), "{page} does not document {missing:?}");
     }
 }
@@ -84,7 +107,10 @@ fn demo_stop_removes_only_demo_directories() {
     for (prefix, should_remove) in [("redrive-demo.", true), ("my-work.", false)] {
         let directory = tempfile::TempDir::with_prefix(prefix).expect("the directory is created");
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("demo/stop.sh");
-        let output = std::process::Command::new(script).arg(directory.path()).output().expect("the script starts");
+        let output = std::process::Command::new(script)
+            .arg(directory.path())
+            .output()
+            .expect("the script starts");
         assert_eq!(output.status.success(), should_remove, "{output:?}");
         assert_eq!(!directory.path().exists(), should_remove, "{output:?}");
     }
@@ -93,19 +119,32 @@ fn demo_stop_removes_only_demo_directories() {
 /// docs/design/architecture.md shows the main modules in this order.
 #[test]
 fn core_modules_depend_in_one_direction() {
-    let layers = "time typos task cache memory leadership resolver message format payload error queue past scan originals backlog engine preview query start";
+    let layers = "time typos task cache memory leadership resolver message format payload error \
+                  queue past scan originals backlog engine preview query start";
     let layer = |name: &str| layers.split(' ').position(|other| other == name);
     let root = Path::new("crates/core/src");
     for path in files_under(root) {
-        let first =
-            path.strip_prefix(root).expect("a file of the crate").iter().next().expect("a name").to_string_lossy();
+        let first = path
+            .strip_prefix(root)
+            .expect("a file of the crate")
+            .iter()
+            .next()
+            .expect("a name")
+            .to_string_lossy();
         let module = first.trim_end_matches(".rs");
         if ["lib", "fixtures"].contains(&module) {
             continue;
         }
-        assert!(layer(module).is_some(), "give {module} a place in the order");
+        assert!(
+            layer(module).is_some(),
+            "give {module} a place in the order"
+        );
         for used in captures(r"crate::(\w+)", &read(&path)) {
-            assert!(layer(&used) <= layer(module), "{} must not use {used}", path.display());
+            assert!(
+                layer(&used) <= layer(module),
+                "{} must not use {used}",
+                path.display()
+            );
         }
     }
 }

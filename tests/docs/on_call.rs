@@ -1,4 +1,5 @@
-//! Runs the commands that alerts, runbooks, incident guides and status messages suggest for a queue and its replay.
+//! Runs the commands that alerts, runbooks, incident guides and status messages suggest for a queue
+//! and its replay.
 
 use super::extract::commands;
 use crate::plugin::user::User;
@@ -44,7 +45,9 @@ async fn documented_on_call_commands_succeed() {
     let scenario = Scenario::with_one_partition(NAME, 30).await;
     let user = User::in_namespace(NAME).await;
     // Without a consumer, the replay stays at its first step, however long the commands take.
-    scenario.create_replay("running", serde_json::json!({"action": "Replay"})).await;
+    scenario
+        .create_replay("running", serde_json::json!({"action": "Replay"}))
+        .await;
     scenario.until_sent("running", 10).await;
     for command in commands(DURING_REPLAY, &SUBSTITUTIONS) {
         user.shell(&command, 0).await;
@@ -53,11 +56,25 @@ async fn documented_on_call_commands_succeed() {
     scenario.start_consumer(accept()).await;
     for command in commands(AFTER_REPLAY, &SUBSTITUTIONS) {
         // A status message appends the tolerance to its command at run time.
-        let tolerance = if command.ends_with(" --tolerate") { " 5%" } else { "" };
-        let prompts = ["rest", "replay", "dismiss"].iter().any(|verb| command.contains(&format!("redrive {verb} ")));
-        let yes = if prompts && !command.contains("--yes") { " --yes" } else { "" };
-        user.shell(&format!("EDITOR=true {command}{tolerance}{yes}"), 0).await;
+        let tolerance = if command.ends_with(" --tolerate") {
+            " 5%"
+        } else {
+            ""
+        };
+        let prompts = ["rest", "replay", "dismiss"]
+            .iter()
+            .any(|verb| command.contains(&format!("redrive {verb} ")));
+        let yes = if prompts && !command.contains("--yes") {
+            " --yes"
+        } else {
+            ""
+        };
+        user.shell(&format!("EDITOR=true {command}{tolerance}{yes}"), 0)
+            .await;
     }
     scenario.clients.stop_share_consumer(NAME).await;
-    assert_eq!(scenario.clients.read(NAME, "read_committed").await.len(), 60);
+    assert_eq!(
+        scenario.clients.read(NAME, "read_committed").await.len(),
+        60
+    );
 }

@@ -14,7 +14,10 @@ async fn documented_acls_suffice_for_a_replay() {
     let retry = "fw-acls-retry";
     let (base, secured) = start_with_authorizer(name).await;
     for mut acl in documented_acls("### ACLs for a ConsumerGroupDLQ") {
-        acl.name = acl.name.replace("orders", name).replace("redrive.ledger", &base.ledger());
+        acl.name = acl
+            .name
+            .replace("orders", name)
+            .replace("redrive.ledger", &base.ledger());
         acl.apply("allow", &base).await;
     }
     let scenario = GroupScenario::extend(base).await;
@@ -29,15 +32,33 @@ async fn documented_acls_suffice_for_a_replay() {
         start_consumer(&scenario, group, group).await;
     }
 
-    scenario.apply_queue(json!({"kafka": connection(&secured), "format": "SpringRetryTopics"})).await;
+    scenario
+        .apply_queue(json!({"kafka": connection(&secured), "format": "SpringRetryTopics"}))
+        .await;
     scenario.until_open(3).await;
-    assert_eq!(run_query::<MessagesQuestion>(&scenario, json!({})).await.messages.len(), 3);
+    assert_eq!(
+        run_query::<MessagesQuestion>(&scenario, json!({}))
+            .await
+            .messages
+            .len(),
+        3
+    );
     let status = scenario.replay("all", json!({}), "AllSettled").await;
     assert_eq!(counts(&status), (3, 3, 0));
-    assert_eq!(status.preview.and_then(|preview| preview.settlement), Some(SettlementStrength::Confirmed));
+    assert_eq!(
+        status.preview.and_then(|preview| preview.settlement),
+        Some(SettlementStrength::Confirmed)
+    );
     scenario.until_open(0).await;
     let queue = scenario.queue(name).await;
-    assert!(queue.conditions().iter().all(|condition| condition.reason != "NotAuthorized"), "{:?}", queue.conditions());
+    assert!(
+        queue
+            .conditions()
+            .iter()
+            .all(|condition| condition.reason != "NotAuthorized"),
+        "{:?}",
+        queue.conditions()
+    );
     let log = scenario.base.operator.log();
     assert!(!log.contains("not authorized"), "{log}");
 }

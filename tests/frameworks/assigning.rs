@@ -22,20 +22,36 @@ async fn consume(scenario: &GroupScenario, values: &mut Vec<String>) {
         .expect("a consumer");
     let mut partitions = TopicPartitionList::new();
     partitions.add_partition(&scenario.base.name, 0);
-    consumer.assign(&partitions).expect("the partition is assigned");
+    consumer
+        .assign(&partitions)
+        .expect("the partition is assigned");
     loop {
         let record = consumer.recv().await.expect("a record");
         values.push(String::from_utf8_lossy(record.payload().expect("a value")).into_owned());
-        consumer.commit_message(&record, CommitMode::Sync).expect("the offset is committed");
+        consumer
+            .commit_message(&record, CommitMode::Sync)
+            .expect("the offset is committed");
     }
 }
 
 async fn assert_dashboard_offers_the_rest(scenario: &GroupScenario) {
     let namespace = &scenario.base.namespace;
-    let replays = scenario.base.replays().list(&Default::default()).await.expect("the replays").items;
+    let replays = scenario
+        .base
+        .replays()
+        .list(&Default::default())
+        .await
+        .expect("the replays")
+        .items;
     let path = format!("/replays/{namespace}/{}", replays[0].name_any());
     let page = Dashboard::local(namespace).await.page(&path).await;
-    assert_contains(&page, &["If the consumer uses assign(), replay the 11 messages", "strategy=all-at-once"]);
+    assert_contains(
+        &page,
+        &[
+            "If the consumer uses assign(), replay the 11 messages",
+            "strategy=all-at-once",
+        ],
+    );
 }
 
 #[tokio::test]
@@ -52,12 +68,29 @@ async fn stop_names_assign_and_a_command_that_sends_the_rest() {
         let stop = user.run(&format!("replay {name} --rate 2 --yes"), 5).await;
         assert_contains(&stop, &["uses assign()", "without joining"]);
         assert_dashboard_offers_the_rest(&scenario).await;
-        let advice = stop.lines().find(|line| line.contains("all-at-once")).expect("a command for the rest");
-        let rest = user.run(&format!("{} --yes", suggested_command(advice, "rest")), 5).await;
+        let advice = stop
+            .lines()
+            .find(|line| line.contains("all-at-once"))
+            .expect("a command for the rest");
+        let rest = user
+            .run(&format!("{} --yes", suggested_command(advice, "rest")), 5)
+            .await;
         until_unconfirmed(&scenario, MESSAGES).await;
-        user.expect_output(suggested_command(&rest, "messages"), 0, &["redrive dismiss"]).await;
+        user.expect_output(
+            suggested_command(&rest, "messages"),
+            0,
+            &["redrive dismiss"],
+        )
+        .await;
         let listed = user.run(suggested_command(&stop, "messages"), 0).await;
-        user.run(&format!("{} --reason processed --yes", suggested_command(&listed, "dismiss")), 0).await;
+        user.run(
+            &format!(
+                "{} --reason processed --yes",
+                suggested_command(&listed, "dismiss")
+            ),
+            0,
+        )
+        .await;
         scenario.until_open(0).await;
     };
     let mut values = Vec::new();
@@ -65,5 +98,8 @@ async fn stop_names_assign_and_a_command_that_sends_the_rest() {
         () = follow_advice => {}
         () = consume(&scenario, &mut values) => {}
     }
-    assert_eq!(values, Vec::from_iter((0..MESSAGES).map(|index| format!("v{index}"))));
+    assert_eq!(
+        values,
+        Vec::from_iter((0..MESSAGES).map(|index| format!("v{index}")))
+    );
 }

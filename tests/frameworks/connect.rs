@@ -7,15 +7,29 @@ use redrive::api::SettlementStrength::NoFailureSeen;
 use serde_json::json;
 
 async fn start_scenario(name: &str) -> GroupScenario {
-    GroupScenario { group: format!("connect-{name}"), ..GroupScenario::start(name).await }
+    GroupScenario {
+        group: format!("connect-{name}"),
+        ..GroupScenario::start(name).await
+    }
 }
 
 #[tokio::test]
 async fn with_context_headers() {
     let scenario = start_scenario("fw-connect").await;
-    let incident = Incident::start(scenario, "connect", &[FAST_COMMITS], Some("__connect.errors.stage")).await;
+    let incident = Incident::start(
+        scenario,
+        "connect",
+        &[FAST_COMMITS],
+        Some("__connect.errors.stage"),
+    )
+    .await;
     incident.resolve(fast_queue("Connect"), NoFailureSeen).await;
-    let backlog = incident.scenario.queue("fw-connect").await.status.and_then(|status| status.backlog);
+    let backlog = incident
+        .scenario
+        .queue("fw-connect")
+        .await
+        .status
+        .and_then(|status| status.backlog);
     assert!(backlog.expect("a backlog").original_timestamps);
 }
 
@@ -27,8 +41,13 @@ async fn without_context_headers_needs_a_target() {
     let scenario = &incident.scenario;
     scenario.apply_queue(fast_queue("Connect")).await;
     scenario.until_open(FAILED).await;
-    let warning = scenario.until_reason(name, "Degraded", "CoordinatesMissing").await;
-    assert!(warning.contains("errors.deadletterqueue.context.headers.enable"), "{warning}");
+    let warning = scenario
+        .until_reason(name, "Degraded", "CoordinatesMissing")
+        .await;
+    assert!(
+        warning.contains("errors.deadletterqueue.context.headers.enable"),
+        "{warning}"
+    );
     let preview = scenario.preview("no-target", json!({})).await;
     assert_blockers(&preview, &["NoCoordinates"]);
     assert_eq!(problem(&preview, "NoCoordinates").messages, FAILED as i64);
@@ -40,6 +59,9 @@ async fn without_context_headers_needs_a_target() {
     incident.application.fix();
     let status = scenario.replay("after-fix", target, "AllSettled").await;
     assert_eq!(counts(&status), (FAILED as i64, FAILED as i64, 0));
-    assert_eq!(status.preview.and_then(|preview| preview.settlement), Some(NoFailureSeen));
+    assert_eq!(
+        status.preview.and_then(|preview| preview.settlement),
+        Some(NoFailureSeen)
+    );
     incident.assert_resolved(1 + FAILED).await;
 }

@@ -27,10 +27,19 @@ async fn mapping_locates_filters_and_strips() {
         let (key, value) = (base64(&format!("k{offset}")), base64(&format!("v{offset}")));
         json!({"key": key, "value": value, "partition": 0, "headers": headers.map(|(name, value)| (name, base64(&value)))})
     };
-    let records = vec![dead_letter(0, "billing"), dead_letter(1, "shipping"), dead_letter(2, "billing")];
+    let records = vec![
+        dead_letter(0, "billing"),
+        dead_letter(1, "shipping"),
+        dead_letter(2, "billing"),
+    ];
     write_dead_letters(&scenario, records, "none").await;
     // Only a copy has headers to strip.
-    clients.request("deleteRecords", json!({"topic": name, "partition": 0, "before": 1})).await;
+    clients
+        .request(
+            "deleteRecords",
+            json!({"topic": name, "partition": 0, "before": 1}),
+        )
+        .await;
     start_consumer(&scenario, name, name).await;
 
     let mut queue = fast_queue("Custom");

@@ -1,8 +1,9 @@
-//! Topics and groups that others have acted on: scripts, restarts, expired offsets and recreated objects.
+//! Topics and groups that others have acted on: scripts, restarts, expired offsets and recreated
+//! objects.
 
 use super::handmade::{
-    RECOVERER, commit, fail_records, replayed, spring_dead_letter, start_consumer, until_joined, until_left,
-    write_dead_letters,
+    RECOVERER, commit, fail_records, replayed, spring_dead_letter, start_consumer, until_joined,
+    until_left, write_dead_letters,
 };
 use super::{assert_blockers, problem, run_query};
 use crate::plugin::user::{User, assert_contains, suggested_command};
@@ -11,20 +12,40 @@ use redrive::api::dlq_query::{MessagesQuestion, RedeliveryCause};
 use serde_json::{Value, json};
 
 pub async fn until_unconfirmed(scenario: &GroupScenario, count: i64) {
-    let unconfirmed = async || scenario.queue(&scenario.base.name).await.status?.backlog?.unconfirmed;
-    until("the unconfirmed messages", unconfirmed, |found| *found == Some(count)).await;
+    let unconfirmed = async || {
+        scenario
+            .queue(&scenario.base.name)
+            .await
+            .status?
+            .backlog?
+            .unconfirmed
+    };
+    until("the unconfirmed messages", unconfirmed, |found| {
+        *found == Some(count)
+    })
+    .await;
 }
 
 async fn causes(scenario: &GroupScenario) -> Vec<Option<RedeliveryCause>> {
-    let answer = run_query::<MessagesQuestion>(scenario, json!({"selection": {"unconfirmed": true}})).await;
-    answer.messages.iter().map(|message| message.redelivery).collect()
+    let answer =
+        run_query::<MessagesQuestion>(scenario, json!({"selection": {"unconfirmed": true}})).await;
+    answer
+        .messages
+        .iter()
+        .map(|message| message.redelivery)
+        .collect()
 }
 
 async fn sent(scenario: &GroupScenario) -> Vec<String> {
-    replayed(scenario).await.into_iter().map(|(value, _)| value).collect()
+    replayed(scenario)
+        .await
+        .into_iter()
+        .map(|(value, _)| value)
+        .collect()
 }
 
-/// Returns the dead letter of a resent `record` that failed at `offset`. Spring appends the new position to the old one.
+/// Returns the dead letter of a resent `record` that failed at `offset`. Spring appends the new
+/// position to the old one.
 fn failed_again(name: &str, record: &Value, offset: i64) -> Value {
     let mut dead_letter = record.clone();
     let newer = spring_dead_letter(RECOVERER, name, offset, name);
@@ -40,30 +61,85 @@ async fn messages_that_a_script_resent_count_once_and_can_be_skipped() {
     let name = "fw-script";
     let scenario = GroupScenario::start(name).await;
     fail_records(&scenario, RECOVERER, 214).await;
-    let copies: Vec<_> = (0..107).map(|offset| spring_dead_letter(RECOVERER, name, offset, name)).collect();
-    scenario.base.clients.request("produce", json!({"topic": name, "records": copies})).await;
-    commit(&scenario, "fw-script-resender", &scenario.dead_letter_topic, 107).await;
-    let again = copies.iter().zip(214..239).map(|(copy, offset)| failed_again(name, copy, offset));
+    let copies: Vec<_> = (0..107)
+        .map(|offset| spring_dead_letter(RECOVERER, name, offset, name))
+        .collect();
+    scenario
+        .base
+        .clients
+        .request("produce", json!({"topic": name, "records": copies}))
+        .await;
+    commit(
+        &scenario,
+        "fw-script-resender",
+        &scenario.dead_letter_topic,
+        107,
+    )
+    .await;
+    let again = copies
+        .iter()
+        .zip(214..239)
+        .map(|(copy, offset)| failed_again(name, copy, offset));
     write_dead_letters(&scenario, again.collect(), "none").await;
     let failed_at = jiff::Timestamp::now().as_second();
     commit(&scenario, name, name, 321).await;
     start_consumer(&scenario, name, name).await;
-    until("a later creation time", async || jiff::Timestamp::now().as_second(), |now| *now > failed_at).await;
+    until(
+        "a later creation time",
+        async || jiff::Timestamp::now().as_second(),
+        |now| *now > failed_at,
+    )
+    .await;
 
     let user = User::in_namespace(name).await;
-    let create = format!("create {name} --bootstrap-server {} --yes", scenario.base.kafka.proxied());
-    user.expect_output(&create, 0, &["239 dead letters", "fw-script-resender", "--skip-republished"]).await;
+    let create = format!(
+        "create {name} --bootstrap-server {} --yes",
+        scenario.base.kafka.proxied()
+    );
+    user.expect_output(
+        &create,
+        0,
+        &[
+            "239 dead letters",
+            "fw-script-resender",
+            "--skip-republished",
+        ],
+    )
+    .await;
     scenario.until_open(214).await;
     let preview = user.run(&format!("preview {name}"), 0).await;
-    assert_contains(&preview, &["214 messages failed before", "fw-script-resender", "--skip-republished"]);
+    assert_contains(
+        &preview,
+        &[
+            "214 messages failed before",
+            "fw-script-resender",
+            "--skip-republished",
+        ],
+    );
     let spec = json!({"selection": {"skipRepublished": true}, "canary": {"initialStepSize": 100}});
-    let needed = scenario.replay("needed", spec, "AllSettled").await.preview.expect("a preview");
-    assert_eq!(["Republished", "PredatesQueue"].map(|subtype| problem(&needed, subtype).messages), [82, 132]);
-    let expected = (107..214).map(|id| format!("v{id}")).chain((0..25).map(|id| format!("copy of v{id}")));
+    let needed = scenario
+        .replay("needed", spec, "AllSettled")
+        .await
+        .preview
+        .expect("a preview");
+    assert_eq!(
+        ["Republished", "PredatesQueue"].map(|subtype| problem(&needed, subtype).messages),
+        [82, 132]
+    );
+    let expected = (107..214)
+        .map(|id| format!("v{id}"))
+        .chain((0..25).map(|id| format!("copy of v{id}")));
     assert_eq!(sent(&scenario).await, Vec::from_iter(expected));
-    let listed = run_query::<MessagesQuestion>(&scenario, json!({"selection": {"skipRepublished": true}})).await;
+    let listed =
+        run_query::<MessagesQuestion>(&scenario, json!({"selection": {"skipRepublished": true}}))
+            .await;
     assert_eq!(listed.messages, []);
-    user.expect_output(&format!("{} --yes", suggested_command(&preview, "dismiss")), 0, &["82 of 82 dismissed"]).await;
+    user.expect_output(
+        &format!("{} --yes", suggested_command(&preview, "dismiss")),
+        0,
+        &["82 of 82 dismissed"],
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -78,10 +154,24 @@ async fn correction_is_sent_and_the_record_that_it_replaces_is_not() {
     // Another event, to which an application has forwarded the headers of the second failure.
     let mut forwarded = spring_dead_letter(RECOVERER, name, 1, name);
     forwarded["key"] = base64("another key").into();
-    scenario.base.clients.request("produce", json!({"topic": name, "records": [correction, forwarded]})).await;
-    commit(&scenario, name, name, 4).await;
-    write_dead_letters(&scenario, vec![failed_again(name, &correction, 2), failed_again(name, &forwarded, 3)], "none")
+    scenario
+        .base
+        .clients
+        .request(
+            "produce",
+            json!({"topic": name, "records": [correction, forwarded]}),
+        )
         .await;
+    commit(&scenario, name, name, 4).await;
+    write_dead_letters(
+        &scenario,
+        vec![
+            failed_again(name, &correction, 2),
+            failed_again(name, &forwarded, 3),
+        ],
+        "none",
+    )
+    .await;
     start_consumer(&scenario, name, name).await;
 
     until_unconfirmed(&scenario, 1).await;
@@ -98,7 +188,10 @@ async fn restart_below_a_failure_makes_it_unconfirmed() {
     commit(&scenario, name, name, 2).await;
     scenario.apply_queue(json!({})).await;
     scenario.until_open(3).await;
-    assert_blockers(&scenario.preview("early", json!({})).await, &["NotCommitted"]);
+    assert_blockers(
+        &scenario.preview("early", json!({})).await,
+        &["NotCommitted"],
+    );
     start_consumer(&scenario, name, name).await;
     scenario.until_committed().await;
     scenario.replay("later", json!({}), "AllSettled").await;
@@ -106,7 +199,10 @@ async fn restart_below_a_failure_makes_it_unconfirmed() {
     assert_eq!(causes(&scenario).await, [Some(RedeliveryCause::Rewound)]);
 
     let log = scenario.base.operator.log();
-    let rewinds: Vec<_> = log.lines().filter(|line| line.contains("the group went back")).collect();
+    let rewinds: Vec<_> = log
+        .lines()
+        .filter(|line| line.contains("the group went back"))
+        .collect();
     assert_eq!(rewinds.len(), 1, "{rewinds:#?}");
     assert_contains(rewinds[0], &[r#"topic="fw-restarted" failed_records=1 "#]);
 }
@@ -121,21 +217,48 @@ async fn automatic_replay_finds_copies_from_just_before_the_queue() {
     start_consumer(&scenario, name, name).await;
     // The queue's creation time is rounded down to a second.
     let failed_at = jiff::Timestamp::now().as_second();
-    until("the next second", async || jiff::Timestamp::now().as_second(), |now| *now > failed_at).await;
-    scenario.apply_queue(json!({"autoReplay": {"delay": "1s"}})).await;
+    until(
+        "the next second",
+        async || jiff::Timestamp::now().as_second(),
+        |now| *now > failed_at,
+    )
+    .await;
+    scenario
+        .apply_queue(json!({"autoReplay": {"delay": "1s"}}))
+        .await;
     let status = async || scenario.queue(name).await.status?.auto_replay;
-    let status = until("the holds", status, |status| status.as_ref().is_some_and(|status| status.held == 3)).await;
+    let status = until("the holds", status, |status| {
+        status.as_ref().is_some_and(|status| status.held == 3)
+    })
+    .await;
     assert_eq!(status.expect("a status").holds[0].problem, "PredatesQueue");
     assert!(sent(&scenario).await.is_empty());
 
     let user = User::in_namespace(name).await;
-    user.expect_output(&format!("preview {name}"), 0, &["may have been handled", "--skip-republished"]).await;
+    user.expect_output(
+        &format!("preview {name}"),
+        0,
+        &["may have been handled", "--skip-republished"],
+    )
+    .await;
     let filtered = user.run(&format!("preview {name} --contains v0"), 0).await;
-    user.expect_output(suggested_command(&filtered, "dismiss"), 1, &["1 message would be dismissed"]).await;
+    user.expect_output(
+        suggested_command(&filtered, "dismiss"),
+        1,
+        &["1 message would be dismissed"],
+    )
+    .await;
     let shown = user.run(&format!("show {name}"), 0).await;
-    let replayed = user.run(&format!("{} --yes", suggested_command(&shown, "replay")), 0).await;
+    let replayed = user
+        .run(&format!("{} --yes", suggested_command(&shown, "replay")), 0)
+        .await;
     assert_eq!(sent(&scenario).await, ["v1", "v2"]);
-    user.expect_output(&format!("{} --yes", suggested_command(&replayed, "dismiss")), 0, &["1 of 1 dismissed"]).await;
+    user.expect_output(
+        &format!("{} --yes", suggested_command(&replayed, "dismiss")),
+        0,
+        &["1 of 1 dismissed"],
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -146,21 +269,44 @@ async fn rewind_stops_a_running_replay() {
     start_consumer(&scenario, name, name).await;
     scenario.apply_queue(json!({})).await;
     scenario.until_open(30).await;
-    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 1})).await;
+    scenario
+        .create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 1}))
+        .await;
     scenario.base.until_sent("slow", 1).await;
-    scenario.base.patch_replay("slow", json!({"suspend": true})).await;
-    scenario.base.until_replay("slow", "the pause", |status| reason(status) == "Suspended").await;
+    scenario
+        .base
+        .patch_replay("slow", json!({"suspend": true}))
+        .await;
+    scenario
+        .base
+        .until_replay("slow", "the pause", |status| reason(status) == "Suspended")
+        .await;
     scenario.until_committed().await;
     let before = sent(&scenario).await;
 
-    scenario.base.clients.request("stopConsumer", json!({"name": name})).await;
+    scenario
+        .base
+        .clients
+        .request("stopConsumer", json!({"name": name}))
+        .await;
     until_left(&scenario, name).await;
     commit(&scenario, name, name, 0).await;
-    until("the rewind to be seen", || causes(&scenario), |causes| !causes.is_empty()).await;
+    until(
+        "the rewind to be seen",
+        || causes(&scenario),
+        |causes| !causes.is_empty(),
+    )
+    .await;
     start_consumer(&scenario, name, name).await;
     scenario.until_committed().await;
-    scenario.base.patch_replay("slow", json!({"suspend": false})).await;
-    assert_eq!(scenario.base.until_finished("slow").await.0, "SelectionChanged");
+    scenario
+        .base
+        .patch_replay("slow", json!({"suspend": false}))
+        .await;
+    assert_eq!(
+        scenario.base.until_finished("slow").await.0,
+        "SelectionChanged"
+    );
     assert_eq!(sent(&scenario).await, before);
 }
 
@@ -176,8 +322,13 @@ async fn group_that_never_commits_past_a_failure_has_an_override() {
     scenario.apply_queue(json!({})).await;
     scenario.until_open(1).await;
     let preview = scenario.preview("blocked", json!({})).await;
-    assert!(problem(&preview, "NotCommitted").message.contains("spec.allowUncommitted: true"));
-    let allowed = json!({"action": "Replay", "allowUncommitted": true, "canary": {"stepTimeoutSeconds": 2}});
+    assert!(
+        problem(&preview, "NotCommitted")
+            .message
+            .contains("spec.allowUncommitted: true")
+    );
+    let allowed =
+        json!({"action": "Replay", "allowUncommitted": true, "canary": {"stepTimeoutSeconds": 2}});
     scenario.create_replay("allowed", allowed).await;
     scenario.base.until_finished("allowed").await;
     assert_eq!(sent(&scenario).await, ["v0"]);
@@ -188,14 +339,26 @@ async fn dismissed_message_stays_closed_for_a_renamed_group() {
     let name = "fw-regrouped";
     let scenario = GroupScenario::start(name).await;
     fail_records(&scenario, "x-", 2).await;
-    scenario.apply_named_queue("old", json!({"format": "SpringCloudStream", "groupId": "fw-regrouped-old"})).await;
+    scenario
+        .apply_named_queue(
+            "old",
+            json!({"format": "SpringCloudStream", "groupId": "fw-regrouped-old"}),
+        )
+        .await;
     scenario.until_open_in("old", 2).await;
-    let dismissal = json!({"dlqRef": {"name": "old"}, "action": "Dismiss", "selection": {"limit": 1}});
+    let dismissal =
+        json!({"dlqRef": {"name": "old"}, "action": "Dismiss", "selection": {"limit": 1}});
     scenario.replay("dismiss", dismissal, "Dismissed").await;
-    Cluster::shared().await.kubectl(&["delete", "cgdlq", "old", "-n", name]).await.expect("it is deleted");
+    Cluster::shared()
+        .await
+        .kubectl(&["delete", "cgdlq", "old", "-n", name])
+        .await
+        .expect("it is deleted");
 
     start_consumer(&scenario, name, name).await;
-    scenario.apply_queue(json!({"format": "SpringCloudStream", "gracePeriodSeconds": 0})).await;
+    scenario
+        .apply_queue(json!({"format": "SpringCloudStream", "gracePeriodSeconds": 0}))
+        .await;
     scenario.until_open(1).await;
     scenario.replay("other", json!({}), "AllSettled").await;
     assert_eq!(sent(&scenario).await, ["v1"]);
@@ -207,12 +370,20 @@ async fn recreated_replay_that_had_selected_nothing_sends_nothing() {
     let scenario = GroupScenario::start(name).await;
     scenario.apply_queue(json!({})).await;
     scenario.until_open(0).await;
-    scenario.replay("from-git", json!({}), "NothingSelected").await;
-    Cluster::shared().await.kubectl(&["delete", "dlqreplay", "from-git", "-n", name]).await.expect("it is deleted");
+    scenario
+        .replay("from-git", json!({}), "NothingSelected")
+        .await;
+    Cluster::shared()
+        .await
+        .kubectl(&["delete", "dlqreplay", "from-git", "-n", name])
+        .await
+        .expect("it is deleted");
     fail_records(&scenario, RECOVERER, 2).await;
     start_consumer(&scenario, name, name).await;
     scenario.until_open(2).await;
-    scenario.replay("from-git", json!({}), "AlreadyReplayed").await;
+    scenario
+        .replay("from-git", json!({}), "AlreadyReplayed")
+        .await;
     assert_eq!(replayed(&scenario).await, []);
 }
 
@@ -225,9 +396,18 @@ async fn null_copy_is_announced_as_a_tombstone() {
     dead_letter["value"] = Value::Null;
     write_dead_letters(&scenario, vec![dead_letter], "none").await;
     commit(&scenario, name, name, 1).await;
-    scenario.base.clients.request("deleteRecords", json!({"topic": name, "partition": 0, "before": 1})).await;
+    scenario
+        .base
+        .clients
+        .request(
+            "deleteRecords",
+            json!({"topic": name, "partition": 0, "before": 1}),
+        )
+        .await;
     scenario.apply_queue(json!({})).await;
     scenario.until_open(1).await;
-    let preview = scenario.preview("copy", json!({"allowInexactCopies": true})).await;
+    let preview = scenario
+        .preview("copy", json!({"allowInexactCopies": true}))
+        .await;
     assert_eq!(problem(&preview, "Tombstones").messages, 1);
 }

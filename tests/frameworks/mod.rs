@@ -1,4 +1,5 @@
-//! Tests ConsumerGroupDLQ with real frameworks, and with handmade dead letters for cases that a framework can't cheaply provoke.
+//! Tests ConsumerGroupDLQ with real frameworks, and with handmade dead letters for cases that a
+//! framework can't cheaply provoke.
 
 mod acls;
 mod assigning;
@@ -33,11 +34,16 @@ use redrive::api::{DLQReplayStatus, Preview, Problem};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-async fn run_query<Q: Question + DeserializeOwned>(scenario: &GroupScenario, question: Value) -> Q::Answer {
+async fn run_query<Q: Question + DeserializeOwned>(
+    scenario: &GroupScenario,
+    question: Value,
+) -> Q::Answer {
     let question: Q = serde_json::from_value(question).expect("the question is valid");
     let mut pager = QueryPager::new(scenario.dlq_ref(), question);
     while let Some(query) = pager.next_query() {
-        pager.take(&round_trip(&scenario.base, &query).await).expect("the query succeeds");
+        pager
+            .take(&round_trip(&scenario.base, &query).await)
+            .expect("the query succeeds");
     }
     pager.answer.expect("the query has a result")
 }
@@ -45,13 +51,21 @@ async fn run_query<Q: Question + DeserializeOwned>(scenario: &GroupScenario, que
 /// Returns the problem with this type or subtype.
 #[track_caller]
 fn problem<'p>(preview: &'p Preview, name: &str) -> &'p Problem {
-    let found = preview.problems.iter().find(|problem| problem.name() == name);
+    let found = preview
+        .problems
+        .iter()
+        .find(|problem| problem.name() == name);
     found.unwrap_or_else(|| panic!("no {name} in {:?}", preview.problems))
 }
 
 #[track_caller]
 fn assert_blockers(preview: &Preview, expected: &[&str]) {
-    let blocking: Vec<_> = preview.problems.iter().filter(|problem| problem.blocking).map(Problem::name).collect();
+    let blocking: Vec<_> = preview
+        .problems
+        .iter()
+        .filter(|problem| problem.blocking)
+        .map(Problem::name)
+        .collect();
     assert_eq!(blocking, expected, "{:?}", preview.problems);
 }
 

@@ -37,13 +37,27 @@ impl Shop {
     async fn open(name: &str, style: &str, topic_count: usize) -> Self {
         let scenario = GroupScenario::start(name).await;
         for topic in [format!("{name}-refunds"), format!("{name}.later")] {
-            scenario.base.clients.create_topic(&topic, 2, json!({})).await;
+            scenario
+                .base
+                .clients
+                .create_topic(&topic, 2, json!({}))
+                .await;
         }
         let topics = [name.into(), format!("{name}-refunds")][..topic_count].to_vec();
         let servers = scenario.base.kafka.direct();
-        let arguments = Vec::from_iter([&servers, name, style].into_iter().chain(topics.iter().map(String::as_str)));
+        let arguments = Vec::from_iter(
+            [&servers, name, style]
+                .into_iter()
+                .chain(topics.iter().map(String::as_str)),
+        );
         let service = Python::start("confluent-kafka", "parsing_service.py", &arguments);
-        Self { scenario, service, user: User::in_namespace(name).await, name: name.into(), topics }
+        Self {
+            scenario,
+            service,
+            user: User::in_namespace(name).await,
+            name: name.into(),
+            topics,
+        }
     }
 
     /// Also produces the orders, and creates the queue once they have failed.
@@ -55,23 +69,44 @@ impl Shop {
     }
 
     async fn produce(&self, topic: &str, records: Vec<Value>) {
-        self.scenario.base.clients.request("produce", json!({"topic": topic, "records": records})).await;
+        self.scenario
+            .base
+            .clients
+            .request("produce", json!({"topic": topic, "records": records}))
+            .await;
     }
 
     async fn produce_orders(&self) {
         for (first, topic) in self.topics.iter().enumerate() {
             let ids = (first..ORDERS).step_by(self.topics.len());
-            self.produce(topic, ids.map(|id| record(id, &format!("k{id}"))).collect()).await;
+            self.produce(topic, ids.map(|id| record(id, &format!("k{id}"))).collect())
+                .await;
         }
-        until("the healthy orders", async || self.received().len(), |count| *count >= ORDERS - FAILED).await;
-        until("the dead letters", || self.scenario.dead_letters(), |records| records.len() >= FAILED).await;
+        until(
+            "the healthy orders",
+            async || self.received().len(),
+            |count| *count >= ORDERS - FAILED,
+        )
+        .await;
+        until(
+            "the dead letters",
+            || self.scenario.dead_letters(),
+            |records| records.len() >= FAILED,
+        )
+        .await;
         self.scenario.until_committed().await;
     }
 
     async fn create(&self) -> String {
         let (name, servers) = (&self.name, self.scenario.base.kafka.direct());
         self.user
-            .run(&format!("create {name} --dead-letter-topic {name}-dlt --bootstrap-server {servers} --yes"), 0)
+            .run(
+                &format!(
+                    "create {name} --dead-letter-topic {name}-dlt --bootstrap-server {servers} \
+                     --yes"
+                ),
+                0,
+            )
             .await
     }
 
@@ -82,17 +117,35 @@ impl Shop {
 
     async fn patch(&self, spec: Value) {
         let patch = json!({"spec": spec});
-        self.user.shell(&format!("kubectl patch cgdlq {} --type=merge -p '{patch}'", self.name), 0).await;
+        self.user
+            .shell(
+                &format!(
+                    "kubectl patch cgdlq {} --type=merge -p '{patch}'",
+                    self.name
+                ),
+                0,
+            )
+            .await;
     }
 
     async fn replay(&self, flags: &str, code: i32) -> String {
-        self.user.run(&format!("replay {} --yes {flags}", self.name), code).await
+        self.user
+            .run(&format!("replay {} --yes {flags}", self.name), code)
+            .await
     }
 
     /// Runs the command in `output` that contains `text`.
     async fn follow_advice(&self, output: &str, text: &str, flags: &str) {
-        let line = output.lines().find(|line| line.contains("kubectl ") && line.contains(text)).expect(output);
-        self.user.shell(&format!("{} {flags}", &line[line.find("kubectl ").expect(line)..]), 0).await;
+        let line = output
+            .lines()
+            .find(|line| line.contains("kubectl ") && line.contains(text))
+            .expect(output);
+        self.user
+            .shell(
+                &format!("{} {flags}", &line[line.find("kubectl ").expect(line)..]),
+                0,
+            )
+            .await;
     }
 
     fn fix(&self) {
@@ -100,14 +153,25 @@ impl Shop {
     }
 
     fn received(&self) -> Vec<Value> {
-        self.service.lines("processed ").iter().map(|line| serde_json::from_str(line).expect("JSON")).collect()
+        self.service
+            .lines("processed ")
+            .iter()
+            .map(|line| serde_json::from_str(line).expect("JSON"))
+            .collect()
     }
 
-    /// Each order must have arrived once, on its own topic and partition, with its key, headers and bytes.
+    /// Each order must have arrived once, on its own topic and partition, with its key, headers and
+    /// bytes.
     fn assert_received_all_but(&self, missing: &[usize]) {
         let expected = (0..ORDERS).filter(|id| !missing.contains(id)).map(|id| {
             let topic = &self.topics[id % self.topics.len()];
-            json!([topic, id / 2 % 2, format!("k{id}"), [["tenant", format!("t{}", id % 3)]], order(id)])
+            json!([
+                topic,
+                id / 2 % 2,
+                format!("k{id}"),
+                [["tenant", format!("t{}", id % 3)]],
+                order(id)
+            ])
         });
         let (mut expected, mut received) = (Vec::from_iter(expected), self.received());
         expected.sort_by_key(Value::to_string);
@@ -119,18 +183,33 @@ impl Shop {
 #[tokio::test]
 async fn messages_of_two_topics_go_home_under_live_traffic() {
     let shop = Shop::start("og-two", "busy", 2).await;
-    shop.user.expect_output("why og-two", 0, &[".iban == null"]).await;
-    let found = shop.user.run(r#"messages og-two --where '$headers.tenant == "t0"'"#, 0).await;
+    shop.user
+        .expect_output("why og-two", 0, &[".iban == null"])
+        .await;
+    let found = shop
+        .user
+        .run(r#"messages og-two --where '$headers.tenant == "t0"'"#, 0)
+        .await;
     assert_contains(&found, &["og-two-refunds-1@", "k3", "k24", "k45"]);
-    shop.scenario.preview("look", json!({"selection": {"where": [".iban == null"]}})).await;
+    shop.scenario
+        .preview("look", json!({"selection": {"where": [".iban == null"]}}))
+        .await;
     assert_contains(
-        &Dashboard::local("og-two").await.page("/replays/og-two/look").await,
+        &Dashboard::local("og-two")
+            .await
+            .page("/replays/og-two/look")
+            .await,
         &["7 originals found by value"],
     );
-    shop.user.expect_output("show look", 1, &["kubectl redrive status look"]).await;
+    shop.user
+        .expect_output("show look", 1, &["kubectl redrive status look"])
+        .await;
 
     shop.fix();
-    assert_contains(&shop.replay("--where '.iban == null'", 0).await, &["7 originals by value"]);
+    assert_contains(
+        &shop.replay("--where '.iban == null'", 0).await,
+        &["7 originals by value"],
+    );
     shop.assert_received_all_but(&[]);
 }
 
@@ -153,7 +232,10 @@ async fn rest_includes_the_returned_canary_after_a_restart() {
     // The dead letters are spread over two partitions, but each source partition keeps its order.
     let mut replayed = shop.received().split_off(ORDERS - FAILED);
     replayed.sort_by_key(|seen| seen[1].as_i64());
-    assert_eq!(Vec::from_iter(replayed.iter().map(|seen| &seen[2])), ["k17", "k24", "k45", "k3", "k10", "k31", "k38"]);
+    assert_eq!(
+        Vec::from_iter(replayed.iter().map(|seen| &seen[2])),
+        ["k17", "k24", "k45", "k3", "k10", "k31", "k38"]
+    );
 }
 
 #[tokio::test]
@@ -161,15 +243,25 @@ async fn next_operator_sends_the_originals_in_the_ledger() {
     let mut shop = Shop::start("og-takeover", "plain", 2).await;
     shop.shorten_grace_period().await;
     shop.fix();
-    shop.scenario.create_replay("all", json!({"action": "Replay"})).await;
-    until("the canary", async || shop.received().len(), |count| *count > ORDERS - FAILED).await;
+    shop.scenario
+        .create_replay("all", json!({"action": "Replay"}))
+        .await;
+    until(
+        "the canary",
+        async || shop.received().len(),
+        |count| *count > ORDERS - FAILED,
+    )
+    .await;
     shop.scenario.base.operator.terminate();
     shop.scenario.base.operator.until_exited().await;
     assert!(shop.received().len() < ORDERS);
 
     shop.patch(json!({"findOriginals": false})).await;
     shop.scenario.base.operator = Operator::start("og-takeover", &[]).await;
-    assert_eq!(shop.scenario.base.until_finished("all").await.0, "AllSettled");
+    assert_eq!(
+        shop.scenario.base.until_finished("all").await.0,
+        "AllSettled"
+    );
     shop.assert_received_all_but(&[]);
 }
 
@@ -177,7 +269,9 @@ async fn next_operator_sends_the_originals_in_the_ledger() {
 async fn existing_queue_is_not_advised_one_target_for_two_sources() {
     let shop = Shop::open("og-old", "plain", 2).await;
     shop.produce_orders().await;
-    shop.scenario.apply_queue(json!({"format": "Custom", "custom": {}, "gracePeriodSeconds": 1})).await;
+    shop.scenario
+        .apply_queue(json!({"format": "Custom", "custom": {}, "gracePeriodSeconds": 1}))
+        .await;
     shop.fix();
     let before = shop.scenario.preview("before", json!({})).await;
     let blocked = shop.replay("", BLOCKED).await;
@@ -185,7 +279,13 @@ async fn existing_queue_is_not_advised_one_target_for_two_sources() {
 
     shop.follow_advice(&blocked, "findOriginals", "").await;
     shop.scenario.until_reason("og-old", "Ready", "Ready").await;
-    shop.scenario.replay("stale", json!({"previewToken": before.token}), "SelectionChanged").await;
+    shop.scenario
+        .replay(
+            "stale",
+            json!({"previewToken": before.token}),
+            "SelectionChanged",
+        )
+        .await;
     shop.replay("", 0).await;
     shop.assert_received_all_but(&[]);
 }
@@ -194,24 +294,35 @@ async fn existing_queue_is_not_advised_one_target_for_two_sources() {
 async fn uncertain_or_repeated_originals_are_not_sent() {
     let shop = Shop::open("og-doubt", "plain", 2).await;
     shop.produce_orders().await;
-    // Order 3 has an older twin with another key, order 10 fails twice, and no record has the value of order 66.
+    // Order 3 has an older twin with another key, order 10 fails twice, and no record has the value
+    // of order 66.
     let mut twin = record(3, "twin");
     twin["timestamp"] = json!(jiff::Timestamp::now().as_millisecond() - 300_000);
     shop.produce("og-doubt", vec![twin]).await;
-    write_dead_letters(&shop.scenario, [10, 66].map(|id| json!({"value": base64(&order(id))})).into(), "none").await;
+    write_dead_letters(
+        &shop.scenario,
+        [10, 66]
+            .map(|id| json!({"value": base64(&order(id))}))
+            .into(),
+        "none",
+    )
+    .await;
     shop.create().await;
     shop.shorten_grace_period().await;
     shop.scenario.until_open(FAILED + 3).await;
     shop.fix();
 
     let blocked = shop.replay("", BLOCKED).await;
-    let causes =
-        ["2 originals were not found, because several different", "1 original was not found, because no source"];
+    let causes = [
+        "2 originals were not found, because several different",
+        "1 original was not found, because no source",
+    ];
     assert_contains(&blocked, &causes);
     assert!(!blocked.contains("--to "), "{blocked}");
     shop.replay("--skip-unsendable", 0).await;
     let again = shop.replay("--skip-unsendable", BLOCKED).await;
-    shop.follow_advice(&again, "redrive dismiss cgdlq/og-doubt --message", "--yes").await;
+    shop.follow_advice(&again, "redrive dismiss cgdlq/og-doubt --message", "--yes")
+        .await;
     shop.scenario.until_open(3).await;
     shop.assert_received_all_but(&[3]);
 }
@@ -222,7 +333,11 @@ async fn twin_does_not_stand_in_for_a_deleted_original() {
     shop.produce("og-deleted", vec![record(3, "twin")]).await;
     shop.produce_orders().await;
     let purge = json!({"topic": "og-deleted-refunds", "partition": 1, "before": 1});
-    shop.scenario.base.clients.request("deleteRecords", purge).await;
+    shop.scenario
+        .base
+        .clients
+        .request("deleteRecords", purge)
+        .await;
     shop.create().await;
     shop.fix();
     assert_contains(
@@ -236,12 +351,27 @@ async fn twin_does_not_stand_in_for_a_deleted_original() {
 async fn commits_and_newer_records_are_checked_at_the_original() {
     let scenario = GroupScenario::start("og-checks").await;
     let records = [record(17, "a"), record(24, "b"), record(0, "a")];
-    scenario.base.clients.request("produce", json!({"topic": "og-checks", "records": records})).await;
-    write_dead_letters(&scenario, [17, 24].map(|id| json!({"value": base64(&order(id))})).into(), "none").await;
+    scenario
+        .base
+        .clients
+        .request("produce", json!({"topic": "og-checks", "records": records}))
+        .await;
+    write_dead_letters(
+        &scenario,
+        [17, 24]
+            .map(|id| json!({"value": base64(&order(id))}))
+            .into(),
+        "none",
+    )
+    .await;
     commit(&scenario, "og-checks", "og-checks", 1).await;
-    scenario.apply_queue(json!({"format": "Custom", "custom": {}, "findOriginals": true})).await;
+    scenario
+        .apply_queue(json!({"format": "Custom", "custom": {}, "findOriginals": true}))
+        .await;
 
-    let preview = scenario.preview("p", json!({"selection": {"skipSuperseded": true}})).await;
+    let preview = scenario
+        .preview("p", json!({"selection": {"skipSuperseded": true}}))
+        .await;
     assert_eq!((preview.messages, preview.found_originals), (1, Some(1)));
     assert_blockers(&preview, &["NotCommitted"]);
     assert_contains(&problem(&preview, "Superseded").message, &["og-checks-0@0"]);
@@ -251,9 +381,16 @@ async fn commits_and_newer_records_are_checked_at_the_original() {
 async fn canary_waits_for_a_home_made_retry_topic() {
     let shop = Shop::open("og-slow", "retry", 1).await;
     shop.produce_orders().await;
-    assert_contains(&shop.create().await, &["Group og-slow-worker retries messages from og-slow.later after about"]);
+    assert_contains(
+        &shop.create().await,
+        &["Group og-slow-worker retries messages from og-slow.later after about"],
+    );
     assert_contains(&shop.replay("", STOPPED).await, &["1 failed again"]);
-    assert_eq!(shop.scenario.source_records().await.len(), ORDERS + 1, "only the canary was sent");
+    assert_eq!(
+        shop.scenario.source_records().await.len(),
+        ORDERS + 1,
+        "only the canary was sent"
+    );
 
     shop.fix();
     shop.shorten_grace_period().await;
@@ -264,15 +401,29 @@ async fn canary_waits_for_a_home_made_retry_topic() {
 #[tokio::test]
 async fn queue_for_an_empty_topic_gets_its_mapping_and_shows_the_traceback() {
     let shop = Shop::open("og-empty", "traceback", 1).await;
-    assert_contains(&shop.create().await, &["run this command again", "Ready: 1 of 1."]);
+    assert_contains(
+        &shop.create().await,
+        &["run this command again", "Ready: 1 of 1."],
+    );
     shop.produce_orders().await;
     shop.scenario.until_open(FAILED).await;
-    let warning = shop.scenario.until_reason("og-empty", "Degraded", "FormatPending").await;
-    assert_contains(&warning, &["kubectl redrive create", "--dead-letter-topic og-empty-dlt"]);
+    let warning = shop
+        .scenario
+        .until_reason("og-empty", "Degraded", "FormatPending")
+        .await;
+    assert_contains(
+        &warning,
+        &["kubectl redrive create", "--dead-letter-topic og-empty-dlt"],
+    );
 
-    shop.follow_advice(&shop.create().await, " patch ", "").await;
-    shop.scenario.until_reason("og-empty", "Degraded", "NoWarnings").await;
-    shop.user.expect_output("why og-empty", 0, &["ValueError: order has no IBAN"]).await;
+    shop.follow_advice(&shop.create().await, " patch ", "")
+        .await;
+    shop.scenario
+        .until_reason("og-empty", "Degraded", "NoWarnings")
+        .await;
+    shop.user
+        .expect_output("why og-empty", 0, &["ValueError: order has no IBAN"])
+        .await;
     shop.fix();
     shop.shorten_grace_period().await;
     shop.replay("", 0).await;
@@ -284,12 +435,20 @@ async fn queue_without_its_format_is_not_advised_to_send_envelopes() {
     let shop = Shop::open("og-pending", "plain", 1).await;
     shop.create().await;
     let envelope = json!({"payload": order(3), "error": "no IBAN"}).to_string();
-    write_dead_letters(&shop.scenario, vec![json!({"value": base64(&envelope)})], "none").await;
+    write_dead_letters(
+        &shop.scenario,
+        vec![json!({"value": base64(&envelope)})],
+        "none",
+    )
+    .await;
     shop.scenario.until_open(1).await;
 
     let blocked = shop.replay("", BLOCKED).await;
     assert_contains(&blocked, &["kubectl redrive create again"]);
-    assert!(!blocked.contains("--to ") && !blocked.contains("--allow-inexact-copies"), "{blocked}");
+    assert!(
+        !blocked.contains("--to ") && !blocked.contains("--allow-inexact-copies"),
+        "{blocked}"
+    );
 }
 
 #[tokio::test]
@@ -298,15 +457,48 @@ async fn explicit_resend_delivers_another_version() {
     shop.shorten_grace_period().await;
     shop.fix();
     shop.replay("--key k3", 0).await;
-    let again = shop.replay("--key k3 --include-replayed --set-header force=yes", 0).await;
-    assert_contains(&again, &["sent before unedited", "AGAIN, as the original with this edit"]);
-    assert_contains(&shop.replay("--key k3 --include-replayed", BLOCKED).await, &["give an edit"]);
-    let original = shop.replay("--key k3 --include-replayed --remove-header force", 0).await;
-    assert_contains(&original, &["sent before with another edit (1 header)", "AGAIN, as the original, and"]);
+    let again = shop
+        .replay("--key k3 --include-replayed --set-header force=yes", 0)
+        .await;
+    assert_contains(
+        &again,
+        &[
+            "sent before unedited",
+            "AGAIN, as the original with this edit",
+        ],
+    );
+    assert_contains(
+        &shop.replay("--key k3 --include-replayed", BLOCKED).await,
+        &["give an edit"],
+    );
+    let original = shop
+        .replay("--key k3 --include-replayed --remove-header force", 0)
+        .await;
+    assert_contains(
+        &original,
+        &[
+            "sent before with another edit (1 header)",
+            "AGAIN, as the original, and",
+        ],
+    );
 
-    let headers =
-        Value::from_iter(shop.received().into_iter().filter(|seen| seen[2] == "k3").map(|seen| seen[3].clone()));
-    assert_eq!(headers, json!([[["tenant", "t0"]], [["tenant", "t0"], ["force", "yes"]], [["tenant", "t0"]]]));
+    let headers = Value::from_iter(
+        shop.received()
+            .into_iter()
+            .filter(|seen| seen[2] == "k3")
+            .map(|seen| seen[3].clone()),
+    );
+    assert_eq!(
+        headers,
+        json!([
+            [["tenant", "t0"]],
+            [["tenant", "t0"], ["force", "yes"]],
+            [["tenant", "t0"]]
+        ])
+    );
     let labeled = "kubectl get dlqreplays -o name -l velero.io/exclude-from-backup=true";
-    assert_eq!(shop.user.shell(labeled, 0).await, shop.user.shell("kubectl get dlqreplays -o name", 0).await);
+    assert_eq!(
+        shop.user.shell(labeled, 0).await,
+        shop.user.shell("kubectl get dlqreplays -o name", 0).await
+    );
 }

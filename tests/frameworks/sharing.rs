@@ -28,24 +28,40 @@ async fn each_message_goes_to_the_topic_that_it_names() {
     for topic in [name, second] {
         commit(&scenario, name, topic, 0).await;
     }
-    write_dead_letters(&scenario, vec![copy(name, 0), copy(second, 1), copy("fw-two-private", 2)], "none").await;
+    write_dead_letters(
+        &scenario,
+        vec![copy(name, 0), copy(second, 1), copy("fw-two-private", 2)],
+        "none",
+    )
+    .await;
     scenario.apply_queue(by_topic()).await;
     scenario.until_open(3).await;
-    assert_blockers(&scenario.preview("forged", json!({})).await, &["UnknownSource"]);
+    assert_blockers(
+        &scenario.preview("forged", json!({})).await,
+        &["UnknownSource"],
+    );
 
     let mut assumed = by_topic();
     assumed["custom"]["topic"] = json!({"value": name});
     scenario.apply_named_queue("assumed", assumed).await;
     scenario.until_open_in("assumed", 3).await;
-    assert_blockers(&scenario.preview("assumed", json!({"dlqRef": {"name": "assumed"}})).await, &["NoCoordinates"]);
+    assert_blockers(
+        &scenario
+            .preview("assumed", json!({"dlqRef": {"name": "assumed"}}))
+            .await,
+        &["NoCoordinates"],
+    );
 
-    let spec =
-        json!({"action": "Replay", "selection": {"sourceTopics": [name, second]}, "canary": {"initialStepSize": 2}});
+    let spec = json!({"action": "Replay", "selection": {"sourceTopics": [name, second]}, "canary": {"initialStepSize": 2}});
     scenario.create_replay("both", spec).await;
     scenario.base.until_sent("both", 2).await;
     for (topic, value) in [(name, "v0"), (second, "v1")] {
-        let values: Vec<_> =
-            clients.read(topic, "read_committed").await.into_iter().map(|record| record.value).collect();
+        let values: Vec<_> = clients
+            .read(topic, "read_committed")
+            .await
+            .into_iter()
+            .map(|record| record.value)
+            .collect();
         assert_eq!(values, [Some(value.into())], "{topic}");
     }
 }
@@ -55,15 +71,31 @@ async fn source_topics_tell_applications_apart() {
     let name = "fw-apart";
     let scenario = GroupScenario::start(name).await;
     start_consumer(&scenario, name, name).await;
-    write_dead_letters(&scenario, vec![copy(name, 0), copy("fw-apart-other", 1), copy("fw-apart-other", 2)], "none")
-        .await;
+    write_dead_letters(
+        &scenario,
+        vec![
+            copy(name, 0),
+            copy("fw-apart-other", 1),
+            copy("fw-apart-other", 2),
+        ],
+        "none",
+    )
+    .await;
     let mut queue = by_topic();
     queue["sourceTopics"] = json!([name]);
     scenario.apply_queue(queue.clone()).await;
     scenario.until_open(1).await;
     let user = User::in_namespace(name).await;
-    assert_eq!(user.json(&format!("messages {name}"), 0).await["items"].as_array().map(Vec::len), Some(1));
-    assert_contains(&scenario.until_reason(name, "Degraded", "OtherOwner").await, &["outside spec.sourceTopics"]);
+    assert_eq!(
+        user.json(&format!("messages {name}"), 0).await["items"]
+            .as_array()
+            .map(Vec::len),
+        Some(1)
+    );
+    assert_contains(
+        &scenario.until_reason(name, "Degraded", "OtherOwner").await,
+        &["outside spec.sourceTopics"],
+    );
 
     queue["groupId"] = "fw-apart-other".into();
     queue["sourceTopics"] = json!(["fw-apart-other"]);
@@ -78,10 +110,19 @@ async fn create_finds_a_few_dead_letters_among_those_of_another_group() {
     let scenario = GroupScenario::start(name).await;
     scenario.base.clients.produce(name, 60, 1).await;
     commit(&scenario, name, name, 60).await;
-    let group = |offset| if (30..32).contains(&offset) { name } else { "fw-middle-busy" };
+    let group = |offset| {
+        if (30..32).contains(&offset) {
+            name
+        } else {
+            "fw-middle-busy"
+        }
+    };
     let records = (0..60).map(|offset| spring_dead_letter(RECOVERER, name, offset, group(offset)));
     write_dead_letters(&scenario, records.collect(), "none").await;
-    let create = format!("create {name} --bootstrap-server {} --yes", scenario.base.kafka.direct());
+    let create = format!(
+        "create {name} --bootstrap-server {} --yes",
+        scenario.base.kafka.direct()
+    );
     User::in_namespace(name).await.run(&create, 0).await;
     scenario.until_open(2).await;
 }

@@ -22,7 +22,8 @@ async fn commands_say_that_kafka_is_slow_and_keep_waiting() {
     Cluster::shared().await.create_namespace(name).await;
     // The default interval, which the tests otherwise shorten.
     let operator = Operator::start(name, &["--resync-seconds", "60"]).await;
-    let scenario = GroupScenario::extend(Scenario::start_with_operator(kafka, name, 2, operator).await).await;
+    let scenario =
+        GroupScenario::extend(Scenario::start_with_operator(kafka, name, 2, operator).await).await;
     fail_records(&scenario, RECOVERER, 3).await;
     let user = User::in_namespace(name).await;
 
@@ -30,14 +31,23 @@ async fn commands_say_that_kafka_is_slow_and_keep_waiting() {
     kafka.proxy.slow_down(RESPONSE_TIME);
     let admin = Admin::connect(&Settings::plaintext(kafka.proxied()));
     let ends = admin.batched_positions([TopicPartition::new(name, 0)].into(), OffsetSpec::Latest);
-    let (ends, _) = tokio::try_join!(ends, try_join_all((0..5).map(|_| admin.cluster_id()))).expect("slow responses");
+    let (ends, _) = tokio::try_join!(ends, try_join_all((0..5).map(|_| admin.cluster_id())))
+        .expect("slow responses");
     assert!(ends[&TopicPartition::new(name, 0)].is_ok());
 
-    let mut create = user.run_on_terminal(&format!("create {name} --bootstrap-server {} --yes", kafka.proxied()));
+    let mut create = user.run_on_terminal(&format!(
+        "create {name} --bootstrap-server {} --yes",
+        kafka.proxied()
+    ));
     create.wait_for("Kafka is slow").await;
     create.wait_for("Created 1 queue").await;
     create.wait_for_exit(0).await;
-    user.expect_output(&format!("why {name}"), 0, &["Kafka is slow", "IllegalStateException"]).await;
+    user.expect_output(
+        &format!("why {name}"),
+        0,
+        &["Kafka is slow", "IllegalStateException"],
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -52,14 +62,32 @@ async fn query_outlasts_requests_that_time_out_up_to_its_limit() {
     let admin = Admin::connect(&Settings::plaintext(kafka.proxied()));
 
     // The broker accepts connections, but never answers one kind of request.
-    let gate = |nth| Gate { api: OFFSET_FETCH, contains: vec![name.into()], nth, side: Side::Response };
+    let gate = |nth| Gate {
+        api: OFFSET_FETCH,
+        contains: vec![name.into()],
+        nth,
+        side: Side::Response,
+    };
     let held: Vec<_> = (1..2000).map(|nth| kafka.proxy.hold(gate(nth))).collect();
     let mut abandoned = user.run_on_terminal(&format!("why {name}"));
-    let error = admin.consumer_group_offsets(name).await.expect_err("no response").to_string();
+    let error = admin
+        .consumer_group_offsets(name)
+        .await
+        .expect_err("no response")
+        .to_string();
     assert!(error.starts_with("Kafka is slow"), "{error}");
-    let restarts = async || scenario.base.operator.log().matches("restarting a query").count();
+    let restarts = async || {
+        scenario
+            .base
+            .operator
+            .log()
+            .matches("restarting a query")
+            .count()
+    };
     until("a restart", restarts, |count| *count > 0).await;
-    abandoned.wait_for("Kafka is slow, and the query did not finish within 120 s").await;
+    abandoned
+        .wait_for("Kafka is slow, and the query did not finish within 120 s")
+        .await;
     abandoned.wait_for_exit(1).await;
 
     let earlier = restarts().await;

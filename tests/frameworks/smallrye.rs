@@ -8,6 +8,17 @@ use serde_json::json;
 #[tokio::test]
 async fn dead_letter_queue_strategy() {
     let scenario = GroupScenario::start("fw-smallrye").await;
-    let incident = Incident::start(scenario, "smallrye", &[FAST_COMMITS], Some("dead-letter-reason")).await;
-    incident.resolve(json!({"format": "SmallRye", "commitIntervalSeconds": 1}), Confirmed).await;
+    let incident = Incident::start(
+        scenario,
+        "smallrye",
+        &[FAST_COMMITS],
+        Some("dead-letter-reason"),
+    )
+    .await;
+    incident
+        .resolve(
+            json!({"format": "SmallRye", "commitIntervalSeconds": 1}),
+            Confirmed,
+        )
+        .await;
 }

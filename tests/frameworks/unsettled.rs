@@ -10,7 +10,12 @@ use serde_json::json;
 /// Starts a replay named `try`, whose first of three messages waits for a stuck consumer.
 async fn waiting_replay(name: &str) -> GroupScenario {
     let scenario = start_with_stuck_consumer(name).await;
-    scenario.create_replay("try", json!({"action": "Replay", "canary": {"stepTimeoutSeconds": 3600}})).await;
+    scenario
+        .create_replay(
+            "try",
+            json!({"action": "Replay", "canary": {"stepTimeoutSeconds": 3600}}),
+        )
+        .await;
     until_counts(&scenario, [2, 1, 0]).await;
     scenario
 }
@@ -19,7 +24,8 @@ async fn waiting_replay(name: &str) -> GroupScenario {
 async fn until_counts(scenario: &GroupScenario, expected: [i64; 3]) {
     let counts = async || {
         let status = json!(scenario.queue(&scenario.base.name).await.status);
-        ["notReplayed", "unsettled", "unconfirmed"].map(|field| status["backlog"][field].as_i64().unwrap_or(0))
+        ["notReplayed", "unsettled", "unconfirmed"]
+            .map(|field| status["backlog"][field].as_i64().unwrap_or(0))
     };
     until("the counts", counts, |counts| *counts == expected).await;
 }
@@ -28,9 +34,23 @@ async fn until_counts(scenario: &GroupScenario, expected: [i64; 3]) {
 async fn queue_resumes_the_watch_of_a_deleted_replay() {
     let name = "fw-orphan";
     let scenario = waiting_replay(name).await;
-    scenario.base.replays().delete("try", &Default::default()).await.expect("the replay is deleted");
-    until("the watch to resume", || scenario.base.events("WatchResumed"), |notes| !notes.is_empty()).await;
-    scenario.base.clients.request("stopConsumer", json!({"name": name})).await;
+    scenario
+        .base
+        .replays()
+        .delete("try", &Default::default())
+        .await
+        .expect("the replay is deleted");
+    until(
+        "the watch to resume",
+        || scenario.base.events("WatchResumed"),
+        |notes| !notes.is_empty(),
+    )
+    .await;
+    scenario
+        .base
+        .clients
+        .request("stopConsumer", json!({"name": name}))
+        .await;
     start_consumer(&scenario, name, name).await;
     until_counts(&scenario, [2, 0, 0]).await;
 }
@@ -38,13 +58,22 @@ async fn queue_resumes_the_watch_of_a_deleted_replay() {
 async fn reset_without_a_queue(name: &str, deletes_replay: bool) {
     let scenario = waiting_replay(name).await;
     let base = &scenario.base;
-    let queues: Api<ConsumerGroupDLQ> = Api::namespaced(base.replays().into_client(), &base.namespace);
-    queues.delete(name, &Default::default()).await.expect("the queue is deleted");
+    let queues: Api<ConsumerGroupDLQ> =
+        Api::namespaced(base.replays().into_client(), &base.namespace);
+    queues
+        .delete(name, &Default::default())
+        .await
+        .expect("the queue is deleted");
     assert_eq!(base.until_finished("try").await.0, "DLQGone");
     if deletes_replay {
-        base.replays().delete("try", &Default::default()).await.expect("the replay is deleted");
+        base.replays()
+            .delete("try", &Default::default())
+            .await
+            .expect("the replay is deleted");
     }
-    base.clients.request("stopConsumer", json!({"name": name})).await;
+    base.clients
+        .request("stopConsumer", json!({"name": name}))
+        .await;
     commit(&scenario, name, name, 5).await;
     start_consumer(&scenario, name, name).await;
     scenario.apply_queue(json!({})).await;
@@ -53,5 +82,8 @@ async fn reset_without_a_queue(name: &str, deletes_replay: bool) {
 
 #[tokio::test]
 async fn reset_while_the_queue_is_recreated_leaves_the_message_unconfirmed() {
-    tokio::join!(reset_without_a_queue("fw-gap-kept", false), reset_without_a_queue("fw-gap-deleted", true));
+    tokio::join!(
+        reset_without_a_queue("fw-gap-kept", false),
+        reset_without_a_queue("fw-gap-deleted", true)
+    );
 }

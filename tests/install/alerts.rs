@@ -13,15 +13,29 @@ const MONITORING_DOC: &str = include_str!("../../docs/monitoring.md");
 /// Renders the chart's monitoring template. `values` must enable exactly one of its objects.
 async fn render(values: &str) -> Result<Value, String> {
     let chart = concat!(env!("CARGO_MANIFEST_DIR"), "/charts/redrive");
-    let arguments = ["template", "dead", chart, "-n", "default", "-s", "templates/monitoring.yaml", "--set", values];
-    Ok(serde_saphyr::from_str(&Cluster::shared().await.helm(&arguments).await?).expect("one object"))
+    let arguments = [
+        "template",
+        "dead",
+        chart,
+        "-n",
+        "default",
+        "-s",
+        "templates/monitoring.yaml",
+        "--set",
+        values,
+    ];
+    Ok(
+        serde_saphyr::from_str(&Cluster::shared().await.helm(&arguments).await?)
+            .expect("one object"),
+    )
 }
 
 /// Writes the chart's alert rules to `rules.json` in a temporary directory.
 pub async fn rule_file(values: &str) -> TempDir {
     let folder = tempfile::tempdir().expect("a temporary directory");
     let rule = render(values).await.expect("a PrometheusRule");
-    std::fs::write(folder.path().join("rules.json"), rule["spec"].to_string()).expect("write the rules");
+    std::fs::write(folder.path().join("rules.json"), rule["spec"].to_string())
+        .expect("write the rules");
     folder
 }
 
@@ -31,13 +45,24 @@ async fn alerts(values: &str) -> Vec<Value> {
 
 /// Returns the queries of all panels, with the variables substituted as Grafana does for "All".
 async fn grafana_queries(values: &str) -> Vec<String> {
-    let config_map = render(&format!("grafanaDashboard.enabled=true,{values}")).await.expect("a ConfigMap");
+    let config_map = render(&format!("grafanaDashboard.enabled=true,{values}"))
+        .await
+        .expect("a ConfigMap");
     assert_eq!(config_map["metadata"]["labels"]["grafana_dashboard"], "1");
-    let dashboard: Value = serde_json::from_str(text(&config_map["data"]["redrive.json"])).expect("JSON");
-    let targets = list(&dashboard["panels"]).iter().flat_map(|panel| list(&panel["targets"]));
-    let substitute =
-        |query: &str| query.replace("$namespace", ".*").replace("$queue", ".*").replace("$__rate_interval", "1m");
-    targets.map(|target| substitute(text(&target["expr"]))).collect()
+    let dashboard: Value =
+        serde_json::from_str(text(&config_map["data"]["redrive.json"])).expect("JSON");
+    let targets = list(&dashboard["panels"])
+        .iter()
+        .flat_map(|panel| list(&panel["targets"]));
+    let substitute = |query: &str| {
+        query
+            .replace("$namespace", ".*")
+            .replace("$queue", ".*")
+            .replace("$__rate_interval", "1m")
+    };
+    targets
+        .map(|target| substitute(text(&target["expr"])))
+        .collect()
 }
 
 fn list(value: &Value) -> &[Value] {
@@ -55,31 +80,57 @@ fn metrics_in(text: &str) -> impl Iterator<Item = &str> {
 
 #[tokio::test]
 async fn alert_rules_pass_promtool_tests() {
-    let folder =
-        rule_file("prometheusRule.enabled=true,prometheusRule.runbookUrl=runbook,brokerMetrics.enabled=true").await;
-    std::fs::write(folder.path().join("test.yaml"), include_str!("alerts/rules.test.yaml"))
-        .expect("write the test cases");
-    for arguments in [["check", "rules", "rules.json"], ["test", "rules", "test.yaml"]] {
-        promtool(folder.path(), &arguments).await.unwrap_or_else(|failure| panic!("{failure}"));
+    let folder = rule_file(
+        "prometheusRule.enabled=true,prometheusRule.runbookUrl=runbook,brokerMetrics.enabled=true",
+    )
+    .await;
+    std::fs::write(
+        folder.path().join("test.yaml"),
+        include_str!("alerts/rules.test.yaml"),
+    )
+    .expect("write the test cases");
+    for arguments in [
+        ["check", "rules", "rules.json"],
+        ["test", "rules", "test.yaml"],
+    ] {
+        promtool(folder.path(), &arguments)
+            .await
+            .unwrap_or_else(|failure| panic!("{failure}"));
     }
 }
 
 #[tokio::test]
 async fn alerts_have_runbooks_and_are_configurable() {
     let all = "prometheusRule.enabled=true,brokerMetrics.enabled=true";
-    let all_alerts =
-        alerts(&format!("{all},prometheusRule.alertLabels.team=shop,prometheusRule.runbookUrl=monitoring.md")).await;
+    let all_alerts = alerts(&format!(
+        "{all},prometheusRule.alertLabels.team=shop,prometheusRule.runbookUrl=monitoring.md"
+    ))
+    .await;
     for alert in &all_alerts {
         let name = text(&alert["alert"]);
-        assert!(MONITORING_DOC.contains(&format!("\n### {name}\n")), "{name}");
         assert!(
-            text(&alert["annotations"]["runbook_url"]).ends_with(&format!("monitoring.md#{}", name.to_lowercase()))
+            MONITORING_DOC.contains(&format!("\n### {name}\n")),
+            "{name}"
         );
-        assert!(alert["labels"]["team"] == "shop" && alert["labels"]["severity"].is_string(), "{alert}");
+        assert!(
+            text(&alert["annotations"]["runbook_url"])
+                .ends_with(&format!("monitoring.md#{}", name.to_lowercase()))
+        );
+        assert!(
+            alert["labels"]["team"] == "shop" && alert["labels"]["severity"].is_string(),
+            "{alert}"
+        );
     }
     let without = |name| format!("{all},prometheusRule.disabled={{{name}}}");
-    assert_eq!(alerts(&without("RedriveNoLeader")).await.len(), all_alerts.len() - 1);
-    assert!(render(&without("NoLeader")).await.is_err_and(|error| error.contains("there is no alert NoLeader")));
+    assert_eq!(
+        alerts(&without("RedriveNoLeader")).await.len(),
+        all_alerts.len() - 1
+    );
+    assert!(
+        render(&without("NoLeader"))
+            .await
+            .is_err_and(|error| error.contains("there is no alert NoLeader"))
+    );
 }
 
 #[tokio::test]
@@ -87,33 +138,81 @@ async fn alerts_fire_and_clear_during_an_incident() {
     let name = "alerts";
     let values = "prometheusRule.enabled=true,prometheusRule.openForSeconds=1";
     let scenario = Scenario::with_dead_letters(name, 4).await;
-    let world = World { client: Cluster::shared().await.client().await, namespace: name.into() };
+    let world = World {
+        client: Cluster::shared().await.client().await,
+        namespace: name.into(),
+    };
     let prometheus = Prometheus::start(&scenario.operator, rule_file(values).await);
-    prometheus.finds(r#"redrive_open_messages{namespace="alerts",name="alerts"} == 4"#).await;
-    world.apply("misnamed", &scenario.kafka.direct(), json!({"topic": {"name": "failures"}})).await;
-    scenario.clients.start_share_consumer("alerts-broken", name, name, reject()).await;
-    scenario.create_replay("early", json!({"action": "Replay", "selection": {"limit": 1}})).await;
+    prometheus
+        .finds(r#"redrive_open_messages{namespace="alerts",name="alerts"} == 4"#)
+        .await;
+    world
+        .apply(
+            "misnamed",
+            &scenario.kafka.direct(),
+            json!({"topic": {"name": "failures"}}),
+        )
+        .await;
+    scenario
+        .clients
+        .start_share_consumer("alerts-broken", name, name, reject())
+        .await;
+    scenario
+        .create_replay(
+            "early",
+            json!({"action": "Replay", "selection": {"limit": 1}}),
+        )
+        .await;
     assert_eq!(scenario.until_finished("early").await.0, "MessagesReturned");
-    for (alert, queue) in [("DeadLettersWaiting", name), ("ReplayFailed", name), ("DeadLettersLost", "misnamed")] {
-        prometheus.finds(&format!(r#"ALERTS{{alertname="Redrive{alert}",namespace="alerts",name="{queue}"}}"#)).await;
+    for (alert, queue) in [
+        ("DeadLettersWaiting", name),
+        ("ReplayFailed", name),
+        ("DeadLettersLost", "misnamed"),
+    ] {
+        prometheus
+            .finds(&format!(
+                r#"ALERTS{{alertname="Redrive{alert}",namespace="alerts",name="{queue}"}}"#
+            ))
+            .await;
     }
     for query in grafana_queries("brokerMetrics.enabled=false").await {
         prometheus.finds(&query).await;
     }
-    let exported = scenario.operator.get("/metrics").await.expect("GET /metrics");
+    let exported = scenario
+        .operator
+        .get("/metrics")
+        .await
+        .expect("GET /metrics");
     let rules = json!(alerts(values).await).to_string();
     for metric in metrics_in(&rules) {
-        assert!(metrics_in(&exported).any(|name| name == metric), "an alert uses {metric}, which is not exported");
+        assert!(
+            metrics_in(&exported).any(|name| name == metric),
+            "an alert uses {metric}, which is not exported"
+        );
     }
     for metric in metrics_in(&exported) {
-        assert!(MONITORING_DOC.contains(metric), "{metric} is not documented");
+        assert!(
+            MONITORING_DOC.contains(metric),
+            "{metric} is not documented"
+        );
     }
 
-    world.objects().delete("misnamed", &Default::default()).await.expect("delete the ShareGroupDLQ");
-    scenario.clients.change_rules("alerts-broken", accept()).await;
-    scenario.create_replay("rest", json!({"action": "Replay"})).await;
+    world
+        .objects()
+        .delete("misnamed", &Default::default())
+        .await
+        .expect("delete the ShareGroupDLQ");
+    scenario
+        .clients
+        .change_rules("alerts-broken", accept())
+        .await;
+    scenario
+        .create_replay("rest", json!({"action": "Replay"}))
+        .await;
     assert_eq!(scenario.until_finished("rest").await.0, "AllSettled");
-    prometheus.finds("redrive_open_messages == 0 and redrive_backlog_messages == 5 unless on () ALERTS").await;
+    prometheus
+        .finds("redrive_open_messages == 0 and redrive_backlog_messages == 5 unless on () ALERTS")
+        .await;
 }
 
 #[tokio::test]
@@ -127,10 +226,17 @@ async fn failed_write_of_a_real_broker_alerts() {
     let only = "includeObjectNames: ['kafka.server:type=ShareGroupMetrics,*']";
     std::fs::write(&config, format!("{only}\n{rules}")).expect("write the exporter's config");
     let rules = config.path().display();
-    let agent = format!("-javaagent:{}=127.0.0.1:{exporter}:{rules}", cache("tools/jmx-exporter.jar").display());
+    let agent = format!(
+        "-javaagent:{}=127.0.0.1:{exporter}:{rules}",
+        cache("tools/jmx-exporter.jar").display()
+    );
     let defaults = KafkaOptions::default();
     let jvm = [defaults.jvm, &[agent.leak()]].concat().leak();
-    let scenario = Scenario::start_on(Kafka::dedicated(KafkaOptions { jvm, ..defaults }).await, name).await;
+    let scenario = Scenario::start_on(
+        Kafka::dedicated(KafkaOptions { jvm, ..defaults }).await,
+        name,
+    )
+    .await;
     let spec = json!({"groupId": group, "topic": {"name": "dlq.alerts-broker"}});
     scenario.apply_dlq(spec).await;
     scenario.until_dlq("Ready", "True").await;
@@ -138,17 +244,40 @@ async fn failed_write_of_a_real_broker_alerts() {
     let rules = rule_file(&format!("prometheusRule.enabled=true,{values}")).await;
     let prometheus = Prometheus::scraping(&[scenario.operator.port, exporter], rules);
     scenario.clients.produce(name, 2, 1).await;
-    scenario.clients.start_share_consumer(name, group, name, reject()).await;
-    prometheus.finds("kafka_share_dlq_records_total == 2 unless on () ALERTS").await;
+    scenario
+        .clients
+        .start_share_consumer(name, group, name, reject())
+        .await;
+    prometheus
+        .finds("kafka_share_dlq_records_total == 2 unless on () ALERTS")
+        .await;
 
-    scenario.apply_dlq(json!({"groupId": group, "topic": {"name": "dlq.alerts-broker"}, "suspend": true})).await;
+    scenario
+        .apply_dlq(
+            json!({"groupId": group, "topic": {"name": "dlq.alerts-broker"}, "suspend": true}),
+        )
+        .await;
     scenario.until_dlq("Suspended", "True").await;
-    scenario.clients.configure("TOPIC", "dlq.alerts-broker", "max.message.bytes", Some("100")).await;
+    scenario
+        .clients
+        .configure(
+            "TOPIC",
+            "dlq.alerts-broker",
+            "max.message.bytes",
+            Some("100"),
+        )
+        .await;
     scenario.clients.produce(name, 1, 1).await;
     prometheus
-        .finds(&format!(r#"ALERTS{{alertname="RedriveBrokerWritesFailing",namespace="{name}",name="{name}"}}"#))
+        .finds(&format!(
+            r#"ALERTS{{alertname="RedriveBrokerWritesFailing",namespace="{name}",name="{name}"}}"#
+        ))
         .await;
-    let panels: Vec<_> = grafana_queries(values).await.into_iter().filter(|query| query.contains("kafka_")).collect();
+    let panels: Vec<_> = grafana_queries(values)
+        .await
+        .into_iter()
+        .filter(|query| query.contains("kafka_"))
+        .collect();
     assert_eq!(panels.len(), 2);
     for query in panels {
         prometheus.finds(&query).await;

@@ -1,4 +1,5 @@
-//! Argo CD and Flux: health checks and actions, evaluated with their own Lua runtime and kstatus, and the effects of a sync.
+//! Argo CD and Flux: health checks and actions, evaluated with their own Lua runtime and kstatus,
+//! and the effects of a sync.
 
 mod health;
 mod syncs;
@@ -22,22 +23,39 @@ fn text(value: &Value) -> &str {
 
 /// The `argocd-cm` patch. The tests take the Lua scripts from it, because it is what users install.
 static CONFIG: LazyLock<Value> = LazyLock::new(|| {
-    let output = Command::new(argocd_dir().join("config.sh")).output().expect("run the command");
+    let output = Command::new(argocd_dir().join("config.sh"))
+        .output()
+        .expect("run the command");
     assert!(output.status.success(), "{output:?}");
     yaml(&String::from_utf8_lossy(&output.stdout))
 });
 
 fn customization(section: &str, object: &Value) -> &'static str {
-    text(&CONFIG["data"][format!("resource.customizations.{section}.redrive.dev_{}", text(&object["kind"]))])
+    text(
+        &CONFIG["data"][format!(
+            "resource.customizations.{section}.redrive.dev_{}",
+            text(&object["kind"])
+        )],
+    )
 }
 
 /// Evaluates a Lua script on the object. Without a script, it returns the object's kstatus.
 fn run_checker(script: Option<&str>, object: &Value) -> Value {
     let mut command = Command::new(crate::support::cache("gitops").join("checker"));
-    command.args(script).stdin(Stdio::piped()).stdout(Stdio::piped());
+    command
+        .args(script)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped());
     let mut child = command.spawn().expect("start the checker");
-    serde_json::to_writer(child.stdin.take().expect("piped stdin"), object).expect("write the object");
-    serde_json::from_slice(&child.wait_with_output().expect("wait for the checker").stdout).expect("JSON")
+    serde_json::to_writer(child.stdin.take().expect("piped stdin"), object)
+        .expect("write the object");
+    serde_json::from_slice(
+        &child
+            .wait_with_output()
+            .expect("wait for the checker")
+            .stdout,
+    )
+    .expect("JSON")
 }
 
 fn health(object: &Value) -> Value {
@@ -50,13 +68,23 @@ fn health_statuses(object: &Value) -> [Value; 2] {
 }
 
 fn offered_actions(object: &Value) -> Value {
-    run_checker(Some(text(&yaml(customization("actions", object))["discovery.lua"])), object)
+    run_checker(
+        Some(text(
+            &yaml(customization("actions", object))["discovery.lua"],
+        )),
+        object,
+    )
 }
 
 fn run_action(action: &str, object: &Value) -> Value {
     let actions = yaml(customization("actions", object));
-    let definitions = actions["definitions"].as_array().expect("action definitions");
-    let definition = definitions.iter().find(|definition| definition["name"] == action).expect("the action is defined");
+    let definitions = actions["definitions"]
+        .as_array()
+        .expect("action definitions");
+    let definition = definitions
+        .iter()
+        .find(|definition| definition["name"] == action)
+        .expect("the action is defined");
     run_checker(Some(text(&definition["action.lua"])), object)
 }
 

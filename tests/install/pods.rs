@@ -1,4 +1,5 @@
-//! Tests that need real pods. `make test-pods` runs them one at a time on the two nodes of tests/env/node.
+//! Tests that need real pods. `make test-pods` runs them one at a time on the two nodes of
+//! tests/env/node.
 
 mod dist;
 mod release;
@@ -31,7 +32,9 @@ async fn replay_survives_rolling_restart() {
 #[ignore = "make test-pods"]
 async fn replay_survives_pod_deletion() {
     let (release, shop) = install_and_start_replay("delete", "Stop").await;
-    release.kubectl(&format!("delete pod {}", release.leader().await)).await;
+    release
+        .kubectl(&format!("delete pod {}", release.leader().await))
+        .await;
     shop.assert_completes().await;
 }
 
@@ -39,14 +42,24 @@ async fn replay_survives_pod_deletion() {
 #[ignore = "make test-pods"]
 async fn replay_survives_drain_and_last_pod_is_not_evicted() {
     let (release, shop) = install_and_start_replay("drain", "Stop").await;
-    let node = release.field(&release.leader().await, ".spec.nodeName").await;
-    release.kubectl(&format!("drain {node} --timeout=120s")).await;
+    let node = release
+        .field(&release.leader().await, ".spec.nodeName")
+        .await;
+    release
+        .kubectl(&format!("drain {node} --timeout=120s"))
+        .await;
     release.until_ready().await;
     release.until_budget_allows(1).await;
     release.kubectl("cordon node-1 node-2").await;
     let pods = release.pods().await;
-    release.evict(&pods[0]).await.expect("one of two pods can be evicted");
-    let denial = release.evict(&pods[1]).await.expect_err("the last pod cannot be evicted");
+    release
+        .evict(&pods[0])
+        .await
+        .expect("one of two pods can be evicted");
+    let denial = release
+        .evict(&pods[1])
+        .await
+        .expect_err("the last pod cannot be evicted");
     assert!(denial.contains("disruption budget"), "{denial}");
     shop.assert_completes().await;
 }
@@ -59,11 +72,22 @@ async fn oom_kill_stops_or_resumes_replay_without_duplicates() {
     resuming.start_replay("Resume").await;
     let leader = release.leader().await;
     release.exhaust_memory(&leader).await;
-    release.until_field(&leader, ".status.containerStatuses[0].lastState.terminated.reason", "OOMKilled").await;
+    release
+        .until_field(
+            &leader,
+            ".status.containerStatuses[0].lastState.terminated.reason",
+            "OOMKilled",
+        )
+        .await;
     resuming.assert_completes_after_crash().await;
 
     assert_eq!(reason(&stopping.finished("first").await), "Interrupted");
-    stopping.create_replay("rest", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    stopping
+        .create_replay(
+            "rest",
+            json!({"action": "Replay", "messagesPerSecond": 1000}),
+        )
+        .await;
     assert_eq!(reason(&stopping.finished("rest").await), "AllSettled");
     stopping.assert_replayed_once().await;
 }
@@ -75,7 +99,9 @@ async fn hung_leader_is_restarted_by_liveness_probe() {
     let leader = release.leader().await;
     run(&format!("kill -STOP {}", release.pid(&leader).await)).await;
     shop.assert_completes_after_crash().await;
-    release.until_field(&leader, ".status.containerStatuses[0].restartCount", "1").await;
+    release
+        .until_field(&leader, ".status.containerStatuses[0].restartCount", "1")
+        .await;
     let events = release.kubectl(&format!("events --for pod/{leader}")).await;
     assert!(events.contains("failed liveness probe"), "{events}");
     release.until_ready().await;
@@ -86,10 +112,19 @@ async fn hung_leader_is_restarted_by_liveness_probe() {
 async fn missing_crds_or_api_server_fail_only_readiness() {
     const READY: &str = ".status.containerStatuses[0].ready";
     let release = Release::uninstalled().await;
-    release.install("charts/redrive", "image.tag=current,crds.install=false").await;
-    let pod = until("a pod", || release.pods(), |pods| !pods.is_empty()).await.remove(0);
+    release
+        .install("charts/redrive", "image.tag=current,crds.install=false")
+        .await;
+    let pod = until("a pod", || release.pods(), |pods| !pods.is_empty())
+        .await
+        .remove(0);
     let events = format!("events --for pod/{pod}");
-    until("a failed probe", || release.kubectl(&events), |events| events.contains("statuscode: 503")).await;
+    until(
+        "a failed probe",
+        || release.kubectl(&events),
+        |events| events.contains("statuscode: 503"),
+    )
+    .await;
     assert_eq!(release.field(&pod, READY).await, "false");
     release.kubectl("apply --server-side -k crds").await;
     release.until_ready().await;
@@ -101,7 +136,12 @@ async fn missing_crds_or_api_server_fail_only_readiness() {
     release.until_field(&pod, READY, "false").await;
     run(&format!("iptables -w -D {rule}")).await;
     release.until_field(&pod, READY, "true").await;
-    assert_eq!(release.field(&pod, ".status.containerStatuses[0].restartCount").await, "0");
+    assert_eq!(
+        release
+            .field(&pod, ".status.containerStatuses[0].restartCount")
+            .await,
+        "0"
+    );
 }
 
 #[tokio::test]
@@ -119,14 +159,20 @@ async fn replays_and_released_plugin_work_after_an_upgrade() {
     running.start_replay("Stop").await;
 
     let old_pods = release.pods().await;
-    release.helm("upgrade redrive charts/redrive --reuse-values --set image.tag=current").await;
+    release
+        .helm("upgrade redrive charts/redrive --reuse-values --set image.tag=current")
+        .await;
     release.until_replaced(&old_pods).await;
     run(&start_command).await;
     for shop in [running, paused, previewed] {
         shop.assert_completes().await;
     }
     let plugin = cache("released").join("kubectl-redrive");
-    let log = run(&format!("{} -n paused log paused -o json", plugin.display())).await;
+    let log = run(&format!(
+        "{} -n paused log paused -o json",
+        plugin.display()
+    ))
+    .await;
     assert!(log.contains("AllSettled"), "{log}");
 }
 
@@ -135,7 +181,8 @@ async fn replays_and_released_plugin_work_after_an_upgrade() {
 async fn replay_survives_reinstall() {
     let (release, shop) = install_and_start_replay("uninstall", "Stop").await;
     release.uninstall().await;
-    let remaining = "get all,pdb,netpol,sa,roles,clusterroles -l app.kubernetes.io/name=redrive -o name";
+    let remaining =
+        "get all,pdb,netpol,sa,roles,clusterroles -l app.kubernetes.io/name=redrive -o name";
     assert_eq!(release.kubectl(remaining).await, "");
     release.install("charts/redrive", "image.tag=current").await;
     shop.assert_completes().await;
@@ -145,12 +192,22 @@ async fn replay_survives_reinstall() {
 #[ignore = "make test-pods"]
 async fn image_runs_without_root() {
     let release = Release::uninstalled().await;
-    release.install("charts/redrive", "image.tag=current,dashboard.enabled=true").await;
+    release
+        .install("charts/redrive", "image.tag=current,dashboard.enabled=true")
+        .await;
     release.until_ready().await;
-    release.kubectl("rollout status deployment/redrive-dashboard --timeout=120s").await;
+    release
+        .kubectl("rollout status deployment/redrive-dashboard --timeout=120s")
+        .await;
     let pid = release.pid(&release.leader().await).await;
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).expect("the process status");
-    for line in ["Uid:\t65532", "CapBnd:\t0000000000000000", "NoNewPrivs:\t1", "Seccomp:\t2"] {
+    let status =
+        std::fs::read_to_string(format!("/proc/{pid}/status")).expect("the process status");
+    for line in [
+        "Uid:\t65532",
+        "CapBnd:\t0000000000000000",
+        "NoNewPrivs:\t1",
+        "Seccomp:\t2",
+    ] {
         assert!(status.contains(line), "{line} in {status}");
     }
 }

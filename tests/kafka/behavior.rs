@@ -9,14 +9,34 @@ async fn reject_ten(kafka: &Kafka, name: &str, group_configs: Value) -> Vec<Cons
     let clients = kafka.clients();
     let topic = format!("dlq.{name}");
     clients.create_topic(name, 1, json!({})).await;
-    clients.create_topic(&topic, 1, json!({"errors.deadletterqueue.group.enable": "true"})).await;
-    let mut configs = json!({"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": topic});
-    configs.as_object_mut().expect("an object").extend(group_configs.as_object().cloned().unwrap_or_default());
-    clients.request("alterConfigs", json!({"resource": "GROUP", "name": name, "set": configs})).await;
+    clients
+        .create_topic(
+            &topic,
+            1,
+            json!({"errors.deadletterqueue.group.enable": "true"}),
+        )
+        .await;
+    let mut configs =
+        json!({"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": topic});
+    configs
+        .as_object_mut()
+        .expect("an object")
+        .extend(group_configs.as_object().cloned().unwrap_or_default());
+    clients
+        .request(
+            "alterConfigs",
+            json!({"resource": "GROUP", "name": name, "set": configs}),
+        )
+        .await;
     clients.produce(name, 10, 1).await;
-    clients.start_share_consumer(name, name, name, reject()).await;
+    clients
+        .start_share_consumer(name, name, name, reject())
+        .await;
     let read = || clients.read(&topic, "read_uncommitted");
-    let records = until("ten dead letters", read, |records: &Vec<ConsumedRecord>| records.len() >= 10).await;
+    let records = until("ten dead letters", read, |records: &Vec<ConsumedRecord>| {
+        records.len() >= 10
+    })
+    .await;
     clients.stop_share_consumer(name).await;
     records
 }
@@ -27,7 +47,11 @@ async fn dead_letter_has_coordinates_but_no_original_headers() {
     let dead_letters = reject_ten(kafka, "facts-bare", json!({})).await;
     assert_eq!(dead_letters.len(), 10);
     for (offset, dead_letter) in dead_letters.iter().enumerate() {
-        assert_eq!((&dead_letter.key, &dead_letter.value), (&None, &None), "the payload is not embedded by default");
+        assert_eq!(
+            (&dead_letter.key, &dead_letter.value),
+            (&None, &None),
+            "the payload is not embedded by default"
+        );
         let expected = [
             ("__dlq.errors.topic", "facts-bare"),
             ("__dlq.errors.partition", "0"),
@@ -37,13 +61,30 @@ async fn dead_letter_has_coordinates_but_no_original_headers() {
             ("__dlq.errors.message", "Offset rejected by client."),
         ];
         for (header, value) in expected {
-            assert_eq!(dead_letter.header(header).as_deref(), Some(value), "{header}");
+            assert_eq!(
+                dead_letter.header(header).as_deref(),
+                Some(value),
+                "{header}"
+            );
         }
-        assert_eq!(dead_letter.headers.len(), expected.len(), "{:?}", dead_letter.headers);
+        assert_eq!(
+            dead_letter.headers.len(),
+            expected.len(),
+            "{:?}",
+            dead_letter.headers
+        );
     }
-    let embedded =
-        reject_ten(kafka, "facts-copied", json!({"errors.deadletterqueue.copy.record.enable": "true"})).await;
-    assert!(embedded.iter().all(|record| record.value.is_some() && record.header("app.id").is_none()));
+    let embedded = reject_ten(
+        kafka,
+        "facts-copied",
+        json!({"errors.deadletterqueue.copy.record.enable": "true"}),
+    )
+    .await;
+    assert!(
+        embedded
+            .iter()
+            .all(|record| record.value.is_some() && record.header("app.id").is_none())
+    );
 }
 
 #[tokio::test]
@@ -51,31 +92,58 @@ async fn delivery_limit_has_its_own_cause() {
     let clients = Kafka::shared().await.clients();
     let name = "facts-limit";
     clients.create_topic(name, 1, json!({})).await;
-    clients.create_topic("dlq.facts-limit", 1, json!({"errors.deadletterqueue.group.enable": "true"})).await;
+    clients
+        .create_topic(
+            "dlq.facts-limit",
+            1,
+            json!({"errors.deadletterqueue.group.enable": "true"}),
+        )
+        .await;
     let configs = json!({
         "share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq.facts-limit",
         "share.delivery.count.limit": "2",
     });
-    clients.request("alterConfigs", json!({"resource": "GROUP", "name": name, "set": configs})).await;
+    clients
+        .request(
+            "alterConfigs",
+            json!({"resource": "GROUP", "name": name, "set": configs}),
+        )
+        .await;
     clients.produce(name, 1, 1).await;
-    clients.start_share_consumer(name, name, name, json!({"default": "RELEASE"})).await;
+    clients
+        .start_share_consumer(name, name, name, json!({"default": "RELEASE"}))
+        .await;
     let read = || clients.read("dlq.facts-limit", "read_uncommitted");
-    let dead_letters = until("the dead letter", read, |records: &Vec<ConsumedRecord>| !records.is_empty()).await;
+    let dead_letters = until("the dead letter", read, |records: &Vec<ConsumedRecord>| {
+        !records.is_empty()
+    })
+    .await;
     clients.stop_share_consumer(name).await;
     assert_eq!(
         dead_letters[0].header("__dlq.errors.message").as_deref(),
         Some("Offset delivery count exceeded the threshold.")
     );
-    assert_eq!(dead_letters[0].header("__dlq.errors.delivery.count").as_deref(), Some("2"));
+    assert_eq!(
+        dead_letters[0]
+            .header("__dlq.errors.delivery.count")
+            .as_deref(),
+        Some("2")
+    );
 }
 
 #[tokio::test]
 async fn topics_are_not_dlq_enabled_by_default() {
     let clients = Kafka::shared().await.clients();
-    clients.create_topic("dlq.facts-consent", 1, json!({})).await;
+    clients
+        .create_topic("dlq.facts-consent", 1, json!({}))
+        .await;
     let arguments = json!({"resource": "TOPIC", "name": "dlq.facts-consent"});
     let configs = clients.request("configs", arguments).await;
-    assert_eq!(configs["errors.deadletterqueue.group.enable"], json!("false"), "{configs}");
+    assert_eq!(
+        configs["errors.deadletterqueue.group.enable"],
+        json!("false"),
+        "{configs}"
+    );
 }
 
 #[tokio::test]
@@ -84,10 +152,15 @@ async fn dead_lettering_works_with_three_replicas() {
     let dead_letters = reject_ten(kafka, "facts-three", json!({})).await;
     assert_eq!(dead_letters.len(), 10);
     let clients = kafka.clients();
-    let topic = clients.request("describeTopic", json!({"topic": "dlq.facts-three"})).await;
+    let topic = clients
+        .request("describeTopic", json!({"topic": "dlq.facts-three"}))
+        .await;
     assert_eq!(topic["replicationFactor"], json!(3));
 
     // The group has settled the rejected records, so they are not delivered again.
     let offsets = || clients.request("shareOffsets", json!({"group": "facts-three"}));
-    until("the records to be settled", offsets, |offsets| offsets[0]["lag"] == 0).await;
+    until("the records to be settled", offsets, |offsets| {
+        offsets[0]["lag"] == 0
+    })
+    .await;
 }

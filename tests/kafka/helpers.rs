@@ -1,4 +1,5 @@
-//! Fixtures for the Kafka client tests. They use librdkafka, as an implementation that is independent of Redrive's.
+//! Fixtures for the Kafka client tests. They use librdkafka, as an implementation that is
+//! independent of Redrive's.
 
 use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
@@ -27,12 +28,23 @@ pub fn numbered(number: usize) -> (String, String) {
 }
 
 fn unique(prefix: &str) -> String {
-    format!("{prefix}.{}", &uuid::Uuid::new_v4().simple().to_string()[..8])
+    format!(
+        "{prefix}.{}",
+        &uuid::Uuid::new_v4().simple().to_string()[..8]
+    )
 }
 
 impl Topic {
-    pub async fn create(settings: &Settings, prefix: &str, partitions: i32, configs: &[(&str, &str)]) -> Self {
-        let topic = Self { name: unique(prefix), settings: settings.clone() };
+    pub async fn create(
+        settings: &Settings,
+        prefix: &str,
+        partitions: i32,
+        configs: &[(&str, &str)],
+    ) -> Self {
+        let topic = Self {
+            name: unique(prefix),
+            settings: settings.clone(),
+        };
         topic.create_with(partitions, configs).await;
         topic
     }
@@ -42,7 +54,11 @@ impl Topic {
         for (name, value) in configs {
             new = new.set(name, value);
         }
-        let created = self.admin().create_topics([&new], &AdminOptions::new()).await.unwrap();
+        let created = self
+            .admin()
+            .create_topics([&new], &AdminOptions::new())
+            .await
+            .unwrap();
         created[0].as_ref().unwrap();
         self.wait_for_leaders(partitions);
     }
@@ -52,7 +68,10 @@ impl Topic {
         let started = Instant::now();
         for partition in 0..partitions {
             // Metadata may name a leader before that broker knows that it leads.
-            while let Err(error) = producer.client().fetch_watermarks(&self.name, partition, TIMEOUT) {
+            while let Err(error) = producer
+                .client()
+                .fetch_watermarks(&self.name, partition, TIMEOUT)
+            {
                 assert!(started.elapsed() < TIMEOUT, "{error}");
                 std::thread::sleep(Duration::from_millis(20));
             }
@@ -64,21 +83,37 @@ impl Topic {
     }
 
     pub async fn delete(&self) {
-        let deleted = self.admin().delete_topics(&[&self.name], &AdminOptions::new()).await.unwrap();
+        let deleted = self
+            .admin()
+            .delete_topics(&[&self.name], &AdminOptions::new())
+            .await
+            .unwrap();
         deleted[0].as_ref().unwrap();
     }
 
     pub async fn delete_before(&self, partition: i32, offset: i64) {
         let mut offsets = TopicPartitionList::new();
-        offsets.add_partition_offset(&self.name, partition, Offset::Offset(offset)).unwrap();
-        self.admin().delete_records(&offsets, &AdminOptions::new()).await.unwrap();
+        offsets
+            .add_partition_offset(&self.name, partition, Offset::Offset(offset))
+            .unwrap();
+        self.admin()
+            .delete_records(&offsets, &AdminOptions::new())
+            .await
+            .unwrap();
     }
 
     /// Returns the high watermark, which counts uncommitted records and transaction markers.
     pub fn end(&self, partition: i32) -> i64 {
         let mut config = rdkafka(&self.settings);
-        let consumer: BaseConsumer = config.set("isolation.level", "read_uncommitted").create().unwrap();
-        consumer.client().fetch_watermarks(&self.name, partition, TIMEOUT).unwrap().1
+        let consumer: BaseConsumer = config
+            .set("isolation.level", "read_uncommitted")
+            .create()
+            .unwrap();
+        consumer
+            .client()
+            .fetch_watermarks(&self.name, partition, TIMEOUT)
+            .unwrap()
+            .1
     }
 
     pub fn producer(&self, configs: &[(&str, &str)]) -> BaseProducer {
@@ -87,7 +122,10 @@ impl Topic {
 
     /// Sends numbered records and waits for their acknowledgments.
     pub fn send(&self, producer: &BaseProducer, partition: i32, numbers: std::ops::Range<usize>) {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as i64;
+        let now = SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .unwrap()
+            .as_millis() as i64;
         self.send_at(producer, partition, numbers, |_| now);
     }
 
@@ -100,8 +138,15 @@ impl Topic {
     ) {
         for number in numbers {
             let (key, value) = numbered(number);
-            let headers = OwnedHeaders::new().insert(Header { key: "number", value: Some(&number.to_string()) });
-            let record = BaseRecord::to(&self.name).partition(partition).key(&key).payload(&value).headers(headers);
+            let headers = OwnedHeaders::new().insert(Header {
+                key: "number",
+                value: Some(&number.to_string()),
+            });
+            let record = BaseRecord::to(&self.name)
+                .partition(partition)
+                .key(&key)
+                .payload(&value)
+                .headers(headers);
             let mut record = record.timestamp(time(number));
             while let Err((_, unsent)) = producer.send(record) {
                 producer.poll(Duration::from_millis(10));
@@ -112,17 +157,33 @@ impl Topic {
     }
 
     pub fn span(&self, partition: i32, from: i64, until: i64) -> Vec<Span> {
-        vec![Span { partition, from, until }]
+        vec![Span {
+            partition,
+            from,
+            until,
+        }]
     }
 
-    pub async fn read(&self, spans: Vec<Span>, isolation: Isolation) -> Result<Vec<Record>, ReadError> {
-        let reader = Reader::open(&self.settings, &self.name, spans, isolation, Order::ByPartition);
+    pub async fn read(
+        &self,
+        spans: Vec<Span>,
+        isolation: Isolation,
+    ) -> Result<Vec<Record>, ReadError> {
+        let reader = Reader::open(
+            &self.settings,
+            &self.name,
+            spans,
+            isolation,
+            Order::ByPartition,
+        );
         collect(reader).await
     }
 
     /// Reads a partition up to its current end.
     pub async fn read_all(&self, partition: i32, isolation: Isolation) -> Vec<Record> {
-        self.read(self.span(partition, 0, self.end(partition)), isolation).await.unwrap()
+        self.read(self.span(partition, 0, self.end(partition)), isolation)
+            .await
+            .unwrap()
     }
 }
 
@@ -151,7 +212,13 @@ pub fn producer(settings: &Settings, configs: &[(&str, &str)]) -> BaseProducer {
 
 /// Returns a producer with an open transaction.
 pub fn in_transaction(settings: &Settings, id: &str) -> BaseProducer {
-    let producer = producer(settings, &[("transactional.id", &unique(id)), ("transaction.timeout.ms", "60000")]);
+    let producer = producer(
+        settings,
+        &[
+            ("transactional.id", &unique(id)),
+            ("transaction.timeout.ms", "60000"),
+        ],
+    );
     producer.init_transactions(TIMEOUT).unwrap();
     producer.begin_transaction().unwrap();
     producer
@@ -162,7 +229,9 @@ pub fn offsets(records: &[Record]) -> Vec<i64> {
 }
 
 pub fn values(records: &[Record]) -> Vec<String> {
-    let text = |record: &Record| String::from_utf8_lossy(record.value.as_deref().unwrap_or_default()).into_owned();
+    let text = |record: &Record| {
+        String::from_utf8_lossy(record.value.as_deref().unwrap_or_default()).into_owned()
+    };
     records.iter().map(text).collect()
 }
 
@@ -170,5 +239,9 @@ pub fn values(records: &[Record]) -> Vec<String> {
 pub fn groups(settings: &Settings) -> Vec<String> {
     let consumer: BaseConsumer = rdkafka(settings).create().unwrap();
     let groups = consumer.fetch_group_list(None, TIMEOUT).unwrap();
-    groups.groups().iter().map(|group| group.name().to_owned()).collect()
+    groups
+        .groups()
+        .iter()
+        .map(|group| group.name().to_owned())
+        .collect()
 }

@@ -8,7 +8,9 @@ use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive::kafka::sender::{OutgoingRecord, SendError, Sender};
 use redrive::kafka::settings::Settings;
 use redrive::kafka::{TopicId, TopicPartition};
-use redrive::ledger::{Claim, Follower, History, Ledger, LedgerEntry, LedgerError, LedgerSpec, Move, Outcome, Start};
+use redrive::ledger::{
+    Claim, Follower, History, Ledger, LedgerEntry, LedgerError, LedgerSpec, Move, Outcome, Start,
+};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,12 +45,20 @@ impl Fixture {
     }
 
     async fn sender(&self, dlq: TopicId) -> Sender {
-        Sender::take_over(&self.settings, &format!("redrive.{}.{dlq}", self.spec.topic)).await.unwrap()
+        Sender::take_over(
+            &self.settings,
+            &format!("redrive.{}.{dlq}", self.spec.topic),
+        )
+        .await
+        .unwrap()
     }
 }
 
 async fn write(sender: Sender, ledger: &Ledger, dlq: TopicId, entries: &[LedgerEntry]) -> Sender {
-    let records: Vec<OutgoingRecord> = entries.iter().map(|entry| entry.outgoing(ledger, dlq)).collect();
+    let records: Vec<OutgoingRecord> = entries
+        .iter()
+        .map(|entry| entry.outgoing(ledger, dlq))
+        .collect();
     sender.transact(records, |_| Vec::new()).await.unwrap().0
 }
 
@@ -97,24 +107,52 @@ fn outcome(uid: &str, step: u32) -> LedgerEntry {
         target_offsets: OffsetSet::from_iter(1_000_000 + base..1_000_000 + base + 100),
         attempt: 1,
     };
-    LedgerEntry::Outcome(Outcome { uid: uid.into(), step, moves: vec![moved], at: 5, ..Outcome::default() })
+    LedgerEntry::Outcome(Outcome {
+        uid: uid.into(),
+        step,
+        moves: vec![moved],
+        at: 5,
+        ..Outcome::default()
+    })
 }
 
 #[tokio::test]
 async fn ledger_is_created_once() {
     let fixture = fixture(3).await;
-    assert_eq!(Ledger::find(&fixture.admin, &fixture.spec.topic).await.unwrap(), None);
-    let (created, concurrent) =
-        tokio::join!(Ledger::ensure(&fixture.admin, &fixture.spec), Ledger::ensure(&fixture.admin, &fixture.spec));
+    assert_eq!(
+        Ledger::find(&fixture.admin, &fixture.spec.topic)
+            .await
+            .unwrap(),
+        None
+    );
+    let (created, concurrent) = tokio::join!(
+        Ledger::ensure(&fixture.admin, &fixture.spec),
+        Ledger::ensure(&fixture.admin, &fixture.spec)
+    );
     let created = created.unwrap();
     assert_eq!(created, concurrent.unwrap());
-    assert_eq!(Ledger::find(&fixture.admin, &fixture.spec.topic).await.unwrap(), Some(created.clone()));
+    assert_eq!(
+        Ledger::find(&fixture.admin, &fixture.spec.topic)
+            .await
+            .unwrap(),
+        Some(created.clone())
+    );
     assert_eq!(fixture.ensure().await, created);
 
     let topics = BTreeSet::from([fixture.spec.topic.clone()]);
-    let configs = fixture.admin.topic_configs(&topics).await.unwrap().remove(&fixture.spec.topic).unwrap().unwrap();
+    let configs = fixture
+        .admin
+        .topic_configs(&topics)
+        .await
+        .unwrap()
+        .remove(&fixture.spec.topic)
+        .unwrap()
+        .unwrap();
     assert_eq!(configs.value("cleanup.policy"), Some("compact"));
-    assert_eq!(configs.value("unclean.leader.election.enable"), Some("false"));
+    assert_eq!(
+        configs.value("unclean.leader.election.enable"),
+        Some("false")
+    );
     assert_eq!(configs.value("min.insync.replicas"), Some("1"));
 }
 
@@ -128,8 +166,13 @@ async fn topic_with_delete_policy_is_rejected() {
         configs: [("cleanup.policy".to_owned(), "compact,delete".to_owned())].into(),
     };
     fixture.admin.create_topic(&new).await.unwrap();
-    let error = Ledger::ensure(&fixture.admin, &fixture.spec).await.unwrap_err();
-    assert!(matches!(&error, LedgerError::UnsafeSettings { .. }), "{error}");
+    let error = Ledger::ensure(&fixture.admin, &fixture.spec)
+        .await
+        .unwrap_err();
+    assert!(
+        matches!(&error, LedgerError::UnsafeSettings { .. }),
+        "{error}"
+    );
     assert!(error.to_string().contains("cleanup.policy"), "{error}");
 }
 
@@ -143,15 +186,33 @@ async fn history_holds_only_its_own_queues_entries() {
 
     let sender = fixture.sender(dlq).await;
     let sender = write(sender, &ledger, dlq, &[claim(2), start("a")]).await;
-    let other = write(fixture.sender(other_dlq).await, &ledger, other_dlq, &[claim(9), start("b")]).await;
+    let other = write(
+        fixture.sender(other_dlq).await,
+        &ledger,
+        other_dlq,
+        &[claim(9), start("b")],
+    )
+    .await;
     let sender = write(sender, &ledger, dlq, &[outcome("a", 1), outcome("a", 2)]).await;
     drop((sender, other));
 
     let history = fixture.read(&ledger, dlq).await.unwrap();
     assert_eq!(history.claim.as_ref().map(|claim| claim.term), Some(2));
-    assert_eq!(history.replays().map(|replay| replay.start().uid.clone()).collect::<Vec<_>>(), ["a"]);
+    assert_eq!(
+        history
+            .replays()
+            .map(|replay| replay.start().uid.clone())
+            .collect::<Vec<_>>(),
+        ["a"]
+    );
     let replay = history.replay("a").expect("a replay");
-    assert_eq!(replay.start.as_ref().map(|start| LedgerEntry::Start(start.clone())), Some(start("a")));
+    assert_eq!(
+        replay
+            .start
+            .as_ref()
+            .map(|start| LedgerEntry::Start(start.clone())),
+        Some(start("a"))
+    );
     assert_eq!(replay.sent()[&0].to_ranges(), "100-299");
 }
 
@@ -161,23 +222,49 @@ async fn cached_history_matches_a_fresh_read() {
     let dlq = TopicId::from_u128(1);
     let ledger = fixture.ensure().await;
     let fresh_read = async || {
-        Follower::new(&fixture.settings, &fixture.admin).read(&ledger).await.unwrap().history(dlq).await.unwrap()
+        Follower::new(&fixture.settings, &fixture.admin)
+            .read(&ledger)
+            .await
+            .unwrap()
+            .history(dlq)
+            .await
+            .unwrap()
     };
-    let mut sender = write(fixture.sender(dlq).await, &ledger, dlq, &[claim(1), start("a")]).await;
+    let mut sender = write(
+        fixture.sender(dlq).await,
+        &ledger,
+        dlq,
+        &[claim(1), start("a")],
+    )
+    .await;
     for step in 1..=3 {
         sender = write(sender, &ledger, dlq, &[outcome("a", step)]).await;
-        let (one, other) = tokio::try_join!(fixture.read(&ledger, dlq), fixture.read(&ledger, dlq)).unwrap();
-        assert!(Arc::ptr_eq(&one, &other), "concurrent reads share one result");
+        let (one, other) =
+            tokio::try_join!(fixture.read(&ledger, dlq), fixture.read(&ledger, dlq)).unwrap();
+        assert!(
+            Arc::ptr_eq(&one, &other),
+            "concurrent reads share one result"
+        );
         assert_eq!((one.entries, one), (2 + step as usize, fresh_read().await));
     }
 
     let clients = Kafka::shared().await.clients();
     let topic = &ledger.topic;
     clients
-        .request("alterConfigs", json!({"resource": "TOPIC", "name": topic, "set": {"cleanup.policy": "delete"}}))
+        .request(
+            "alterConfigs",
+            json!({"resource": "TOPIC", "name": topic, "set": {"cleanup.policy": "delete"}}),
+        )
         .await;
-    let delete = || clients.try_request("deleteRecords", json!({"topic": topic, "partition": 0, "before": 1}));
-    until("the record to be deleted", delete, Result::is_ok).await.unwrap();
+    let delete = || {
+        clients.try_request(
+            "deleteRecords",
+            json!({"topic": topic, "partition": 0, "before": 1}),
+        )
+    };
+    until("the record to be deleted", delete, Result::is_ok)
+        .await
+        .unwrap();
     assert_eq!(fixture.read(&ledger, dlq).await.unwrap().claim, None);
 }
 
@@ -186,15 +273,33 @@ async fn entry_of_several_mebibytes_round_trips() {
     let fixture = fixture(1).await;
     let ledger = fixture.ensure().await;
     let dlq = TopicId::from_u128(1);
-    let scattered = OffsetSet::from_iter((0..40_000_000i64).filter(|offset| offset.wrapping_mul(0x9e37_79b9) % 7 < 3));
-    let LedgerEntry::Start(mut entry) = start("large") else { unreachable!() };
+    let scattered = OffsetSet::from_iter(
+        (0..40_000_000i64).filter(|offset| offset.wrapping_mul(0x9e37_79b9) % 7 < 3),
+    );
+    let LedgerEntry::Start(mut entry) = start("large") else {
+        unreachable!()
+    };
     entry.selected = PartitionSets::from([(0, scattered)]);
     let entry = LedgerEntry::Start(entry);
     let size = entry.outgoing(&ledger, dlq).value.unwrap().len();
     assert!(size > 5 << 20, "{size} bytes");
-    write(fixture.sender(dlq).await, &ledger, dlq, std::slice::from_ref(&entry)).await;
+    write(
+        fixture.sender(dlq).await,
+        &ledger,
+        dlq,
+        std::slice::from_ref(&entry),
+    )
+    .await;
     let history = fixture.read(&ledger, dlq).await.unwrap();
-    assert_eq!(history.replay("large").expect("a replay").start.clone().map(LedgerEntry::Start), Some(entry));
+    assert_eq!(
+        history
+            .replay("large")
+            .expect("a replay")
+            .start
+            .clone()
+            .map(LedgerEntry::Start),
+        Some(entry)
+    );
 }
 
 #[tokio::test]
@@ -209,7 +314,10 @@ async fn ten_thousand_entries_are_read() {
         sender = write(sender, &ledger, dlq, batch).await;
     }
     let history = fixture.read(&ledger, dlq).await.unwrap();
-    assert_eq!(history.replay("a").expect("a replay").outcomes.len(), 10_000);
+    assert_eq!(
+        history.replay("a").expect("a replay").outcomes.len(),
+        10_000
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -217,8 +325,15 @@ async fn successor_reads_only_committed_entries() {
     let fixture = fixture(1).await;
     let ledger = fixture.ensure().await;
     let dlq = TopicId::from_u128(3);
-    let first = write(fixture.sender(dlq).await, &ledger, dlq, &[claim(1), start("a")]).await;
-    // Pause the first sender in a transaction, which the second sender's initialization then aborts.
+    let first = write(
+        fixture.sender(dlq).await,
+        &ledger,
+        dlq,
+        &[claim(1), start("a")],
+    )
+    .await;
+    // Pause the first sender in a transaction, which the second sender's initialization then
+    // aborts.
     let (paused, is_paused) = tokio::sync::oneshot::channel();
     let (resume, resumed) = std::sync::mpsc::channel::<()>();
     let open = vec![outcome("a", 1).outgoing(&ledger, dlq)];
@@ -233,9 +348,21 @@ async fn successor_reads_only_committed_entries() {
     assert_eq!(history.claim.as_ref().map(|claim| claim.term), Some(1));
     assert!(history.replay("a").expect("a replay").outcomes.is_empty());
     resume.send(()).unwrap();
-    assert!(matches!(first.await.unwrap().err(), Some(SendError::Fenced { .. })));
+    assert!(matches!(
+        first.await.unwrap().err(),
+        Some(SendError::Fenced { .. })
+    ));
     write(second, &ledger, dlq, &[claim(2)]).await;
-    assert_eq!(fixture.read(&ledger, dlq).await.unwrap().claim.as_ref().map(|claim| claim.term), Some(2));
+    assert_eq!(
+        fixture
+            .read(&ledger, dlq)
+            .await
+            .unwrap()
+            .claim
+            .as_ref()
+            .map(|claim| claim.term),
+        Some(2)
+    );
 }
 
 #[tokio::test]
@@ -248,7 +375,14 @@ async fn read_waits_for_other_open_transactions() {
     let entry = claim(1).outgoing(&ledger, other_dlq);
     let key = entry.key.unwrap();
     let value = entry.value.unwrap();
-    other.send(BaseRecord::to(&ledger.topic).partition(0).key(&key[..]).payload(&value[..])).unwrap();
+    other
+        .send(
+            BaseRecord::to(&ledger.topic)
+                .partition(0)
+                .key(&key[..])
+                .payload(&value[..]),
+        )
+        .unwrap();
     other.flush(Duration::from_secs(10)).unwrap();
     write(fixture.sender(dlq).await, &ledger, dlq, &[claim(7)]).await;
 
@@ -257,7 +391,10 @@ async fn read_waits_for_other_open_transactions() {
         other.commit_transaction(Duration::from_secs(10)).unwrap();
     };
     let (history, ()) = tokio::join!(fixture.read(&ledger, dlq), commit);
-    assert_eq!(history.unwrap().claim.as_ref().map(|claim| claim.term), Some(7));
+    assert_eq!(
+        history.unwrap().claim.as_ref().map(|claim| claim.term),
+        Some(7)
+    );
 }
 
 #[tokio::test]
@@ -267,7 +404,10 @@ async fn recreated_ledger_is_detected() {
     fixture.admin.delete_topic_by_id(ledger.id).await.unwrap();
     // The broker's metadata may list the topic a little longer.
     let lookup = || async { fixture.admin.topic(&fixture.spec.topic).await.unwrap() };
-    until("the topic to be gone", lookup, |lookup| lookup.found().is_none()).await;
+    until("the topic to be gone", lookup, |lookup| {
+        lookup.found().is_none()
+    })
+    .await;
     let recreated = fixture.ensure().await;
     assert_ne!(recreated.id, ledger.id);
     let error = fixture.read(&ledger, TopicId::nil()).await.unwrap_err();
@@ -281,8 +421,16 @@ async fn undecodable_entry_error_has_its_offset() {
     let dlq = TopicId::from_u128(6);
     let mut unknown_version = claim(1).outgoing(&ledger, dlq);
     unknown_version.value = Some(r#"{"v":2,"kind":"claim","entry":{}}"#.into());
-    let (sender, sent, _) = fixture.sender(dlq).await.transact(vec![unknown_version], |_| Vec::new()).await.unwrap();
+    let (sender, sent, _) = fixture
+        .sender(dlq)
+        .await
+        .transact(vec![unknown_version], |_| Vec::new())
+        .await
+        .unwrap();
     drop(sender);
     let error = fixture.read(&ledger, dlq).await.unwrap_err();
-    assert!(matches!(&error, LedgerError::DecodeFailed { at, .. } if at.offset == sent[0].offset), "{error}");
+    assert!(
+        matches!(&error, LedgerError::DecodeFailed { at, .. } if at.offset == sent[0].offset),
+        "{error}"
+    );
 }

@@ -1,4 +1,5 @@
-//! Decodes and filters records that other people's serializers wrote, with schemas from a registry or a ConfigMap.
+//! Decodes and filters records that other people's serializers wrote, with schemas from a registry
+//! or a ConfigMap.
 
 mod edits;
 mod formats;
@@ -24,12 +25,21 @@ impl Shop {
         let scenario = Scenario::start_with_topic(kafka, name, 1).await;
         scenario.apply_dlq(json!({})).await;
         scenario.until_dlq("Ready", "True").await;
-        Self { scenario, user: User::in_namespace(name).await }
+        Self {
+            scenario,
+            user: User::in_namespace(name).await,
+        }
     }
 
     /// Produces the records and has the consumer reject them all.
     async fn fail(&self, records: &[Value]) {
-        self.scenario.clients.request("produce", json!({"topic": self.scenario.name, "records": records})).await;
+        self.scenario
+            .clients
+            .request(
+                "produce",
+                json!({"topic": self.scenario.name, "records": records}),
+            )
+            .await;
         self.scenario.reject_until(records.len()).await;
     }
 
@@ -39,24 +49,44 @@ impl Shop {
         object["kind"] = kind.into();
         object["metadata"] = json!({"name": name, "namespace": self.scenario.namespace});
         let cluster = Cluster::shared().await;
-        cluster.kubectl_with_stdin(&["create", "-f", "-"], &object.to_string()).await.expect("the object is created");
+        cluster
+            .kubectl_with_stdin(&["create", "-f", "-"], &object.to_string())
+            .await
+            .expect("the object is created");
     }
 
     /// Sets `spec.payload`, and waits until SchemasReady reports the expected reason for it.
     async fn configure(&self, payload: Value, expected: DlqReason) -> Condition {
         self.scenario.apply_dlq(json!({"payload": payload})).await;
         let current = || async {
-            let dlq = self.scenario.dlqs().get(&self.scenario.name).await.expect("the ShareGroupDLQ");
+            let dlq = self
+                .scenario
+                .dlqs()
+                .get(&self.scenario.name)
+                .await
+                .expect("the ShareGroupDLQ");
             let condition = conditions::find(dlq.conditions(), SCHEMAS_READY).cloned();
             condition.filter(|condition| condition.observed_generation == dlq.metadata.generation)
         };
-        let is_expected =
-            |found: &Option<Condition>| found.as_ref().is_some_and(|it| it.reason == expected.to_string());
-        until(&format!("{SCHEMAS_READY}: {expected}"), current, is_expected).await.expect("the condition")
+        let is_expected = |found: &Option<Condition>| {
+            found
+                .as_ref()
+                .is_some_and(|it| it.reason == expected.to_string())
+        };
+        until(
+            &format!("{SCHEMAS_READY}: {expected}"),
+            current,
+            is_expected,
+        )
+        .await
+        .expect("the condition")
     }
 
     async fn messages(&self, flags: &str) -> Vec<Value> {
-        let mut output = self.user.json(&format!("messages {} {flags}", self.scenario.name), 0).await;
+        let mut output = self
+            .user
+            .json(&format!("messages {} {flags}", self.scenario.name), 0)
+            .await;
         serde_json::from_value(output["items"].take()).expect("a list of messages")
     }
 }

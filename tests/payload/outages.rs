@@ -14,13 +14,20 @@ use serde_json::json;
 const FILTER: &str = r#"--where '.total.currency == "CHF"'"#;
 const UNKNOWN_ID: u32 = 70_000;
 
-/// Starts a queue with three Avro dead letters: one that matches [`FILTER`], one that doesn't, and one with [`UNKNOWN_ID`].
+/// Starts a queue with three Avro dead letters: one that matches [`FILTER`], one that doesn't, and
+/// one with [`UNKNOWN_ID`].
 async fn start(name: &str) -> (Shop, Gateway) {
-    let (shop, registry, gateway) = tokio::join!(Shop::start(name), Registry::shared(), Gateway::start());
+    let (shop, registry, gateway) =
+        tokio::join!(Shop::start(name), Registry::shared(), Gateway::start());
     let values = [order(1, "CHF"), order(2, "EUR")];
-    let mut records = registry.serialize(name, &Schema::avro_order(), Framing::Confluent, &values).await;
+    let mut records = registry
+        .serialize(name, &Schema::avro_order(), Framing::Confluent, &values)
+        .await;
     let unknown = [&[0][..], &UNKNOWN_ID.to_be_bytes(), &[2, 6]].concat();
-    records.push(with_key(json!({"value": BASE64_STANDARD.encode(unknown)}), "unknown"));
+    records.push(with_key(
+        json!({"value": BASE64_STANDARD.encode(unknown)}),
+        "unknown",
+    ));
     shop.fail(&records).await;
     shop.create("Secret", "ca", gateway.ca_secret()).await;
     (shop, gateway)
@@ -32,38 +39,85 @@ async fn outage_fails_filters_but_not_lists_or_plain_replays() {
     let (shop, gateway) = start(name).await;
     let Shop { scenario, user } = &shop;
 
-    scenario.apply_dlq(json!({"payload": gateway.spec("slow")})).await;
-    user.expect_output(&format!("messages {name} {FILTER}"), 1, &["did not respond in time"]).await;
+    scenario
+        .apply_dlq(json!({"payload": gateway.spec("slow")}))
+        .await;
+    user.expect_output(
+        &format!("messages {name} {FILTER}"),
+        1,
+        &["did not respond in time"],
+    )
+    .await;
 
     let down = json!({"schemaRegistry": {"url": format!("http://127.0.0.1:{}", free_port())}});
     shop.configure(down, SchemaRegistryUnavailable).await;
     let events = || scenario.events("SchemaRegistryUnavailable");
     until("a warning Event", events, |notes| !notes.is_empty()).await;
     let checks = user.json(&format!("check {name}"), 1).await;
-    let schemas = checks["items"].as_array().expect("findings").iter().find(|finding| finding["what"] == "schemas");
+    let schemas = checks["items"]
+        .as_array()
+        .expect("findings")
+        .iter()
+        .find(|finding| finding["what"] == "schemas");
     assert_eq!(schemas.expect("a row for the schemas")["verdict"], "Failed");
 
     let messages = shop.messages("").await;
     assert_eq!(messages.len(), 3);
     for decoded in messages.iter().map(|message| &message["decodedValue"]) {
         assert_eq!(decoded["schemaUnavailable"], true, "{decoded}");
-        assert!(decoded["error"].to_string().contains("unreachable"), "{decoded}");
+        assert!(
+            decoded["error"].to_string().contains("unreachable"),
+            "{decoded}"
+        );
     }
 
-    user.expect_output(&format!("export {name}"), 1, &["Could not decode 0@0", "unreachable", "--raw"]).await;
-    assert_eq!(user.run(&format!("export {name} --raw 2>notes"), 0).await.lines().count(), 3);
+    user.expect_output(
+        &format!("export {name}"),
+        1,
+        &["Could not decode 0@0", "unreachable", "--raw"],
+    )
+    .await;
+    assert_eq!(
+        user.run(&format!("export {name} --raw 2>notes"), 0)
+            .await
+            .lines()
+            .count(),
+        3
+    );
 
     // If the outage counted as malformed, this would dismiss every message.
-    scenario.create_replay("malformed", json!({"action": "Dismiss", "selection": {"where": ["$malformed"]}})).await;
+    scenario
+        .create_replay(
+            "malformed",
+            json!({"action": "Dismiss", "selection": {"where": ["$malformed"]}}),
+        )
+        .await;
     let names_the_cause = |status: &_| json!(status).to_string().contains("schema registry");
-    let waiting = scenario.until_replay("malformed", "the cause", names_the_cause).await.status.expect("a status");
-    assert!(waiting.preview.is_none() && waiting.progress.is_none(), "{waiting:?}");
-    scenario.replays().delete("malformed", &Default::default()).await.expect("the dismissal is deleted");
+    let waiting = scenario
+        .until_replay("malformed", "the cause", names_the_cause)
+        .await
+        .status
+        .expect("a status");
+    assert!(
+        waiting.preview.is_none() && waiting.progress.is_none(),
+        "{waiting:?}"
+    );
+    scenario
+        .replays()
+        .delete("malformed", &Default::default())
+        .await
+        .expect("the dismissal is deleted");
 
     scenario.start_consumer(accept()).await;
-    scenario.create_replay("all", json!({"action": "Replay"})).await;
+    scenario
+        .create_replay("all", json!({"action": "Replay"}))
+        .await;
     let (reason, status) = scenario.until_finished("all").await;
-    assert_eq!(status.progress.map(|progress| progress.sent), Some(3), "{reason}");
+    assert_eq!(
+        status.progress.map(|progress| progress.sent),
+        Some(3),
+        "{reason}"
+    );
     let records = scenario.clients.read(name, "read_committed").await;
     let values: Vec<_> = records.iter().map(|record| &record.value).collect();
     assert_eq!(values[..3], values[3..], "the original bytes are sent");
@@ -79,24 +133,51 @@ async fn login_missing_id_and_wrong_addresses() {
         spec["schemaRegistry"]["secret"] = json!({"name": secret});
         spec
     };
-    shop.create("Secret", "basic", json!({"stringData": {"username": USERNAME, "password": PASSWORD}})).await;
-    shop.create("Secret", "bearer", json!({"stringData": {"token": format!("{TOKEN}\n")}})).await;
-    shop.create("Secret", "wrong", json!({"stringData": {"token": "expired"}})).await;
+    shop.create(
+        "Secret",
+        "basic",
+        json!({"stringData": {"username": USERNAME, "password": PASSWORD}}),
+    )
+    .await;
+    shop.create(
+        "Secret",
+        "bearer",
+        json!({"stringData": {"token": format!("{TOKEN}\n")}}),
+    )
+    .await;
+    shop.create(
+        "Secret",
+        "wrong",
+        json!({"stringData": {"token": "expired"}}),
+    )
+    .await;
 
     for secret in ["basic", "bearer"] {
         shop.configure(login(secret), SchemasAvailable).await;
         assert_eq!(shop.messages(FILTER).await.len(), 1, "{secret}");
     }
     let probes = gateway.requests(&format!("/login/subjects/{name}-value"));
-    assert_eq!(probes, 2, "each login checks once whether the unknown ID may only be hidden from it");
+    assert_eq!(
+        probes, 2,
+        "each login checks once whether the unknown ID may only be hidden from it"
+    );
     let references = gateway.requests("/login/subjects/") - probes;
-    assert_eq!(references, 2, "each login fetches the schema once, and then uses the cache");
+    assert_eq!(
+        references, 2,
+        "each login fetches the schema once, and then uses the cache"
+    );
     let missing = shop.messages("--where '$malformed'").await;
     assert_eq!(missing.len(), 1);
-    assert_eq!(missing[0]["decodedValue"]["schemaId"], UNKNOWN_ID.to_string());
+    assert_eq!(
+        missing[0]["decodedValue"]["schemaId"],
+        UNKNOWN_ID.to_string()
+    );
 
     let mut untrusted = gateway.spec("open");
-    untrusted["schemaRegistry"].as_object_mut().expect("an object").remove("caSecret");
+    untrusted["schemaRegistry"]
+        .as_object_mut()
+        .expect("an object")
+        .remove("caSecret");
     let mut reported = String::new();
     for (spec, cause) in [
         (gateway.spec("login"), "requires a login"),
@@ -112,12 +193,21 @@ async fn login_missing_id_and_wrong_addresses() {
         assert_contains(&output, &[cause]);
         reported += &output;
     }
-    reported += &shop.configure(gateway.spec("endless"), PayloadConfigInvalid).await.message;
+    reported += &shop
+        .configure(gateway.spec("endless"), PayloadConfigInvalid)
+        .await
+        .message;
     assert_eq!(gateway.requests("/redirect-target/"), 0);
 
-    let metrics = scenario.operator.get("/metrics").await.expect("the metrics");
+    let metrics = scenario
+        .operator
+        .get("/metrics")
+        .await
+        .expect("the metrics");
     for outcome in ["Ok", "NotFound", "Denied", "Invalid"] {
-        assert!(metrics.contains(&format!(r#"redrive_schema_registry_requests_total{{outcome="{outcome}"}}"#)));
+        assert!(metrics.contains(&format!(
+            r#"redrive_schema_registry_requests_total{{outcome="{outcome}"}}"#
+        )));
     }
     reported += &scenario.operator.log();
     for private in [PRIVATE_BODY, PASSWORD, TOKEN] {
@@ -130,11 +220,17 @@ async fn contexts_rate_limits_hidden_subjects_and_other_logins() {
     let name = "payload-vendors";
     let (shop, gateway) = start(name).await;
     for behavior in ["contexts", "limited"] {
-        shop.configure(gateway.spec(behavior), SchemasAvailable).await;
+        shop.configure(gateway.spec(behavior), SchemasAvailable)
+            .await;
         assert_eq!(shop.messages(FILTER).await.len(), 1, "{behavior}");
     }
 
-    shop.create("Secret", "client", json!({"stringData": {"username": CLIENT_ID, "password": CLIENT_SECRET}})).await;
+    shop.create(
+        "Secret",
+        "client",
+        json!({"stringData": {"username": CLIENT_ID, "password": CLIENT_SECRET}}),
+    )
+    .await;
     let mut spec = gateway.spec("karapace");
     spec["schemaRegistry"]["secret"] = json!({"name": "client"});
     shop.configure(spec, SchemasAvailable).await;
@@ -144,7 +240,12 @@ async fn contexts_rate_limits_hidden_subjects_and_other_logins() {
     let (certificate, key) = (issued.cert.pem(), issued.signing_key.serialize_pem());
     let mutual = Gateway::requiring_certificate(&certificate).await;
     shop.create("Secret", "mutual-ca", mutual.ca_secret()).await;
-    shop.create("Secret", "own", json!({"stringData": {"user.crt": certificate, "user.key": key}})).await;
+    shop.create(
+        "Secret",
+        "own",
+        json!({"stringData": {"user.crt": certificate, "user.key": key}}),
+    )
+    .await;
     let tokens = TokenServer::start(&(certificate, key)).await;
     let mut spec = mutual.spec("oauth");
     let registry = &mut spec["schemaRegistry"];

@@ -1,20 +1,34 @@
 use super::user::{User, assert_contains, contains_phrase, suggested_command};
 use crate::support::{Cluster, Scenario, accept, proxy::ApiProxy, until};
 
-/// Installs the chart's roles, and its admission policies for one namespace. The policy on status updates is skipped,
-/// because the test's operator runs as an administrator instead of the chart's service account.
+/// Installs the chart's roles, and its admission policies for one namespace. The policy on status
+/// updates is skipped, because the test's operator runs as an administrator instead of the chart's
+/// service account.
 async fn install_roles_and_policies(namespace: &str) {
     let cluster = Cluster::shared().await;
     let chart = concat!(env!("CARGO_MANIFEST_DIR"), "/charts/redrive");
     let one_namespace = format!("watchNamespaces={{{namespace}}}");
-    for (value, kind) in
-        [("policies.enabled=false", "kind: ClusterRole"), (&one_namespace, "kind: ValidatingAdmissionPolicy")]
-    {
+    for (value, kind) in [
+        ("policies.enabled=false", "kind: ClusterRole"),
+        (&one_namespace, "kind: ValidatingAdmissionPolicy"),
+    ] {
         let values = format!("image.repository=redrive,{value}");
-        let yaml = cluster.helm(&["template", "kr", chart, "-s", "templates/policies.yaml", "--set", &values]).await;
+        let yaml = cluster
+            .helm(&[
+                "template",
+                "kr",
+                chart,
+                "-s",
+                "templates/policies.yaml",
+                "--set",
+                &values,
+            ])
+            .await;
         let yaml = yaml.expect("the chart renders");
-        let objects: Vec<_> =
-            yaml.split("\n---").filter(|object| object.contains(kind) && !object.contains("-status\n")).collect();
+        let objects: Vec<_> = yaml
+            .split("\n---")
+            .filter(|object| object.contains(kind) && !object.contains("-status\n"))
+            .collect();
         cluster
             .kubectl_with_stdin(&["apply", "-f", "-"], &objects.join("\n---"))
             .await
@@ -27,12 +41,28 @@ async fn roles_limit_commands_and_denials_name_the_missing_role() {
     install_roles_and_policies("kr-roles").await;
     let scenario = Scenario::with_one_partition("kr-roles", 3).await;
     let user = User::in_namespace("kr-roles").await;
-    let bind = "kubectl create rolebinding $role --clusterrole kr-redrive-$role --user $role --group ${role}s";
-    user.shell(&format!("for role in viewer previewer replayer; do {bind}; done"), 0).await;
+    let bind = "kubectl create rolebinding $role --clusterrole kr-redrive-$role --user $role \
+                --group ${role}s";
+    user.shell(
+        &format!("for role in viewer previewer replayer; do {bind}; done"),
+        0,
+    )
+    .await;
     let can_replay = |output: &String| contains_phrase(output, "replay messages ok");
-    until("the role bindings to take effect", || user.run("check --as replayer", 0), can_replay).await;
-    user.expect_output("--as nobody", 1, &["not allowed to list"]).await;
-    user.expect_output("check --as viewer", 0, &["CRDs ok", "see queues ok", "read messages no"]).await;
+    until(
+        "the role bindings to take effect",
+        || user.run("check --as replayer", 0),
+        can_replay,
+    )
+    .await;
+    user.expect_output("--as nobody", 1, &["not allowed to list"])
+        .await;
+    user.expect_output(
+        "check --as viewer",
+        0,
+        &["CRDs ok", "see queues ok", "read messages no"],
+    )
+    .await;
     user.expect_output(
         "show kr-roles --as x --as-group viewers",
         0,
@@ -45,13 +75,29 @@ async fn roles_limit_commands_and_denials_name_the_missing_role() {
         &["Ask for the role redrive-previewer in namespace kr-roles."],
     )
     .await;
-    user.expect_output("messages kr-roles --as previewer", 0, &["k2 v2"]).await;
-    let unsearched = ["kr-roles: Could not be searched.", "redrive-previewer", "the search was incomplete"];
-    user.expect_output("find k2 --as viewer", 1, &unsearched).await;
-    let denied = user.run_on_terminal("replay kr-roles --as previewer").wait_for_exit(1).await;
-    assert!(contains_phrase(&denied, "Ask for the role redrive-replayer") && !denied.contains("[y/N]"));
+    user.expect_output("messages kr-roles --as previewer", 0, &["k2 v2"])
+        .await;
+    let unsearched = [
+        "kr-roles: Could not be searched.",
+        "redrive-previewer",
+        "the search was incomplete",
+    ];
+    user.expect_output("find k2 --as viewer", 1, &unsearched)
+        .await;
+    let denied = user
+        .run_on_terminal("replay kr-roles --as previewer")
+        .wait_for_exit(1)
+        .await;
+    assert!(
+        contains_phrase(&denied, "Ask for the role redrive-replayer") && !denied.contains("[y/N]")
+    );
     let preview = user.run("preview kr-roles --as previewer", 0).await;
-    user.expect_output(suggested_command(&preview, "start"), 1, &["redrive-replayer"]).await;
+    user.expect_output(
+        suggested_command(&preview, "start"),
+        1,
+        &["redrive-replayer"],
+    )
+    .await;
     scenario.start_consumer(accept()).await;
     user.expect_output(
         &suggested_command(&preview, "start").replace("previewer", "replayer"),
@@ -61,7 +107,8 @@ async fn roles_limit_commands_and_denials_name_the_missing_role() {
     .await;
 }
 
-/// Writes a second kubeconfig whose user authenticates through an exec plugin that prints the file `credential`.
+/// Writes a second kubeconfig whose user authenticates through an exec plugin that prints the file
+/// `credential`.
 const WRITE_EXEC_KUBECONFIG: &str = r#"
 kubectl create rolebinding ana --clusterrole cluster-admin --serviceaccount kr-login:ana
 cluster=$(kubectl config view -o 'jsonpath={.clusters[0].name}')
@@ -82,12 +129,17 @@ async fn watch_survives_expired_credentials_and_a_hung_connection() {
     let cluster = Cluster::shared().await;
     let proxy = ApiProxy::start(cluster.port());
     user.write("first", &cluster.kubeconfig_for_port(proxy.port));
-    user.shell(&[CREATE_ACCOUNT, WRITE_EXEC_KUBECONFIG].concat(), 0).await;
-    user.expect_output("check --kubeconfig first:second --context ana", 0, &["kr-login:ana in namespace kr-login"])
+    user.shell(&[CREATE_ACCOUNT, WRITE_EXEC_KUBECONFIG].concat(), 0)
         .await;
+    user.expect_output(
+        "check --kubeconfig first:second --context ana",
+        0,
+        &["kr-login:ana in namespace kr-login"],
+    )
+    .await;
 
-    let replay =
-        "KUBECONFIG=first:absent:second exec kubectl redrive --context ana replay kr-login -y --step-timeout 10m";
+    let replay = "KUBECONFIG=first:absent:second exec kubectl redrive --context ana replay \
+                  kr-login -y --step-timeout 10m";
     let mut terminal = user.on_terminal(replay);
     terminal.wait_for("10 of 12 sent").await;
     terminal.wait_for("--context ana").await;

@@ -1,11 +1,13 @@
-//! Incidents on a service with live traffic, resolved in a terminal by answering questions, without any flag.
+//! Incidents on a service with live traffic, resolved in a terminal by answering questions, without
+//! any flag.
 
 use super::user::{CTRL_C, Terminal, User, assert_contains, contains_phrase, suggested_command};
 use crate::support::{GroupScenario, Python, until};
 use serde_json::json;
 use std::collections::BTreeSet;
 
-/// The orders that billing_service.py produces at once, and those among them with a malformed amount.
+/// The orders that billing_service.py produces at once, and those among them with a malformed
+/// amount.
 const BACKLOG: usize = 600;
 const POISON: [usize; 4] = [260, 311, 402, 475];
 /// A healthy order whose replay times out.
@@ -22,25 +24,38 @@ impl Billing {
     async fn start(name: &str, kind: &str, bugs: [&str; 2]) -> Self {
         let scenario = GroupScenario::start(name).await;
         if kind == "share" {
-            scenario.base.apply_dlq(json!({"groupConfig": {"share.isolation.level": "read_committed"}})).await;
+            scenario
+                .base
+                .apply_dlq(json!({"groupConfig": {"share.isolation.level": "read_committed"}}))
+                .await;
             scenario.base.until_dlq("Ready", "True").await;
         } else {
             scenario.apply_queue(json!({})).await;
         }
         let arguments = [&scenario.base.kafka.direct(), name, kind, bugs[0], bugs[1]];
         let service = Python::start("confluent-kafka", "billing_service.py", &arguments);
-        let billing = Self { scenario, service, user: User::in_namespace(name).await };
+        let billing = Self {
+            scenario,
+            service,
+            user: User::in_namespace(name).await,
+        };
 
-        let failed = async || &billing.unprocessed() - &BTreeSet::from_iter(billing.orders("failed "));
+        let failed =
+            async || &billing.unprocessed() - &BTreeSet::from_iter(billing.orders("failed "));
         until("the first orders", failed, BTreeSet::is_empty).await;
         billing
     }
 
     fn orders(&self, prefix: &str) -> Vec<usize> {
-        self.service.lines(prefix).iter().flat_map(|id| id.parse()).collect()
+        self.service
+            .lines(prefix)
+            .iter()
+            .flat_map(|id| id.parse())
+            .collect()
     }
 
-    /// Returns the orders of the backlog that the service has not processed, and asserts that it processed none twice.
+    /// Returns the orders of the backlog that the service has not processed, and asserts that it
+    /// processed none twice.
     fn unprocessed(&self) -> BTreeSet<usize> {
         let mut processed = BTreeSet::new();
         for order in self.orders("processed ") {
@@ -50,18 +65,27 @@ impl Billing {
     }
 
     fn fix(&self, bug: &str) {
-        std::fs::write(self.service.path(&format!("fixed-{bug}")), "").expect("the fix is deployed");
+        std::fs::write(self.service.path(&format!("fixed-{bug}")), "")
+            .expect("the fix is deployed");
     }
 
     async fn until_why(&self, expected: &str) -> String {
         let why = format!("why {}", self.scenario.group);
-        until(expected, || self.user.run(&why, 0), |output| contains_phrase(output, expected)).await
+        until(
+            expected,
+            || self.user.run(&why, 0),
+            |output| contains_phrase(output, expected),
+        )
+        .await
     }
 
-    /// On a busy machine, the plugin gives up on the causes and asks its plain question. The user then tries again.
+    /// On a busy machine, the plugin gives up on the causes and asks its plain question. The user
+    /// then tries again.
     async fn replay(&self, answer: &str) -> Terminal {
         for _ in 0..10 {
-            let mut terminal = self.user.run_on_terminal(&format!("replay {}", self.scenario.group));
+            let mut terminal = self
+                .user
+                .run_on_terminal(&format!("replay {}", self.scenario.group));
             let screen = terminal.wait_for("? [y/N").await;
             if !contains_phrase(&screen, "Could not find the causes. It took too long.") {
                 assert_contains(&screen, &["Send all, or which causes? [y/N/1,2"]);
@@ -84,7 +108,14 @@ async fn two_causes_take_three_commands(name: &str, kind: &str) {
     let why = billing.until_why("Looks fixed").await;
     let (fixed, broken) = why.split_once("\n2  ").expect("a second cause");
     assert_contains(fixed, &[r#"when .currency == "CHF" (0 of"#, "Looks fixed"]);
-    assert_contains(broken, &[r#"when .method == "voucher" (0 of"#, "Still failing", "Next: kubectl redrive replay"]);
+    assert_contains(
+        broken,
+        &[
+            r#"when .method == "voucher" (0 of"#,
+            "Still failing",
+            "Next: kubectl redrive replay",
+        ],
+    );
 
     let mut mistyped = billing.replay("7\n").await;
     mistyped.wait_for("Answer y, n, or numbers").await;
@@ -92,7 +123,10 @@ async fn two_causes_take_three_commands(name: &str, kind: &str) {
     mistyped.wait_for_exit(5).await;
 
     let mut first = billing.replay("1\n").await;
-    assert_contains(&first.wait_for("? [y/N]").await, &["of these also match cause 2, and stay open."]);
+    assert_contains(
+        &first.wait_for("? [y/N]").await,
+        &["of these also match cause 2, and stay open."],
+    );
     first.press("y\n");
     let first = first.wait_for_exit(0).await;
 
@@ -124,15 +158,33 @@ async fn poison_takes_two_commands(name: &str, kind: &str) -> String {
     replay.wait_for("unless over 5% fail? [y/N]").await;
     replay.press("y\n");
     let screen = replay.wait_for_exit(0).await;
-    assert_contains(&screen, &["processed, 5 failed again.", "4 have", ".amount"]);
-    assert_eq!(billing.unprocessed(), POISON.into_iter().chain([UNLUCKY]).collect());
+    assert_contains(
+        &screen,
+        &["processed, 5 failed again.", "4 have", ".amount"],
+    );
+    assert_eq!(
+        billing.unprocessed(),
+        POISON.into_iter().chain([UNLUCKY]).collect()
+    );
     let why = billing.user.run(&format!("why {name} --returned"), 0).await;
     assert!(!why.contains("Looks fixed"), "{why}");
 
     // The command is wider than the screen.
-    let dismiss = format!("{} --yes", suggested_command(&replay.raw_output(), "dismiss"));
-    billing.user.expect_output(&dismiss, 0, &["4 of 4 dismissed."]).await;
-    assert_eq!(billing.user.json(&format!("messages {name} --contains 12,50"), 0).await["matching"], 0);
+    let dismiss = format!(
+        "{} --yes",
+        suggested_command(&replay.raw_output(), "dismiss")
+    );
+    billing
+        .user
+        .expect_output(&dismiss, 0, &["4 of 4 dismissed."])
+        .await;
+    assert_eq!(
+        billing
+            .user
+            .json(&format!("messages {name} --contains 12,50"), 0)
+            .await["matching"],
+        0
+    );
     screen
 }
 
@@ -144,7 +196,13 @@ async fn poison_in_a_share_group_takes_two_commands() {
 #[tokio::test]
 async fn poison_in_a_consumer_group_takes_two_commands() {
     let screen = poison_takes_two_commands("kr-four-group", "consumer").await;
-    assert_contains(&screen, &["with a different error:", r#"kr-four-group-0@130 NumberFormatException: "12,50""#]);
+    assert_contains(
+        &screen,
+        &[
+            "with a different error:",
+            r#"kr-four-group-0@130 NumberFormatException: "12,50""#,
+        ],
+    );
 }
 
 #[tokio::test]
@@ -153,16 +211,26 @@ async fn orders_that_hit_a_second_bug_are_not_offered_for_dismissal() {
     billing.fix("rates");
     billing.until_why("Looks fixed").await;
 
-    let mut replay = billing.user.run_on_terminal("replay kr-second --error-contains CHF");
+    let mut replay = billing
+        .user
+        .run_on_terminal("replay kr-second --error-contains CHF");
     replay.wait_for("[y/N]").await;
     replay.press("y\n");
     replay.wait_for("fail? [y/N]").await;
     replay.press("\n");
-    assert_contains(&replay.wait_for_exit(2).await, &["with a different error", r#".method == "voucher", like"#]);
+    assert_contains(
+        &replay.wait_for_exit(2).await,
+        &["with a different error", r#".method == "voucher", like"#],
+    );
 
-    let rest = billing.user.run("rest kr-second --skip-returned --tolerate 50% --yes", 0).await;
+    let rest = billing
+        .user
+        .run("rest kr-second --skip-returned --tolerate 50% --yes", 0)
+        .await;
     assert!(
-        !rest.contains("dismiss") && !rest.contains("voucher") && !replay.raw_output().contains("dismiss"),
+        !rest.contains("dismiss")
+            && !rest.contains("voucher")
+            && !replay.raw_output().contains("dismiss"),
         "{rest}"
     );
 }

@@ -1,4 +1,5 @@
-//! The plugin connects wherever kubectl does. Each case runs both on the same kubeconfig, environment and flags.
+//! The plugin connects wherever kubectl does. Each case runs both on the same kubeconfig,
+//! environment and flags.
 
 use super::user::{CTRL_C, User, assert_contains};
 use crate::support::apply::merge_patch;
@@ -20,7 +21,10 @@ struct HttpProxy {
 impl HttpProxy {
     async fn start(target: u16) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let proxy = Self { address: listener.local_addr().expect("its address").to_string(), tunnels: Arc::default() };
+        let proxy = Self {
+            address: listener.local_addr().expect("its address").to_string(),
+            tunnels: Arc::default(),
+        };
         let tunnels = proxy.tunnels.clone();
         tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
@@ -42,7 +46,9 @@ async fn tunnel(client: TcpStream, target: u16) -> std::io::Result<()> {
     while client.read_line(&mut line).await? > "\r\n".len() {}
     let mut server = TcpStream::connect(("127.0.0.1", target)).await?;
     client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await?;
-    tokio::io::copy_bidirectional(&mut client, &mut server).await.map(drop)
+    tokio::io::copy_bidirectional(&mut client, &mut server)
+        .await
+        .map(drop)
 }
 
 /// Starts an OpenID provider that exchanges any refresh token for `id_token`, and returns its URL.
@@ -50,16 +56,23 @@ async fn start_issuer(id_token: String) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let url = format!("http://{}", listener.local_addr().expect("its address"));
     let discovery = json!({"token_endpoint": format!("{url}/token")}).to_string();
-    let tokens = json!({"access_token": "a", "token_type": "Bearer", "id_token": id_token}).to_string();
+    let tokens =
+        json!({"access_token": "a", "token_type": "Bearer", "id_token": id_token}).to_string();
     let app = axum::Router::new()
-        .route("/.well-known/openid-configuration", get(|| async { discovery }))
-        .route("/token", post(|| async { ([("content-type", "application/json")], tokens) }));
+        .route(
+            "/.well-known/openid-configuration",
+            get(|| async { discovery }),
+        )
+        .route(
+            "/token",
+            post(|| async { ([("content-type", "application/json")], tokens) }),
+        );
     tokio::spawn(async move { axum::serve(listener, app).await.expect("the issuer runs") });
     url
 }
 
-/// Terminates TLS for a plain `kubectl proxy` with a self-signed CA certificate, which rustls rejects as a server's own.
-/// Returns the port and the certificate.
+/// Terminates TLS for a plain `kubectl proxy` with a self-signed CA certificate, which rustls
+/// rejects as a server's own. Returns the port and the certificate.
 async fn start_gateway(target: u16) -> (u16, String) {
     let mut params = rcgen::CertificateParams::new(vec!["127.0.0.1".into()]).expect("parameters");
     params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
@@ -71,8 +84,12 @@ async fn start_gateway(target: u16) -> (u16, String) {
     tokio::spawn(async move {
         loop {
             let (mut client, _) = axum::serve::Listener::accept(&mut listener).await;
-            let mut server = TcpStream::connect(("127.0.0.1", target)).await.expect("kubectl proxy listens");
-            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut server).await });
+            let mut server = TcpStream::connect(("127.0.0.1", target))
+                .await
+                .expect("kubectl proxy listens");
+            tokio::spawn(
+                async move { tokio::io::copy_bidirectional(&mut client, &mut server).await },
+            );
         }
     });
     (port, certificate)
@@ -90,25 +107,60 @@ struct Case {
 
 fn case(environment: &str, cluster: &Value, flags: &str) -> Case {
     let (environment, flags) = (environment.into(), flags.into());
-    Case { environment, cluster: cluster.clone(), user: Value::Null, flags, succeeds: true, is_proxied: false }
+    Case {
+        environment,
+        cluster: cluster.clone(),
+        user: Value::Null,
+        flags,
+        succeeds: true,
+        is_proxied: false,
+    }
 }
 
 fn login(user: Value) -> Case {
-    Case { user, ..case("", &json!({}), "") }
+    Case {
+        user,
+        ..case("", &json!({}), "")
+    }
 }
 
 fn proxy_cases(proxy: &str, port: u16) -> Vec<Case> {
     let loopback = json!({});
-    // Go never uses a proxy from the environment for loopback. This address is not loopback, but Linux connects it there.
-    let remote = json!({"server": format!("https://0.0.0.0:{port}"), "tls-server-name": "localhost"});
-    let proxied = |case| Case { is_proxied: true, ..case };
+    // Go never uses a proxy from the environment for loopback. This address is not loopback, but
+    // Linux connects it there.
+    let remote =
+        json!({"server": format!("https://0.0.0.0:{port}"), "tls-server-name": "localhost"});
+    let proxied = |case| Case {
+        is_proxied: true,
+        ..case
+    };
     vec![
         case(&format!("HTTPS_PROXY=http://{proxy}"), &loopback, ""),
-        case(&format!("HTTPS_PROXY=http://{proxy} NO_PROXY=0.0.0.0"), &remote, ""),
-        case(&format!("https_proxy=http://{proxy} no_proxy='.example, 0.0.0.0/8,'"), &remote, ""),
-        proxied(case(&format!("HTTPS_PROXY=http://{proxy} NO_PROXY=127.0.0.1,"), &remote, "")),
-        proxied(case(&format!("HTTPS_PROXY={proxy} NO_PROXY=0.0.0.0:1"), &remote, "")),
-        proxied(case("NO_PROXY=127.0.0.1", &json!({"proxy-url": format!("http://{proxy}")}), "")),
+        case(
+            &format!("HTTPS_PROXY=http://{proxy} NO_PROXY=0.0.0.0"),
+            &remote,
+            "",
+        ),
+        case(
+            &format!("https_proxy=http://{proxy} no_proxy='.example, 0.0.0.0/8,'"),
+            &remote,
+            "",
+        ),
+        proxied(case(
+            &format!("HTTPS_PROXY=http://{proxy} NO_PROXY=127.0.0.1,"),
+            &remote,
+            "",
+        )),
+        proxied(case(
+            &format!("HTTPS_PROXY={proxy} NO_PROXY=0.0.0.0:1"),
+            &remote,
+            "",
+        )),
+        proxied(case(
+            "NO_PROXY=127.0.0.1",
+            &json!({"proxy-url": format!("http://{proxy}")}),
+            "",
+        )),
     ]
 }
 
@@ -116,27 +168,43 @@ fn flag_cases(port: u16, token: &str) -> Vec<Case> {
     let plain = json!({});
     let untrusted = json!({"certificate-authority-data": null});
     let server = format!("https://127.0.0.1:{port}");
-    let fails = |case| Case { succeeds: false, ..case };
+    let fails = |case| Case {
+        succeeds: false,
+        ..case
+    };
     vec![
         case("", &plain, "--request-timeout 20s"),
-        case("", &json!({"server": "https://127.0.0.1:1"}), &format!("-s {server}")),
+        case(
+            "",
+            &json!({"server": "https://127.0.0.1:1"}),
+            &format!("-s {server}"),
+        ),
         fails(case("", &plain, "--server https://127.0.0.1:1")),
         fails(case("", &untrusted, "")),
         case("", &untrusted, "--insecure-skip-tls-verify"),
         case("", &untrusted, "--certificate-authority ca.crt"),
-        Case { user: json!({"token": "wrong"}), ..case("", &plain, &format!("--token {token}")) },
-        fails(Case { user: json!({"token": token}), ..case("", &plain, "--token wrong") }),
+        Case {
+            user: json!({"token": "wrong"}),
+            ..case("", &plain, &format!("--token {token}"))
+        },
+        fails(Case {
+            user: json!({"token": token}),
+            ..case("", &plain, "--token wrong")
+        }),
         fails(case("", &plain, "--as nobody --as-uid 1")),
         fails(case("", &plain, "--user nobody")),
         case(
             "KUBECONFIG=absent",
             &plain,
-            &format!("--server {server} --token {token} --certificate-authority ca.crt -n kr-connect"),
+            &format!(
+                "--server {server} --token {token} --certificate-authority ca.crt -n kr-connect"
+            ),
         ),
     ]
 }
 
-/// Issues a certificate without extensions, as MicroK8s does. OpenSSL 3.2 and later make it version 3 all the same.
+/// Issues a certificate without extensions, as MicroK8s does. OpenSSL 3.2 and later make it version
+/// 3 all the same.
 const VERSION_1_CERTIFICATE: &str = "
 openssl req -new -newkey rsa:2048 -nodes -keyout v1.key -subj /O=system:masters/CN=v1 |
   openssl x509 -req -CA ca.crt -CAkey ca.key -set_serial 1 -days 1 -out v1.crt";
@@ -146,7 +214,11 @@ async fn login_cases(user: &User, token: &str) -> Vec<Case> {
     let read = |name| std::fs::read_to_string(user.path(name)).expect("the file was copied");
     let credential = |name: &str, status: Value| {
         let api_version = "client.authentication.k8s.io/v1";
-        user.write(name, &json!({"apiVersion": api_version, "kind": "ExecCredential", "status": status}).to_string());
+        user.write(
+            name,
+            &json!({"apiVersion": api_version, "kind": "ExecCredential", "status": status})
+                .to_string(),
+        );
         json!({"exec": {"apiVersion": api_version, "interactiveMode": "Never", "command": "cat", "args": [name]}})
     };
     let oidc = json!({
@@ -156,17 +228,32 @@ async fn login_cases(user: &User, token: &str) -> Vec<Case> {
     user.write("token", &format!("{token}\r\n"));
     vec![
         login(json!({"tokenFile": "token"})),
-        Case { succeeds: false, ..login(json!({"token": format!("{token}\n")})) },
-        Case { succeeds: false, ..login(credential("exec-line-break", json!({"token": format!("{token}\n")}))) },
+        Case {
+            succeeds: false,
+            ..login(json!({"token": format!("{token}\n")}))
+        },
+        Case {
+            succeeds: false,
+            ..login(credential(
+                "exec-line-break",
+                json!({"token": format!("{token}\n")}),
+            ))
+        },
         login(json!({"client-certificate": "v1.crt", "client-key": "v1.key"})),
         login(json!({"auth-provider": {"name": "oidc", "config": oidc}})),
         login(credential(
             "exec-certificate",
             json!({"clientCertificateData": read("admin.crt"), "clientKeyData": read("admin.key")}),
         )),
-        login(credential("exec-v1", json!({"clientCertificateData": read("v1.crt"), "clientKeyData": read("v1.key")}))),
+        login(credential(
+            "exec-v1",
+            json!({"clientCertificateData": read("v1.crt"), "clientKeyData": read("v1.key")}),
+        )),
         // This one is renewed for every request.
-        login(credential("exec-expired", json!({"token": token, "expirationTimestamp": "2020-01-01T00:00:00Z"}))),
+        login(credential(
+            "exec-expired",
+            json!({"token": token, "expirationTimestamp": "2020-01-01T00:00:00Z"}),
+        )),
     ]
 }
 
@@ -177,12 +264,21 @@ async fn plugin_and_kubectl_have_the_same_outcome() {
     let user = User::in_namespace("kr-connect").await;
     let set_up = format!(
         "cp '{}'/{{ca,admin}}.{{crt,key}} .; kubectl create serviceaccount ana
-         kubectl create clusterrolebinding kr-connect --clusterrole cluster-admin --serviceaccount kr-connect:ana",
+         kubectl create clusterrolebinding kr-connect --clusterrole cluster-admin --serviceaccount \
+         kr-connect:ana",
         cluster.dir().display()
     );
     user.shell(&set_up, 0).await;
-    let token = user.shell("kubectl create token ana", 0).await.trim().to_owned();
-    let base: Value = user.shell("kubectl config view --raw --minify -o json", 0).await.parse().expect("JSON");
+    let token = user
+        .shell("kubectl create token ana", 0)
+        .await
+        .trim()
+        .to_owned();
+    let base: Value = user
+        .shell("kubectl config view --raw --minify -o json", 0)
+        .await
+        .parse()
+        .expect("JSON");
     let proxy = HttpProxy::start(cluster.port()).await;
     let plain_port = crate::support::free_port();
     let plain_proxy = user.on_terminal(&format!("exec kubectl proxy --port {plain_port}"));
@@ -196,9 +292,18 @@ async fn plugin_and_kubectl_have_the_same_outcome() {
     cases.extend(flag_cases(cluster.port(), &token));
     cases.extend(login_cases(&user, &token).await);
     cases.push(case("", &gateway, ""));
-    for Case { environment, cluster, user: login, flags, succeeds, is_proxied } in cases {
+    for Case {
+        environment,
+        cluster,
+        user: login,
+        flags,
+        succeeds,
+        is_proxied,
+    } in cases
+    {
         let mut config = base.clone();
-        config["clusters"][0]["cluster"] = merge_patch(&base["clusters"][0]["cluster"], cluster.clone());
+        config["clusters"][0]["cluster"] =
+            merge_patch(&base["clusters"][0]["cluster"], cluster.clone());
         if !login.is_null() {
             config["users"][0]["user"] = login.clone();
         }
@@ -207,9 +312,14 @@ async fn plugin_and_kubectl_have_the_same_outcome() {
             user.write("case.json", &config.to_string());
             let script = format!("KUBECONFIG=case.json {environment} kubectl {command} {flags}");
             let output = user.shell(&script, i32::from(!succeeds)).await;
-            assert_eq!(proxy.was_used(), is_proxied, "{script} with {cluster} and {login}");
             assert_eq!(
-                output.contains("kr-connect namespace") || output.contains("in namespace kr-connect"),
+                proxy.was_used(),
+                is_proxied,
+                "{script} with {cluster} and {login}"
+            );
+            assert_eq!(
+                output.contains("kr-connect namespace")
+                    || output.contains("in namespace kr-connect"),
                 succeeds,
                 "{output}"
             );
@@ -223,13 +333,28 @@ async fn plugin_and_kubectl_have_the_same_outcome() {
 async fn proxy_is_private_and_ends_with_the_plugin() {
     Cluster::shared().await.create_namespace("kr-proxy").await;
     let user = User::in_namespace("kr-proxy").await;
-    let dashboard =
-        user.on_terminal("mkdir t; echo $$ >pid; TMPDIR=$PWD/t HTTPS_PROXY=127.0.0.1:1 exec kubectl redrive dashboard");
+    let dashboard = user.on_terminal(
+        "mkdir t; echo $$ >pid; TMPDIR=$PWD/t HTTPS_PROXY=127.0.0.1:1 exec kubectl redrive \
+         dashboard",
+    );
     dashboard.wait_for("The dashboard acts as admin").await;
-    assert_eq!(user.shell("stat -c %a t/*; test -S t/*/proxy", 0).await, "700\n");
+    assert_eq!(
+        user.shell("stat -c %a t/*; test -S t/*/proxy", 0).await,
+        "700\n"
+    );
     user.shell("kill -KILL $(cat pid)", 0).await;
-    let left = || user.shell("ls t; grep -las \"$PWD/t/redrive-[0-9a-f]\" /proc/[0-9]*/cmdline || true", 0);
-    until("the proxy and its socket to be gone", left, String::is_empty).await;
+    let left = || {
+        user.shell(
+            "ls t; grep -las \"$PWD/t/redrive-[0-9a-f]\" /proc/[0-9]*/cmdline || true",
+            0,
+        )
+    };
+    until(
+        "the proxy and its socket to be gone",
+        left,
+        String::is_empty,
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -237,6 +362,11 @@ async fn request_timeout_limits_the_wait() {
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let user = User::without_cluster();
     let server = silent.local_addr().expect("its address");
-    let output = user.run(&format!("--server http://{server} --request-timeout 200ms"), 1).await;
+    let output = user
+        .run(
+            &format!("--server http://{server} --request-timeout 200ms"),
+            1,
+        )
+        .await;
     assert_contains(&output, &["timed out"]);
 }

@@ -15,7 +15,10 @@ async fn queue_with(name: &str, dlq: Value, records: &[Value]) -> (Scenario, Use
     let scenario = Scenario::start(name).await;
     scenario.apply_dlq(dlq).await;
     scenario.until_dlq("Ready", "True").await;
-    scenario.clients.request("produce", json!({"topic": name, "records": records})).await;
+    scenario
+        .clients
+        .request("produce", json!({"topic": name, "records": records}))
+        .await;
     scenario.reject_until(records.len()).await;
     (scenario, User::in_namespace(name).await)
 }
@@ -23,7 +26,9 @@ async fn queue_with(name: &str, dlq: Value, records: &[Value]) -> (Scenario, Use
 async fn source_offsets(user: &User, args: &str) -> Vec<i64> {
     let output = user.json(&format!("messages {args}"), 0).await;
     let items = output["items"].as_array().expect("a list").iter();
-    let mut offsets: Vec<_> = items.map(|item| item["source"]["offset"].as_i64().expect("an offset")).collect();
+    let mut offsets: Vec<_> = items
+        .map(|item| item["source"]["offset"].as_i64().expect("an offset"))
+        .collect();
     offsets.sort();
     offsets
 }
@@ -44,20 +49,43 @@ async fn lists_replays_and_dismissals_select_alike() {
         (r#"--contains '"iban": null' --contains eur"#, 1),
         ("--key 0x00000000000003e8 --header id=0x00ff", 4),
     ] {
-        assert_eq!(source_offsets(&user, &format!("where {flags}")).await, [expected], "{flags}");
+        assert_eq!(
+            source_offsets(&user, &format!("where {flags}")).await,
+            [expected],
+            "{flags}"
+        );
     }
     let report = &user.json(&format!("messages where {cause}"), 0).await["filters"];
-    assert_eq!([&report["failed"]["messages"], &report["undecodable"]["messages"]], [1, 1]);
+    assert_eq!(
+        [
+            &report["failed"]["messages"],
+            &report["undecodable"]["messages"]
+        ],
+        [1, 1]
+    );
 
     scenario.start_consumer(accept()).await;
-    let notes = ["1 message does not match because the value cannot be decoded", "because the filter failed"];
-    user.expect_output(&format!("replay where {cause} --yes"), 0, &notes).await;
-    user.expect_output("dismiss where --where '.payment.iban == null' --contains total --yes", 0, &notes[..1]).await;
+    let notes = [
+        "1 message does not match because the value cannot be decoded",
+        "because the filter failed",
+    ];
+    user.expect_output(&format!("replay where {cause} --yes"), 0, &notes)
+        .await;
+    user.expect_output(
+        "dismiss where --where '.payment.iban == null' --contains total --yes",
+        0,
+        &notes[..1],
+    )
+    .await;
     assert_eq!(source_offsets(&user, "where").await, [2, 3]);
 
     let page = include_str!("../../docs/reference/filters.md").replace(" billing ", " where ");
     for command in code_blocks(&page, "sh").flat_map(str::lines) {
-        let confirmation = if command.contains(" messages ") { "" } else { "--yes" };
+        let confirmation = if command.contains(" messages ") {
+            ""
+        } else {
+            "--yes"
+        };
         user.shell(&format!("{command} {confirmation}"), 0).await;
     }
     assert_eq!(source_offsets(&user, "where").await, [0_i64; 0]);
@@ -65,23 +93,50 @@ async fn lists_replays_and_dismissals_select_alike() {
 
 #[tokio::test]
 async fn mistakes_are_reported_without_payload_data_in_a_status() {
-    let record = json!({"value": base64(r#"{"byCustomer": {"meier": {"iban": 1}}, "orderId": 7}"#)});
+    let record =
+        json!({"value": base64(r#"{"byCustomer": {"meier": {"iban": 1}}, "orderId": 7}"#)});
     let (scenario, user) = queue_with("where-typo", json!({}), &[record]).await;
-    let nearest = "No scanned message has .iban (the nearest that exists is .byCustomer.meier.iban).";
+    let nearest =
+        "No scanned message has .iban (the nearest that exists is .byCustomer.meier.iban).";
     for command in ["messages", "preview"] {
-        user.expect_output(&format!("{command} where-typo --where '.iban == null'"), 0, &[nearest]).await;
+        user.expect_output(
+            &format!("{command} where-typo --where '.iban == null'"),
+            0,
+            &[nearest],
+        )
+        .await;
     }
 
-    scenario.create_replay("typos", json!({"selection": {"where": [".iban == null and .order_id == null"]}})).await;
+    scenario
+        .create_replay(
+            "typos",
+            json!({"selection": {"where": [".iban == null and .order_id == null"]}}),
+        )
+        .await;
     let preview = scenario.until_previewed("typos").await;
     let missing = json!([{"path": ".iban"}, {"path": ".order_id", "nearest": ".orderId"}]);
-    assert_eq!(json!(preview.filters.expect("a report").missing_paths), missing);
-    assert!(!json!(scenario.replay("typos").await.status).to_string().contains("meier"));
+    assert_eq!(
+        json!(preview.filters.expect("a report").missing_paths),
+        missing
+    );
+    assert!(
+        !json!(scenario.replay("typos").await.status)
+            .to_string()
+            .contains("meier")
+    );
 
-    scenario.create_replay("invalid", json!({"selection": {"where": [".name = 'meier'"]}})).await;
+    scenario
+        .create_replay(
+            "invalid",
+            json!({"selection": {"where": [".name = 'meier'"]}}),
+        )
+        .await;
     let (reason, status) = scenario.until_finished("invalid").await;
     assert_eq!(reason, "Blocked");
-    assert_contains(&message(&status), &["spec.selection.where[0]: single quotes"]);
+    assert_contains(
+        &message(&status),
+        &["spec.selection.where[0]: single quotes"],
+    );
     assert!(!json!(status).to_string().contains("meier"));
 }
 
@@ -91,14 +146,39 @@ async fn embedded_payload_is_filtered_and_its_missing_headers_are_reported() {
         let headers = [["ce_specversion".into(), base64("1.0")]];
         json!({"value": base64(&json!({"id": id}).to_string()), "partition": 0, "headers": headers})
     };
-    let (scenario, user) = queue_with("where-copy", json!({"copyRecords": true}), &[0, 1, 2].map(event)).await;
-    scenario.clients.request("deleteRecords", json!({"topic": "where-copy", "partition": 0, "before": 2})).await;
-    scenario.create_replay("ids", json!({"selection": {"where": [".id > 0"]}})).await;
+    let (scenario, user) = queue_with(
+        "where-copy",
+        json!({"copyRecords": true}),
+        &[0, 1, 2].map(event),
+    )
+    .await;
+    scenario
+        .clients
+        .request(
+            "deleteRecords",
+            json!({"topic": "where-copy", "partition": 0, "before": 2}),
+        )
+        .await;
+    scenario
+        .create_replay("ids", json!({"selection": {"where": [".id > 0"]}}))
+        .await;
     let preview = scenario.until_previewed("ids").await;
-    let warning = preview.problems.iter().find(|problem| problem.type_ == ProblemType::HeadersLost).expect("a warning");
+    let warning = preview
+        .problems
+        .iter()
+        .find(|problem| problem.type_ == ProblemType::HeadersLost)
+        .expect("a warning");
     assert_eq!((preview.messages, warning.messages), (2, 1));
     assert_contains(&warning.message, &["CloudEvents attributes"]);
 
-    let by_header = user.json("messages where-copy --where '$headers.ce_specversion == null'", 0).await;
-    assert_eq!((&by_header["items"], &by_header["unsearchable"]), (&json!([]), &json!(2)));
+    let by_header = user
+        .json(
+            "messages where-copy --where '$headers.ce_specversion == null'",
+            0,
+        )
+        .await;
+    assert_eq!(
+        (&by_header["items"], &by_header["unsearchable"]),
+        (&json!([]), &json!(2))
+    );
 }

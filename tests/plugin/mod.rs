@@ -1,4 +1,5 @@
-//! Tests `kubectl redrive` the way users run it: through kubectl, from a shell, with and without a terminal.
+//! Tests `kubectl redrive` the way users run it: through kubectl, from a shell, with and without a
+//! terminal.
 
 mod access;
 mod auto_replay;

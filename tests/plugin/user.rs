@@ -18,7 +18,9 @@ pub struct User {
 
 impl User {
     pub fn without_cluster() -> Self {
-        Self { home: tempfile::tempdir().expect("the home directory is created") }
+        Self {
+            home: tempfile::tempdir().expect("the home directory is created"),
+        }
     }
 
     /// Returns a cluster administrator whose context defaults to `namespace`.
@@ -29,7 +31,11 @@ impl User {
     pub async fn of_cluster(cluster: &Cluster, namespace: &str) -> Self {
         let user = Self::without_cluster();
         user.write("config", &cluster.kubeconfig_for_port(cluster.port()));
-        user.shell(&format!("kubectl config set-context --current --namespace {namespace}"), 0).await;
+        user.shell(
+            &format!("kubectl config set-context --current --namespace {namespace}"),
+            0,
+        )
+        .await;
         user
     }
 
@@ -41,10 +47,16 @@ impl User {
         fs::write(self.path(name), text).expect("the file is written");
     }
 
-    /// Builds a command that runs `script` in a new session, so that it does not inherit the test runner's terminal.
+    /// Builds a command that runs `script` in a new session, so that it does not inherit the test
+    /// runner's terminal.
     fn command(&self, setsid_flags: &str, script: &str) -> Command {
-        let target_dir = Path::new(env!("CARGO_BIN_EXE_redrive")).parent().expect("the binary is in a directory");
-        assert!(target_dir.join("kubectl-redrive").exists(), "the plugin is not built; run cargo test without -p");
+        let target_dir = Path::new(env!("CARGO_BIN_EXE_redrive"))
+            .parent()
+            .expect("the binary is in a directory");
+        assert!(
+            target_dir.join("kubectl-redrive").exists(),
+            "the plugin is not built; run cargo test without -p"
+        );
         let tools = support::cache("cluster").join("bin");
         let path = std::env::var("PATH").expect("PATH is set");
         let mut command = Command::new("setsid");
@@ -53,17 +65,34 @@ impl User {
             .current_dir(self.home.path())
             .kill_on_drop(true)
             .env_clear();
+        command.env(
+            "PATH",
+            format!(
+                "{}:{}:{}:{path}",
+                self.path("bin").display(),
+                target_dir.display(),
+                tools.display()
+            ),
+        );
         command
-            .env("PATH", format!("{}:{}:{}:{path}", self.path("bin").display(), target_dir.display(), tools.display()));
-        command.env("HOME", self.home.path()).env("KUBECONFIG", self.path("config")).env("TERM", "xterm");
+            .env("HOME", self.home.path())
+            .env("KUBECONFIG", self.path("config"))
+            .env("TERM", "xterm");
         command
     }
 
     /// Runs a script, checks its exit code, and returns its stdout followed by its stderr.
     pub async fn shell(&self, script: &str, code: i32) -> String {
-        let output = timeout(WAIT_TIMEOUT, self.command("-w", script).stdin(Stdio::null()).output()).await;
-        let output = output.unwrap_or_else(|_| panic!("timed out: {script}")).expect("the shell starts");
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("the output is UTF-8");
+        let output = timeout(
+            WAIT_TIMEOUT,
+            self.command("-w", script).stdin(Stdio::null()).output(),
+        )
+        .await;
+        let output = output
+            .unwrap_or_else(|_| panic!("timed out: {script}"))
+            .expect("the shell starts");
+        let text = String::from_utf8([output.stdout, output.stderr].concat())
+            .expect("the output is UTF-8");
         println!("$ {script}\n{text}");
         assert_eq!(output.status.code(), Some(code), "{script}");
         text
@@ -95,20 +124,41 @@ impl User {
         let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
         let pty = File::from(pty::openpt(flags).expect("the pty opens"));
         pty::unlockpt(&pty).expect("the pty is unlocked");
-        tcsetwinsize(&pty, Winsize { ws_row: 24, ws_col: 80, ws_xpixel: 0, ws_ypixel: 0 }).expect("the size is set");
+        tcsetwinsize(
+            &pty,
+            Winsize {
+                ws_row: 24,
+                ws_col: 80,
+                ws_xpixel: 0,
+                ws_ypixel: 0,
+            },
+        )
+        .expect("the size is set");
         let peer = || pty::ioctl_tiocgptpeer(&pty, flags).expect("the pty's peer opens");
-        let child =
-            self.command("-wc", script).stdin(peer()).stdout(peer()).stderr(peer()).spawn().expect("the shell starts");
+        let child = self
+            .command("-wc", script)
+            .stdin(peer())
+            .stdout(peer())
+            .stderr(peer())
+            .spawn()
+            .expect("the shell starts");
         let output = Arc::new(Mutex::new(Vec::new()));
         let mut source = pty.try_clone().expect("the pty is cloned");
         let sink = output.clone();
         let reader = std::thread::spawn(move || {
             let mut buffer = [0; 4096];
             while let Ok(length @ 1..) = source.read(&mut buffer) {
-                sink.lock().expect("the lock is not poisoned").extend(&buffer[..length]);
+                sink.lock()
+                    .expect("the lock is not poisoned")
+                    .extend(&buffer[..length]);
             }
         });
-        Terminal { pty, child, output, reader }
+        Terminal {
+            pty,
+            child,
+            output,
+            reader,
+        }
     }
 }
 
@@ -123,7 +173,9 @@ pub struct Terminal {
 
 impl Terminal {
     pub fn press(&self, keys: &str) {
-        (&self.pty).write_all(keys.as_bytes()).expect("the terminal accepts input");
+        (&self.pty)
+            .write_all(keys.as_bytes())
+            .expect("the terminal accepts input");
     }
 
     /// Returns everything that the program has written, including escape sequences.
@@ -134,7 +186,13 @@ impl Terminal {
     fn screen(&self) -> String {
         let mut parser = vt100::Parser::new(24, 80, 0);
         parser.process(self.raw_output().as_bytes());
-        parser.screen().rows(0, 80).collect::<Vec<_>>().join("\n").trim_end().into()
+        parser
+            .screen()
+            .rows(0, 80)
+            .collect::<Vec<_>>()
+            .join("\n")
+            .trim_end()
+            .into()
     }
 
     /// Returns the screen, with the lines that have scrolled off it.
@@ -146,7 +204,12 @@ impl Terminal {
 
     /// Waits until the screen contains `text`, and returns the screen.
     pub async fn wait_for(&self, text: &str) -> String {
-        until(text, || async { self.screen() }, |screen| contains_phrase(screen, text)).await
+        until(
+            text,
+            || async { self.screen() },
+            |screen| contains_phrase(screen, text),
+        )
+        .await
     }
 
     /// Waits for the program to exit, checks its exit code, and returns the screen.
@@ -161,26 +224,41 @@ impl Terminal {
         // The screen is included so that a timeout prints it.
         let poll = || async { (self.reader.is_finished(), self.screen()) };
         until("the program to exit", poll, |(has_exited, _)| *has_exited).await;
-        self.child.wait().await.expect("the exit status is available").code()
+        self.child
+            .wait()
+            .await
+            .expect("the exit status is available")
+            .code()
     }
 }
 
 /// Returns whether `text` contains `expected`, ignoring line wrapping and column alignment.
 pub fn contains_phrase(text: &str, expected: &str) -> bool {
-    text.split_whitespace().collect::<Vec<_>>().join(" ").contains(expected)
+    text.split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ")
+        .contains(expected)
 }
 
 #[track_caller]
 pub fn assert_contains(text: &str, expected: &[&str]) {
     for expected in expected {
-        assert!(contains_phrase(text, expected), "{expected:?} is not in:\n{text}");
+        assert!(
+            contains_phrase(text, expected),
+            "{expected:?} is not in:\n{text}"
+        );
     }
 }
 
-/// Finds the first printed `kubectl redrive` command with this subcommand, and returns its arguments.
+/// Finds the first printed `kubectl redrive` command with this subcommand, and returns its
+/// arguments.
 pub fn suggested_command<'t>(text: &'t str, subcommand: &str) -> &'t str {
-    let mut commands = text.lines().filter_map(|line| Some(line.split_once("kubectl redrive ")?.1));
-    commands.find(|args| args.starts_with(subcommand)).unwrap_or_else(|| panic!("no {subcommand} command in:\n{text}"))
+    let mut commands = text
+        .lines()
+        .filter_map(|line| Some(line.split_once("kubectl redrive ")?.1));
+    commands
+        .find(|args| args.starts_with(subcommand))
+        .unwrap_or_else(|| panic!("no {subcommand} command in:\n{text}"))
 }
 
 /// Returns the filters of the first cause in the output of `why -o wide`.

@@ -17,44 +17,78 @@ fn queries(scenario: &Scenario) -> Api<DLQQuery> {
 }
 
 async fn wait_until_finished(api: &Api<DLQQuery>, name: &str) -> DLQQuery {
-    let finished =
-        await_condition(api.clone(), name, |query: Option<&DLQQuery>| query.is_some_and(DLQQuery::is_finished));
-    let result = tokio::time::timeout(WAIT_TIMEOUT, finished).await.expect("the query finishes in time");
-    result.expect("the watch succeeds").expect("the query exists")
+    let finished = await_condition(api.clone(), name, |query: Option<&DLQQuery>| {
+        query.is_some_and(DLQQuery::is_finished)
+    });
+    let result = tokio::time::timeout(WAIT_TIMEOUT, finished)
+        .await
+        .expect("the query finishes in time");
+    result
+        .expect("the watch succeeds")
+        .expect("the query exists")
 }
 
 /// Creates the query, waits for it to finish, and deletes it.
 pub async fn round_trip(scenario: &Scenario, query: &DLQQuery) -> DLQQuery {
     let api = queries(scenario);
-    let name = api.create(&Default::default(), query).await.expect("the query is created").name_any();
+    let name = api
+        .create(&Default::default(), query)
+        .await
+        .expect("the query is created")
+        .name_any();
     let query = wait_until_finished(&api, &name).await;
-    api.delete(&name, &Default::default()).await.expect("the query is deleted");
+    api.delete(&name, &Default::default())
+        .await
+        .expect("the query is deleted");
     query
 }
 
-pub fn new_pager<Q: Question + DeserializeOwned>(scenario: &Scenario, question: Value) -> QueryPager<Q> {
-    QueryPager::new(&scenario.name, serde_json::from_value(question).expect("the question is valid"))
+pub fn new_pager<Q: Question + DeserializeOwned>(
+    scenario: &Scenario,
+    question: Value,
+) -> QueryPager<Q> {
+    QueryPager::new(
+        &scenario.name,
+        serde_json::from_value(question).expect("the question is valid"),
+    )
 }
 
 /// Runs queries until the pager has a complete result, and returns the pager.
-async fn run_pager<Q: Question + DeserializeOwned>(scenario: &Scenario, question: Value) -> QueryPager<Q> {
+async fn run_pager<Q: Question + DeserializeOwned>(
+    scenario: &Scenario,
+    question: Value,
+) -> QueryPager<Q> {
     let mut pager = new_pager(scenario, question);
     while let Some(query) = pager.next_query() {
-        pager.take(&round_trip(scenario, &query).await).expect("the query succeeds");
+        pager
+            .take(&round_trip(scenario, &query).await)
+            .expect("the query succeeds");
     }
     pager
 }
 
-pub async fn run_query<Q: Question + DeserializeOwned>(scenario: &Scenario, question: Value) -> Q::Answer {
-    run_pager::<Q>(scenario, question).await.answer.expect("the query has a result")
+pub async fn run_query<Q: Question + DeserializeOwned>(
+    scenario: &Scenario,
+    question: Value,
+) -> Q::Answer {
+    run_pager::<Q>(scenario, question)
+        .await
+        .answer
+        .expect("the query has a result")
 }
 
 async fn list(scenario: &Scenario, question: Value) -> Vec<Message> {
-    run_query::<MessagesQuestion>(scenario, question).await.messages
+    run_query::<MessagesQuestion>(scenario, question)
+        .await
+        .messages
 }
 
 async fn read_message(scenario: &Scenario, row: &Message) -> MessageAnswer {
-    run_query::<MessageQuestion>(scenario, json!({"partition": row.partition, "offset": row.offset})).await
+    run_query::<MessageQuestion>(
+        scenario,
+        json!({"partition": row.partition, "offset": row.offset}),
+    )
+    .await
 }
 
 fn text(content: &Option<Content>) -> &str {
@@ -74,7 +108,10 @@ async fn queue_with_rejected(name: &str, dlq: Value, records: &[Value]) -> Scena
     let scenario = Scenario::start(name).await;
     scenario.apply_dlq(dlq).await;
     scenario.until_dlq("Ready", "True").await;
-    scenario.clients.request("produce", json!({"topic": name, "records": records})).await;
+    scenario
+        .clients
+        .request("produce", json!({"topic": name, "records": records}))
+        .await;
     scenario.reject_until(records.len()).await;
     scenario
 }
@@ -82,5 +119,6 @@ async fn queue_with_rejected(name: &str, dlq: Value, records: &[Value]) -> Scena
 /// Builds a query. Its result is unencrypted unless `spec` sets `answerTo`.
 fn new_query(dlq: &str, spec: Value) -> DLQQuery {
     let spec = crate::support::apply::merge_patch(&json!({"dlqRef": {"name": dlq}}), spec);
-    serde_json::from_value(json!({"metadata": {"generateName": "q-"}, "spec": spec})).expect("the query is valid")
+    serde_json::from_value(json!({"metadata": {"generateName": "q-"}, "spec": spec}))
+        .expect("the query is valid")
 }

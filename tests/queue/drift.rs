@@ -9,7 +9,12 @@ use std::time::Duration;
 
 async fn wait_for_reconciles(operator: &Operator, count: usize) {
     let before = idle_reconciles(operator).await;
-    until("more reconciles", || idle_reconciles(operator), |now| *now >= before + count).await;
+    until(
+        "more reconciles",
+        || idle_reconciles(operator),
+        |now| *now >= before + count,
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -18,22 +23,43 @@ async fn drift_is_corrected_and_reported_once() {
     let world = World::new("dlq-drift").await;
     let operator = world.operator("a").await;
     let clients = kafka.clients();
-    world.apply("drift", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
+    world
+        .apply(
+            "drift",
+            &kafka.direct(),
+            json!({"topic": {"create": "Always"}}),
+        )
+        .await;
     world.reaches("drift", "Ready").await;
 
     clients.configure("GROUP", "drift", TOPIC_NAME, None).await;
     let topic_name = || clients.config("GROUP", "drift", TOPIC_NAME);
-    until("the group's config", topic_name, |name| name.as_deref() == Some("dlq.drift")).await;
+    until("the group's config", topic_name, |name| {
+        name.as_deref() == Some("dlq.drift")
+    })
+    .await;
     // Redrive created the topic, so it also corrects the topic's config.
-    clients.configure("TOPIC", "dlq.drift", DLQ_ENABLED, Some("false")).await;
+    clients
+        .configure("TOPIC", "dlq.drift", DLQ_ENABLED, Some("false"))
+        .await;
     let enabled = || clients.config("TOPIC", "dlq.drift", DLQ_ENABLED);
-    until("the topic to be DLQ-enabled again", enabled, |value| value.as_deref() == Some("true")).await;
+    until("the topic to be DLQ-enabled again", enabled, |value| {
+        value.as_deref() == Some("true")
+    })
+    .await;
     world.reaches("drift", "Ready").await;
 
     // Later reconciles do not repeat the two Events.
     wait_for_reconciles(&operator, 3).await;
     let events = world.wait_for_events("drift", "DriftCorrected").await;
-    assert_eq!(events.iter().map(|event| event.series.is_some()).collect::<Vec<_>>(), [false, false], "{events:#?}");
+    assert_eq!(
+        events
+            .iter()
+            .map(|event| event.series.is_some())
+            .collect::<Vec<_>>(),
+        [false, false],
+        "{events:#?}"
+    );
 }
 
 #[tokio::test]
@@ -42,12 +68,23 @@ async fn repeatedly_reverted_config_is_not_ready() {
     let world = World::new("dlq-flapping").await;
     let _operator = world.operator("a").await;
     let clients = kafka.clients();
-    world.apply("flapping", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
+    world
+        .apply(
+            "flapping",
+            &kafka.direct(),
+            json!({"topic": {"create": "Always"}}),
+        )
+        .await;
     world.reaches("flapping", "Ready").await;
     let revert = async || {
-        clients.configure("GROUP", "flapping", TOPIC_NAME, None).await;
+        clients
+            .configure("GROUP", "flapping", TOPIC_NAME, None)
+            .await;
         let topic_name = || clients.config("GROUP", "flapping", TOPIC_NAME);
-        until("the restored config", topic_name, |name| name.as_deref() == Some("dlq.flapping")).await;
+        until("the restored config", topic_name, |name| {
+            name.as_deref() == Some("dlq.flapping")
+        })
+        .await;
     };
     let revert_and_check = async || {
         revert().await;
@@ -65,7 +102,13 @@ async fn idle_object_is_not_written() {
     let kafka = super::spare_broker().await;
     let world = World::new("dlq-rest").await;
     let operator = world.operator("a").await;
-    world.apply("ready", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
+    world
+        .apply(
+            "ready",
+            &kafka.direct(),
+            json!({"topic": {"create": "Always"}}),
+        )
+        .await;
     world.apply("unready", &kafka.direct(), json!({})).await;
     world.reaches("ready", "Ready").await;
     world.reaches("unready", "CreationNotAllowed").await;
@@ -77,8 +120,12 @@ async fn idle_object_is_not_written() {
         |(a, b)| a.is_some() && b.is_some(),
     )
     .await;
-    let versions =
-        async || (world.get("ready").await.resource_version(), world.get("unready").await.resource_version());
+    let versions = async || {
+        (
+            world.get("ready").await.resource_version(),
+            world.get("unready").await.resource_version(),
+        )
+    };
     let before = versions().await;
     wait_for_reconciles(&operator, 6).await;
     assert_eq!(versions().await, before);
@@ -93,19 +140,47 @@ async fn older_object_wins_conflict_until_deleted() {
     let spec = json!({"groupId": "conflicting", "topic": {"create": "Always"}});
     world.apply("first", &kafka.direct(), spec.clone()).await;
     world.reaches("first", "Ready").await;
-    let topic = clients.topic("dlq.conflicting").await.map(|topic| topic["id"].clone());
+    let topic = clients
+        .topic("dlq.conflicting")
+        .await
+        .map(|topic| topic["id"].clone());
 
     // Creation timestamps have one-second resolution, and the second object must be younger.
     tokio::time::sleep(Duration::from_millis(1100)).await;
     // The conflict is detected even through a different address of the same cluster.
-    world.apply("second", &kafka.direct().replace("127.0.0.1", "localhost"), spec).await;
+    world
+        .apply(
+            "second",
+            &kafka.direct().replace("127.0.0.1", "localhost"),
+            spec,
+        )
+        .await;
     let second = world.reaches("second", "ResourceConflict").await;
-    assert!(ready(&second).is_some_and(|(_, message)| message.starts_with("dlq-conflicting/first is older")));
+    assert!(
+        ready(&second)
+            .is_some_and(|(_, message)| message.starts_with("dlq-conflicting/first is older"))
+    );
 
-    world.objects().delete("first", &Default::default()).await.expect("the delete succeeds");
+    world
+        .objects()
+        .delete("first", &Default::default())
+        .await
+        .expect("the delete succeeds");
     world.reaches("second", "Ready").await;
-    assert_eq!(clients.topic("dlq.conflicting").await.map(|topic| topic["id"].clone()), topic);
-    assert_eq!(clients.config("GROUP", "conflicting", TOPIC_NAME).await.as_deref(), Some("dlq.conflicting"));
+    assert_eq!(
+        clients
+            .topic("dlq.conflicting")
+            .await
+            .map(|topic| topic["id"].clone()),
+        topic
+    );
+    assert_eq!(
+        clients
+            .config("GROUP", "conflicting", TOPIC_NAME)
+            .await
+            .as_deref(),
+        Some("dlq.conflicting")
+    );
 }
 
 #[tokio::test]
@@ -115,19 +190,45 @@ async fn simultaneous_topic_and_group_drift_is_corrected() {
     let operator = world.operator("a").await;
     let clients = kafka.clients();
     let topic = json!({"create": "Always", "config": {"retention.ms": "3600000"}});
-    world.apply("together", &kafka.direct(), json!({"topic": topic})).await;
+    world
+        .apply("together", &kafka.direct(), json!({"topic": topic}))
+        .await;
     world.reaches("together", "Ready").await;
     // Wait until the brokers reliably return the configs that Redrive set.
     wait_for_reconciles(&operator, 3).await;
-    clients.configure("TOPIC", "dlq.together", "retention.ms", Some("7200000")).await;
-    clients.configure("GROUP", "together", TOPIC_NAME, Some("dlq.elsewhere")).await;
-    for phrase in ["dlq.together was changed outside Redrive", "together was changed outside Redrive"] {
+    clients
+        .configure("TOPIC", "dlq.together", "retention.ms", Some("7200000"))
+        .await;
+    clients
+        .configure("GROUP", "together", TOPIC_NAME, Some("dlq.elsewhere"))
+        .await;
+    for phrase in [
+        "dlq.together was changed outside Redrive",
+        "together was changed outside Redrive",
+    ] {
         let reported = || async {
             let events = world.events("together", "DriftCorrected").await;
-            events.iter().any(|event| event.note.as_ref().is_some_and(|note| note.starts_with(phrase)))
+            events.iter().any(|event| {
+                event
+                    .note
+                    .as_ref()
+                    .is_some_and(|note| note.starts_with(phrase))
+            })
         };
         until(phrase, reported, |reported| *reported).await;
     }
-    assert_eq!(clients.config("TOPIC", "dlq.together", "retention.ms").await.as_deref(), Some("3600000"));
-    assert_eq!(clients.config("GROUP", "together", TOPIC_NAME).await.as_deref(), Some("dlq.together"));
+    assert_eq!(
+        clients
+            .config("TOPIC", "dlq.together", "retention.ms")
+            .await
+            .as_deref(),
+        Some("3600000")
+    );
+    assert_eq!(
+        clients
+            .config("GROUP", "together", TOPIC_NAME)
+            .await
+            .as_deref(),
+        Some("dlq.together")
+    );
 }

@@ -13,7 +13,11 @@ impl World {
     }
 
     async fn lease(&self) -> LeaseSpec {
-        let lease = self.leases().get_opt("redrive").await.expect("the API server responds");
+        let lease = self
+            .leases()
+            .get_opt("redrive")
+            .await
+            .expect("the API server responds");
         lease.and_then(|lease| lease.spec).unwrap_or_default()
     }
 
@@ -24,7 +28,10 @@ impl World {
 }
 
 async fn is_leader(operator: &Operator) -> bool {
-    operator.get("/metrics").await.is_ok_and(|page| page.contains("\nredrive_leader 1"))
+    operator
+        .get("/metrics")
+        .await
+        .is_ok_and(|page| page.contains("\nredrive_leader 1"))
 }
 
 #[tokio::test]
@@ -35,14 +42,29 @@ async fn follower_takes_over_from_killed_leader() {
     let term = world.wait_for_leader("first").await.lease_transitions;
     // A follower also passes its readiness check.
     let second = world.operator("second").await;
-    world.apply("one", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
+    world
+        .apply(
+            "one",
+            &kafka.direct(),
+            json!({"topic": {"create": "Always"}}),
+        )
+        .await;
     world.reaches("one", "Ready").await;
-    assert_eq!((is_leader(&first).await, is_leader(&second).await), (true, false));
+    assert_eq!(
+        (is_leader(&first).await, is_leader(&second).await),
+        (true, false)
+    );
 
     first.kill();
     let lease = world.wait_for_leader("second").await;
     assert_eq!(lease.lease_transitions, term.map(|term| term + 1));
-    world.apply("two", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
+    world
+        .apply(
+            "two",
+            &kafka.direct(),
+            json!({"topic": {"create": "Always"}}),
+        )
+        .await;
     world.reaches("two", "Ready").await;
 }
 
@@ -52,7 +74,13 @@ async fn terminated_leader_exits_and_releases_lease() {
     let world = World::new("dlq-stop").await;
     let first = world.operator("first").await;
     world.wait_for_leader("first").await;
-    world.apply("stop", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
+    world
+        .apply(
+            "stop",
+            &kafka.direct(),
+            json!({"topic": {"create": "Always"}}),
+        )
+        .await;
     // Shutdown must not wait for a reconcile that cannot succeed.
     world.apply("away", "127.0.0.1:1", json!({})).await;
     world.reaches("stop", "Ready").await;
@@ -60,7 +88,11 @@ async fn terminated_leader_exits_and_releases_lease() {
     let terminated_at = Instant::now();
     first.terminate();
     first.until_exited().await;
-    assert!(terminated_at.elapsed() < Duration::from_secs(10), "{:?}", terminated_at.elapsed());
+    assert!(
+        terminated_at.elapsed() < Duration::from_secs(10),
+        "{:?}",
+        terminated_at.elapsed()
+    );
     assert_eq!(world.lease().await.holder_identity.as_deref(), Some(""));
     let _second = world.operator("second").await;
     world.wait_for_leader("second").await;
@@ -72,25 +104,54 @@ async fn leader_paused_past_its_lease_steps_down() {
     let world = World::new("dlq-stopped").await;
     let first = world.operator("first").await;
     world.wait_for_leader("first").await;
-    world.apply("before", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
+    world
+        .apply(
+            "before",
+            &kafka.direct(),
+            json!({"topic": {"create": "Always"}}),
+        )
+        .await;
     world.reaches("before", "Ready").await;
     first.suspend();
     let second = world.operator("second").await;
     world.wait_for_leader("second").await;
     first.resume();
-    until("the leader to step down", || is_leader(&first), |is_leader| !is_leader).await;
+    until(
+        "the leader to step down",
+        || is_leader(&first),
+        |is_leader| !is_leader,
+    )
+    .await;
     let exports_backlog = async |operator: &Operator| {
-        operator.get("/metrics").await.unwrap_or_default().contains("\nredrive_backlog_messages{")
+        operator
+            .get("/metrics")
+            .await
+            .unwrap_or_default()
+            .contains("\nredrive_backlog_messages{")
     };
     until(
         "only the new leader to export the backlog",
-        async || (exports_backlog(&first).await, exports_backlog(&second).await),
+        async || {
+            (
+                exports_backlog(&first).await,
+                exports_backlog(&second).await,
+            )
+        },
         |exported| *exported == (false, true),
     )
     .await;
-    world.apply("after", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
+    world
+        .apply(
+            "after",
+            &kafka.direct(),
+            json!({"topic": {"create": "Always"}}),
+        )
+        .await;
     world.reaches("after", "Ready").await;
-    assert_eq!(world.lease().await.holder_identity.as_deref(), Some("second"));
+    assert_eq!(
+        world.lease().await.holder_identity.as_deref(),
+        Some("second")
+    );
     assert!(is_leader(&second).await);
 }
 
@@ -99,37 +160,75 @@ async fn isolated_leader_steps_down_before_takeover() {
     let kafka = Kafka::shared().await;
     let world = World::new("dlq-cut-off").await;
     // A 30-second lease leaves ten seconds between the step-down and the takeover.
-    let operator =
-        async |identity| Operator::start(&world.namespace, &["--identity", identity, "--lease-seconds", "30"]).await;
+    let operator = async |identity| {
+        Operator::start(
+            &world.namespace,
+            &["--identity", identity, "--lease-seconds", "30"],
+        )
+        .await
+    };
     let first = operator("first").await;
     world.wait_for_leader("first").await;
     let second = operator("second").await;
     first.api.freeze();
     // The old leader must step down while it still holds the lease.
-    until("the leader to step down", || is_leader(&first), |is_leader| !is_leader).await;
-    assert_eq!(world.lease().await.holder_identity.as_deref(), Some("first"));
+    until(
+        "the leader to step down",
+        || is_leader(&first),
+        |is_leader| !is_leader,
+    )
+    .await;
+    assert_eq!(
+        world.lease().await.holder_identity.as_deref(),
+        Some("first")
+    );
     world.wait_for_leader("second").await;
     first.api.thaw();
-    world.apply("cut-off", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
+    world
+        .apply(
+            "cut-off",
+            &kafka.direct(),
+            json!({"topic": {"create": "Always"}}),
+        )
+        .await;
     world.reaches("cut-off", "Ready").await;
-    assert_eq!((is_leader(&first).await, is_leader(&second).await), (false, true));
+    assert_eq!(
+        (is_leader(&first).await, is_leader(&second).await),
+        (false, true)
+    );
 }
 
 #[tokio::test]
 async fn leader_campaigns_again_after_losing_lease() {
     let world = World::new("dlq-taken").await;
     let operator = world.operator("own").await;
-    let term = world.wait_for_leader("own").await.lease_transitions.unwrap_or(0);
+    let term = world
+        .wait_for_leader("own")
+        .await
+        .lease_transitions
+        .unwrap_or(0);
     let take = async || {
         let mut lease = world.leases().get("redrive").await.ok()?;
         let spec = lease.spec.get_or_insert_default();
         spec.holder_identity = Some("other".into());
         spec.lease_transitions = Some(term + 1);
         // This conflicts if the holder has renewed in the meantime.
-        world.leases().replace("redrive", &Default::default(), &lease).await.ok()
+        world
+            .leases()
+            .replace("redrive", &Default::default(), &lease)
+            .await
+            .ok()
     };
     until("the lease to be taken", take, Option::is_some).await;
-    until("the leader to step down", || is_leader(&operator), |is_leader| !is_leader).await;
+    until(
+        "the leader to step down",
+        || is_leader(&operator),
+        |is_leader| !is_leader,
+    )
+    .await;
     // The other holder never renews, so its lease expires.
-    assert_eq!(world.wait_for_leader("own").await.lease_transitions, Some(term + 2));
+    assert_eq!(
+        world.wait_for_leader("own").await.lease_transitions,
+        Some(term + 2)
+    );
 }

@@ -1,4 +1,5 @@
-//! End-to-end tests of ShareGroupDLQ: the operator binary against a real API server and real brokers.
+//! End-to-end tests of ShareGroupDLQ: the operator binary against a real API server and real
+//! brokers.
 
 mod backlog;
 mod backup;

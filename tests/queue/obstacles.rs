@@ -6,19 +6,34 @@ use redrive::api::conditions;
 use serde_json::json;
 use tokio::sync::OnceCell;
 
-/// Returns a single broker with Kafka's default replication factors and the policy in TopicPolicy.java.
+/// Returns a single broker with Kafka's default replication factors and the policy in
+/// TopicPolicy.java.
 pub async fn strict_broker() -> &'static Kafka {
     static STRICT: OnceCell<Kafka> = OnceCell::const_new();
-    let properties = "transaction.state.log.replication.factor=3\nshare.coordinator.state.topic.replication.factor=3\n\
-                      create.topic.policy.class.name=dev.redrive.test.TopicPolicy\n";
-    STRICT.get_or_init(|| Kafka::start(KafkaOptions { properties: properties.into(), ..KafkaOptions::default() })).await
+    let properties = "transaction.state.log.replication.factor=3\nshare.coordinator.state.topic.\
+                      replication.factor=3\ncreate.topic.policy.class.name=dev.redrive.test.\
+                      TopicPolicy\n";
+    STRICT
+        .get_or_init(|| {
+            Kafka::start(KafkaOptions {
+                properties: properties.into(),
+                ..KafkaOptions::default()
+            })
+        })
+        .await
 }
 
 async fn start_with_queue(name: &str) -> (World, Operator) {
     let kafka = strict_broker().await;
     let world = World::new(name).await;
     let operator = world.operator("a").await;
-    world.apply(name, &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
+    world
+        .apply(
+            name,
+            &kafka.direct(),
+            json!({"topic": {"create": "Always"}}),
+        )
+        .await;
     (world, operator)
 }
 
@@ -26,8 +41,13 @@ async fn start_with_queue(name: &str) -> (World, Operator) {
 async fn impossible_internal_replication_is_reported() {
     let (world, _operator) = start_with_queue("dlq-internal").await;
     world.reaches("dlq-internal", "InternalTopicMissing").await;
-    let settings = ["transaction.state.log.replication.factor=1", "share.coordinator.state.topic.replication.factor=1"];
-    world.wait_for_warning("dlq-internal", "InternalTopicMissing", &settings).await;
+    let settings = [
+        "transaction.state.log.replication.factor=1",
+        "share.coordinator.state.topic.replication.factor=1",
+    ];
+    world
+        .wait_for_warning("dlq-internal", "InternalTopicMissing", &settings)
+        .await;
 }
 
 #[tokio::test]
@@ -44,13 +64,31 @@ async fn rejected_ledger_is_reported_with_create_command() {
     let (world, _operator) = start_with_queue(name).await;
     let clients = strict_broker().await.clients();
     let ledger = Operator::ledger(name);
-    let warnings = async || condition(&world.get(name).await, conditions::DEGRADED).unwrap_or_default().2;
-    let message = until("the policy error", warnings, |message| message.contains("compaction needs approval")).await;
+    let warnings = async || {
+        condition(&world.get(name).await, conditions::DEGRADED)
+            .unwrap_or_default()
+            .2
+    };
+    let message = until("the policy error", warnings, |message| {
+        message.contains("compaction needs approval")
+    })
+    .await;
     let command = format!("--create --topic {ledger} --config cleanup.policy=compact");
-    assert!(message.lines().any(|line| line.ends_with(&command)), "{message}");
+    assert!(
+        message.lines().any(|line| line.ends_with(&command)),
+        "{message}"
+    );
 
     clients.create_topic(&ledger, 1, json!({})).await;
-    until("the cleanup.policy warning", warnings, |message| message.contains("its cleanup.policy is")).await;
-    clients.configure("TOPIC", &ledger, "cleanup.policy", Some("compact")).await;
-    until("the ledger warning to clear", warnings, |message| !message.contains(&ledger)).await;
+    until("the cleanup.policy warning", warnings, |message| {
+        message.contains("its cleanup.policy is")
+    })
+    .await;
+    clients
+        .configure("TOPIC", &ledger, "cleanup.policy", Some("compact"))
+        .await;
+    until("the ledger warning to clear", warnings, |message| {
+        !message.contains(&ledger)
+    })
+    .await;
 }

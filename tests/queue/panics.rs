@@ -20,7 +20,10 @@ fn context(client: &kube::Client) -> Context {
     let flags = Config::augment_args(Command::new("run")).get_matches_from(["run"]);
     let config = Config::from_arg_matches(&flags).expect("the default flags are valid");
     let metrics = Metrics::default();
-    let resolver = KubeResolver { client: client.clone(), connections: Default::default() };
+    let resolver = KubeResolver {
+        client: client.clone(),
+        connections: Default::default(),
+    };
     Context {
         client: client.clone(),
         watch_client: client.clone(),
@@ -53,26 +56,47 @@ async fn panic_in_a_task() {
 async fn panic_shows_in_the_status_an_event_and_a_metric() {
     let scenario = Scenario::with_dead_letters("panics", 1).await;
     scenario.create_replay("try", json!({})).await;
-    scenario.until_replay("try", "the preview", |status| reason(status) == "AwaitingReplay").await;
+    scenario
+        .until_replay("try", "the preview", |status| {
+            reason(status) == "AwaitingReplay"
+        })
+        .await;
     scenario.operator.terminate();
     scenario.operator.until_exited().await;
     let context = context(&Cluster::shared().await.client().await);
 
     let queue = DeserializeGuard(Ok(scenario.until_dlq("Ready", "True").await));
     assert_eq!(supervise(&context, &queue, panic_in_a_task()).await, None);
-    let status = scenario.until_dlq("Ready", "Unknown").await.status.expect("a status");
+    let status = scenario
+        .until_dlq("Ready", "Unknown")
+        .await
+        .status
+        .expect("a status");
     let ready = conditions::find(&status.conditions, "Ready").expect("Ready");
-    assert_eq!((ready.reason.as_str(), ready.message.as_str()), ("InternalError", INTERNAL_ERROR));
+    assert_eq!(
+        (ready.reason.as_str(), ready.message.as_str()),
+        ("InternalError", INTERNAL_ERROR)
+    );
 
     let replay = DeserializeGuard(Ok(scenario.replay("try").await));
     assert_eq!(supervise(&context, &replay, panic_in_a_task()).await, None);
     let status = scenario.replay("try").await.status.expect("a status");
-    assert_eq!((reason(&status).as_str(), message(&status).as_str()), ("AwaitingReplay", INTERNAL_ERROR));
+    assert_eq!(
+        (reason(&status).as_str(), message(&status).as_str()),
+        ("AwaitingReplay", INTERNAL_ERROR)
+    );
 
-    until("both Events", || scenario.events("InternalError"), |notes| notes == &[INTERNAL_ERROR; 2]).await;
+    until(
+        "both Events",
+        || scenario.events("InternalError"),
+        |notes| notes == &[INTERNAL_ERROR; 2],
+    )
+    .await;
     let metrics = context.metrics.encode().expect("the metrics");
     for controller in ["sharegroupdlq", "dlqreplay"] {
-        let series = format!(r#"redrive_errors_total{{controller="{controller}",kind="FinishReconcile"}} 1"#);
+        let series = format!(
+            r#"redrive_errors_total{{controller="{controller}",kind="FinishReconcile"}} 1"#
+        );
         assert!(metrics.contains(&series), "{metrics}");
     }
 }

@@ -15,10 +15,15 @@ async fn suspended_object_is_observed_but_not_applied() {
     let object = world.reaches("suspend", "Suspended").await;
     assert!(condition(&object, conditions::SUSPENDED).is_some_and(|(status, ..)| status == "True"));
     for type_ in [conditions::STALLED, conditions::RECONCILING] {
-        assert!(condition(&object, type_).is_some_and(|(status, ..)| status == "False"), "{type_}");
+        assert!(
+            condition(&object, type_).is_some_and(|(status, ..)| status == "False"),
+            "{type_}"
+        );
     }
     assert_eq!(kafka.clients().topic("dlq.suspend").await, None);
     world.apply("suspend", &kafka.direct(), spec(false)).await;
     let object = world.reaches("suspend", "Ready").await;
-    assert!(condition(&object, conditions::SUSPENDED).is_some_and(|(status, ..)| status == "False"));
+    assert!(
+        condition(&object, conditions::SUSPENDED).is_some_and(|(status, ..)| status == "False")
+    );
 }

@@ -1,4 +1,5 @@
-//! Objects that do not parse, as after a downgrade, are reported and skipped without affecting other objects.
+//! Objects that do not parse, as after a downgrade, are reported and skipped without affecting
+//! other objects.
 
 use super::world::World;
 use crate::support::{Cluster, Kafka, Operator, until};
@@ -24,10 +25,15 @@ impl World {
             "apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": name}, "spec": spec,
         });
         let resource = ApiResource::erase::<ShareGroupDLQ>(&());
-        let api: Api<DynamicObject> = Api::namespaced_with(self.client.clone(), &self.namespace, &resource);
-        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(object))
-            .await
-            .expect("the object is accepted");
+        let api: Api<DynamicObject> =
+            Api::namespaced_with(self.client.clone(), &self.namespace, &resource);
+        api.patch(
+            name,
+            &PatchParams::apply("test").force(),
+            &Patch::Apply(object),
+        )
+        .await
+        .expect("the object is accepted");
     }
 }
 
@@ -38,22 +44,48 @@ async fn unparsable_replay_is_reported_and_skipped() {
     cluster.create_namespace(namespace).await;
     let newer = r#"[{"op": "add", "value": "Ask",
         "path": "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/onInterruption/enum/-"}]"#;
-    cluster.kubectl(&["patch", "crd", DLQReplay::crd_name(), "--type=json", "-p", newer]).await.expect("patched");
-    let world = World { client: cluster.client().await, namespace: namespace.into() };
+    cluster
+        .kubectl(&[
+            "patch",
+            "crd",
+            DLQReplay::crd_name(),
+            "--type=json",
+            "-p",
+            newer,
+        ])
+        .await
+        .expect("patched");
+    let world = World {
+        client: cluster.client().await,
+        namespace: namespace.into(),
+    };
     let apply_untyped = async |name: &str, on_interruption: &str| {
         let metadata = json!({"name": name, "namespace": namespace});
         let spec = json!({"dlqRef": {"name": "orders"}, "onInterruption": on_interruption});
-        let replay =
-            json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "DLQReplay", "metadata": metadata, "spec": spec});
-        cluster.kubectl_with_stdin(&["apply", "-f", "-"], &replay.to_string()).await
+        let replay = json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "DLQReplay", "metadata": metadata, "spec": spec});
+        cluster
+            .kubectl_with_stdin(&["apply", "-f", "-"], &replay.to_string())
+            .await
     };
-    until("the newer schema", async || apply_untyped("bad", "Ask").await, Result::is_ok)
-        .await
-        .expect("the schema is in effect");
+    until(
+        "the newer schema",
+        async || apply_untyped("bad", "Ask").await,
+        Result::is_ok,
+    )
+    .await
+    .expect("the schema is in effect");
     let _operator = Operator::start_in(&cluster, namespace).await;
     let events = world.wait_for_events("bad", "InvalidObject").await;
-    assert!(events[0].note.as_ref().is_some_and(|note| note.contains("edit dlqreplay bad")), "{events:?}");
-    apply_untyped("good", "Stop").await.expect("the object is accepted");
+    assert!(
+        events[0]
+            .note
+            .as_ref()
+            .is_some_and(|note| note.contains("edit dlqreplay bad")),
+        "{events:?}"
+    );
+    apply_untyped("good", "Stop")
+        .await
+        .expect("the object is accepted");
     let get_reason = [
         "get",
         "dlqreplay",
@@ -64,9 +96,13 @@ async fn unparsable_replay_is_reported_and_skipped() {
         "jsonpath={.status.conditions[?(@.type==\"Succeeded\")].reason}",
     ];
     let is_reconciled = |reason: &Result<String, _>| reason.as_deref() == Ok("WaitingForDLQ");
-    until("the valid replay's status", async || cluster.kubectl(&get_reason).await, is_reconciled)
-        .await
-        .expect("a reason");
+    until(
+        "the valid replay's status",
+        async || cluster.kubectl(&get_reason).await,
+        is_reconciled,
+    )
+    .await
+    .expect("a reason");
 }
 
 #[tokio::test]
@@ -74,17 +110,29 @@ async fn unparsable_queue_is_reported_and_skipped() {
     let cluster = Cluster::with_crds().await;
     cluster.create_namespace(NAMESPACE).await;
     cluster
-        .kubectl(&["patch", "crd", ShareGroupDLQ::crd_name(), "--type=json", "-p", ADD_NEWER_POLICY])
+        .kubectl(&[
+            "patch",
+            "crd",
+            ShareGroupDLQ::crd_name(),
+            "--type=json",
+            "-p",
+            ADD_NEWER_POLICY,
+        ])
         .await
         .expect("patched");
-    let world = World { client: cluster.client().await, namespace: NAMESPACE.into() };
+    let world = World {
+        client: cluster.client().await,
+        namespace: NAMESPACE.into(),
+    };
     let dry_run = async || {
         let arguments = ["create", "--dry-run=server", "-n", NAMESPACE, "-f", "-"];
         let object = r#"{"apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": "dry"},
             "spec": {"kafka": {"bootstrapServers": "a:1"}, "groupId": "dry", "deletionPolicy": "Archive"}}"#;
         cluster.kubectl_with_stdin(&arguments, object).await
     };
-    until("the newer schema", dry_run, Result::is_ok).await.expect("the schema is in effect");
+    until("the newer schema", dry_run, Result::is_ok)
+        .await
+        .expect("the schema is in effect");
     world.apply_untyped("broken-first", "Archive").await;
     let operator = Operator::start_in(&cluster, NAMESPACE).await;
     world.apply_untyped("broken-good", "Retain").await;
@@ -92,11 +140,17 @@ async fn unparsable_queue_is_reported_and_skipped() {
     let events = world.wait_for_events("broken-first", "InvalidObject").await;
     let note = events[0].note.clone().unwrap_or_default();
     assert!(
-        note.contains("Archive") && note.contains("kubectl -n dlq-broken edit sharegroupdlq broken-first"),
+        note.contains("Archive")
+            && note.contains("kubectl -n dlq-broken edit sharegroupdlq broken-first"),
         "{note}"
     );
     let metrics = operator.get("/metrics").await.expect("the metrics page");
-    assert!(metrics.lines().any(|line| line.contains("InvalidObject") && !line.ends_with(" 0")), "{metrics}");
+    assert!(
+        metrics
+            .lines()
+            .any(|line| line.contains("InvalidObject") && !line.ends_with(" 0")),
+        "{metrics}"
+    );
 
     // The watch survives an object that becomes invalid and then valid again.
     world.apply_untyped("broken-good", "Archive").await;
@@ -111,15 +165,47 @@ async fn unparsable_queue_is_reported_and_skipped() {
     let finalizers = async || world.get("broken-first").await.metadata.finalizers;
     until("the finalizer", finalizers, Option::is_some).await;
     world.apply_untyped("broken-first", "Archive").await;
-    let delete = ["delete", "sharegroupdlq", "broken-first", "-n", NAMESPACE, "--wait=false"];
+    let delete = [
+        "delete",
+        "sharegroupdlq",
+        "broken-first",
+        "-n",
+        NAMESPACE,
+        "--wait=false",
+    ];
     cluster.kubectl(&delete).await.expect("the delete succeeds");
-    let command = "annotate sharegroupdlq broken-first --overwrite --field-manager=redrive-cli redrive.dev/orphan=true";
-    let has_command =
-        |events: &Vec<Event>| events.iter().any(|event| event.note.as_ref().is_some_and(|note| note.contains(command)));
-    until("the annotate command", || world.events("broken-first", "InvalidObject"), has_command).await;
-    let annotate: Vec<_> = ["-n", NAMESPACE].into_iter().chain(command.split(' ')).collect();
-    cluster.kubectl(&annotate).await.expect("the request is accepted");
-    let list =
-        async || cluster.kubectl(&["get", "sharegroupdlqs", "-n", NAMESPACE, "-o", "name"]).await.expect("a list");
-    until("the object to be gone", list, |names| !names.contains("broken-first")).await;
+    let command = "annotate sharegroupdlq broken-first --overwrite --field-manager=redrive-cli \
+                   redrive.dev/orphan=true";
+    let has_command = |events: &Vec<Event>| {
+        events.iter().any(|event| {
+            event
+                .note
+                .as_ref()
+                .is_some_and(|note| note.contains(command))
+        })
+    };
+    until(
+        "the annotate command",
+        || world.events("broken-first", "InvalidObject"),
+        has_command,
+    )
+    .await;
+    let annotate: Vec<_> = ["-n", NAMESPACE]
+        .into_iter()
+        .chain(command.split(' '))
+        .collect();
+    cluster
+        .kubectl(&annotate)
+        .await
+        .expect("the request is accepted");
+    let list = async || {
+        cluster
+            .kubectl(&["get", "sharegroupdlqs", "-n", NAMESPACE, "-o", "name"])
+            .await
+            .expect("a list")
+    };
+    until("the object to be gone", list, |names| {
+        !names.contains("broken-first")
+    })
+    .await;
 }

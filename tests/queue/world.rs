@@ -1,4 +1,5 @@
-//! The fixture for these tests: a namespace, a broker with clients, and operator processes that watch only that namespace.
+//! The fixture for these tests: a namespace, a broker with clients, and operator processes that
+//! watch only that namespace.
 
 use crate::support::{Clients, Cluster, Kafka, KafkaOptions, Operator, WAIT_TIMEOUT, until};
 use k8s_openapi::api::events::v1::Event;
@@ -16,7 +17,8 @@ static SPARE: OnceCell<Mutex<Kafka>> = OnceCell::const_new();
 
 /// Locks a broker for one test that reconfigures or kills it. The test must restore it.
 pub async fn spare_broker() -> MutexGuard<'static, Kafka> {
-    let started = SPARE.get_or_init(|| async { Mutex::new(Kafka::start(KafkaOptions::default()).await) });
+    let started =
+        SPARE.get_or_init(|| async { Mutex::new(Kafka::start(KafkaOptions::default()).await) });
     let kafka = started.await.lock().await;
     // A failed test may have left the broker down.
     kafka.restart_all().await;
@@ -33,14 +35,27 @@ pub trait KafkaAdmin {
 impl KafkaAdmin for Clients {
     /// `resource` is TOPIC, GROUP or BROKER.
     async fn config(&self, resource: &str, resource_name: &str, name: &str) -> Option<String> {
-        let configs = self.request("configs", json!({"resource": resource, "name": resource_name})).await;
+        let configs = self
+            .request(
+                "configs",
+                json!({"resource": resource, "name": resource_name}),
+            )
+            .await;
         configs[name].as_str().map(str::to_owned)
     }
 
     /// Sets a config, or deletes the override if `value` is `None`.
-    async fn configure(&self, resource: &str, resource_name: &str, name: &str, value: Option<&str>) {
+    async fn configure(
+        &self,
+        resource: &str,
+        resource_name: &str,
+        name: &str,
+        value: Option<&str>,
+    ) {
         let change = match value {
-            Some(value) => json!({"resource": resource, "name": resource_name, "set": {name: value}}),
+            Some(value) => {
+                json!({"resource": resource, "name": resource_name, "set": {name: value}})
+            }
             None => json!({"resource": resource, "name": resource_name, "delete": [name]}),
         };
         self.request("alterConfigs", change).await;
@@ -48,7 +63,9 @@ impl KafkaAdmin for Clients {
 
     /// Describes the topic, if it exists.
     async fn topic(&self, name: &str) -> Option<Value> {
-        self.try_request("describeTopic", json!({"topic": name})).await.ok()
+        self.try_request("describeTopic", json!({"topic": name}))
+            .await
+            .ok()
     }
 }
 
@@ -62,7 +79,10 @@ impl World {
     pub async fn new(namespace: &str) -> World {
         let cluster = Cluster::shared().await;
         cluster.create_namespace(namespace).await;
-        World { client: cluster.client().await, namespace: namespace.to_owned() }
+        World {
+            client: cluster.client().await,
+            namespace: namespace.to_owned(),
+        }
     }
 
     pub async fn operator(&self, identity: &str) -> Operator {
@@ -73,7 +93,8 @@ impl World {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
-    /// Applies a ShareGroupDLQ for the group with the same name, with `overrides` merged into its spec.
+    /// Applies a ShareGroupDLQ for the group with the same name, with `overrides` merged into its
+    /// spec.
     pub async fn apply(&self, name: &str, bootstrap: &str, overrides: Value) -> ShareGroupDLQ {
         let mut spec = json!({"kafka": {"bootstrapServers": bootstrap}, "groupId": name});
         merge(&mut spec, overrides);
@@ -82,7 +103,10 @@ impl World {
             "apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": metadata, "spec": spec,
         });
         let params = PatchParams::apply("test").force();
-        self.objects().patch(name, &params, &Patch::Apply(object)).await.expect("the object is accepted")
+        self.objects()
+            .patch(name, &params, &Patch::Apply(object))
+            .await
+            .expect("the object is accepted")
     }
 
     pub async fn get(&self, name: &str) -> ShareGroupDLQ {
@@ -91,28 +115,53 @@ impl World {
 
     /// Waits until Ready has this reason for the current generation, and returns the object.
     pub async fn reaches(&self, name: &str, reason: &str) -> ShareGroupDLQ {
-        self.wait_for(name, reason, has_reason(reason.to_owned())).await
+        self.wait_for(name, reason, has_reason(reason.to_owned()))
+            .await
     }
 
-    pub async fn wait_for(&self, name: &str, what: &str, condition: impl Condition<ShareGroupDLQ>) -> ShareGroupDLQ {
-        let waited = tokio::time::timeout(WAIT_TIMEOUT, await_condition(self.objects(), name, condition)).await;
+    pub async fn wait_for(
+        &self,
+        name: &str,
+        what: &str,
+        condition: impl Condition<ShareGroupDLQ>,
+    ) -> ShareGroupDLQ {
+        let waited = tokio::time::timeout(
+            WAIT_TIMEOUT,
+            await_condition(self.objects(), name, condition),
+        )
+        .await;
         match waited {
             Ok(Ok(object)) => object.expect("the object exists"),
-            failure => panic!("{name} does not reach {what}: {failure:?}\n{:#?}", self.get(name).await.status),
+            failure => panic!(
+                "{name} does not reach {what}: {failure:?}\n{:#?}",
+                self.get(name).await.status
+            ),
         }
     }
 
     /// Waits for at least one Event with this reason, because Events are written asynchronously.
     pub async fn wait_for_events(&self, name: &str, reason: &str) -> Vec<Event> {
-        until("an Event", || self.events(name, reason), |events| !events.is_empty()).await
+        until(
+            "an Event",
+            || self.events(name, reason),
+            |events| !events.is_empty(),
+        )
+        .await
     }
 
     /// Lists the object's Events with this reason.
     pub async fn events(&self, name: &str, reason: &str) -> Vec<Event> {
         let api = Api::<Event>::namespaced(self.client.clone(), &self.namespace);
-        let events = api.list(&ListParams::default()).await.expect("events can be listed").items;
+        let events = api
+            .list(&ListParams::default())
+            .await
+            .expect("events can be listed")
+            .items;
         let matches = |event: &Event| {
-            let object = event.regarding.as_ref().and_then(|object| object.name.as_deref());
+            let object = event
+                .regarding
+                .as_ref()
+                .and_then(|object| object.name.as_deref());
             event.reason.as_deref() == Some(reason) && object == Some(name)
         };
         events.into_iter().filter(matches).collect()
@@ -138,8 +187,12 @@ fn merge(target: &mut Value, patch: Value) {
 fn has_reason(reason: String) -> impl Condition<ShareGroupDLQ> {
     move |object: Option<&ShareGroupDLQ>| {
         let Some(object) = object else { return false };
-        let observed = object.status.as_ref().and_then(|status| status.observed_generation);
-        observed == object.metadata.generation && ready(object).is_some_and(|(actual, _)| actual == reason)
+        let observed = object
+            .status
+            .as_ref()
+            .and_then(|status| status.observed_generation);
+        observed == object.metadata.generation
+            && ready(object).is_some_and(|(actual, _)| actual == reason)
     }
 }
 
@@ -151,5 +204,9 @@ pub fn ready(object: &ShareGroupDLQ) -> Option<(String, String)> {
 /// Returns the status, reason and message of a condition.
 pub fn condition(object: &ShareGroupDLQ, type_: &str) -> Option<(String, String, String)> {
     let condition = conditions::find(&object.status.as_ref()?.conditions, type_)?;
-    Some((condition.status.clone(), condition.reason.clone(), condition.message.clone()))
+    Some((
+        condition.status.clone(),
+        condition.reason.clone(),
+        condition.message.clone(),
+    ))
 }

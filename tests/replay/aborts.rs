@@ -1,5 +1,5 @@
-//! Kafka 4.4 stalls a `read_committed` share group at a run of aborted records as long as its record lock limit, so an
-//! interrupted replay must leave a shorter run.
+//! Kafka 4.4 stalls a `read_committed` share group at a run of aborted records as long as its
+//! record lock limit, so an interrupted replay must leave a shorter run.
 
 use crate::support::proxy::{Gate, PRODUCE, Side};
 use crate::support::{Operator, Scenario, ScenarioOptions, accept, message, until};
@@ -11,17 +11,29 @@ fn read_committed(mut group_config: Value) -> Value {
 }
 
 async fn set_up(name: &str, count: usize, group_config: Value) -> Scenario {
-    let scenario =
-        Scenario::with_options(name, count, ScenarioOptions { partitions: 1, dlq: read_committed(group_config) }).await;
+    let scenario = Scenario::with_options(
+        name,
+        count,
+        ScenarioOptions {
+            partitions: 1,
+            dlq: read_committed(group_config),
+        },
+    )
+    .await;
     scenario.start_consumer(accept()).await;
     scenario
 }
 
-/// Kills two operators in a row, each with a full batch written but not committed. A third operator sends the rest.
+/// Kills two operators in a row, each with a full batch written but not committed. A third operator
+/// sends the rest.
 async fn crash_twice_and_finish(name: &str, count: usize, group_config: Value) {
     let scenario = set_up(name, count, group_config).await;
-    let outcome_write =
-        || Gate { api: PRODUCE, contains: vec![scenario.ledger(), "outcome/".into()], nth: 1, side: Side::Request };
+    let outcome_write = || Gate {
+        api: PRODUCE,
+        contains: vec![scenario.ledger(), "outcome/".into()],
+        nth: 1,
+        side: Side::Request,
+    };
     let first = scenario.kafka.proxy.hold(outcome_write());
     let spec = json!({"action": "Replay", "strategy": "AllAtOnce", "messagesPerSecond": 1_000_000, "onInterruption": "Resume"});
     scenario.create_replay("killed", spec).await;
@@ -37,14 +49,20 @@ async fn crash_twice_and_finish(name: &str, count: usize, group_config: Value) {
 
     let (_, status) = scenario.until_finished("killed").await;
     let progress = status.progress.clone().unwrap_or_default();
-    assert!(progress.uncertain > 0 && progress.sent > 0, "{}", message(&status));
+    assert!(
+        progress.uncertain > 0 && progress.sent > 0,
+        "{}",
+        message(&status)
+    );
     assert_eq!(
         (progress.settled, progress.sent + progress.uncertain),
         (progress.sent, count as i64),
         "{}",
         message(&status)
     );
-    scenario.assert_status_matches_kafka("killed", &status).await;
+    scenario
+        .assert_status_matches_kafka("killed", &status)
+        .await;
 }
 
 #[tokio::test]
@@ -61,15 +79,27 @@ async fn two_crashes_do_not_stall_a_group_with_few_locks() {
 #[tokio::test]
 async fn more_record_locks_unblock_a_stalled_group() {
     let scenario = set_up("aborts-others", 1, json!({})).await;
-    let lag =
-        async || scenario.clients.request("shareOffsets", json!({"group": scenario.name})).await[0]["lag"].as_i64();
+    let lag = async || {
+        scenario
+            .clients
+            .request("shareOffsets", json!({"group": scenario.name}))
+            .await[0]["lag"]
+            .as_i64()
+    };
     let records = vec![json!({"value": "dg==", "partition": 0}); 3000];
     scenario
         .clients
-        .request("produce", json!({"topic": scenario.name, "records": records, "transaction": "abort"}))
+        .request(
+            "produce",
+            json!({"topic": scenario.name, "records": records, "transaction": "abort"}),
+        )
         .await;
     scenario.clients.produce(&scenario.name, 5, 1).await;
     until("the stall", lag, |lag| *lag == Some(3006)).await;
-    scenario.apply_dlq(read_committed(json!({"share.partition.max.record.locks": "4000"}))).await;
+    scenario
+        .apply_dlq(read_committed(
+            json!({"share.partition.max.record.locks": "4000"}),
+        ))
+        .await;
     until("the group to catch up", lag, |lag| *lag == Some(0)).await;
 }

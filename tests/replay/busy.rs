@@ -1,4 +1,5 @@
-//! Automatic replay while traffic and failures never stop. `make bench BENCH=busy` is the long version.
+//! Automatic replay while traffic and failures never stop. `make bench BENCH=busy` is the long
+//! version.
 
 use crate::support::busy::{ClientKind, Load, Service};
 use crate::support::{Scenario, until, until_within};
@@ -6,8 +7,13 @@ use serde_json::json;
 use std::path::Path;
 use std::time::Duration;
 
-/// Something fails about once a second, which is well within the delay, and yet the service is healthy.
-const LOAD: Load = Load { records_per_second: 40, flaky_per_thousand: 20, poison_per_thousand: 4 };
+/// Something fails about once a second, which is well within the delay, and yet the service is
+/// healthy.
+const LOAD: Load = Load {
+    records_per_second: 40,
+    flaky_per_thousand: 20,
+    poison_per_thousand: 4,
+};
 const ORDERS: usize = 800;
 /// Parking poison takes several replays in a row.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(300);
@@ -23,10 +29,22 @@ async fn failures_are_retried_while_others_keep_failing() {
 }
 
 async fn assert_keeps_up(scenario: &Scenario, kind: ClientKind, folder: &Path) {
-    let service =
-        Service::start(scenario, kind, kind as u64, LOAD, &json!({"delay": "5s", "maxAttempts": 2}), folder).await;
+    let service = Service::start(
+        scenario,
+        kind,
+        kind as u64,
+        LOAD,
+        &json!({"delay": "5s", "maxAttempts": 2}),
+        folder,
+    )
+    .await;
     let cutoff = service.produced() + ORDERS;
-    until("the orders", async || service.produced(), |produced| *produced >= cutoff).await;
+    until(
+        "the orders",
+        async || service.produced(),
+        |produced| *produced >= cutoff,
+    )
+    .await;
 
     let progress = async || {
         let recovery = service.recovery(cutoff).await;
@@ -40,7 +58,18 @@ async fn assert_keeps_up(scenario: &Scenario, kind: ClientKind, folder: &Path) {
     .await;
 
     let recovery = service.recovery(service.produced()).await;
-    assert!(recovery.recoverable.len() >= 10, "{kind:?} had too few failures");
-    assert!(recovery.duplicates.is_empty(), "{kind:?} processed {:?} twice", recovery.duplicates);
-    assert_eq!(service.queue().await["status"]["backlog"]["unconfirmed"].as_i64(), None, "{kind:?}");
+    assert!(
+        recovery.recoverable.len() >= 10,
+        "{kind:?} had too few failures"
+    );
+    assert!(
+        recovery.duplicates.is_empty(),
+        "{kind:?} processed {:?} twice",
+        recovery.duplicates
+    );
+    assert_eq!(
+        service.queue().await["status"]["backlog"]["unconfirmed"].as_i64(),
+        None,
+        "{kind:?}"
+    );
 }

@@ -1,10 +1,11 @@
-//! Several operators that all believe they hold the lease are killed, stopped and resumed at random, over slow
-//! connections. Only Kafka's producer fencing prevents duplicates.
+//! Several operators that all believe they hold the lease are killed, stopped and resumed at
+//! random, over slow connections. Only Kafka's producer fencing prevents duplicates.
 //!
 //! The test prints its seed. Set `REDRIVE_SEED` to repeat the same random choices.
 
 use crate::support::{
-    ApiGate, Cluster, Kafka, KafkaOptions, Operator, Scenario, SeededRng, accept, dead_letter_headers, until,
+    ApiGate, Cluster, Kafka, KafkaOptions, Operator, Scenario, SeededRng, accept,
+    dead_letter_headers, until,
 };
 use redrive::api::DLQReplayStatus;
 use redrive::api::outcome::{Reason, reason_of};
@@ -29,7 +30,10 @@ struct Chaos {
 impl Chaos {
     async fn begin(name: &str) -> Self {
         let mut chance = SeededRng::from_env_or_random(name);
-        let (cluster, kafka) = (Cluster::shared().await, Kafka::dedicated(KafkaOptions::default()).await);
+        let (cluster, kafka) = (
+            Cluster::shared().await,
+            Kafka::dedicated(KafkaOptions::default()).await,
+        );
         cluster.create_namespace(name).await;
         let gate = ApiGate::start_split_brain(cluster);
         kafka.clients().create_topic(name, 2, json!({})).await;
@@ -37,19 +41,28 @@ impl Chaos {
         let scenario = Scenario::start_with_operator(kafka, name, 2, first).await;
         let scenario = scenario.add_dead_letters(MESSAGES, json!({})).await;
         scenario.start_consumer(accept()).await;
-        kafka.proxy.start_delays(&mut chance, Duration::from_millis(40));
+        kafka
+            .proxy
+            .start_delays(&mut chance, Duration::from_millis(40));
         let mut workers = Vec::new();
         for _ in 1..WORKERS {
             workers.push(Operator::start_behind(&gate, name, &LONG_LEASE).await);
         }
-        Self { gate, scenario, workers, chance, replays: Vec::new() }
+        Self {
+            gate,
+            scenario,
+            workers,
+            chance,
+            replays: Vec::new(),
+        }
     }
 
     /// Starts another replay of the remaining dead letters.
     async fn start_replay(&mut self) {
         let name = format!("replay-{}", self.replays.len());
         let canary = json!({"initialStepSize": 20, "maxStepSize": 60});
-        // With Resume, a fenced operator takes the replay back, which keeps the operators competing.
+        // With Resume, a fenced operator takes the replay back, which keeps the operators
+        // competing.
         let mut spec = json!({"action": "Replay", "messagesPerSecond": 200, "canary": canary});
         spec["onInterruption"] = json!("Resume");
         self.scenario.create_replay(&name, spec).await;
@@ -57,12 +70,18 @@ impl Chaos {
     }
 
     async fn status(&self, replay: &str) -> DLQReplayStatus {
-        self.scenario.replay(replay).await.status.unwrap_or_default()
+        self.scenario
+            .replay(replay)
+            .await
+            .status
+            .unwrap_or_default()
     }
 
     async fn is_idle(&self) -> bool {
         match self.replays.last() {
-            Some(last) => reason_of(&self.status(last).await.conditions).is_some_and(Reason::is_final),
+            Some(last) => {
+                reason_of(&self.status(last).await.conditions).is_some_and(Reason::is_final)
+            }
             None => true,
         }
     }
@@ -77,20 +96,29 @@ impl Chaos {
         } else {
             self.workers[victim].kill();
             self.workers[victim].until_exited().await;
-            self.workers[victim] = Operator::start_behind(&self.gate, &self.scenario.name, &LONG_LEASE).await;
+            self.workers[victim] =
+                Operator::start_behind(&self.gate, &self.scenario.name, &LONG_LEASE).await;
         }
     }
 }
 
-/// Describes how the replay's status differs from the records in Kafka, or returns `None` if they match.
+/// Describes how the replay's status differs from the records in Kafka, or returns `None` if they
+/// match.
 async fn difference(scenario: &Scenario, dlq: &str, replay: &str) -> Option<String> {
     let status = scenario.replay(replay).await.status.expect("a status");
     let mut differences = String::new();
     for (isolation, lists) in [
         ("read_committed", vec![&status.sent[..]]),
-        ("read_uncommitted", vec![&status.sent[..], &status.uncertain[..]]),
+        (
+            "read_uncommitted",
+            vec![&status.sent[..], &status.uncertain[..]],
+        ),
     ] {
-        let actual: BTreeSet<_> = scenario.replayed(&scenario.name, replay, isolation).await.into_iter().collect();
+        let actual: BTreeSet<_> = scenario
+            .replayed(&scenario.name, replay, isolation)
+            .await
+            .into_iter()
+            .collect();
         let listed: BTreeSet<_> = dead_letter_headers(dlq, &lists).into_iter().collect();
         if actual != listed {
             let unlisted = actual.difference(&listed);
@@ -102,8 +130,19 @@ async fn difference(scenario: &Scenario, dlq: &str, replay: &str) -> Option<Stri
 }
 
 async fn takeovers(scenario: &Scenario) -> usize {
-    let ledger = scenario.clients.read(&scenario.ledger(), "read_committed").await;
-    ledger.iter().filter(|entry| entry.key.as_ref().is_some_and(|key| key.ends_with(b"/claim"))).count()
+    let ledger = scenario
+        .clients
+        .read(&scenario.ledger(), "read_committed")
+        .await;
+    ledger
+        .iter()
+        .filter(|entry| {
+            entry
+                .key
+                .as_ref()
+                .is_some_and(|key| key.ends_with(b"/claim"))
+        })
+        .count()
 }
 
 #[tokio::test]
@@ -111,7 +150,9 @@ async fn fencing_alone_prevents_duplicate_and_unlisted_sends() {
     let mut chaos = Chaos::begin("chaos-leaseless").await;
     let end = Instant::now() + FAULT_DURATION;
     // A busy machine gets through fewer faults in that time.
-    while Instant::now() < end || (Instant::now() < end + 2 * FAULT_DURATION && takeovers(&chaos.scenario).await <= 3) {
+    while Instant::now() < end
+        || (Instant::now() < end + 2 * FAULT_DURATION && takeovers(&chaos.scenario).await <= 3)
+    {
         if chaos.is_idle().await {
             chaos.start_replay().await;
         }
@@ -119,7 +160,12 @@ async fn fencing_alone_prevents_duplicate_and_unlisted_sends() {
         chaos.inject_fault().await;
     }
     // Keep one operator to write the final statuses.
-    let Chaos { scenario, workers, replays, .. } = chaos;
+    let Chaos {
+        scenario,
+        workers,
+        replays,
+        ..
+    } = chaos;
     scenario.kafka.proxy.stop_delays();
     scenario.operator.kill();
     scenario.operator.until_exited().await;
@@ -135,13 +181,26 @@ async fn fencing_alone_prevents_duplicate_and_unlisted_sends() {
     for replay in &replays {
         // A killed operator's in-flight requests can arrive after the replay has finished.
         let compare = || async { difference(&scenario, &dlq, replay).await };
-        until(&format!("the status of {replay} to match Kafka"), compare, Option::is_none).await;
-        let appended = scenario.replayed(&scenario.name, replay, "read_uncommitted").await;
+        until(
+            &format!("the status of {replay} to match Kafka"),
+            compare,
+            Option::is_none,
+        )
+        .await;
+        let appended = scenario
+            .replayed(&scenario.name, replay, "read_uncommitted")
+            .await;
         sent += appended.len();
         seen.extend(appended);
     }
     assert_eq!(seen.len(), sent, "a dead letter was sent twice");
     let takeovers = takeovers(&scenario).await;
-    eprintln!("{} replays, {sent} messages, {takeovers} takeovers", replays.len());
-    assert!(sent > 0 && takeovers > 3, "too little activity: {sent} messages, {takeovers} takeovers");
+    eprintln!(
+        "{} replays, {sent} messages, {takeovers} takeovers",
+        replays.len()
+    );
+    assert!(
+        sent > 0 && takeovers > 3,
+        "too little activity: {sent} messages, {takeovers} takeovers"
+    );
 }

@@ -1,10 +1,14 @@
-//! How a replay handles consumers that hold, release, renew or crash, and offsets that an administrator resets.
+//! How a replay handles consumers that hold, release, renew or crash, and offsets that an
+//! administrator resets.
 //!
-//! The source topic usually has one partition here, so all group members share it and the first replayed message lands at
-//! the topic's end offset. That lets the tests address messages by offset.
+//! The source topic usually has one partition here, so all group members share it and the first
+//! replayed message lands at the topic's end offset. That lets the tests address messages by
+//! offset.
 
 use super::helpers::replay_spec;
-use crate::support::{Scenario, ScenarioOptions, accept, accept_except, dead_letter_headers, message, reject, until};
+use crate::support::{
+    Scenario, ScenarioOptions, accept, accept_except, dead_letter_headers, message, reject, until,
+};
 use redrive::api::{Cause, DLQReplayStatus, StepVerdict};
 use serde_json::{Value, json};
 
@@ -12,7 +16,8 @@ use serde_json::{Value, json};
 const LONG_LOCK_MS: u32 = 30_000;
 /// A lock duration that expires within a test, but survives a brief stall of the machine.
 const SHORT_LOCK_MS: u32 = 5_000;
-/// The step timeout of tests that wait for it to expire. It leaves time for their setup even on a busy machine.
+/// The step timeout of tests that wait for it to expire. It leaves time for their setup even on a
+/// busy machine.
 const STEP_TIMEOUT_SECONDS: u32 = 20;
 /// A step timeout, in seconds, that no test reaches.
 const NO_STEP_TIMEOUT: u32 = 600;
@@ -30,43 +35,68 @@ fn with_step_timeout(seconds: u32) -> Value {
 }
 
 fn verdicts(status: &DLQReplayStatus) -> Vec<StepVerdict> {
-    status.steps.iter().filter_map(|step| step.verdict).collect()
+    status
+        .steps
+        .iter()
+        .filter_map(|step| step.verdict)
+        .collect()
 }
 
 /// The numbers of sent, settled, returned and remaining messages.
 fn counts(status: &DLQReplayStatus) -> (i64, i64, i64, i64) {
     let progress = status.progress.clone().unwrap_or_default();
-    (progress.sent, progress.settled, progress.returned, progress.remaining)
+    (
+        progress.sent,
+        progress.settled,
+        progress.returned,
+        progress.remaining,
+    )
 }
 
 /// Waits until the consumer has received a record.
 async fn until_delivery(scenario: &Scenario, consumer: &str) {
     let seen = || scenario.clients.request("seen", json!({"name": consumer}));
     until("a delivery", seen, |seen: &Value| {
-        seen["deliveries"].as_array().is_some_and(|deliveries| !deliveries.is_empty())
+        seen["deliveries"]
+            .as_array()
+            .is_some_and(|deliveries| !deliveries.is_empty())
     })
     .await;
 }
 
-/// Produces one more record and waits for its delivery. The start offset that Kafka reports lags one write behind, so it
-/// takes another accepted record to reveal the earlier acknowledgements.
+/// Produces one more record and waits for its delivery. The start offset that Kafka reports lags
+/// one write behind, so it takes another accepted record to reveal the earlier acknowledgements.
 async fn flush_start_offset(scenario: &Scenario, consumers: &[&str]) {
-    let sent =
-        scenario.clients.request("produce", json!({"topic": scenario.name, "records": [{"partition": 0}]})).await;
+    let sent = scenario
+        .clients
+        .request(
+            "produce",
+            json!({"topic": scenario.name, "records": [{"partition": 0}]}),
+        )
+        .await;
     let accepted = || async {
         let mut delivered = false;
         for consumer in consumers {
-            let seen = scenario.clients.request("seen", json!({"name": consumer})).await;
-            delivered |= seen["deliveries"]
-                .as_array()
-                .is_some_and(|deliveries| deliveries.iter().any(|delivery| delivery["offset"] == sent[0]["offset"]));
+            let seen = scenario
+                .clients
+                .request("seen", json!({"name": consumer}))
+                .await;
+            delivered |= seen["deliveries"].as_array().is_some_and(|deliveries| {
+                deliveries
+                    .iter()
+                    .any(|delivery| delivery["offset"] == sent[0]["offset"])
+            });
         }
         delivered
     };
-    until("the extra record to be delivered", accepted, |accepted| *accepted).await;
+    until("the extra record to be delivered", accepted, |accepted| {
+        *accepted
+    })
+    .await;
 }
 
-/// A group of two members. One keeps renewing the last three messages of the first step while the other keeps consuming.
+/// A group of two members. One keeps renewing the last three messages of the first step while the
+/// other keeps consuming.
 struct PartlySettledStep {
     scenario: Scenario,
     consumers: [String; 2],
@@ -79,42 +109,67 @@ impl PartlySettledStep {
         let consumers = [1, 2].map(|number| format!("{name}-{number}"));
         for consumer in &consumers {
             let rules = accept_except("67-69", "RENEW");
-            scenario.clients.start_share_consumer(consumer, &scenario.name, &scenario.name, rules).await;
+            scenario
+                .clients
+                .start_share_consumer(consumer, &scenario.name, &scenario.name, rules)
+                .await;
         }
-        scenario.create_replay("try", with_step_timeout(STEP_TIMEOUT_SECONDS)).await;
+        scenario
+            .create_replay("try", with_step_timeout(STEP_TIMEOUT_SECONDS))
+            .await;
         until_step_sent(&scenario, "try").await;
         let count_renewals = || async {
             let mut renewals = 0;
             for consumer in &consumers {
-                let seen = scenario.clients.request("seen", json!({"name": consumer})).await;
+                let seen = scenario
+                    .clients
+                    .request("seen", json!({"name": consumer}))
+                    .await;
                 let renewed = |delivery: &&Value| delivery["verdict"] == "RENEW";
-                renewals +=
-                    seen["deliveries"].as_array().map_or(0, |deliveries| deliveries.iter().filter(renewed).count());
+                renewals += seen["deliveries"]
+                    .as_array()
+                    .map_or(0, |deliveries| deliveries.iter().filter(renewed).count());
             }
             renewals
         };
         until("renewals", count_renewals, |renewals| *renewals >= 3).await;
         flush_start_offset(&scenario, &consumers.each_ref().map(String::as_str)).await;
-        Self { scenario, consumers }
+        Self {
+            scenario,
+            consumers,
+        }
     }
 
     async fn until_second_step(&self) -> DLQReplayStatus {
-        let second = |status: &DLQReplayStatus| status.step.as_ref().is_some_and(|step| step.number == 2);
-        let replay = self.scenario.until_replay("try", "the second step", second).await;
+        let second =
+            |status: &DLQReplayStatus| status.step.as_ref().is_some_and(|step| step.number == 2);
+        let replay = self
+            .scenario
+            .until_replay("try", "the second step", second)
+            .await;
         replay.status.expect("a status")
     }
 
     async fn change_rules(&self, rules: Value) {
         for consumer in &self.consumers {
-            self.scenario.clients.change_rules(consumer, rules.clone()).await;
+            self.scenario
+                .clients
+                .change_rules(consumer, rules.clone())
+                .await;
         }
     }
 }
 
 async fn until_step_sent(scenario: &Scenario, replay: &str) {
-    let sent =
-        |status: &DLQReplayStatus| status.step.as_ref().is_some_and(|step| step.sent > 0 && step.sent == step.size);
-    scenario.until_replay(replay, "the step to be sent", sent).await;
+    let sent = |status: &DLQReplayStatus| {
+        status
+            .step
+            .as_ref()
+            .is_some_and(|step| step.sent > 0 && step.sent == step.size)
+    };
+    scenario
+        .until_replay(replay, "the step to be sent", sent)
+        .await;
 }
 
 #[tokio::test]
@@ -124,7 +179,10 @@ async fn holding_consumer_stops_replay_after_first_step() {
     scenario.create_replay("try", with_step_timeout(3)).await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "NoneSettled", "{}", message(&status));
-    assert_eq!((counts(&status), verdicts(&status)), ((10, 0, 0, 20), vec![StepVerdict::NoneSettled]));
+    assert_eq!(
+        (counts(&status), verdicts(&status)),
+        ((10, 0, 0, 20), vec![StepVerdict::NoneSettled])
+    );
     scenario.assert_status_matches_kafka("try", &status).await;
 }
 
@@ -133,27 +191,56 @@ async fn earlier_held_record_is_reported_as_blocking() {
     let scenario = set_up("consumers-blocked", 30, LONG_LOCK_MS).await;
     scenario.clients.produce(&scenario.name, 1, 1).await;
     let holds = accept_except("30", "RENEW");
-    scenario.clients.start_share_consumer("consumers-blocked-holding", &scenario.name, &scenario.name, holds).await;
+    scenario
+        .clients
+        .start_share_consumer(
+            "consumers-blocked-holding",
+            &scenario.name,
+            &scenario.name,
+            holds,
+        )
+        .await;
     until_delivery(&scenario, "consumers-blocked-holding").await;
     scenario.start_consumer(accept()).await;
     scenario.create_replay("try", with_step_timeout(3)).await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "Unsettled", "{}", message(&status));
-    assert!(message(&status).contains("BlockedAt 30"), "{}", message(&status));
-    assert_eq!((status.progress.map(|progress| progress.sent), status.returned.len()), (Some(10), 0));
+    assert!(
+        message(&status).contains("BlockedAt 30"),
+        "{}",
+        message(&status)
+    );
+    assert_eq!(
+        (
+            status.progress.map(|progress| progress.sent),
+            status.returned.len()
+        ),
+        (Some(10), 0)
+    );
 }
 
-/// With `read_uncommitted`, records are visible before their transaction marker. A Kafka 4.4 share consumer then fetches
-/// the marker on its own and fetches nothing more until its `poll` returns (docs/reference/replay-states.md).
+/// With `read_uncommitted`, records are visible before their transaction marker. A Kafka 4.4 share
+/// consumer then fetches the marker on its own and fetches nothing more until its `poll` returns
+/// (docs/reference/replay-states.md).
 #[tokio::test]
 async fn long_poll_receives_every_step_with_read_committed() {
     let dlq = json!({"groupConfig": {"share.isolation.level": "read_committed"}});
-    let scenario = Scenario::with_options("consumers-patient", 150, ScenarioOptions { partitions: 3, dlq }).await;
+    let scenario = Scenario::with_options(
+        "consumers-patient",
+        150,
+        ScenarioOptions { partitions: 3, dlq },
+    )
+    .await;
     let consumer = json!({
         "name": scenario.name, "group": scenario.name, "topics": [scenario.name], "rules": accept(), "pollMillis": 3_600_000,
     });
-    scenario.clients.request("startShareConsumer", consumer).await;
-    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    scenario
+        .clients
+        .request("startShareConsumer", consumer)
+        .await;
+    scenario
+        .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
+        .await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(counts(&status), (150, 150, 0, 0));
@@ -163,7 +250,9 @@ async fn long_poll_receives_every_step_with_read_committed() {
 async fn released_messages_return_at_the_delivery_limit() {
     let scenario = set_up("consumers-release", 30, LONG_LOCK_MS).await;
     scenario.start_consumer(always("RELEASE")).await;
-    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    scenario
+        .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
+        .await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
     assert_eq!(verdicts(&status), [StepVerdict::Returned]);
@@ -171,7 +260,10 @@ async fn released_messages_return_at_the_delivery_limit() {
     assert_eq!(sent, 10);
     assert!(!status.returned.is_empty());
     for returned in &status.returned {
-        assert_eq!((returned.cause, returned.deliveries), (Cause::DeliveryLimit, Some(2)));
+        assert_eq!(
+            (returned.cause, returned.deliveries),
+            (Cause::DeliveryLimit, Some(2))
+        );
     }
 }
 
@@ -180,7 +272,9 @@ async fn messages_released_once_and_then_accepted_settle() {
     let scenario = set_up("consumers-second", 30, LONG_LOCK_MS).await;
     let rules = json!({"default": "ACCEPT", "rules": [{"then": "RELEASE", "deliveriesBelow": 2}]});
     scenario.start_consumer(rules).await;
-    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    scenario
+        .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
+        .await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(counts(&status), (30, 30, 0, 0));
@@ -190,11 +284,18 @@ async fn messages_released_once_and_then_accepted_settle() {
 async fn replay_waits_for_consumer_that_renews_locks() {
     let scenario = set_up("consumers-renew", 10, SHORT_LOCK_MS).await;
     scenario.start_consumer(always("RENEW")).await;
-    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    scenario
+        .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
+        .await;
     until_step_sent(&scenario, "try").await;
     let renewals = |seen: &Value| seen["deliveries"].as_array().map_or(0, Vec::len);
-    let seen = || scenario.clients.request("seen", json!({"name": "consumers-renew"}));
-    // Ten messages renewed four times a second reach 480 after 12 seconds, which is longer than two lock durations.
+    let seen = || {
+        scenario
+            .clients
+            .request("seen", json!({"name": "consumers-renew"}))
+    };
+    // Ten messages renewed four times a second reach 480 after 12 seconds, which is longer than two
+    // lock durations.
     until("renewals", seen, |seen| renewals(seen) > 480).await;
     let seen = seen().await;
     assert!(
@@ -203,7 +304,10 @@ async fn replay_waits_for_consumer_that_renews_locks() {
             .is_some_and(|deliveries| deliveries.iter().all(|delivery| delivery["count"] == 1)),
         "{seen}"
     );
-    scenario.clients.change_rules(&scenario.name, accept()).await;
+    scenario
+        .clients
+        .change_rules(&scenario.name, accept())
+        .await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(counts(&status), (10, 10, 0, 0));
@@ -212,11 +316,15 @@ async fn replay_waits_for_consumer_that_renews_locks() {
 #[tokio::test]
 async fn crashing_consumer_returns_messages_at_delivery_limit() {
     let scenario = set_up("consumers-crash", 30, SHORT_LOCK_MS).await;
-    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    scenario
+        .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
+        .await;
     until_step_sent(&scenario, "try").await;
     for _ in 0..2 {
         let crashing = scenario.clients.in_separate_process();
-        crashing.start_share_consumer("crashing", &scenario.name, &scenario.name, always("CRASH")).await;
+        crashing
+            .start_share_consumer("crashing", &scenario.name, &scenario.name, always("CRASH"))
+            .await;
         crashing.until_crashed().await;
     }
     let (reason, status) = scenario.until_finished("try").await;
@@ -224,7 +332,10 @@ async fn crashing_consumer_returns_messages_at_delivery_limit() {
     assert_eq!(counts(&status).0, 10);
     assert!(!status.returned.is_empty());
     for returned in &status.returned {
-        assert_eq!((returned.cause, returned.deliveries), (Cause::DeliveryLimit, Some(2)));
+        assert_eq!(
+            (returned.cause, returned.deliveries),
+            (Cause::DeliveryLimit, Some(2))
+        );
     }
     scenario.assert_status_matches_kafka("try", &status).await;
 }
@@ -233,8 +344,12 @@ async fn crashing_consumer_returns_messages_at_delivery_limit() {
 async fn restarted_consumer_settles_every_message() {
     let scenario = set_up("consumers-restart", 30, SHORT_LOCK_MS).await;
     let crashing = scenario.clients.in_separate_process();
-    crashing.start_share_consumer("crashing", &scenario.name, &scenario.name, always("CRASH")).await;
-    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    crashing
+        .start_share_consumer("crashing", &scenario.name, &scenario.name, always("CRASH"))
+        .await;
+    scenario
+        .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
+        .await;
     crashing.until_crashed().await;
     scenario.start_consumer(accept()).await;
     let (reason, status) = scenario.until_finished("try").await;
@@ -245,13 +360,24 @@ async fn restarted_consumer_settles_every_message() {
 #[tokio::test]
 async fn partly_settled_step_is_followed_and_can_settle_late() {
     let fixture = PartlySettledStep::begin("consumers-late").await;
-    let progress = fixture.until_second_step().await.progress.unwrap_or_default();
+    let progress = fixture
+        .until_second_step()
+        .await
+        .progress
+        .unwrap_or_default();
     assert_eq!((progress.settled, progress.returned), (7, 0));
     fixture.change_rules(accept()).await;
     let (reason, status) = fixture.scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(counts(&status), (60, 60, 0, 0));
-    assert_eq!(verdicts(&status), [StepVerdict::PartlySettled, StepVerdict::Settled, StepVerdict::Settled]);
+    assert_eq!(
+        verdicts(&status),
+        [
+            StepVerdict::PartlySettled,
+            StepVerdict::Settled,
+            StepVerdict::Settled
+        ]
+    );
 }
 
 #[tokio::test]
@@ -263,11 +389,25 @@ async fn late_return_from_partly_settled_step_stops_replay() {
     let PartlySettledStep { scenario, .. } = fixture;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
-    assert_eq!(status.steps.first().and_then(|step| step.verdict), Some(StepVerdict::PartlySettled));
+    assert_eq!(
+        status.steps.first().and_then(|step| step.verdict),
+        Some(StepVerdict::PartlySettled)
+    );
     let (sent, _, _, remaining) = counts(&status);
-    assert_eq!((sent, remaining), (30, 30), "the second step is sent and the third is not");
+    assert_eq!(
+        (sent, remaining),
+        (30, 30),
+        "the second step is sent and the third is not"
+    );
     assert!(!status.returned.is_empty());
-    assert!(status.returned.iter().all(|returned| (7..10).contains(&returned.offset)), "{:?}", status.returned);
+    assert!(
+        status
+            .returned
+            .iter()
+            .all(|returned| (7..10).contains(&returned.offset)),
+        "{:?}",
+        status.returned
+    );
     scenario.assert_status_matches_kafka("try", &status).await;
 }
 
@@ -276,7 +416,11 @@ async fn stuck_message_blocks_later_steps_and_is_reported() {
     let PartlySettledStep { scenario, .. } = PartlySettledStep::begin("consumers-stuck").await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "Unsettled", "{}", message(&status));
-    assert!(message(&status).contains("BlockedAt 67"), "{}", message(&status));
+    assert!(
+        message(&status).contains("BlockedAt 67"),
+        "{}",
+        message(&status)
+    );
     let (sent, _, _, remaining) = counts(&status);
     assert_eq!((sent, remaining), (30, 30));
     scenario.assert_status_matches_kafka("try", &status).await;
@@ -286,28 +430,62 @@ async fn stuck_message_blocks_later_steps_and_is_reported() {
 async fn records_deleted_after_delivery_count_as_expired() {
     let scenario = set_up("consumers-deleted", 30, LONG_LOCK_MS).await;
     scenario.start_consumer(always("HOLD")).await;
-    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    scenario
+        .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
+        .await;
     until_step_sent(&scenario, "try").await;
     until_delivery(&scenario, &scenario.name).await;
-    let end = scenario.clients.request("offsets", json!({"topic": scenario.name})).await["0"]["end"].clone();
-    scenario.clients.request("deleteRecords", json!({"topic": scenario.name, "partition": 0, "before": end})).await;
+    let end = scenario
+        .clients
+        .request("offsets", json!({"topic": scenario.name}))
+        .await["0"]["end"]
+        .clone();
+    scenario
+        .clients
+        .request(
+            "deleteRecords",
+            json!({"topic": scenario.name, "partition": 0, "before": end}),
+        )
+        .await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "Expired", "{}", message(&status));
     let progress = status.progress.clone().unwrap_or_default();
-    assert_eq!((progress.sent, progress.settled, progress.expired, progress.remaining), (10, 0, 10, 20));
-    assert_eq!(dead_letter_headers(&scenario.dead_letter_topic(), &[&status.sent]).len(), 10);
+    assert_eq!(
+        (
+            progress.sent,
+            progress.settled,
+            progress.expired,
+            progress.remaining
+        ),
+        (10, 0, 10, 20)
+    );
+    assert_eq!(
+        dead_letter_headers(&scenario.dead_letter_topic(), &[&status.sent]).len(),
+        10
+    );
 }
 
 #[tokio::test]
 async fn records_deleted_before_delivery_count_as_expired() {
     let scenario = set_up("consumers-unread", 30, LONG_LOCK_MS).await;
-    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    scenario
+        .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
+        .await;
     until_step_sent(&scenario, "try").await;
-    scenario.clients.request("deleteRecords", json!({"topic": scenario.name, "partition": 0, "before": 35})).await;
+    scenario
+        .clients
+        .request(
+            "deleteRecords",
+            json!({"topic": scenario.name, "partition": 0, "before": 35}),
+        )
+        .await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "Expired", "{}", message(&status));
     let progress = status.progress.clone().unwrap_or_default();
-    assert_eq!((progress.sent, progress.settled, progress.expired), (10, 0, 5));
+    assert_eq!(
+        (progress.sent, progress.settled, progress.expired),
+        (10, 0, 5)
+    );
 }
 
 #[tokio::test]
@@ -317,40 +495,76 @@ async fn offset_reset_backward_settles_nothing() {
     flush_start_offset(&scenario, &[&scenario.name]).await;
     flush_start_offset(&scenario, &[&scenario.name]).await;
     scenario.clients.stop_share_consumer(&scenario.name).await;
-    scenario.create_replay("try", with_step_timeout(STEP_TIMEOUT_SECONDS)).await;
+    scenario
+        .create_replay("try", with_step_timeout(STEP_TIMEOUT_SECONDS))
+        .await;
     until_step_sent(&scenario, "try").await;
-    let reset = json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": 3});
+    let reset =
+        json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": 3});
     scenario.clients.request("alterShareOffsets", reset).await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "Unsettled", "{}", message(&status));
-    assert!(message(&status).contains("moved back"), "{}", message(&status));
+    assert!(
+        message(&status).contains("moved back"),
+        "{}",
+        message(&status)
+    );
     assert_eq!(counts(&status).1, 0);
 }
 
 #[tokio::test]
 async fn offset_reset_past_step_stops_the_replay() {
     let scenario = set_up("consumers-skipped", 30, LONG_LOCK_MS).await;
-    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    scenario
+        .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
+        .await;
     until_step_sent(&scenario, "try").await;
-    let skip = json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": 41});
+    let skip =
+        json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": 41});
     scenario.clients.request("alterShareOffsets", skip).await;
     let (reason, status) = scenario.until_finished("try").await;
-    assert_eq!((reason.as_str(), counts(&status)), ("Unconfirmed", (10, 0, 0, 20)), "{}", message(&status));
+    assert_eq!(
+        (reason.as_str(), counts(&status)),
+        ("Unconfirmed", (10, 0, 0, 20)),
+        "{}",
+        message(&status)
+    );
     assert_eq!(verdicts(&status), [StepVerdict::Stopped]);
 }
 
 #[tokio::test]
 async fn only_rejected_messages_are_listed_as_returned() {
     let scenario = set_up("consumers-mixed", 30, LONG_LOCK_MS).await;
-    scenario.start_consumer(accept_except("33,36", "REJECT")).await;
-    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    scenario
+        .start_consumer(accept_except("33,36", "REJECT"))
+        .await;
+    scenario
+        .create_replay("try", with_step_timeout(NO_STEP_TIMEOUT))
+        .await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
     assert_eq!(counts(&status).0, 10);
-    let returned: Vec<_> = status.returned.iter().map(|entry| (entry.offset, entry.cause)).collect();
+    let returned: Vec<_> = status
+        .returned
+        .iter()
+        .map(|entry| (entry.offset, entry.cause))
+        .collect();
     // The replay stops at the first return, so it may not have seen the other one.
     let rejected = [(3, Cause::Rejected), (6, Cause::Rejected)];
-    assert!(!returned.is_empty() && returned.iter().all(|entry| rejected.contains(entry)), "{returned:?}");
-    scenario.clients.change_rules(&scenario.name, reject()).await;
-    assert_eq!(scenario.replayed(&scenario.name, "try", "read_uncommitted").await.len(), 10, "nothing more is sent");
+    assert!(
+        !returned.is_empty() && returned.iter().all(|entry| rejected.contains(entry)),
+        "{returned:?}"
+    );
+    scenario
+        .clients
+        .change_rules(&scenario.name, reject())
+        .await;
+    assert_eq!(
+        scenario
+            .replayed(&scenario.name, "try", "read_uncommitted")
+            .await
+            .len(),
+        10,
+        "nothing more is sent"
+    );
 }

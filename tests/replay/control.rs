@@ -11,40 +11,94 @@ use serde_json::json;
 async fn suspend_stops_sending_until_resumed() {
     let scenario = Scenario::with_dead_letters("control-pause", 60).await;
     scenario.start_consumer(accept()).await;
-    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
+    scenario
+        .create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2}))
+        .await;
     scenario.until_sent("slow", 2).await;
-    scenario.patch_replay("slow", json!({"suspend": true})).await;
+    scenario
+        .patch_replay("slow", json!({"suspend": true}))
+        .await;
     let paused = until_reason(&scenario, "slow", "Suspended").await;
-    let sent = scenario.replayed("control-pause", "slow", "read_uncommitted").await.len();
+    let sent = scenario
+        .replayed("control-pause", "slow", "read_uncommitted")
+        .await
+        .len();
     assert!(sent < 60);
-    let settled =
-        |status: &DLQReplayStatus| status.progress.as_ref().is_some_and(|progress| progress.settled == progress.sent);
-    scenario.until_replay("slow", "the sent messages to settle while suspended", settled).await;
-    assert_eq!(scenario.replayed("control-pause", "slow", "read_uncommitted").await.len(), sent, "{paused:?}");
-    scenario.patch_replay("slow", json!({"suspend": false, "messagesPerSecond": 1000})).await;
+    let settled = |status: &DLQReplayStatus| {
+        status
+            .progress
+            .as_ref()
+            .is_some_and(|progress| progress.settled == progress.sent)
+    };
+    scenario
+        .until_replay(
+            "slow",
+            "the sent messages to settle while suspended",
+            settled,
+        )
+        .await;
+    assert_eq!(
+        scenario
+            .replayed("control-pause", "slow", "read_uncommitted")
+            .await
+            .len(),
+        sent,
+        "{paused:?}"
+    );
+    scenario
+        .patch_replay("slow", json!({"suspend": false, "messagesPerSecond": 1000}))
+        .await;
     assert_eq!(scenario.until_finished("slow").await.0, "AllSettled");
-    assert_eq!(scenario.replayed("control-pause", "slow", "read_uncommitted").await.len(), 60);
+    assert_eq!(
+        scenario
+            .replayed("control-pause", "slow", "read_uncommitted")
+            .await
+            .len(),
+        60
+    );
 }
 
 #[tokio::test]
 async fn cancel_stops_sending() {
     let scenario = Scenario::with_dead_letters("control-cancel", 60).await;
     scenario.start_consumer(accept()).await;
-    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
+    scenario
+        .create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2}))
+        .await;
     scenario.until_sent("slow", 2).await;
     scenario.patch_replay("slow", json!({"cancel": true})).await;
     let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "Cancelled", "{}", message(&status));
     // With a slow broker, the cancel is acknowledged before the outcome of the last batch is known.
-    let is_known = |status: &DLQReplayStatus| status.in_doubt.is_empty() && status.sent_truncated.is_some();
-    scenario.until_replay("slow", "the outcome of the last batch", is_known).await;
+    let is_known =
+        |status: &DLQReplayStatus| status.in_doubt.is_empty() && status.sent_truncated.is_some();
+    scenario
+        .until_replay("slow", "the outcome of the last batch", is_known)
+        .await;
     let (_, status) = scenario.until_finished("slow").await;
-    let sent = scenario.replayed("control-cancel", "slow", "read_uncommitted").await.len();
+    let sent = scenario
+        .replayed("control-cancel", "slow", "read_uncommitted")
+        .await
+        .len();
     assert!(sent < 60, "the replay must stop early");
-    assert_eq!(status.progress.map(|progress| progress.sent), Some(sent as i64));
-    scenario.create_replay("rest", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    assert_eq!(
+        status.progress.map(|progress| progress.sent),
+        Some(sent as i64)
+    );
+    scenario
+        .create_replay(
+            "rest",
+            json!({"action": "Replay", "messagesPerSecond": 1000}),
+        )
+        .await;
     assert_eq!(scenario.until_finished("rest").await.0, "AllSettled");
-    assert_eq!(scenario.replayed("control-cancel", "rest", "read_uncommitted").await.len(), 60 - sent);
+    assert_eq!(
+        scenario
+            .replayed("control-cancel", "rest", "read_uncommitted")
+            .await
+            .len(),
+        60 - sent
+    );
 }
 
 #[tokio::test]
@@ -56,35 +110,60 @@ async fn suspend_and_cancel_work_while_queue_is_unreadable() {
     kafka.clients().create_topic(name, 2, json!({})).await;
     let gate = ApiGate::start(cluster);
     let operator = Operator::start_behind(&gate, name, &[]).await;
-    let scenario = Scenario::start_with_operator(kafka, name, 2, operator).await.add_dead_letters(60, json!({})).await;
+    let scenario = Scenario::start_with_operator(kafka, name, 2, operator)
+        .await
+        .add_dead_letters(60, json!({}))
+        .await;
     scenario.start_consumer(accept()).await;
-    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 1})).await;
+    scenario
+        .create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 1}))
+        .await;
     scenario.until_sent("slow", 1).await;
     let dlq_path = format!("/sharegroupdlqs/{name}");
     gate.fail_reads(Some((dlq_path.as_str(), 500)));
-    scenario.patch_replay("slow", json!({"suspend": true})).await;
+    scenario
+        .patch_replay("slow", json!({"suspend": true}))
+        .await;
     until_reason(&scenario, "slow", "Suspended").await;
     scenario.patch_replay("slow", json!({"cancel": true})).await;
     let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "Cancelled", "{}", message(&status));
-    assert!(scenario.replayed(name, "slow", "read_uncommitted").await.len() < 60, "the replay must stop early");
+    assert!(
+        scenario
+            .replayed(name, "slow", "read_uncommitted")
+            .await
+            .len()
+            < 60,
+        "the replay must stop early"
+    );
 }
 
 #[tokio::test]
 async fn replays_of_one_group_run_in_sequence() {
     let scenario = Scenario::with_dead_letters("control-queue", 40).await;
     scenario
-        .create_replay("first", json!({"action": "Replay", "messagesPerSecond": 1, "selection": {"limit": 20}}))
+        .create_replay(
+            "first",
+            json!({"action": "Replay", "messagesPerSecond": 1, "selection": {"limit": 20}}),
+        )
         .await;
     scenario.until_sent("first", 1).await;
-    scenario.create_replay("second", json!({"action": "Replay"})).await;
+    scenario
+        .create_replay("second", json!({"action": "Replay"}))
+        .await;
     let waiting = until_reason(&scenario, "second", "WaitingForReplay").await;
     assert!(message(&waiting).contains("control-queue/first"));
     scenario.start_consumer(accept()).await;
-    scenario.patch_replay("first", json!({"messagesPerSecond": 1000})).await;
+    scenario
+        .patch_replay("first", json!({"messagesPerSecond": 1000}))
+        .await;
     assert_eq!(scenario.until_finished("first").await.0, "AllSettled");
     let (reason, status) = scenario.until_finished("second").await;
-    assert!(["SelectionChanged", "AllSettled"].contains(&reason.as_str()), "{reason} {}", message(&status));
+    assert!(
+        ["SelectionChanged", "AllSettled"].contains(&reason.as_str()),
+        "{reason} {}",
+        message(&status)
+    );
     assert_no_duplicates(&scenario).await;
 }
 
@@ -92,15 +171,34 @@ async fn replays_of_one_group_run_in_sequence() {
 async fn deleting_a_running_replay_cancels_it() {
     let scenario = Scenario::with_dead_letters("control-delete", 40).await;
     scenario.start_consumer(accept()).await;
-    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
+    scenario
+        .create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2}))
+        .await;
     scenario.until_sent("slow", 1).await;
-    scenario.replays().delete("slow", &Default::default()).await.expect("the delete is accepted");
+    scenario
+        .replays()
+        .delete("slow", &Default::default())
+        .await
+        .expect("the delete is accepted");
     assert!(
-        scenario.replays().get_opt("slow").await.expect("a response").is_none(),
+        scenario
+            .replays()
+            .get_opt("slow")
+            .await
+            .expect("a response")
+            .is_none(),
         "no finalizer delays the deletion"
     );
-    until("the end entry in the ledger", || count_end_entries(&scenario), |count| *count > 0).await;
-    let sent = scenario.replayed("control-delete", "slow", "read_uncommitted").await.len();
+    until(
+        "the end entry in the ledger",
+        || count_end_entries(&scenario),
+        |count| *count > 0,
+    )
+    .await;
+    let sent = scenario
+        .replayed("control-delete", "slow", "read_uncommitted")
+        .await
+        .len();
     assert!(sent < 40, "the replay must stop early");
 }
 
@@ -108,14 +206,31 @@ async fn deleting_a_running_replay_cancels_it() {
 async fn deleted_suspended_replay_does_not_block_the_next() {
     let scenario = Scenario::with_dead_letters("control-paused", 20).await;
     scenario.start_consumer(accept()).await;
-    scenario.create_replay("first", json!({"action": "Replay", "messagesPerSecond": 2})).await;
+    scenario
+        .create_replay("first", json!({"action": "Replay", "messagesPerSecond": 2}))
+        .await;
     scenario.until_sent("first", 1).await;
-    scenario.patch_replay("first", json!({"suspend": true})).await;
+    scenario
+        .patch_replay("first", json!({"suspend": true}))
+        .await;
     until_reason(&scenario, "first", "Suspended").await;
-    scenario.replays().delete("first", &Default::default()).await.expect("the delete is accepted");
-    scenario.create_replay("second", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    scenario
+        .replays()
+        .delete("first", &Default::default())
+        .await
+        .expect("the delete is accepted");
+    scenario
+        .create_replay(
+            "second",
+            json!({"action": "Replay", "messagesPerSecond": 1000}),
+        )
+        .await;
     let (reason, status) = scenario.until_finished("second").await;
-    assert!(["AllSettled", "SelectionChanged"].contains(&reason.as_str()), "{reason} {}", message(&status));
+    assert!(
+        ["AllSettled", "SelectionChanged"].contains(&reason.as_str()),
+        "{reason} {}",
+        message(&status)
+    );
     assert_no_duplicates(&scenario).await;
 }
 
@@ -123,13 +238,25 @@ async fn deleted_suspended_replay_does_not_block_the_next() {
 async fn deleting_the_queue_stops_the_replay() {
     let scenario = Scenario::with_dead_letters("control-gone", 40).await;
     scenario.start_consumer(accept()).await;
-    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
+    scenario
+        .create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2}))
+        .await;
     scenario.until_sent("slow", 1).await;
-    scenario.dlqs().delete("control-gone", &Default::default()).await.expect("the delete is accepted");
+    scenario
+        .dlqs()
+        .delete("control-gone", &Default::default())
+        .await
+        .expect("the delete is accepted");
     let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "DLQGone", "{}", message(&status));
-    let sent = scenario.replayed("control-gone", "slow", "read_uncommitted").await.len();
-    assert_eq!(status.progress.map(|progress| progress.sent), Some(sent as i64));
+    let sent = scenario
+        .replayed("control-gone", "slow", "read_uncommitted")
+        .await
+        .len();
+    assert_eq!(
+        status.progress.map(|progress| progress.sent),
+        Some(sent as i64)
+    );
 }
 
 #[tokio::test]
@@ -137,14 +264,29 @@ async fn suspend_works_while_a_batch_is_in_flight() {
     let scenario = Scenario::with_one_partition("control-stuck", 20).await;
     scenario.start_consumer(accept()).await;
     let contains = vec![scenario.ledger(), "redrive.dead_letter".into()];
-    let held = scenario.kafka.proxy.hold(Gate { api: PRODUCE, contains, nth: 1, side: Side::Request });
-    scenario.create_replay("slow", json!({"action": "Replay"})).await;
+    let held = scenario.kafka.proxy.hold(Gate {
+        api: PRODUCE,
+        contains,
+        nth: 1,
+        side: Side::Request,
+    });
+    scenario
+        .create_replay("slow", json!({"action": "Replay"}))
+        .await;
     held.reached().await;
-    scenario.patch_replay("slow", json!({"suspend": true})).await;
+    scenario
+        .patch_replay("slow", json!({"suspend": true}))
+        .await;
     until_reason(&scenario, "slow", "Suspended").await;
     held.release();
-    scenario.until_replay("slow", "the batch in flight to be counted", |status| sent_count(status) == 10).await;
-    scenario.patch_replay("slow", json!({"suspend": false})).await;
+    scenario
+        .until_replay("slow", "the batch in flight to be counted", |status| {
+            sent_count(status) == 10
+        })
+        .await;
+    scenario
+        .patch_replay("slow", json!({"suspend": false}))
+        .await;
     assert_eq!(scenario.until_finished("slow").await.0, "AllSettled");
 }
 
@@ -157,17 +299,40 @@ async fn running_replay_does_not_block_namespace_deletion() {
     cluster.create_namespace(home).await;
     cluster.create_namespace(name).await;
     kafka.clients().create_topic(name, 2, json!({})).await;
-    // The operator keeps its lease in another namespace, because nothing can be created in a terminating one.
+    // The operator keeps its lease in another namespace, because nothing can be created in a
+    // terminating one.
     let operator = Operator::start(home, &["--namespaces", name]).await;
-    let scenario = Scenario::start_with_operator(kafka, name, 2, operator).await.add_dead_letters(40, json!({})).await;
+    let scenario = Scenario::start_with_operator(kafka, name, 2, operator)
+        .await
+        .add_dead_letters(40, json!({}))
+        .await;
     scenario.start_consumer(accept()).await;
-    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
+    scenario
+        .create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2}))
+        .await;
     scenario.until_sent("slow", 2).await;
     let namespaces = kube::Api::<Namespace>::all(cluster.client().await);
-    namespaces.delete(name, &Default::default()).await.expect("the delete is accepted");
+    namespaces
+        .delete(name, &Default::default())
+        .await
+        .expect("the delete is accepted");
     // Stand in for the namespace controller, which deletes a namespace's objects in any order.
-    scenario.dlqs().delete(name, &Default::default()).await.expect("the delete is accepted");
-    scenario.replays().delete("slow", &Default::default()).await.expect("the delete is accepted");
-    let gone = || async { namespaces.get_opt(name).await.expect("a response").is_none() };
+    scenario
+        .dlqs()
+        .delete(name, &Default::default())
+        .await
+        .expect("the delete is accepted");
+    scenario
+        .replays()
+        .delete("slow", &Default::default())
+        .await
+        .expect("the delete is accepted");
+    let gone = || async {
+        namespaces
+            .get_opt(name)
+            .await
+            .expect("a response")
+            .is_none()
+    };
     until("the namespace to be deleted", gone, |gone| *gone).await;
 }

@@ -4,7 +4,9 @@ use super::helpers::replay_spec;
 use crate::query::run_query;
 use crate::queue::World;
 use crate::support::proxy::Meter;
-use crate::support::{ApiGate, Backfill, Cluster, Kafka, Operator, Scenario, accept, message, until};
+use crate::support::{
+    ApiGate, Backfill, Cluster, Kafka, Operator, Scenario, accept, message, until,
+};
 use redrive::api::dlq_query::{ActivityQuestion, MessagesQuestion, WhyQuestion};
 use serde_json::{Value, json};
 
@@ -18,7 +20,10 @@ impl Reads {
     async fn start(scenario: &Scenario, topic: &str) -> Self {
         let meter = scenario.kafka.meter(topic).await;
         meter.take();
-        Self { meter, size: scenario.kafka.log_bytes(topic) }
+        Self {
+            meter,
+            size: scenario.kafka.log_bytes(topic),
+        }
     }
 
     /// Checks the reads since the last check.
@@ -26,7 +31,11 @@ impl Reads {
     fn assert_at_most(&self, times: f64, topic: &str) {
         let read = self.meter.take() as f64 / self.size as f64;
         println!("read {read:.4} times the {topic}");
-        assert!(read <= times, "read {read:.4} times the {topic}, which has {} bytes", self.size);
+        assert!(
+            read <= times,
+            "read {read:.4} times the {topic}, which has {} bytes",
+            self.size
+        );
     }
 }
 
@@ -44,20 +53,48 @@ pub async fn empty_queue(name: &str) -> (Scenario, Backfill) {
 /// Starts the consumer, and waits for the count that follows the discovery of its source topic.
 async fn warm_up(scenario: &Scenario, open: usize) {
     scenario.start_consumer(accept()).await;
-    let sources =
-        async || json!(scenario.dlqs().get(&scenario.name).await.expect("the queue"))["status"]["sources"].clone();
-    until("the source topic", sources, |sources| sources[0].is_object()).await;
-    assert_eq!(run_query::<MessagesQuestion>(scenario, json!({"limit": 1})).await.messages.len(), 1);
+    let sources = async || {
+        json!(
+            scenario
+                .dlqs()
+                .get(&scenario.name)
+                .await
+                .expect("the queue")
+        )["status"]["sources"]
+            .clone()
+    };
+    until("the source topic", sources, |sources| {
+        sources[0].is_object()
+    })
+    .await;
+    assert_eq!(
+        run_query::<MessagesQuestion>(scenario, json!({"limit": 1}))
+            .await
+            .messages
+            .len(),
+        1
+    );
     // A list omits a count that would hold it up, but this query waits for it.
-    assert_eq!(run_query::<WhyQuestion>(scenario, json!({})).await.messages, open as u64);
+    assert_eq!(
+        run_query::<WhyQuestion>(scenario, json!({})).await.messages,
+        open as u64
+    );
 }
 
 /// Previews a replay and then approves it, as the plugin does.
-async fn preview_and_run(scenario: &Scenario, name: &str, mut spec: Value, action: &str, expected: &str) {
+async fn preview_and_run(
+    scenario: &Scenario,
+    name: &str,
+    mut spec: Value,
+    action: &str,
+    expected: &str,
+) {
     spec["messagesPerSecond"] = json!(100_000);
     scenario.create_replay(name, spec).await;
     let token = scenario.until_previewed(name).await.token;
-    scenario.patch_replay(name, json!({"action": action, "previewToken": token})).await;
+    scenario
+        .patch_replay(name, json!({"action": action, "previewToken": token}))
+        .await;
     let (reason, status) = scenario.until_finished(name).await;
     assert_eq!(reason, expected, "{}", message(&status));
 }
@@ -76,12 +113,30 @@ async fn small_jobs_do_not_read_the_past() {
         ledger.assert_at_most(0.01, "ledger");
     };
 
-    assert_eq!(run_query::<MessagesQuestion>(&scenario, json!({})).await.messages.len(), 2);
-    assert_eq!(run_query::<ActivityQuestion>(&scenario, json!({"limit": 5})).await.replays[0].name, "past-2500");
+    assert_eq!(
+        run_query::<MessagesQuestion>(&scenario, json!({}))
+            .await
+            .messages
+            .len(),
+        2
+    );
+    assert_eq!(
+        run_query::<ActivityQuestion>(&scenario, json!({"limit": 5}))
+            .await
+            .replays[0]
+            .name,
+        "past-2500"
+    );
     check();
     let selection = json!({"offsets": [{"partition": 0, "ranges": open[0].to_string()}]});
-    preview_and_run(&scenario, "first", json!({"selection": selection, "reason": "test"}), "Dismiss", "Dismissed")
-        .await;
+    preview_and_run(
+        &scenario,
+        "first",
+        json!({"selection": selection, "reason": "test"}),
+        "Dismiss",
+        "Dismissed",
+    )
+    .await;
     scenario.until_open(name, 1).await;
     check();
     preview_and_run(&scenario, "rest", json!({}), "Replay", "AllSettled").await;
@@ -118,8 +173,20 @@ async fn replay_of_another_queue_recounts_only_its_chunk() {
 
     let dead_letters = Reads::start(&scenario, &scenario.dead_letter_topic()).await;
     backfill.write(replay.into_iter()).await;
-    let unconfirmed = async || scenario.dlqs().get(name).await.expect("the queue").status?.backlog?.unconfirmed;
-    until("the delivery to be counted", unconfirmed, |count| *count == Some(1)).await;
+    let unconfirmed = async || {
+        scenario
+            .dlqs()
+            .get(name)
+            .await
+            .expect("the queue")
+            .status?
+            .backlog?
+            .unconfirmed
+    };
+    until("the delivery to be counted", unconfirmed, |count| {
+        *count == Some(1)
+    })
+    .await;
     dead_letters.assert_at_most(0.1, "dead-letter topic");
 }
 
@@ -130,7 +197,10 @@ async fn running_copy_causes_no_recount() {
     backfill.add_failures(name, 5000).await;
     warm_up(&scenario, 5000).await;
     scenario.clients.stop_share_consumer(name).await;
-    scenario.clients.create_topic("cost-copy-to", 1, json!({})).await;
+    scenario
+        .clients
+        .create_topic("cost-copy-to", 1, json!({}))
+        .await;
     let spec = json!({"action": "Replay", "strategy": "AllAtOnce", "target": {"topic": "cost-copy-to"}, "messagesPerSecond": 20});
     scenario.create_replay("copy", spec).await;
     scenario.until_sent("copy", 1).await;
@@ -147,11 +217,20 @@ async fn queues_share_one_read_of_the_ledger() {
     let name = "cost-quiet";
     let (scenario, mut backfill) = empty_queue(name).await;
     backfill.add_replays(name, 1000, 1).await;
-    let world = World { client: scenario.dlqs().into_client(), namespace: name.into() };
+    let world = World {
+        client: scenario.dlqs().into_client(),
+        namespace: name.into(),
+    };
     let queues: Vec<_> = (0..6).map(|index| format!("{name}-{index}")).collect();
     for queue in &queues {
         scenario.clients.create_topic(queue, 1, json!({})).await;
-        world.apply(queue, &scenario.kafka.proxied(), json!({"topic": {"create": "Always"}})).await;
+        world
+            .apply(
+                queue,
+                &scenario.kafka.proxied(),
+                json!({"topic": {"create": "Always"}}),
+            )
+            .await;
         world.reaches(queue, "Ready").await;
     }
     backfill.add_failures(name, 1).await;
@@ -178,7 +257,12 @@ async fn queues_share_one_read_of_the_ledger() {
     ledger.assert_at_most(1.05, "ledger");
 }
 
-async fn check_large_replay(name: &str, spec: Value, max_dead_letter_reads: f64, max_source_reads: f64) {
+async fn check_large_replay(
+    name: &str,
+    spec: Value,
+    max_dead_letter_reads: f64,
+    max_source_reads: f64,
+) {
     const MESSAGES: usize = 10_000;
     let (scenario, mut backfill) = empty_queue(name).await;
     // The source must be much larger than one fetch, by which each pass can overshoot.
@@ -187,7 +271,9 @@ async fn check_large_replay(name: &str, spec: Value, max_dead_letter_reads: f64,
     warm_up(&scenario, MESSAGES).await;
     let dead_letters = Reads::start(&scenario, &scenario.dead_letter_topic()).await;
     let source = Reads::start(&scenario, name).await;
-    let left = spec["selection"]["limit"].as_u64().map_or(0, |limit| MESSAGES - limit as usize);
+    let left = spec["selection"]["limit"]
+        .as_u64()
+        .map_or(0, |limit| MESSAGES - limit as usize);
     preview_and_run(&scenario, "all", spec, "Replay", "AllSettled").await;
     scenario.until_open(name, left).await;
     dead_letters.assert_at_most(max_dead_letter_reads, "dead-letter topic");
@@ -213,13 +299,18 @@ async fn finished_replays_cost_no_requests_when_the_queue_changes() {
     cluster.create_namespace(name).await;
     let gate = ApiGate::start(cluster);
     let operator = Operator::start_behind(&gate, name, &[]).await;
-    let scenario = Scenario::start_with_operator(kafka, name, 1, operator).await.add_dead_letters(3, json!({})).await;
+    let scenario = Scenario::start_with_operator(kafka, name, 1, operator)
+        .await
+        .add_dead_letters(3, json!({}))
+        .await;
     for index in 0..3 {
         let replay = format!("done-{index}");
         scenario
             .create_replay(
                 &replay,
-                replay_spec(json!({"action": "Dismiss", "reason": "test", "selection": {"limit": 1}})),
+                replay_spec(
+                    json!({"action": "Dismiss", "reason": "test", "selection": {"limit": 1}}),
+                ),
             )
             .await;
         assert_eq!(scenario.until_finished(&replay).await.0, "Dismissed");
@@ -232,7 +323,13 @@ async fn finished_replays_cost_no_requests_when_the_queue_changes() {
         scenario.until_open(name, open).await;
     }
     let mut requests = gate.take_requests();
-    requests
-        .retain(|request| !["/leases/", "/events", "/status", "watch=true"].iter().any(|part| request.contains(part)));
-    assert!(requests.len() < 3 && !requests.iter().any(|request| request.contains("done-")), "{requests:#?}");
+    requests.retain(|request| {
+        !["/leases/", "/events", "/status", "watch=true"]
+            .iter()
+            .any(|part| request.contains(part))
+    });
+    assert!(
+        requests.len() < 3 && !requests.iter().any(|request| request.contains("done-")),
+        "{requests:#?}"
+    );
 }

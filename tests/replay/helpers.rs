@@ -17,7 +17,12 @@ pub fn replay_spec(overrides: Value) -> Value {
 
 /// Matches the `nth` request of `api` that contains every string in `contains`.
 pub fn gate(api: i16, nth: u32, side: Side, contains: &[&str]) -> Gate {
-    Gate { api, nth, side, contains: contains.iter().map(|text| text.to_string()).collect() }
+    Gate {
+        api,
+        nth,
+        side,
+        contains: contains.iter().map(|text| text.to_string()).collect(),
+    }
 }
 
 pub fn sent_count(status: &DLQReplayStatus) -> i64 {
@@ -26,14 +31,23 @@ pub fn sent_count(status: &DLQReplayStatus) -> i64 {
 
 /// Waits until the replay's `Succeeded` condition has the `expected` reason.
 pub async fn until_reason(scenario: &Scenario, replay: &str, expected: &str) -> DLQReplayStatus {
-    let replay = scenario.until_replay(replay, expected, |status| reason(status) == expected).await;
+    let replay = scenario
+        .until_replay(replay, expected, |status| reason(status) == expected)
+        .await;
     replay.status.expect("a status")
 }
 
-/// Asserts that no dead letter was replayed twice, even in an aborted transaction, and returns how many were replayed.
+/// Asserts that no dead letter was replayed twice, even in an aborted transaction, and returns how
+/// many were replayed.
 pub async fn assert_no_duplicates(scenario: &Scenario) -> usize {
-    let records = scenario.clients.read(&scenario.name, "read_uncommitted").await;
-    let sent: Vec<_> = records.iter().filter_map(|record| record.header("redrive.dead_letter")).collect();
+    let records = scenario
+        .clients
+        .read(&scenario.name, "read_uncommitted")
+        .await;
+    let sent: Vec<_> = records
+        .iter()
+        .filter_map(|record| record.header("redrive.dead_letter"))
+        .collect();
     let distinct: BTreeSet<_> = sent.iter().collect();
     assert_eq!(distinct.len(), sent.len(), "a dead letter was sent twice");
     sent.len()
@@ -41,7 +55,11 @@ pub async fn assert_no_duplicates(scenario: &Scenario) -> usize {
 
 /// Counts the committed ledger entries that record the end of a replay.
 pub async fn count_end_entries(scenario: &Scenario) -> usize {
-    let entries = scenario.clients.read(&scenario.ledger(), "read_committed").await;
+    let entries = scenario
+        .clients
+        .read(&scenario.ledger(), "read_committed")
+        .await;
     let keys = entries.into_iter().filter_map(|entry| entry.key);
-    keys.filter(|key| String::from_utf8_lossy(key).contains("/end/")).count()
+    keys.filter(|key| String::from_utf8_lossy(key).contains("/end/"))
+        .count()
 }

@@ -1,4 +1,5 @@
-//! A property of the index of closed dead letters: however stale it is, a preview that uses it equals one that reads everything.
+//! A property of the index of closed dead letters: however stale it is, a preview that uses it
+//! equals one that reads everything.
 
 use super::cost::empty_queue;
 use super::helpers::replay_spec;
@@ -26,7 +27,10 @@ const STEPS: u64 = 16;
 /// Resolves the queue in the test's own process, which can then preview with and without an index.
 async fn resolve(scenario: &Scenario) -> Queue {
     let connections = ConnectionResolver::new(Duration::from_secs(60));
-    let resolver = Arc::new(KubeResolver { client: scenario.dlqs().into_client(), connections });
+    let resolver = Arc::new(KubeResolver {
+        client: scenario.dlqs().into_client(),
+        connections,
+    });
     let services = Services {
         schemas: SchemaStore::new(resolver.clone(), Metrics::default().schema_registries),
         resolver,
@@ -37,18 +41,37 @@ async fn resolve(scenario: &Scenario) -> Queue {
         directory: Arc::new(QueueCache::default()),
         observations: Default::default(),
     };
-    let object = scenario.dlqs().get(&scenario.name).await.expect("the queue");
-    Queue::resolve(&object, scenario.dead_letter_topic(), scenario.kafka.settings(), services).expect("a ready queue")
+    let object = scenario
+        .dlqs()
+        .get(&scenario.name)
+        .await
+        .expect("the queue");
+    Queue::resolve(
+        &object,
+        scenario.dead_letter_topic(),
+        scenario.kafka.settings(),
+        services,
+    )
+    .expect("a ready queue")
 }
 
 /// Returns the token, the selected dead letters and the numbers that a user sees.
 async fn preview(queue: &Queue, backlogs: &Backlogs, selection: &Value) -> Value {
     let spec: DLQReplaySpec =
-        serde_json::from_value(json!({"dlqRef": {"name": "q"}, "selection": selection})).expect("a spec");
+        serde_json::from_value(json!({"dlqRef": {"name": "q"}, "selection": selection}))
+            .expect("a spec");
     let routing = Routing::new(&spec, None);
-    let send = SendOptions { replay: "test/preview", routing, copies_to: None, forwards_error_headers: false };
+    let send = SendOptions {
+        replay: "test/preview",
+        routing,
+        copies_to: None,
+        forwards_error_headers: false,
+    };
     let request = Request {
-        scope: Scope { send: Some(send), ..Scope::new(queue) },
+        scope: Scope {
+            send: Some(send),
+            ..Scope::new(queue)
+        },
         matcher: Matcher::new(spec.selection.as_ref()).expect("a selection"),
         bounds: None,
         settling_group: None,
@@ -56,24 +79,35 @@ async fn preview(queue: &Queue, backlogs: &Backlogs, selection: &Value) -> Value
         is_first_preview: true,
         edit: None,
     };
-    let observed = Box::pin(observe(request, backlogs, queue)).await.expect("a scan");
+    let observed = Box::pin(observe(request, backlogs, queue))
+        .await
+        .expect("a scan");
     let request = PreviewRequest {
         spec: &spec,
         group: &queue.group,
         namespace: "test",
         routing,
-        reserved: ReservedTopics { dead_letter_topics: &Default::default(), ledger: "ledger" },
+        reserved: ReservedTopics {
+            dead_letter_topics: &Default::default(),
+            ledger: "ledger",
+        },
         now: jiff::Timestamp::UNIX_EPOCH,
         earlier: None,
         replaces_earlier: false,
         running_replay: None,
         is_automatic: false,
     };
-    let Preview { token, messages, summary, .. } = plan(&request, &observed).expect("a plan").preview;
+    let Preview {
+        token,
+        messages,
+        summary,
+        ..
+    } = plan(&request, &observed).expect("a plan").preview;
     json!({"token": token, "messages": messages, "summary": summary, "selected": observed.scan.selected})
 }
 
-/// Adds dead letters of any source record, so that some are duplicates or returns, and records that are not the group's.
+/// Adds dead letters of any source record, so that some are duplicates or returns, and records that
+/// are not the group's.
 async fn add_dead_letters(scenario: &Scenario, rng: &mut SeededRng, sources: &[i64]) {
     let name = &scenario.name;
     let mut records = Vec::new();
@@ -85,7 +119,13 @@ async fn add_dead_letters(scenario: &Scenario, rng: &mut SeededRng, sources: &[i
             _ => forged_dead_letter(name, name, 0, source, json!({})),
         });
     }
-    scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": records})).await;
+    scenario
+        .clients
+        .request(
+            "produce",
+            json!({"topic": scenario.dead_letter_topic(), "records": records}),
+        )
+        .await;
 }
 
 #[tokio::test]
@@ -104,8 +144,12 @@ async fn index_gives_the_same_preview_as_a_full_scan() {
             0 => _ = backfill.add_replays(name, 2, 3).await,
             1 => {
                 let records = scenario.clients.read(name, "read_committed").await;
-                add_dead_letters(&scenario, &mut rng, &Vec::from_iter(records.iter().map(|record| record.offset)))
-                    .await;
+                add_dead_letters(
+                    &scenario,
+                    &mut rng,
+                    &Vec::from_iter(records.iter().map(|record| record.offset)),
+                )
+                .await;
             }
             2 => {
                 let spec = json!({"action": "Dismiss", "reason": "test", "selection": {"limit": 1 + rng.below(4)}});
@@ -121,12 +165,21 @@ async fn index_gives_the_same_preview_as_a_full_scan() {
                 assert_eq!(scenario.until_finished(&replay).await.0, "Reopened");
             }
         }
-        let offsets = json!({"offsets": [{"partition": 0, "ranges": format!("{}-30", rng.below(20))}]});
-        let others =
-            [json!({"limit": 1 + rng.below(8)}), json!({"returned": true}), json!({"contains": ["v"]}), offsets];
+        let offsets =
+            json!({"offsets": [{"partition": 0, "ranges": format!("{}-30", rng.below(20))}]});
+        let others = [
+            json!({"limit": 1 + rng.below(8)}),
+            json!({"returned": true}),
+            json!({"contains": ["v"]}),
+            offsets,
+        ];
         for selection in [&json!({}), &others[rng.below(4) as usize]] {
             let full = preview(&queue, &Backlogs::new(&scenario.ledger()), selection).await;
-            assert_eq!(preview(&queue, &indexed, selection).await, full, "step {step}, selection {selection}");
+            assert_eq!(
+                preview(&queue, &indexed, selection).await,
+                full,
+                "step {step}, selection {selection}"
+            );
         }
         // The index is always one change behind, or more.
         if rng.below(4) > 0 {

@@ -1,4 +1,5 @@
-//! Previews and replays under everyday conditions: other applications' groups and producers, and handwritten specs.
+//! Previews and replays under everyday conditions: other applications' groups and producers, and
+//! handwritten specs.
 
 mod groups;
 mod records;
@@ -9,7 +10,10 @@ use redrive::api::{DLQReplayStatus, Preview, Problem, ProblemType};
 use serde_json::{Value, json};
 
 fn problem(preview: &Preview, type_: ProblemType) -> &Problem {
-    let problem = preview.problems.iter().find(|problem| problem.type_ == type_);
+    let problem = preview
+        .problems
+        .iter()
+        .find(|problem| problem.type_ == type_);
     problem.unwrap_or_else(|| panic!("no {type_} problem: {}", preview.summary))
 }
 
@@ -35,7 +39,13 @@ async fn empty_queue(name: &str) -> Scenario {
 }
 
 async fn produce(scenario: &Scenario, records: Value) {
-    scenario.clients.request("produce", json!({"topic": scenario.name, "records": records})).await;
+    scenario
+        .clients
+        .request(
+            "produce",
+            json!({"topic": scenario.name, "records": records}),
+        )
+        .await;
 }
 
 async fn preview(scenario: &Scenario, name: &str, spec: Value) -> Preview {
@@ -45,7 +55,9 @@ async fn preview(scenario: &Scenario, name: &str, spec: Value) -> Preview {
 
 /// Starts an existing preview and asserts that the replay finishes with the expected reason.
 async fn replay_expecting(scenario: &Scenario, name: &str, expected: &str) -> DLQReplayStatus {
-    scenario.patch_replay(name, json!({"action": "Replay"})).await;
+    scenario
+        .patch_replay(name, json!({"action": "Replay"}))
+        .await;
     let (reason, status) = scenario.until_finished(name).await;
     assert_eq!(reason, expected, "{}", message(&status));
     status

@@ -16,11 +16,26 @@ async fn recreated_target_stops_replay() {
     let scenario = Scenario::with_dead_letters(name, 30).await;
     scenario.create_replay("try", replay_spec(json!({}))).await;
     scenario.until_sent("try", 10).await;
-    scenario.clients.request("deleteTopic", json!({"topic": name})).await;
+    scenario
+        .clients
+        .request("deleteTopic", json!({"topic": name}))
+        .await;
     scenario.clients.create_topic(name, 2, json!({})).await;
     let (reason, status) = scenario.until_finished("try").await;
-    assert_eq!((reason.as_str(), sent_count(&status)), ("TargetChanged", 10), "{}", message(&status));
-    assert!(scenario.clients.read(name, "read_uncommitted").await.is_empty(), "nothing goes to the new topic");
+    assert_eq!(
+        (reason.as_str(), sent_count(&status)),
+        ("TargetChanged", 10),
+        "{}",
+        message(&status)
+    );
+    assert!(
+        scenario
+            .clients
+            .read(name, "read_uncommitted")
+            .await
+            .is_empty(),
+        "nothing goes to the new topic"
+    );
 }
 
 #[tokio::test]
@@ -29,47 +44,109 @@ async fn deleted_dead_letter_topic_stops_replay() {
     let scenario = Scenario::with_dead_letters(name, 30).await;
     scenario.create_replay("try", replay_spec(json!({}))).await;
     scenario.until_sent("try", 10).await;
-    scenario.clients.request("deleteTopic", json!({"topic": scenario.dead_letter_topic()})).await;
+    scenario
+        .clients
+        .request(
+            "deleteTopic",
+            json!({"topic": scenario.dead_letter_topic()}),
+        )
+        .await;
     let (reason, status) = scenario.until_finished("try").await;
-    assert_eq!((reason.as_str(), sent_count(&status)), ("TargetChanged", 10), "{}", message(&status));
-    assert_eq!(scenario.replayed(name, "try", "read_uncommitted").await.len(), 10);
+    assert_eq!(
+        (reason.as_str(), sent_count(&status)),
+        ("TargetChanged", 10),
+        "{}",
+        message(&status)
+    );
+    assert_eq!(
+        scenario
+            .replayed(name, "try", "read_uncommitted")
+            .await
+            .len(),
+        10
+    );
 }
 
 #[tokio::test]
 async fn target_recreated_before_commit_counts_batch_as_sent() {
     let name = "recreated-target-commit";
     let scenario = Scenario::with_dead_letters(name, 30).await;
-    // The claim, the start and the intent take one transaction each, so the fourth is the first batch.
-    let held = scenario.kafka.proxy.hold(gate(END_TXN, 4, Side::Request, &[&scenario.ledger()]));
+    // The claim, the start and the intent take one transaction each, so the fourth is the first
+    // batch.
+    let held = scenario
+        .kafka
+        .proxy
+        .hold(gate(END_TXN, 4, Side::Request, &[&scenario.ledger()]));
     scenario.create_replay("try", replay_spec(json!({}))).await;
     held.reached().await;
-    scenario.clients.request("deleteTopic", json!({"topic": name})).await;
+    scenario
+        .clients
+        .request("deleteTopic", json!({"topic": name}))
+        .await;
     scenario.clients.create_topic(name, 2, json!({})).await;
     held.release();
     let (reason, status) = scenario.until_finished("try").await;
     let progress = status.progress.clone().unwrap_or_default();
     assert_eq!(reason, "TargetChanged", "{}", message(&status));
-    assert_eq!((progress.sent, progress.uncertain, progress.remaining), (10, 0, 20), "{}", message(&status));
-    assert_eq!(dead_letter_headers(&scenario.dead_letter_topic(), &[&status.sent]).len(), 10);
-    assert!(scenario.clients.read(name, "read_uncommitted").await.is_empty(), "nothing is on the new topic");
+    assert_eq!(
+        (progress.sent, progress.uncertain, progress.remaining),
+        (10, 0, 20),
+        "{}",
+        message(&status)
+    );
+    assert_eq!(
+        dead_letter_headers(&scenario.dead_letter_topic(), &[&status.sent]).len(),
+        10
+    );
+    assert!(
+        scenario
+            .clients
+            .read(name, "read_uncommitted")
+            .await
+            .is_empty(),
+        "nothing is on the new topic"
+    );
 }
 
 #[tokio::test]
 async fn unacknowledged_batch_is_not_retried_on_new_target() {
     let name = "fencing-repeat";
     let scenario = Scenario::with_one_partition_on(Kafka::shared().await, name, 30).await;
-    let held =
-        scenario.kafka.proxy.hold(gate(PRODUCE, 1, Side::Response, &[&scenario.ledger(), "redrive.dead_letter"]));
+    let held = scenario.kafka.proxy.hold(gate(
+        PRODUCE,
+        1,
+        Side::Response,
+        &[&scenario.ledger(), "redrive.dead_letter"],
+    ));
     scenario.create_replay("try", replay_spec(json!({}))).await;
     held.reached().await;
-    scenario.clients.request("deleteTopic", json!({"topic": name})).await;
+    scenario
+        .clients
+        .request("deleteTopic", json!({"topic": name}))
+        .await;
     scenario.clients.create_topic(name, 1, json!({})).await;
     let (reason, status) = scenario.until_finished("try").await;
-    assert!(scenario.clients.read(name, "read_uncommitted").await.is_empty(), "nothing is on the new topic");
+    assert!(
+        scenario
+            .clients
+            .read(name, "read_uncommitted")
+            .await
+            .is_empty(),
+        "nothing is on the new topic"
+    );
     let progress = status.progress.clone().unwrap_or_default();
     assert_eq!(reason, "TargetChanged", "{}", message(&status));
-    assert_eq!((progress.sent, progress.uncertain, progress.remaining), (0, 10, 20), "{}", message(&status));
-    assert!(message(&status).contains("was deleted or recreated"), "{}", message(&status));
+    assert_eq!(
+        (progress.sent, progress.uncertain, progress.remaining),
+        (0, 10, 20),
+        "{}",
+        message(&status)
+    );
+    assert!(
+        message(&status).contains("was deleted or recreated"),
+        "{}",
+        message(&status)
+    );
 }
 
 #[tokio::test]
@@ -81,17 +158,29 @@ async fn return_watcher_detects_topic_recreated_mid_poll() {
     clients.create_topic(topic, 1, json!({})).await;
     clients.produce(topic, 1, 1).await;
     let admin = Admin::connect(&settings).with_timeout(WAIT_TIMEOUT);
-    let watcher = ReturnWatcher::start(&admin, "group", &[topic.into()].into()).await.expect("the watcher starts");
+    let watcher = ReturnWatcher::start(&admin, "group", &[topic.into()].into())
+        .await
+        .expect("the watcher starts");
     let mut cursor = TopicCursor::new(watcher.starts().remove(0));
-    let gate = Gate { api: ApiKey::ListOffsets as i16, nth: 1, side: Side::Request, contains: vec![topic.into()] };
+    let gate = Gate {
+        api: ApiKey::ListOffsets as i16,
+        nth: 1,
+        side: Side::Request,
+        contains: vec![topic.into()],
+    };
     let held = kafka.proxy.hold(gate);
     let recreate = async {
         held.reached().await;
-        clients.request("deleteTopic", json!({"topic": topic})).await;
+        clients
+            .request("deleteTopic", json!({"topic": topic}))
+            .await;
         clients.create_topic(topic, 1, json!({})).await;
         clients.produce(topic, 1, 1).await;
         held.release();
     };
     let (result, ()) = tokio::join!(cursor.read(&admin, &settings, drop), recreate);
-    assert!(matches!(result, Err(WatchError::TopicLost { .. })), "{result:?}");
+    assert!(
+        matches!(result, Err(WatchError::TopicLost { .. })),
+        "{result:?}"
+    );
 }

@@ -6,8 +6,19 @@ use crate::support::{Scenario, accept, message, reject, until};
 use serde_json::json;
 
 async fn delete_and_wait(scenario: &Scenario, name: &str) {
-    scenario.replays().delete(name, &Default::default()).await.expect("the deletion is accepted");
-    let is_gone = || async { scenario.replays().get_opt(name).await.expect("a response").is_none() };
+    scenario
+        .replays()
+        .delete(name, &Default::default())
+        .await
+        .expect("the deletion is accepted");
+    let is_gone = || async {
+        scenario
+            .replays()
+            .get_opt(name)
+            .await
+            .expect("a response")
+            .is_none()
+    };
     until("the DLQReplay's deletion", is_gone, |is_gone| *is_gone).await;
 }
 
@@ -20,48 +31,97 @@ async fn token_excludes_later_dead_letters() {
     scenario.reject_until(65).await;
 
     scenario.start_consumer(accept()).await;
-    scenario.patch_replay("plan", json!({"action": "Replay", "previewToken": token})).await;
+    scenario
+        .patch_replay("plan", json!({"action": "Replay", "previewToken": token}))
+        .await;
     let (reason, status) = scenario.until_finished("plan").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    let sent = scenario.replayed("token-exact", "plan", "read_committed").await;
-    let mut expected: Vec<_> = (0..40).map(|offset| format!("dlq.token-exact-0@{offset}")).collect();
+    let sent = scenario
+        .replayed("token-exact", "plan", "read_committed")
+        .await;
+    let mut expected: Vec<_> = (0..40)
+        .map(|offset| format!("dlq.token-exact-0@{offset}"))
+        .collect();
     expected.sort();
     assert_eq!(sent, expected);
 
-    scenario.create_replay("rest", json!({"action": "Replay"})).await;
+    scenario
+        .create_replay("rest", json!({"action": "Replay"}))
+        .await;
     assert_eq!(scenario.until_finished("rest").await.0, "AllSettled");
-    assert_eq!(scenario.replayed("token-exact", "rest", "read_committed").await.len(), 25);
+    assert_eq!(
+        scenario
+            .replayed("token-exact", "rest", "read_committed")
+            .await
+            .len(),
+        25
+    );
 }
 
 #[tokio::test]
 async fn another_objects_token_works_and_an_unknown_one_fails() {
     let scenario = Scenario::with_dead_letters("token-quoted", 10).await;
-    scenario.create_replay("plan", json!({"selection": {"limit": 3}})).await;
+    scenario
+        .create_replay("plan", json!({"selection": {"limit": 3}}))
+        .await;
     let token = scenario.until_previewed("plan").await.token;
     scenario.start_consumer(accept()).await;
     scenario
-        .create_replay("unknown", json!({"action": "Replay", "previewToken": "pv1-00000000000000000000000000000000"}))
+        .create_replay(
+            "unknown",
+            json!({"action": "Replay", "previewToken": "pv1-00000000000000000000000000000000"}),
+        )
         .await;
     assert_eq!(scenario.until_finished("unknown").await.0, "TokenUnknown");
-    scenario.create_replay("quoting", json!({"action": "Replay", "previewToken": token})).await;
+    scenario
+        .create_replay(
+            "quoting",
+            json!({"action": "Replay", "previewToken": token}),
+        )
+        .await;
     assert_eq!(scenario.until_finished("quoting").await.0, "AllSettled");
-    assert_eq!(scenario.replayed("token-quoted", "quoting", "read_committed").await.len(), 3);
+    assert_eq!(
+        scenario
+            .replayed("token-quoted", "quoting", "read_committed")
+            .await
+            .len(),
+        3
+    );
     // The previewed messages have now been replayed, so the token no longer matches what is open.
-    scenario.patch_replay("plan", json!({"action": "Replay"})).await;
+    scenario
+        .patch_replay("plan", json!({"action": "Replay"}))
+        .await;
     assert_eq!(scenario.until_finished("plan").await.0, "SelectionChanged");
-    assert!(scenario.replayed("token-quoted", "plan", "read_uncommitted").await.is_empty());
+    assert!(
+        scenario
+            .replayed("token-quoted", "plan", "read_uncommitted")
+            .await
+            .is_empty()
+    );
 }
 
 #[tokio::test]
 async fn deleting_the_quoted_preview_invalidates_its_token() {
     let scenario = Scenario::with_dead_letters("token-deleted", 10).await;
-    scenario.create_replay("plan", json!({"selection": {"limit": 3}})).await;
+    scenario
+        .create_replay("plan", json!({"selection": {"limit": 3}}))
+        .await;
     let token = scenario.until_previewed("plan").await.token;
-    scenario.create_replay("quoting", json!({"action": "Replay", "previewToken": token, "suspend": true})).await;
+    scenario
+        .create_replay(
+            "quoting",
+            json!({"action": "Replay", "previewToken": token, "suspend": true}),
+        )
+        .await;
     let preview = scenario.until_previewed("quoting").await;
-    assert_eq!((preview.messages, preview.quotes.as_deref()), (3, Some("plan")));
+    assert_eq!(
+        (preview.messages, preview.quotes.as_deref()),
+        (3, Some("plan"))
+    );
     delete_and_wait(&scenario, "plan").await;
-    scenario.patch_replay("quoting", json!({"suspend": false})).await;
+    scenario
+        .patch_replay("quoting", json!({"suspend": false}))
+        .await;
     let (reason, status) = scenario.until_finished("quoting").await;
     assert_eq!(reason, "TokenUnknown", "{}", message(&status));
     assert!(
@@ -78,12 +138,25 @@ async fn recreated_partial_replay_reports_the_remainder() {
     let slow = json!({"action": "Replay", "messagesPerSecond": 2});
     scenario.create_replay("part", slow.clone()).await;
     scenario.until_sent("part", 2).await;
-    scenario.replays().delete("part", &Default::default()).await.expect("the deletion is accepted");
-    until("the Cancelled Event", || scenario.events("Cancelled"), |events| !events.is_empty()).await;
+    scenario
+        .replays()
+        .delete("part", &Default::default())
+        .await
+        .expect("the deletion is accepted");
+    until(
+        "the Cancelled Event",
+        || scenario.events("Cancelled"),
+        |events| !events.is_empty(),
+    )
+    .await;
     scenario.create_replay("part", slow).await;
     let (reason, status) = scenario.until_finished("part").await;
     assert_eq!(reason, "SelectionChanged", "{}", message(&status));
-    assert!(message(&status).contains("has already run, and left"), "{}", message(&status));
+    assert!(
+        message(&status).contains("has already run, and left"),
+        "{}",
+        message(&status)
+    );
 }
 
 #[tokio::test]
@@ -91,16 +164,34 @@ async fn replay_recreated_from_the_same_manifest_sends_nothing() {
     let name = "token-recreated";
     let scenario = Scenario::with_dead_letters(name, 5).await;
     scenario.start_consumer(accept()).await;
-    scenario.create_replay("once", json!({"action": "Replay"})).await;
+    scenario
+        .create_replay("once", json!({"action": "Replay"}))
+        .await;
     assert_eq!(scenario.until_finished("once").await.0, "AllSettled");
     delete_and_wait(&scenario, "once").await;
     scenario.clients.stop_share_consumer(name).await;
     scenario.clients.produce(name, 4, 2).await;
-    scenario.clients.start_share_consumer("again", name, name, reject()).await;
-    until("new dead letters", || scenario.dead_letters(), |records| records.len() == 9).await;
-    scenario.create_replay("once", json!({"action": "Replay"})).await;
+    scenario
+        .clients
+        .start_share_consumer("again", name, name, reject())
+        .await;
+    until(
+        "new dead letters",
+        || scenario.dead_letters(),
+        |records| records.len() == 9,
+    )
+    .await;
+    scenario
+        .create_replay("once", json!({"action": "Replay"}))
+        .await;
     assert_eq!(scenario.until_finished("once").await.0, "AlreadyReplayed");
-    assert_eq!(scenario.replayed(name, "once", "read_uncommitted").await.len(), 5);
+    assert_eq!(
+        scenario
+            .replayed(name, "once", "read_uncommitted")
+            .await
+            .len(),
+        5
+    );
 
     // A token from a new preview makes it a new request, even under the same name.
     delete_and_wait(&scenario, "once").await;
@@ -108,7 +199,15 @@ async fn replay_recreated_from_the_same_manifest_sends_nothing() {
     scenario.start_consumer(accept()).await;
     scenario.create_replay("once", json!({})).await;
     let token = scenario.until_previewed("once").await.token;
-    scenario.patch_replay("once", json!({"action": "Replay", "previewToken": token})).await;
+    scenario
+        .patch_replay("once", json!({"action": "Replay", "previewToken": token}))
+        .await;
     assert_eq!(scenario.until_finished("once").await.0, "AllSettled");
-    assert_eq!(scenario.replayed(name, "once", "read_uncommitted").await.len(), 9);
+    assert_eq!(
+        scenario
+            .replayed(name, "once", "read_uncommitted")
+            .await
+            .len(),
+        9
+    );
 }

@@ -24,15 +24,39 @@ fn counts(status: &DLQReplayStatus) -> (i64, i64, i64) {
 #[tokio::test]
 async fn one_replay_delivers_all_but_the_poison_messages() {
     let scenario = Scenario::with_dead_letters("tolerance-poison", 1000).await;
-    scenario.start_consumer(poison((0..19).map(|i| 3 + 52 * i))).await;
+    scenario
+        .start_consumer(poison((0..19).map(|i| 3 + 52 * i)))
+        .await;
     scenario.create_replay("all", tolerating(json!("5%"))).await;
     let (reason, status) = scenario.until_finished("all").await;
-    assert_eq!((reason.as_str(), counts(&status)), ("WithinTolerance", (1000, 981, 19)), "{}", message(&status));
-    assert!(conditions::is_true(&status.conditions, conditions::COMPLETE));
-    assert_eq!((status.returned.len(), status.steps.iter().map(|step| step.returned).sum::<i64>()), (19, 19));
-    assert_eq!(status.progress.and_then(|progress| progress.other_open), Some(0));
+    assert_eq!(
+        (reason.as_str(), counts(&status)),
+        ("WithinTolerance", (1000, 981, 19)),
+        "{}",
+        message(&status)
+    );
+    assert!(conditions::is_true(
+        &status.conditions,
+        conditions::COMPLETE
+    ));
+    assert_eq!(
+        (
+            status.returned.len(),
+            status.steps.iter().map(|step| step.returned).sum::<i64>()
+        ),
+        (19, 19)
+    );
+    assert_eq!(
+        status.progress.and_then(|progress| progress.other_open),
+        Some(0)
+    );
     assert_eq!(assert_no_duplicates(&scenario).await, 1000);
-    scenario.create_replay("advised", json!({"selection": {"returned": true, "remainderOf": "all"}})).await;
+    scenario
+        .create_replay(
+            "advised",
+            json!({"selection": {"returned": true, "remainderOf": "all"}}),
+        )
+        .await;
     assert_eq!(scenario.until_previewed("advised").await.messages, 19);
 }
 
@@ -44,15 +68,40 @@ async fn returns_count_across_a_pause_and_a_handover() {
     scenario.patch_replay("try", json!({"suspend": true})).await;
     until_reason(&scenario, "try", "Suspended").await;
     scenario.start_consumer(poison([2, 7, 25])).await;
-    scenario.until_replay("try", "the first step's results", |status| counts(status) == (10, 8, 2)).await;
+    scenario
+        .until_replay("try", "the first step's results", |status| {
+            counts(status) == (10, 8, 2)
+        })
+        .await;
     scenario.operator.terminate();
     scenario.operator.until_exited().await;
     scenario.operator = Operator::start(&scenario.namespace, &[]).await;
-    scenario.patch_replay("try", json!({"suspend": false})).await;
+    scenario
+        .patch_replay("try", json!({"suspend": false}))
+        .await;
     let (reason, status) = scenario.until_finished("try").await;
-    assert_eq!((reason.as_str(), counts(&status)), ("WithinTolerance", (30, 27, 3)), "{}", message(&status));
-    assert_eq!(status.returned.iter().map(|entry| entry.offset).collect::<Vec<_>>(), [2, 7, 25]);
-    assert_eq!(status.steps.iter().map(|step| (step.settled, step.returned)).collect::<Vec<_>>(), [(8, 2), (19, 1)]);
+    assert_eq!(
+        (reason.as_str(), counts(&status)),
+        ("WithinTolerance", (30, 27, 3)),
+        "{}",
+        message(&status)
+    );
+    assert_eq!(
+        status
+            .returned
+            .iter()
+            .map(|entry| entry.offset)
+            .collect::<Vec<_>>(),
+        [2, 7, 25]
+    );
+    assert_eq!(
+        status
+            .steps
+            .iter()
+            .map(|step| (step.settled, step.returned))
+            .collect::<Vec<_>>(),
+        [(8, 2), (19, 1)]
+    );
 }
 
 #[tokio::test]
@@ -63,18 +112,38 @@ async fn broken_consumer_stops_any_percentage_and_other_messages_are_counted() {
     spec["selection"] = json!({"limit": 23});
     scenario.create_replay("try", spec).await;
     let (reason, status) = scenario.until_finished("try").await;
-    assert_eq!((reason.as_str(), counts(&status)), ("MessagesReturned", (10, 0, 10)), "{}", message(&status));
-    assert_eq!(status.progress.and_then(|progress| progress.other_open), Some(7));
+    assert_eq!(
+        (reason.as_str(), counts(&status)),
+        ("MessagesReturned", (10, 0, 10)),
+        "{}",
+        message(&status)
+    );
+    assert_eq!(
+        status.progress.and_then(|progress| progress.other_open),
+        Some(7)
+    );
 }
 
 #[tokio::test]
 async fn late_returns_are_tolerated() {
     let scenario = Scenario::with_one_partition("tolerance-late", 10).await;
     let canary = json!({"maxReturned": 2, "stepTimeoutSeconds": 1, "consumerWaitSeconds": 0});
-    scenario.create_replay("try", replay_spec(json!({"canary": canary}))).await;
+    scenario
+        .create_replay("try", replay_spec(json!({"canary": canary})))
+        .await;
     assert_eq!(scenario.until_finished("try").await.0, "NoneSettled");
     scenario.start_consumer(poison([3, 6])).await;
-    let has_ended = |status: &DLQReplayStatus| status.watch.as_ref().is_some_and(|watch| !watch.active);
-    let status = scenario.until_replay("try", "the end of the watch", has_ended).await.status.expect("a status");
-    assert_eq!((reason(&status).as_str(), counts(&status)), ("WithinTolerance", (10, 8, 2)), "{}", message(&status));
+    let has_ended =
+        |status: &DLQReplayStatus| status.watch.as_ref().is_some_and(|watch| !watch.active);
+    let status = scenario
+        .until_replay("try", "the end of the watch", has_ended)
+        .await
+        .status
+        .expect("a status");
+    assert_eq!(
+        (reason(&status).as_str(), counts(&status)),
+        ("WithinTolerance", (10, 8, 2)),
+        "{}",
+        message(&status)
+    );
 }

@@ -1,16 +1,30 @@
-//! Messages that cannot be sent: forged dead letters, missing or replaced records, and records that the target rejects.
-//! A replay either names them and gives a remedy, or skips and counts them.
+//! Messages that cannot be sent: forged dead letters, missing or replaced records, and records that
+//! the target rejects. A replay either names them and gives a remedy, or skips and counts them.
 
-use crate::support::{ConsumedRecord, Scenario, accept, base64, forged_dead_letter, message, until};
+use crate::support::{
+    ConsumedRecord, Scenario, accept, base64, forged_dead_letter, message, until,
+};
 use redrive::api::{DLQReplayStatus, ProblemType};
 use serde_json::{Value, json};
 
 async fn produce_dead_letters(scenario: &Scenario, records: Vec<Value>) {
-    scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": records})).await;
+    scenario
+        .clients
+        .request(
+            "produce",
+            json!({"topic": scenario.dead_letter_topic(), "records": records}),
+        )
+        .await;
 }
 
 async fn last_dead_letter_offset(scenario: &Scenario) -> i64 {
-    scenario.dead_letters().await.iter().map(|dead_letter| dead_letter.offset).max().unwrap_or(-1)
+    scenario
+        .dead_letters()
+        .await
+        .iter()
+        .map(|dead_letter| dead_letter.offset)
+        .max()
+        .unwrap_or(-1)
 }
 
 /// Commits a transaction to partition 0 of the source and returns the offset of its commit marker.
@@ -24,7 +38,12 @@ async fn write_commit_marker(scenario: &Scenario) -> i64 {
 /// Returns the selected, sent, skipped and remaining counts.
 fn progress(status: &DLQReplayStatus) -> (i64, i64, i64, i64) {
     let progress = status.progress.clone().unwrap_or_default();
-    (progress.selected, progress.sent, progress.skipped, progress.remaining)
+    (
+        progress.selected,
+        progress.sent,
+        progress.skipped,
+        progress.remaining,
+    )
 }
 
 #[tokio::test]
@@ -35,31 +54,63 @@ async fn dead_letter_for_a_commit_marker_blocks_or_is_skipped() {
     scenario.clients.produce("unsendable-marker", 2, 2).await;
     produce_dead_letters(
         &scenario,
-        vec![forged_dead_letter("unsendable-marker", "unsendable-marker", 0, marker, json!({}))],
+        vec![forged_dead_letter(
+            "unsendable-marker",
+            "unsendable-marker",
+            0,
+            marker,
+            json!({}),
+        )],
     )
     .await;
     let forged_offset = last_dead_letter_offset(&scenario).await;
     scenario.start_consumer(accept()).await;
-    scenario.create_replay("fails", json!({"action": "Replay"})).await;
+    scenario
+        .create_replay("fails", json!({"action": "Replay"}))
+        .await;
     let (reason, status) = scenario.until_finished("fails").await;
     let text = message(&status);
     assert_eq!(reason, "Blocked", "{text}");
-    assert!(text.contains(&format!("excludeOffsets: [{{partition: 0, ranges: \"{forged_offset}\"}}]")), "{text}");
-    assert!(scenario.replayed("unsendable-marker", "fails", "read_uncommitted").await.is_empty());
+    assert!(
+        text.contains(&format!(
+            "excludeOffsets: [{{partition: 0, ranges: \"{forged_offset}\"}}]"
+        )),
+        "{text}"
+    );
+    assert!(
+        scenario
+            .replayed("unsendable-marker", "fails", "read_uncommitted")
+            .await
+            .is_empty()
+    );
 
-    scenario.create_replay("skips", json!({"action": "Replay", "onUnsendable": "Skip"})).await;
+    scenario
+        .create_replay("skips", json!({"action": "Replay", "onUnsendable": "Skip"}))
+        .await;
     let (reason, status) = scenario.until_finished("skips").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(progress(&status), (9, 8, 1, 0));
     assert!(
-        message(&status).contains(&format!("skipped: dead letters {forged_offset} of partition 0")),
+        message(&status).contains(&format!(
+            "skipped: dead letters {forged_offset} of partition 0"
+        )),
         "{}",
         message(&status)
     );
-    assert_eq!(scenario.replayed("unsendable-marker", "skips", "read_uncommitted").await.len(), 8);
-    // A skipped message stays open, so excluding it as the message advised leaves nothing to select.
-    let exclude = json!({"excludeOffsets": [{"partition": 0, "ranges": forged_offset.to_string()}]});
-    scenario.create_replay("rest", json!({"action": "Replay", "selection": exclude})).await;
+    assert_eq!(
+        scenario
+            .replayed("unsendable-marker", "skips", "read_uncommitted")
+            .await
+            .len(),
+        8
+    );
+    // A skipped message stays open, so excluding it as the message advised leaves nothing to
+    // select.
+    let exclude =
+        json!({"excludeOffsets": [{"partition": 0, "ranges": forged_offset.to_string()}]});
+    scenario
+        .create_replay("rest", json!({"action": "Replay", "selection": exclude}))
+        .await;
     assert_eq!(scenario.until_finished("rest").await.0, "NothingSelected");
 }
 
@@ -69,14 +120,28 @@ async fn record_newer_than_its_dead_letter_is_never_sent() {
     let hour = 3_600_000i64;
     let now = jiff::Timestamp::now().as_millisecond();
     let record = json!({"partition": 0, "value": base64("written later"), "timestamp": now});
-    let sent = scenario.clients.request("produce", json!({"topic": "unsendable-newer", "records": [record]})).await;
+    let sent = scenario
+        .clients
+        .request(
+            "produce",
+            json!({"topic": "unsendable-newer", "records": [record]}),
+        )
+        .await;
     let offset = sent[0]["offset"].as_i64().expect("an offset");
-    let with_payload = json!({"timestamp": now - hour, "key": base64("k"), "value": base64("embedded")});
+    let with_payload =
+        json!({"timestamp": now - hour, "key": base64("k"), "value": base64("embedded")});
     let dead_letters = vec![
-        forged_dead_letter("unsendable-newer", "unsendable-newer", 0, offset, json!({"timestamp": now - hour})),
+        forged_dead_letter(
+            "unsendable-newer",
+            "unsendable-newer",
+            0,
+            offset,
+            json!({"timestamp": now - hour}),
+        ),
         forged_dead_letter("unsendable-newer", "unsendable-newer", 0, 0, with_payload),
     ];
-    // The first has no embedded payload. The second has one, which differs from the record at its source offset.
+    // The first has no embedded payload. The second has one, which differs from the record at its
+    // source offset.
     produce_dead_letters(&scenario, dead_letters).await;
     scenario.start_consumer(accept()).await;
     let selection = json!({"offsets": [{"partition": 0, "ranges": "4-5"}]});
@@ -85,11 +150,19 @@ async fn record_newer_than_its_dead_letter_is_never_sent() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(progress(&status), (2, 1, 1, 0), "{}", message(&status));
-    let records = scenario.clients.read("unsendable-newer", "read_committed").await;
-    let replayed: Vec<&ConsumedRecord> =
-        records.iter().filter(|record| record.header("redrive.replay").is_some()).collect();
+    let records = scenario
+        .clients
+        .read("unsendable-newer", "read_committed")
+        .await;
+    let replayed: Vec<&ConsumedRecord> = records
+        .iter()
+        .filter(|record| record.header("redrive.replay").is_some())
+        .collect();
     assert_eq!(replayed.len(), 1);
-    assert_eq!((replayed[0].value.as_deref(), replayed[0].key.as_deref()), (Some(&b"embedded"[..]), Some(&b"k"[..])));
+    assert_eq!(
+        (replayed[0].value.as_deref(), replayed[0].key.as_deref()),
+        (Some(&b"embedded"[..]), Some(&b"k"[..]))
+    );
 }
 
 #[tokio::test]
@@ -97,13 +170,25 @@ async fn dead_letter_for_a_missing_partition_does_not_hang() {
     let scenario = Scenario::with_dead_letters("unsendable-nowhere", 3).await;
     produce_dead_letters(
         &scenario,
-        vec![forged_dead_letter("unsendable-nowhere", "unsendable-nowhere", 77, 0, json!({}))],
+        vec![forged_dead_letter(
+            "unsendable-nowhere",
+            "unsendable-nowhere",
+            77,
+            0,
+            json!({}),
+        )],
     )
     .await;
     scenario.start_consumer(accept()).await;
-    scenario.create_replay("try", json!({"action": "Replay", "onUnsendable": "Skip"})).await;
+    scenario
+        .create_replay("try", json!({"action": "Replay", "onUnsendable": "Skip"}))
+        .await;
     let (reason, status) = scenario.until_finished("try").await;
-    assert!(["AllSettled", "Blocked"].contains(&reason.as_str()), "{reason}: {}", message(&status));
+    assert!(
+        ["AllSettled", "Blocked"].contains(&reason.as_str()),
+        "{reason}: {}",
+        message(&status)
+    );
 }
 
 #[tokio::test]
@@ -111,15 +196,31 @@ async fn preview_stays_small_with_hundreds_of_missing_topics() {
     let name = "unsendable-many";
     let scenario = Scenario::with_dead_letters(name, 2).await;
     let topic = |i: usize| format!("{i:04}-{}", "t".repeat(240));
-    produce_dead_letters(&scenario, (0..600).map(|i| forged_dead_letter(name, &topic(i), 0, 0, json!({}))).collect())
-        .await;
+    produce_dead_letters(
+        &scenario,
+        (0..600)
+            .map(|i| forged_dead_letter(name, &topic(i), 0, 0, json!({})))
+            .collect(),
+    )
+    .await;
     scenario.create_replay("plan", json!({})).await;
     let preview = scenario.until_previewed("plan").await;
     assert_eq!(preview.messages, 602, "{}", preview.summary);
-    let missing: Vec<_> =
-        preview.problems.iter().filter(|problem| problem.type_ == ProblemType::TargetMissing).collect();
-    assert_eq!(missing.iter().map(|problem| problem.messages).sum::<i64>(), 600);
-    assert!(missing.iter().any(|problem| problem.message.contains("595 more problems of this type")), "{missing:?}");
+    let missing: Vec<_> = preview
+        .problems
+        .iter()
+        .filter(|problem| problem.type_ == ProblemType::TargetMissing)
+        .collect();
+    assert_eq!(
+        missing.iter().map(|problem| problem.messages).sum::<i64>(),
+        600
+    );
+    assert!(
+        missing
+            .iter()
+            .any(|problem| problem.message.contains("595 more problems of this type")),
+        "{missing:?}"
+    );
     let size = serde_json::to_vec(&preview).expect("JSON").len();
     assert!(size < 48 << 10, "{size} bytes");
 }
@@ -131,7 +232,10 @@ async fn error_headers_count_toward_the_size_limit() {
     scenario.apply_dlq(json!({})).await;
     scenario.until_dlq("Ready", "True").await;
     let record = json!({"partition": 0, "value": base64(&"x".repeat(2_000))});
-    scenario.clients.request("produce", json!({"topic": name, "records": [record]})).await;
+    scenario
+        .clients
+        .request("produce", json!({"topic": name, "records": [record]}))
+        .await;
     scenario.reject_until(1).await;
     // The record fits with Redrive's own headers, but not with the error headers as well.
     scenario
@@ -145,9 +249,13 @@ async fn error_headers_count_toward_the_size_limit() {
     for (headers, expected) in [("Keep", true), ("Drop", false)] {
         let target = json!({"topic": "unsendable-context-to", "errorHeaders": headers});
         let name = headers.to_lowercase();
-        scenario.create_replay(&name, json!({"target": target})).await;
+        scenario
+            .create_replay(&name, json!({"target": target}))
+            .await;
         let problems = scenario.until_previewed(&name).await.problems;
-        let is_too_large = problems.iter().any(|problem| problem.type_ == ProblemType::TooLarge);
+        let is_too_large = problems
+            .iter()
+            .any(|problem| problem.type_ == ProblemType::TooLarge);
         assert_eq!(is_too_large, expected, "{headers}: {problems:?}");
     }
 }
@@ -159,8 +267,16 @@ async fn oversized_record_is_skipped_and_record_batches_fit() {
     scenario.until_dlq("Ready", "True").await;
     let value = |bytes: usize| base64(&"x".repeat(bytes));
     let sizes = (0..60).map(|i| if i == 30 { 50_000 } else { 1_000 });
-    let records: Vec<_> = sizes.map(|bytes| json!({"partition": 0, "value": value(bytes)})).collect();
-    scenario.clients.request("produce", json!({"topic": "unsendable-large", "records": records})).await;
+    let records: Vec<_> = sizes
+        .map(|bytes| json!({"partition": 0, "value": value(bytes)}))
+        .collect();
+    scenario
+        .clients
+        .request(
+            "produce",
+            json!({"topic": "unsendable-large", "records": records}),
+        )
+        .await;
     scenario.reject_until(60).await;
     // Three of the small records already exceed the target's limit for a record batch.
     scenario
@@ -179,12 +295,22 @@ async fn oversized_record_is_skipped_and_record_batches_fit() {
     };
     scenario.create_replay("fails", spec("Fail")).await;
     let (reason, status) = scenario.until_finished("fails").await;
-    assert!(["Failed", "Blocked"].contains(&reason.as_str()), "{reason}: {}", message(&status));
+    assert!(
+        ["Failed", "Blocked"].contains(&reason.as_str()),
+        "{reason}: {}",
+        message(&status)
+    );
     scenario.create_replay("skips", spec("Skip")).await;
     let (reason, status) = scenario.until_finished("skips").await;
     assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));
     assert_eq!(progress(&status), (60, 59, 1, 0));
-    assert_eq!(scenario.replayed("unsendable-large-small", "skips", "read_committed").await.len(), 59);
+    assert_eq!(
+        scenario
+            .replayed("unsendable-large-small", "skips", "read_committed")
+            .await
+            .len(),
+        59
+    );
 }
 
 #[tokio::test]
@@ -192,11 +318,23 @@ async fn keyless_record_for_a_compacted_target_is_skipped() {
     let scenario = Scenario::start("unsendable-keyless").await;
     scenario.apply_dlq(json!({})).await;
     scenario.until_dlq("Ready", "True").await;
-    let records =
-        json!([{"partition": 0, "value": base64("a")}, {"partition": 0, "key": base64("k"), "value": base64("b")}]);
-    scenario.clients.request("produce", json!({"topic": "unsendable-keyless", "records": records})).await;
+    let records = json!([{"partition": 0, "value": base64("a")}, {"partition": 0, "key": base64("k"), "value": base64("b")}]);
+    scenario
+        .clients
+        .request(
+            "produce",
+            json!({"topic": "unsendable-keyless", "records": records}),
+        )
+        .await;
     scenario.reject_until(2).await;
-    scenario.clients.create_topic("unsendable-keyless-kv", 1, json!({"cleanup.policy": "compact"})).await;
+    scenario
+        .clients
+        .create_topic(
+            "unsendable-keyless-kv",
+            1,
+            json!({"cleanup.policy": "compact"}),
+        )
+        .await;
     let target = json!({"topic": "unsendable-keyless-kv"});
     let spec = json!({"action": "Replay", "strategy": "AllAtOnce", "target": target, "onUnsendable": "Skip"});
     scenario.create_replay("try", spec).await;
@@ -212,10 +350,21 @@ async fn size_limit_lowered_mid_run_skips_only_the_large_record() {
     scenario.until_dlq("Ready", "True").await;
     let value = |bytes: usize| base64(&"x".repeat(bytes));
     let sizes = (0..20).map(|i| if i == 15 { 50_000 } else { 100 });
-    let records: Vec<_> = sizes.map(|bytes| json!({"partition": 0, "value": value(bytes)})).collect();
-    scenario.clients.request("produce", json!({"topic": "unsendable-turned", "records": records})).await;
+    let records: Vec<_> = sizes
+        .map(|bytes| json!({"partition": 0, "value": value(bytes)}))
+        .collect();
+    scenario
+        .clients
+        .request(
+            "produce",
+            json!({"topic": "unsendable-turned", "records": records}),
+        )
+        .await;
     scenario.reject_until(20).await;
-    scenario.clients.create_topic("unsendable-turned-to", 1, json!({})).await;
+    scenario
+        .clients
+        .create_topic("unsendable-turned-to", 1, json!({}))
+        .await;
     let target = json!({"topic": "unsendable-turned-to"});
     let spec = json!({
         "action": "Replay", "strategy": "AllAtOnce", "target": target, "onUnsendable": "Skip", "messagesPerSecond": 1,
@@ -225,19 +374,31 @@ async fn size_limit_lowered_mid_run_skips_only_the_large_record() {
     let set = json!({"max.message.bytes": "5000", "compression.type": "uncompressed"});
     scenario
         .clients
-        .request("alterConfigs", json!({"resource": "TOPIC", "name": "unsendable-turned-to", "set": set}))
+        .request(
+            "alterConfigs",
+            json!({"resource": "TOPIC", "name": "unsendable-turned-to", "set": set}),
+        )
         .await;
-    scenario.patch_replay("try", json!({"messagesPerSecond": 100})).await;
+    scenario
+        .patch_replay("try", json!({"messagesPerSecond": 100}))
+        .await;
     let (reason, status) = scenario.until_finished("try").await;
     let counts = status.progress.clone().unwrap_or_default();
-    // Records that the rejected batch had already appended may be uncertain. None is sent twice, and one is skipped.
+    // Records that the rejected batch had already appended may be uncertain. None is sent twice,
+    // and one is skipped.
     assert_eq!(
-        (counts.skipped, counts.sent + counts.uncertain, counts.remaining),
+        (
+            counts.skipped,
+            counts.sent + counts.uncertain,
+            counts.remaining
+        ),
         (1, 19, 0),
         "{reason}: {}",
         message(&status)
     );
-    let replayed = scenario.replayed("unsendable-turned-to", "try", "read_committed").await;
+    let replayed = scenario
+        .replayed("unsendable-turned-to", "try", "read_committed")
+        .await;
     assert_eq!(replayed.len() as i64, counts.sent);
 }
 
@@ -253,11 +414,21 @@ async fn dead_letters_deleted_mid_run_are_skipped() {
     let before = json!({"topic": scenario.dead_letter_topic(), "partition": 0, "before": 25});
     scenario.clients.request("deleteRecords", before).await;
     let _next_operator = crate::support::Operator::start("unsendable-retained", &[]).await;
-    scenario.patch_replay("try", json!({"messagesPerSecond": 1000})).await;
+    scenario
+        .patch_replay("try", json!({"messagesPerSecond": 1000}))
+        .await;
     let (reason, status) = scenario.until_finished("try").await;
     let (selected, sent, skipped, remaining) = progress(&status);
-    assert_eq!((reason.as_str(), selected, remaining), ("AllSettled", 30, 0), "{}", message(&status));
+    assert_eq!(
+        (reason.as_str(), selected, remaining),
+        ("AllSettled", 30, 0),
+        "{}",
+        message(&status)
+    );
     assert!(skipped > 0 && sent + skipped == 30, "{sent} {skipped}");
     let replayed = || scenario.replayed("unsendable-retained", "try", "read_uncommitted");
-    until("the replayed records", replayed, |records| records.len() as i64 == sent).await;
+    until("the replayed records", replayed, |records| {
+        records.len() as i64 == sent
+    })
+    .await;
 }

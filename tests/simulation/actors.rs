@@ -1,5 +1,6 @@
-//! The workload in which Redrive is not alone. A few messages fail, a user or automatic replay sends them again, and other
-//! actors interfere. The invariants are judged by what the consumer processed.
+//! The workload in which Redrive is not alone. A few messages fail, a user or automatic replay
+//! sends them again, and other actors interfere. The invariants are judged by what the consumer
+//! processed.
 
 mod cast;
 pub mod consumer;
@@ -73,27 +74,50 @@ impl<K: Kind> Actors<K> {
         let is_automatic = consumer.has_coordinates() && !rng.one_in(3);
         let replay_topic = replay_topic::deploy(&consumer, &mut kafka, &mut rng);
         let cast = cast::choose(&consumer, replay_topic.is_some(), &mut rng);
-        trace(format!("automatic replay: {is_automatic}; actors: {cast:?}"));
+        trace(format!(
+            "automatic replay: {is_automatic}; actors: {cast:?}"
+        ));
         let is_compacted = cast.iter().any(|(actor, _)| *actor == Actor::Update);
-        let diverts_failures = cast.iter().any(|(actor, _)| matches!(actor, Actor::Skip | Actor::SecondTopic));
-        let facts = Facts { is_automatic, is_compacted, diverts_failures, ..Facts::default() };
-        Self { cast, replay_topic, ..Self::new(consumer, facts) }.into_world(kafka, rng)
+        let diverts_failures = cast
+            .iter()
+            .any(|(actor, _)| matches!(actor, Actor::Skip | Actor::SecondTopic));
+        let facts = Facts {
+            is_automatic,
+            is_compacted,
+            diverts_failures,
+            ..Facts::default()
+        };
+        Self {
+            cast,
+            replay_topic,
+            ..Self::new(consumer, facts)
+        }
+        .into_world(kafka, rng)
     }
 
     fn new(consumer: Consumer, facts: Facts) -> Self {
-        Self { consumer, cast: Vec::new(), facts, replay_topic: None, has_policy: false, serial: 0, kind: PhantomData }
+        Self {
+            consumer,
+            cast: Vec::new(),
+            facts,
+            replay_topic: None,
+            has_policy: false,
+            serial: 0,
+            kind: PhantomData,
+        }
     }
 
     fn into_world(self, mut kafka: Kafka, rng: Rng) -> World<Self> {
         if self.facts.is_compacted {
             kafka.configure_topic(SOURCE, CLEANUP, "compact");
         }
-        let mut operators = Operators::new(Duration::from_millis(RESYNC as u64), |context, shutdown| {
-            Box::pin(async move {
-                let queues = queue::run(context.clone(), shutdown.clone());
-                tokio::join!(queues, replay::controller::run(context, shutdown));
-            })
-        });
+        let mut operators =
+            Operators::new(Duration::from_millis(RESYNC as u64), |context, shutdown| {
+                Box::pin(async move {
+                    let queues = queue::run(context.clone(), shutdown.clone());
+                    tokio::join!(queues, replay::controller::run(context, shutdown));
+                })
+            });
         operators.config.resync_seconds = (RESYNC / 1000) as u32;
         operators.config.ledger_partitions = 1;
         let mut world = World::new(self, kafka, operators, rng);
@@ -141,7 +165,9 @@ impl<K: Kind> Workload for Actors<K> {
         world.act(Moment::BeforeReplay);
         world.faults = FaultPlan::new(world.rng.pick(&[0, 0, 0, 0, 1, 2]), 8, 4);
         world.start_replaying();
-        world.wait_until("the first send", |world| !world.kafka.messages().is_empty() || world.has_tried());
+        world.wait_until("the first send", |world| {
+            !world.kafka.messages().is_empty() || world.has_tried()
+        });
         world.act(Moment::DuringReplay);
         world.wait_until("the end of the first replay", World::has_tried);
         world.act(Moment::AfterReplay);
@@ -163,7 +189,11 @@ impl<K: Kind> Workload for Actors<K> {
         world.workload.facts.has_leader_changed = world.operators.term > 1;
         // A clock that stayed an hour behind would postpone every attempt by that hour.
         if now() > world.faults.all_ended_at + NOTICE_TIME {
-            world.operators.all.iter_mut().for_each(|operator| operator.skew = 0);
+            world
+                .operators
+                .all
+                .iter_mut()
+                .for_each(|operator| operator.skew = 0);
         }
         world.read_statuses();
     }
@@ -179,10 +209,15 @@ impl<K: Kind> World<Actors<K>> {
         self.workload.serial
     }
 
-    /// The queue is declared either before the failures, or soon enough after them that they are not history.
+    /// The queue is declared either before the failures, or soon enough after them that they are
+    /// not history.
     fn begin_incident(&mut self) {
-        let is_adopted =
-            self.workload.cast.iter().any(|(_, moment)| *moment == Moment::BeforeQueue) || self.rng.one_in(2);
+        let is_adopted = self
+            .workload
+            .cast
+            .iter()
+            .any(|(_, moment)| *moment == Moment::BeforeQueue)
+            || self.rng.one_in(2);
         if is_adopted {
             self.produce_failures();
             self.consume_without_operator();
@@ -195,13 +230,20 @@ impl<K: Kind> World<Actors<K>> {
             self.run_for(2000);
             self.produce_failures();
         }
-        self.wait_until("the first count", |world| world.is_quiet() && world.is_counted());
+        self.wait_until("the first count", |world| {
+            world.is_quiet() && world.is_counted()
+        });
     }
 
-    /// Produces up to three failing messages among healthy ones. Neighbors share their key or their timestamp, but never both.
+    /// Produces up to three failing messages among healthy ones. Neighbors share their key or their
+    /// timestamp, but never both.
     fn produce_failures(&mut self) {
         let key = (!self.workload.facts.is_compacted && self.rng.one_in(3)).then_some("key");
-        let interval = if key.is_some() { 5 } else { self.rng.pick(&[0, 5]) };
+        let interval = if key.is_some() {
+            5
+        } else {
+            self.rng.pick(&[0, 5])
+        };
         let mut failures = vec![false; 4];
         for _ in 0..self.rng.pick(&[1, 2, 2, 3]) {
             failures.insert(1 + self.rng.index(failures.len()), true);
@@ -216,7 +258,9 @@ impl<K: Kind> World<Actors<K>> {
     fn fail_later_message(&mut self) {
         self.run_for(oracle::CLOCK_MARGIN);
         self.produce_message(None, true);
-        self.wait_until("the later failure", |world| world.workload.consumer.is_idle(&world.kafka));
+        self.wait_until("the later failure", |world| {
+            world.workload.consumer.is_idle(&world.kafka)
+        });
     }
 
     fn consume_without_operator(&mut self) {
@@ -235,10 +279,14 @@ impl<K: Kind> World<Actors<K>> {
     }
 
     fn wait_until(&mut self, goal: &str, is_reached: impl Fn(&Self) -> bool) {
-        assert!(self.reaches(is_reached), "termination: timed out before {goal}");
+        assert!(
+            self.reaches(is_reached),
+            "termination: timed out before {goal}"
+        );
     }
 
-    /// Returns false after a timeout. A wrong send is reported first, because it is often the cause.
+    /// Returns false after a timeout. A wrong send is reported first, because it is often the
+    /// cause.
     fn reaches(&mut self, is_reached: impl Fn(&Self) -> bool) -> bool {
         let start = now();
         while !is_reached(self) {

@@ -23,8 +23,8 @@ pub struct ApiServer {
     pub replays: Store<DLQReplay>,
     pub queues: Store<ShareGroupDLQ>,
     pub consumer_queues: Store<ConsumerGroupDLQ>,
-    /// A ShareGroupDLQ that only GET returns. If a list or watch returned it, the DLQReplay controller would reconcile
-    /// its replays in an order that depends on memory addresses.
+    /// A ShareGroupDLQ that only GET returns. If a list or watch returned it, the DLQReplay
+    /// controller would reconcile its replays in an order that depends on memory addresses.
     pub unlisted_queue: Option<Bytes>,
     /// Writes fail until this time.
     pub rejects_writes_until: Millis,
@@ -42,8 +42,14 @@ impl ApiServer {
             let (head, body) = request.into_parts();
             let (reply, response) = oneshot::channel();
             async move {
-                let request = Request::from_parts(head, body.collect_bytes().await.expect("a body in memory"));
-                pending.lock().expect("no panic while locked").push((request, reply));
+                let request = Request::from_parts(
+                    head,
+                    body.collect_bytes().await.expect("a body in memory"),
+                );
+                pending
+                    .lock()
+                    .expect("no panic while locked")
+                    .push((request, reply));
                 response.await
             }
         });
@@ -51,7 +57,11 @@ impl ApiServer {
     }
 
     pub fn is_busy(&self) -> bool {
-        !self.pending.lock().expect("no panic while locked").is_empty()
+        !self
+            .pending
+            .lock()
+            .expect("no panic while locked")
+            .is_empty()
     }
 
     pub fn is_up(&self) -> bool {
@@ -66,28 +76,50 @@ impl ApiServer {
         }
         for (request, reply) in pending {
             // The caller may have crashed since it sent the request.
-            drop(reply.send(self.handle(&request).map_or_else(error_response, Response::new)));
+            drop(
+                reply.send(
+                    self.handle(&request)
+                        .map_or_else(error_response, Response::new),
+                ),
+            );
         }
     }
 
     fn handle(&mut self, request: &Request<Bytes>) -> Result<Body, u16> {
         let method = request.method().as_str();
         let query = request.uri().query().unwrap_or_default();
-        let path = request.uri().path().replace(&format!("/namespaces/{NAMESPACE}/"), "/");
+        let path = request
+            .uri()
+            .path()
+            .replace(&format!("/namespaces/{NAMESPACE}/"), "/");
         let path: Vec<_> = path.split('/').skip(1).collect();
         let is_write = method != "GET";
         let response = match (path.as_slice(), &self.unlisted_queue) {
-            ([_, "events.k8s.io", ..] | [.., "namespaces", NAMESPACE], _) => return Ok(r#"{"metadata": {}}"#.into()),
+            ([_, "events.k8s.io", ..] | [.., "namespaces", NAMESPACE], _) => {
+                return Ok(r#"{"metadata": {}}"#.into());
+            }
             _ if is_write && now() < self.rejects_writes_until => return Err(500),
             ([.., "sharegroupdlqs", _], Some(queue)) => queue.clone().into(),
-            ([_, _, _, "sharegroupdlqs", rest @ ..], _) => self.queues.handle(method, rest, query, request.body())?,
-            ([_, _, _, "consumergroupdlqs", rest @ ..], _) => {
-                self.consumer_queues.handle(method, rest, query, request.body())?
+            ([_, _, _, "sharegroupdlqs", rest @ ..], _) => {
+                self.queues.handle(method, rest, query, request.body())?
             }
-            ([_, _, _, "dlqreplays", rest @ ..], _) => self.replays.handle(method, rest, query, request.body())?,
-            _ => panic!("the model API server does not support {method} {}", request.uri()),
+            ([_, _, _, "consumergroupdlqs", rest @ ..], _) => {
+                self.consumer_queues
+                    .handle(method, rest, query, request.body())?
+            }
+            ([_, _, _, "dlqreplays", rest @ ..], _) => {
+                self.replays.handle(method, rest, query, request.body())?
+            }
+            _ => panic!(
+                "the model API server does not support {method} {}",
+                request.uri()
+            ),
         };
-        if is_write && std::mem::take(&mut self.loses_next_response) { Err(500) } else { Ok(response) }
+        if is_write && std::mem::take(&mut self.loses_next_response) {
+            Err(500)
+        } else {
+            Ok(response)
+        }
     }
 
     pub fn stall_watches(&mut self) {
@@ -119,7 +151,10 @@ pub fn time(at: Millis) -> Time {
 }
 
 fn error_response(code: u16) -> Response<Body> {
-    Response::builder().status(code).body(failure_status(code).into()).expect("a response")
+    Response::builder()
+        .status(code)
+        .body(failure_status(code).into())
+        .expect("a response")
 }
 
 fn failure_status(code: u16) -> String {

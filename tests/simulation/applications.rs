@@ -1,4 +1,5 @@
-//! The consumer group workload. An application writes its own dead letters, and a user replays them through a ConsumerGroupDLQ.
+//! The consumer group workload. An application writes its own dead letters, and a user replays them
+//! through a ConsumerGroupDLQ.
 
 pub mod consumer;
 mod faults;
@@ -17,7 +18,9 @@ use super::rng::Rng;
 use super::system::{self, Millis, now, trace};
 use super::world::{Workload, World};
 use crate::support::apply::merge_patch;
-use kafka_protocol::messages::ApiKey::{self, AddPartitionsToTxn, EndTxn, InitProducerId, OffsetFetch, Produce};
+use kafka_protocol::messages::ApiKey::{
+    self, AddPartitionsToTxn, EndTxn, InitProducerId, OffsetFetch, Produce,
+};
 use redrive::api::ConsumerGroupDLQ;
 use redrive::api::outcome::Reason;
 use redrive::controllers::{queue, replay};
@@ -40,20 +43,39 @@ impl Applications {
     /// Builds a world in which a few messages have failed, and no operator has run yet.
     fn world(mut rng: Rng) -> World<Self> {
         let mut kafka = Kafka::new(rng.pick(&[1, 1, 2]), rng.fork());
-        let frameworks =
-            [Spring, SpringRetryTopics, SpringRetryTopics, SmallRye, Connect, ConnectWithoutHeaders, Streams];
+        let frameworks = [
+            Spring,
+            SpringRetryTopics,
+            SpringRetryTopics,
+            SmallRye,
+            Connect,
+            ConnectWithoutHeaders,
+            Streams,
+        ];
         let application = Application::deploy(rng.pick(&frameworks), &mut kafka, rng.fork());
-        let spec = json!({"kafka": kafka_spec(), "groupId": GROUP, "topic": {"name": DEAD_LETTERS}});
-        let spec = serde_json::from_value(merge_patch(&spec, application.framework.spec())).expect("a spec");
-        let operators = Operators::new(Duration::from_millis(RESYNC as u64), |context, shutdown| {
-            Box::pin(async move {
-                let queues = queue::run(context.clone(), shutdown.clone());
-                tokio::join!(queues, replay::controller::run(context, shutdown));
-            })
-        });
-        let mut world = World::new(Self { application, reports: Vec::new() }, kafka, operators, rng);
+        let spec =
+            json!({"kafka": kafka_spec(), "groupId": GROUP, "topic": {"name": DEAD_LETTERS}});
+        let spec = serde_json::from_value(merge_patch(&spec, application.framework.spec()))
+            .expect("a spec");
+        let operators =
+            Operators::new(Duration::from_millis(RESYNC as u64), |context, shutdown| {
+                Box::pin(async move {
+                    let queues = queue::run(context.clone(), shutdown.clone());
+                    tokio::join!(queues, replay::controller::run(context, shutdown));
+                })
+            });
+        let mut world = World::new(
+            Self {
+                application,
+                reports: Vec::new(),
+            },
+            kafka,
+            operators,
+            rng,
+        );
         (0..world.rng.within(1..7)).for_each(|_| world.produce());
-        // Connect and Streams give a dead letter the timestamp of its message, which can be much older.
+        // Connect and Streams give a dead letter the timestamp of its message, which can be much
+        // older.
         system::advance(world.rng.pick(&[0, 3_600_000]));
         while !world.workload.application.is_idle(&world.kafka) {
             system::advance(200);
@@ -62,7 +84,10 @@ impl Applications {
         if world.rng.one_in(4) {
             world.delete_originals();
         }
-        world.api.consumer_queues.create(ConsumerGroupDLQ::new(GROUP, spec), GROUP);
+        world
+            .api
+            .consumer_queues
+            .create(ConsumerGroupDLQ::new(GROUP, spec), GROUP);
         world
     }
 }
@@ -70,21 +95,40 @@ impl Applications {
 impl Workload for Applications {
     const TEST_NAME: &str = "simulation::consumer_group_invariants_hold";
     const DEFAULT_SEEDS: Range<u64> = 0..32;
-    const EXPECTED_OUTCOMES: &[&str] =
-        &["AllSettled", "WithinTolerance", "MessagesReturned", "NoneSettled", "a returned message was resent"];
+    const EXPECTED_OUTCOMES: &[&str] = &[
+        "AllSettled",
+        "WithinTolerance",
+        "MessagesReturned",
+        "NoneSettled",
+        "a returned message was resent",
+    ];
     const FAULTS: &[Fault<Self>] = faults::ALL;
     /// OffsetFetch is included so that faults also strike while a step settles.
-    const WRITE_APIS: &[ApiKey] = &[InitProducerId, AddPartitionsToTxn, Produce, EndTxn, OffsetFetch];
+    const WRITE_APIS: &[ApiKey] = &[
+        InitProducerId,
+        AddPartitionsToTxn,
+        Produce,
+        EndTxn,
+        OffsetFetch,
+    ];
     const IDLE_TICK: Millis = 500;
 
     fn run(rng: Rng) -> World<Self> {
         let mut world = Self::world(rng);
         world.await_open_count(RESYNC / 2);
-        world.faults =
-            FaultPlan::new(world.rng.pick(&[0, 6, 9, 12]), world.rng.pick(&[4, 8, 16]), world.rng.pick(&[6, 12]));
+        world.faults = FaultPlan::new(
+            world.rng.pick(&[0, 6, 9, 12]),
+            world.rng.pick(&[4, 8, 16]),
+            world.rng.pick(&[6, 12]),
+        );
         for _ in 0..world.rng.within(1..4) {
-            let behaviors =
-                [Behavior::Accepts, Behavior::AcceptsSlowly, Behavior::Fails, Behavior::Flaky, Behavior::Flaky];
+            let behaviors = [
+                Behavior::Accepts,
+                Behavior::AcceptsSlowly,
+                Behavior::Fails,
+                Behavior::Flaky,
+                Behavior::Flaky,
+            ];
             let behavior = world.rng.pick(&behaviors);
             world.set_behavior(behavior);
             if world.rng.one_in(6) {
@@ -115,9 +159,18 @@ impl Workload for Applications {
         }
         for queue in std::mem::take(&mut world.api.consumer_queues.written) {
             let status = queue.status.expect("the status was just written");
-            let reasons: Vec<_> = status.conditions.iter().map(|condition| &condition.reason).collect();
-            let open = status.backlog.as_ref().and_then(|backlog| backlog.not_replayed);
-            trace(format!("the queue reports {reasons:?} and {open:?} open messages"));
+            let reasons: Vec<_> = status
+                .conditions
+                .iter()
+                .map(|condition| &condition.reason)
+                .collect();
+            let open = status
+                .backlog
+                .as_ref()
+                .and_then(|backlog| backlog.not_replayed);
+            trace(format!(
+                "the queue reports {reasons:?} and {open:?} open messages"
+            ));
         }
     }
 }
@@ -125,7 +178,12 @@ impl Workload for Applications {
 impl World<Applications> {
     fn produce(&mut self) {
         // A message that was once resent by hand still has some of the framework's headers.
-        let leftover = self.workload.application.framework.exception_header().filter(|_| self.rng.one_in(3));
+        let leftover = self
+            .workload
+            .application
+            .framework
+            .exception_header()
+            .filter(|_| self.rng.one_in(3));
         let headers: Vec<_> = [OWN_HEADER].into_iter().chain(leftover).collect();
         self.kafka.produce_with_headers(&headers);
     }
@@ -138,7 +196,10 @@ impl World<Applications> {
     fn end_faults(&mut self) {
         let ended_at = std::mem::take(&mut self.faults).all_ended_at;
         self.run_for(ended_at - now());
-        self.operators.all.iter_mut().for_each(|operator| operator.skew = 0);
+        self.operators
+            .all
+            .iter_mut()
+            .for_each(|operator| operator.skew = 0);
     }
 
     /// Waits for a resync first, because an outdated count can be right by chance.
@@ -156,7 +217,9 @@ impl World<Applications> {
         let deadline = now() + timeout;
         loop {
             let status = self.api.consumer_queues.objects[GROUP].status.as_ref();
-            let backlog = status.and_then(|status| status.backlog.as_ref()).filter(|backlog| !backlog.provisional);
+            let backlog = status
+                .and_then(|status| status.backlog.as_ref())
+                .filter(|backlog| !backlog.provisional);
             let counted = backlog.and_then(|backlog| backlog.not_replayed);
             let open = self.open_messages();
             let allowed = open.len()..=open.len() + self.untraceable_count();
@@ -165,7 +228,8 @@ impl World<Applications> {
             }
             assert!(
                 now() < deadline,
-                "accurate open count: dead letters {open:?} are open, but the status has {counted:?}"
+                "accurate open count: dead letters {open:?} are open, but the status has \
+                 {counted:?}"
             );
             self.run_for(1000);
         }
@@ -174,7 +238,10 @@ impl World<Applications> {
     fn wait_until(&mut self, goal: &str, is_reached: impl Fn(&Self) -> bool) {
         let start = now();
         while !is_reached(self) {
-            assert!(now() < start.max(self.faults.all_ended_at) + TIMEOUT, "termination: timed out before {goal}");
+            assert!(
+                now() < start.max(self.faults.all_ended_at) + TIMEOUT,
+                "termination: timed out before {goal}"
+            );
             self.step();
         }
     }

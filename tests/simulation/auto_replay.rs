@@ -20,7 +20,8 @@ use serde_json::json;
 use std::ops::Range;
 use std::time::Duration;
 
-/// Every message must be sent or parked within this time after the outage and the faults have ended.
+/// Every message must be sent or parked within this time after the outage and the faults have
+/// ended.
 const RECOVERY_TIMEOUT: Millis = 900_000;
 /// How long nothing more may be sent at the end, on top of `maxDelay`.
 const COOLDOWN: Millis = 10_000;
@@ -59,7 +60,10 @@ impl AutoReplays {
             })
         });
         let mut world = World::new(workload, kafka, operators, rng);
-        world.api.queues.create(ShareGroupDLQ::new(GROUP, serde_json::from_value(spec).expect("a spec")), GROUP);
+        world.api.queues.create(
+            ShareGroupDLQ::new(GROUP, serde_json::from_value(spec).expect("a spec")),
+            GROUP,
+        );
         world
     }
 }
@@ -74,21 +78,31 @@ impl Workload for AutoReplays {
         "an old run was deleted",
         "a key was replayed across runs",
     ];
-    const FAULTS: &[Fault<Self>] =
-        &[("the consumer leaves", World::remove_consumer), ("the queue is suspended", World::suspend)];
+    const FAULTS: &[Fault<Self>] = &[
+        ("the consumer leaves", World::remove_consumer),
+        ("the queue is suspended", World::suspend),
+    ];
     const WRITE_APIS: &[ApiKey] = &[InitProducerId, AddPartitionsToTxn, Produce, EndTxn];
     const IDLE_TICK: Millis = 500;
 
     fn run(mut rng: Rng) -> World<Self> {
         let faults = FaultPlan::new(rng.pick(&[0, 4, 8, 12]), 6, 4);
         let mut world = Self::world(rng);
-        world.run_until("the queue is reconciled", |world| world.api.queues.objects[GROUP].status.is_some());
+        world.run_until("the queue is reconciled", |world| {
+            world.api.queues.objects[GROUP].status.is_some()
+        });
         world.faults = faults;
         world.run_outage();
-        world.run_until("every message is sent or parked", |world| world.has_recovered());
+        world.run_until("every message is sent or parked", |world| {
+            world.has_recovered()
+        });
         let sent = world.kafka.messages().len();
         world.run_for(world.workload.policy.max_delay.as_millis() + COOLDOWN);
-        assert_eq!(world.kafka.messages().len(), sent, "quiescence: more was sent after the queue became idle");
+        assert_eq!(
+            world.kafka.messages().len(),
+            sent,
+            "quiescence: more was sent after the queue became idle"
+        );
         world.check_end();
         world
     }
@@ -104,7 +118,10 @@ impl World<AutoReplays> {
         let duration = self.rng.pick(&[3000, 60_000, 200_000]);
         let poison = (1..=self.rng.pick(&[0, 1, 1, 6])).map(|number| format!("m{number}").into());
         self.kafka.group.poison = poison.collect();
-        trace(format!("an outage of {duration} ms begins; poison messages: {:?}", self.kafka.group.poison));
+        trace(format!(
+            "an outage of {duration} ms begins; poison messages: {:?}",
+            self.kafka.group.poison
+        ));
         self.kafka.group.behavior = Releases;
         (0..self.rng.pick(&[2, 12, 25])).for_each(|_| self.produce());
         for _ in 0..self.rng.pick(&[0, 10]) {
@@ -122,9 +139,15 @@ impl World<AutoReplays> {
     fn produce(&mut self) {
         self.workload.produced += 1;
         let value = format!("m{}", self.workload.produced);
-        let key = self.rng.pick(&[None, None, None, Some("a"), Some("b"), Some("c")]).map(Into::into);
+        let key = self
+            .rng
+            .pick(&[None, None, None, Some("a"), Some("b"), Some("c")])
+            .map(Into::into);
         let partition = self.rng.index(self.kafka.logs(SOURCE).len());
-        self.kafka.logs(SOURCE)[partition].append_plain(Record { key, ..record(Some(value.into()), now()) });
+        self.kafka.logs(SOURCE)[partition].append_plain(Record {
+            key,
+            ..record(Some(value.into()), now())
+        });
     }
 
     /// A clock that stays an hour behind would postpone every attempt by that hour.
@@ -132,7 +155,10 @@ impl World<AutoReplays> {
         self.workload.invariants.had_faults = self.faults.any_injected();
         let ended_at = std::mem::take(&mut self.faults).all_ended_at;
         self.run_for(ended_at - now());
-        self.operators.all.iter_mut().for_each(|operator| operator.skew = 0);
+        self.operators
+            .all
+            .iter_mut()
+            .for_each(|operator| operator.skew = 0);
     }
 
     fn has_recovered(&self) -> bool {
@@ -153,7 +179,11 @@ impl World<AutoReplays> {
     fn run_until(&mut self, goal: &str, is_reached: fn(&Self) -> bool) {
         let deadline = now() + RECOVERY_TIMEOUT;
         while !is_reached(self) {
-            assert!(now() < deadline, "termination: timed out before {goal}; unresolved: {:?}", self.unresolved());
+            assert!(
+                now() < deadline,
+                "termination: timed out before {goal}; unresolved: {:?}",
+                self.unresolved()
+            );
             self.run_for(1000);
         }
     }
@@ -165,6 +195,8 @@ impl World<AutoReplays> {
 
     fn suspend(&mut self, duration: Millis) {
         self.api.queues.edit(GROUP, |spec| spec.suspend = true);
-        self.schedule(duration, |world| world.api.queues.edit(GROUP, |spec| spec.suspend = false));
+        self.schedule(duration, |world| {
+            world.api.queues.edit(GROUP, |spec| spec.suspend = false)
+        });
     }
 }

@@ -1,4 +1,5 @@
-//! Automatic replay with the default policy, on a service whose traffic and failures never stop. No user acts.
+//! Automatic replay with the default policy, on a service whose traffic and failures never stop. No
+//! user acts.
 
 mod alerts;
 mod outcome;
@@ -42,15 +43,21 @@ fn ordinary_day(world: &mut World<Service>) {
     world.workload.poison_per_mille = 2;
     world.run_for(15 * MINUTE);
     let judged = world.workload.messages.len();
-    world.run_until("the poison is parked", 120 * MINUTE, |world| world.outcome(judged).is_finished());
+    world.run_until("the poison is parked", 120 * MINUTE, |world| {
+        world.outcome(judged).is_finished()
+    });
 
     let outcome = world.outcome(judged);
-    assert!(outcome.recovered > 50 && outcome.parked > 10 && outcome.duplicates == 0, "{outcome:?}");
+    assert!(
+        outcome.recovered > 50 && outcome.parked > 10 && outcome.duplicates == 0,
+        "{outcome:?}"
+    );
     assert!(outcome.median_wait < 2 * DELAY, "{outcome:?}");
     assert!(world.status().parked >= outcome.parked as i64);
 }
 
-// Poison and whatever waits behind it do outlive this retention. Only an application's dead letter has a copy.
+// Poison and whatever waits behind it do outlive this retention. Only an application's dead letter
+// has a copy.
 scenario!(
     short_retention,
     share_group: Share => ["DeadLettersExpireSoon", "MessagesLost", "MessagesParked"],
@@ -65,7 +72,10 @@ fn short_retention(world: &mut World<Service>) {
     world.run_for(3 * MINUTE);
 
     let outcome = world.outcome(judged);
-    assert!(outcome.recovered > 100 && outcome.left == outcome.behind_poison && outcome.duplicates == 0, "{outcome:?}");
+    assert!(
+        outcome.recovered > 100 && outcome.left == outcome.behind_poison && outcome.duplicates == 0,
+        "{outcome:?}"
+    );
 }
 
 scenario!(short_outage, share_group: Share => [], consumer_group: PeriodicCommits => [], retry_topics: RetryTopics => []);
@@ -82,8 +92,13 @@ fn long_outage(world: &mut World<Service>) {
     world.workload.interval = 2000;
     world.fail_for(1000, 180 * MINUTE);
     let probes = world.kafka.messages().len();
-    assert!(probes <= 180 * 10, "{probes} messages were sent into the outage");
-    world.run_until("more than probes is sent", 2 * DELAY, |world| world.kafka.messages().len() > probes + 100);
+    assert!(
+        probes <= 180 * 10,
+        "{probes} messages were sent into the outage"
+    );
+    world.run_until("more than probes is sent", 2 * DELAY, |world| {
+        world.kafka.messages().len() > probes + 100
+    });
     world.expect_drained(30 * MINUTE);
 }
 
@@ -128,8 +143,15 @@ fn restarts(world: &mut World<Service>) {
     world.declare(json!({}));
     let judged = restart_everything(world);
     let outcome = world.outcome(judged);
-    assert!(outcome.left <= world.unconfirmed() && outcome.duplicates == 0, "{outcome:?}");
-    assert!(world.unconfirmed() <= world.workload.in_flight_at_restarts, "{} are unconfirmed", world.unconfirmed());
+    assert!(
+        outcome.left <= world.unconfirmed() && outcome.duplicates == 0,
+        "{outcome:?}"
+    );
+    assert!(
+        world.unconfirmed() <= world.workload.in_flight_at_restarts,
+        "{} are unconfirmed",
+        world.unconfirmed()
+    );
 }
 
 scenario!(restarts_with_retry_unconfirmed, []);
@@ -139,7 +161,8 @@ fn restarts_with_retry_unconfirmed(world: &mut World<Service>) {
     assert_eq!((world.outcome(judged).left, world.unconfirmed()), (0, 0));
 }
 
-/// Each restart strikes while a run is sending. Returns the number of messages that have had the time to recover.
+/// Each restart strikes while a run is sending. Returns the number of messages that have had the
+/// time to recover.
 fn restart_everything(world: &mut World<Service>) -> usize {
     world.workload.transient_per_mille = 40;
     let restarts: [fn(&mut World<Service>); 5] = [

@@ -1,4 +1,5 @@
-//! Conformance tests that compare the Kafka model with a real broker. [`Pair`] fails a test wherever the two differ.
+//! Conformance tests that compare the Kafka model with a real broker. [`Pair`] fails a test
+//! wherever the two differ.
 
 mod admin;
 mod consumer_group;
@@ -12,7 +13,8 @@ use super::kafka::SOURCE;
 use kafka_protocol::ResponseError::*;
 use serde_json::json;
 
-/// Starts a new producer, writes one record in an open transaction, and returns the producer's epoch.
+/// Starts a new producer, writes one record in an open transaction, and returns the producer's
+/// epoch.
 async fn begin(pair: &mut Pair) -> BrokerResult<i16> {
     let epoch = pair.init(None).await?;
     pair.add(epoch).await?;
@@ -57,7 +59,10 @@ async fn commit_is_idempotent_until_epoch_bump() -> BrokerResult<()> {
     let old = begin(&mut pair).await?;
     pair.commit(old).await?;
     assert_eq!(pair.commit(old).await, Ok(()));
-    assert_eq!(pair.transaction_state().await.as_deref(), Some("CompleteCommit"));
+    assert_eq!(
+        pair.transaction_state().await.as_deref(),
+        Some("CompleteCommit")
+    );
     let new = pair.init(Some(old)).await?;
     assert_eq!(pair.init(Some(old)).await, Ok(new));
     assert_eq!(pair.transaction_state().await.as_deref(), Some("Empty"));
@@ -98,7 +103,10 @@ async fn retention_deletes_records_of_open_transaction() -> BrokerResult<()> {
     pair.model.logs(SOURCE)[0].start = 1;
     pair.real
         .clients()
-        .request("deleteRecords", json!({"topic": "model-retention", "partition": 0, "before": 1}))
+        .request(
+            "deleteRecords",
+            json!({"topic": "model-retention", "partition": 0, "before": 1}),
+        )
         .await;
     assert_eq!(pair.fetch(0, false).await, Err(OffsetOutOfRange));
     assert_eq!(pair.fetch(1, false).await?.offsets, [1, 1, 2]);
@@ -110,7 +118,10 @@ async fn retention_deletes_records_of_open_transaction() -> BrokerResult<()> {
 async fn commit_succeeds_after_topic_is_recreated() -> BrokerResult<()> {
     let mut pair = Pair::new("model-recreated").await;
     let epoch = begin(&mut pair).await?;
-    pair.real.clients().request("deleteTopic", json!({"topic": "model-recreated"})).await;
+    pair.real
+        .clients()
+        .request("deleteTopic", json!({"topic": "model-recreated"}))
+        .await;
     pair.create_topic(json!({})).await;
     assert_eq!(pair.fetch(0, false).await, Err(UnknownTopicId));
     pair.look_up_topic().await;

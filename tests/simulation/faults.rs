@@ -1,8 +1,10 @@
-//! Fault injection. Any request that an operator sends to Kafka can trigger a fault, and writes do so most often.
+//! Fault injection. Any request that an operator sends to Kafka can trigger a fault, and writes do
+//! so most often.
 
 use super::kafka::wire::{Quota, api_key, is_probe};
 use super::network::NetworkFault::{
-    self, DelayedRequest, DelayedResponse, DuplicateResponse, HalfOpen, LostRequest, LostResponse, OrphanedRequest,
+    self, DelayedRequest, DelayedResponse, DuplicateResponse, HalfOpen, LostRequest, LostResponse,
+    OrphanedRequest,
 };
 use super::network::{Network, Request};
 use super::operators::Operator;
@@ -16,7 +18,10 @@ pub type Fault<W> = (&'static str, fn(&mut World<W>, Millis));
 const NETWORK_FAULTS: [(&str, NetworkFault); 7] = [
     ("a request is lost", LostRequest),
     ("a request is delayed", DelayedRequest),
-    ("a request arrives after its connection closed", OrphanedRequest),
+    (
+        "a request arrives after its connection closed",
+        OrphanedRequest,
+    ),
     ("a response is lost", LostResponse),
     ("a response is delayed", DelayedResponse),
     ("a response is duplicated", DuplicateResponse),
@@ -28,7 +33,8 @@ pub struct FaultPlan {
     remaining: i64,
     /// One in this many writes triggers a fault.
     odds: u64,
-    /// Faults start only after this many writes. Otherwise most would be used up before any message is sent.
+    /// Faults start only after this many writes. Otherwise most would be used up before any message
+    /// is sent.
     warmup_writes: i64,
     /// When all faults injected so far have ended.
     pub all_ended_at: Millis,
@@ -36,7 +42,12 @@ pub struct FaultPlan {
 
 impl FaultPlan {
     pub fn new(max_faults: i64, odds: u64, warmup_writes: i64) -> Self {
-        Self { remaining: max_faults, odds, warmup_writes, all_ended_at: 0 }
+        Self {
+            remaining: max_faults,
+            odds,
+            warmup_writes,
+            all_ended_at: 0,
+        }
     }
 
     pub fn any_injected(&self) -> bool {
@@ -46,22 +57,36 @@ impl FaultPlan {
 
 impl<W: Workload> World<W> {
     const FAULTS: &'static [Fault<W>] = &[
-        ("the leader crashes", |world, _| world.operators.crash_leader()),
-        ("the leader gets SIGTERM", |world, _| world.with_leader(Operator::terminate)),
+        ("the leader crashes", |world, _| {
+            world.operators.crash_leader()
+        }),
+        ("the leader gets SIGTERM", |world, _| {
+            world.with_leader(Operator::terminate)
+        }),
         ("the leader freezes", World::freeze),
-        ("the leader loses its lease", |world, _| world.with_leader(|leader| leader.lose_lease())),
-        ("the lease is taken over without the leader noticing", |world, _| world.operators.lease_expires_at = now()),
+        ("the leader loses its lease", |world, _| {
+            world.with_leader(|leader| leader.lose_lease())
+        }),
+        (
+            "the lease is taken over without the leader noticing",
+            |world, _| world.operators.lease_expires_at = now(),
+        ),
         ("the leader's clock jumps", World::jump_clock),
         ("a broker crashes", World::crash_broker),
-        ("partition leaders and the coordinator move", |world, _| world.kafka.move_leaders()),
+        ("partition leaders and the coordinator move", |world, _| {
+            world.kafka.move_leaders()
+        }),
         ("a quota is exceeded", World::throttle),
         ("the API server rejects writes", |world, duration| {
             world.api.rejects_writes_until = now() + duration.min(4000)
         }),
-        ("the API server loses a response and closes its watches", |world, _| {
-            world.api.loses_next_response = true;
-            world.api.close_watches();
-        }),
+        (
+            "the API server loses a response and closes its watches",
+            |world, _| {
+                world.api.loses_next_response = true;
+                world.api.close_watches();
+            },
+        ),
         ("the API server restarts", World::restart_api_server),
         ("watch events are lost", World::lose_events),
         ("writes to the API server conflict", |world, _| {
@@ -72,7 +97,11 @@ impl<W: Workload> World<W> {
     ];
 
     pub fn fault_names() -> impl Iterator<Item = &'static str> {
-        Self::FAULTS.iter().chain(W::FAULTS).map(|(name, _)| *name).chain(NETWORK_FAULTS.map(|(name, _)| name))
+        Self::FAULTS
+            .iter()
+            .chain(W::FAULTS)
+            .map(|(name, _)| *name)
+            .chain(NETWORK_FAULTS.map(|(name, _)| name))
     }
 
     pub fn maybe_inject_faults(&mut self, request: &mut Request) {
@@ -81,7 +110,8 @@ impl<W: Workload> World<W> {
         self.faults.warmup_writes -= i64::from(is_write);
         let mut odds = self.faults.odds * if is_write { 1 } else { 15 };
         while self.faults.warmup_writes <= 0 && self.faults.remaining > 0 && self.rng.one_in(odds) {
-            // Most faults are short. The longest exceed the request timeout and the transaction timeout.
+            // Most faults are short. The longest exceed the request timeout and the transaction
+            // timeout.
             let max_duration = self.rng.pick(&[300, 300, 1500, 1500, 5000, 30_000]);
             let duration = self.rng.within(1..max_duration);
             self.faults.remaining -= 1;
@@ -136,8 +166,14 @@ impl<W: Workload> World<W> {
     }
 
     fn throttle(&mut self, duration: Millis) {
-        let quota = Quota { api: self.rng.pick(&[Produce, Fetch, Metadata]), millis: self.rng.pick(&[200, 2500]) };
-        trace(format!("each {:?} is throttled for {} ms", quota.api, quota.millis));
+        let quota = Quota {
+            api: self.rng.pick(&[Produce, Fetch, Metadata]),
+            millis: self.rng.pick(&[200, 2500]),
+        };
+        trace(format!(
+            "each {:?} is throttled for {} ms",
+            quota.api, quota.millis
+        ));
         self.kafka.quota = Some(quota);
         self.schedule(duration, |world| world.kafka.quota = None);
     }

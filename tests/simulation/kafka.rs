@@ -31,7 +31,8 @@ pub const NEW_VALUE_MARK: char = '?';
 pub const ADDRESS: (&str, u16) = ("kafka.invalid", 9092);
 pub const CLUSTER: &str = "model";
 pub const GROUP: &str = "billing";
-/// A group that reads the same topic and writes to the same dead-letter topic. Only some runs have it.
+/// A group that reads the same topic and writes to the same dead-letter topic. Only some runs have
+/// it.
 pub const OTHER_GROUP: &str = "shipping";
 pub const SOURCE: &str = "orders";
 /// A topic that only [`GROUP`] reads. Only some runs have it.
@@ -66,14 +67,16 @@ pub struct Kafka {
     /// The broker that coordinates the transactions and the groups.
     pub coordinator: i32,
     pub topics: BTreeMap<String, Topic>,
-    /// Deleted topics, which the invariants need because the records written to them still count as sent.
+    /// Deleted topics, which the invariants need because the records written to them still count as
+    /// sent.
     pub deleted: Vec<Topic>,
     pub transactions: Coordinator,
     pub group: ShareGroup,
     pub other_group: Option<ShareGroup>,
     /// A cluster with consumer groups has no share groups, like Kafka 3.9.
     pub consumer_groups: BTreeMap<String, ConsumerGroup>,
-    /// Each time that the consumer of [`GROUP`] processed a record successfully. This is for the oracle.
+    /// Each time that the consumer of [`GROUP`] processed a record successfully. This is for the
+    /// oracle.
     pub processed: Vec<(RecordPosition, Millis)>,
     /// Consumers receive a record only this long after its timestamp.
     pub lag: Option<Millis>,
@@ -116,7 +119,9 @@ impl Kafka {
         self.now = now;
         if self.is_up(self.coordinator) {
             self.advance_transactions();
-            self.group_ids().iter().for_each(|group| self.consume(group));
+            self.group_ids()
+                .iter()
+                .for_each(|group| self.consume(group));
         }
     }
 
@@ -124,7 +129,13 @@ impl Kafka {
     pub fn create_topic(&mut self, name: &str, partitions: usize) -> &mut Topic {
         let id = Uuid::from_u64_pair(self.rng.next_u64(), self.rng.next_u64());
         let partitions = (0..partitions).map(|_| Log::led_by(self.elect())).collect();
-        let topic = Topic { name: name.into(), id, created: self.now, partitions, configs: Configs::new() };
+        let topic = Topic {
+            name: name.into(),
+            id,
+            created: self.now,
+            partitions,
+            configs: Configs::new(),
+        };
         self.delete_topic(name);
         self.topics.entry(name.into()).or_insert(topic)
     }
@@ -135,17 +146,24 @@ impl Kafka {
 
     /// Finds a topic, even if it was deleted.
     pub fn topic_by_id(&self, id: Uuid) -> &Topic {
-        self.topics.values().chain(&self.deleted).find(|topic| topic.id == id).expect("the topic existed")
+        self.topics
+            .values()
+            .chain(&self.deleted)
+            .find(|topic| topic.id == id)
+            .expect("the topic existed")
     }
 
     /// Finds a record, even if it was deleted.
     pub fn record_at(&self, (topic, partition, offset): RecordPosition) -> &Record {
         let mut records = self.topic_by_id(topic).partitions[partition].records_from(offset);
-        records.find(|record| record.offset == offset).expect("the record existed")
+        records
+            .find(|record| record.offset == offset)
+            .expect("the record existed")
     }
 
     pub fn is_behind_lag(&self, record: &Record) -> bool {
-        self.lag.is_some_and(|lag| record.timestamp + lag > EPOCH + self.now)
+        self.lag
+            .is_some_and(|lag| record.timestamp + lag > EPOCH + self.now)
     }
 
     pub fn was_recreated(&self, name: &str) -> bool {
@@ -160,50 +178,79 @@ impl Kafka {
     pub fn produce_with_headers(&mut self, names: &[&str]) {
         self.produced += 1;
         let mut record = record(Some(format!("m{}", self.produced).into()), self.now);
-        record.headers.extend(names.iter().map(|name| (wire::text(name), Some("text".into()))));
+        record.headers.extend(
+            names
+                .iter()
+                .map(|name| (wire::text(name), Some("text".into()))),
+        );
         let partition = self.rng.index(self.topics[SOURCE].partitions.len());
         self.logs(SOURCE)[partition].append_plain(record);
     }
 
     pub fn logs(&mut self, topic: &str) -> &mut [Log] {
-        self.topics.get_mut(topic).map_or(&mut [], |topic| &mut topic.partitions)
+        self.topics
+            .get_mut(topic)
+            .map_or(&mut [], |topic| &mut topic.partitions)
     }
 
     pub fn is_up(&self, broker: i32) -> bool {
         self.brokers[broker as usize]
     }
 
-    /// Re-elects all partition leaders and the coordinator. Elections are clean, so no record is lost.
+    /// Re-elects all partition leaders and the coordinator. Elections are clean, so no record is
+    /// lost.
     pub fn move_leaders(&mut self) {
         let mut topics = std::mem::take(&mut self.topics);
-        topics.values_mut().flat_map(|topic| &mut topic.partitions).for_each(|log| log.leader = self.elect());
+        topics
+            .values_mut()
+            .flat_map(|topic| &mut topic.partitions)
+            .for_each(|log| log.leader = self.elect());
         self.topics = topics;
         self.coordinator = self.elect();
     }
 
     fn elect(&mut self) -> i32 {
         let live = self.live_brokers();
-        if live.is_empty() { 0 } else { self.rng.pick(&live) }
+        if live.is_empty() {
+            0
+        } else {
+            self.rng.pick(&live)
+        }
     }
 
     fn live_brokers(&self) -> Vec<i32> {
-        (0..self.brokers.len() as i32).filter(|broker| self.is_up(*broker)).collect()
+        (0..self.brokers.len() as i32)
+            .filter(|broker| self.is_up(*broker))
+            .collect()
     }
 
     fn log_at(&self, broker: i32, topic: &str, partition: i32) -> Result<&Log, ResponseError> {
-        let log = self.topics.get(topic).and_then(|topic| topic.partitions.get(partition as usize));
+        let log = self
+            .topics
+            .get(topic)
+            .and_then(|topic| topic.partitions.get(partition as usize));
         let log = log.ok_or(ResponseError::UnknownTopicOrPartition)?;
-        if log.leader == broker { Ok(log) } else { Err(ResponseError::NotLeaderOrFollower) }
+        if log.leader == broker {
+            Ok(log)
+        } else {
+            Err(ResponseError::NotLeaderOrFollower)
+        }
     }
 
     fn check_coordinator(&self, broker: i32) -> Result<(), ResponseError> {
-        if self.coordinator == broker { Ok(()) } else { Err(ResponseError::NotCoordinator) }
+        if self.coordinator == broker {
+            Ok(())
+        } else {
+            Err(ResponseError::NotCoordinator)
+        }
     }
 }
 
 /// Returns the value that the application wrote, which identifies the message.
 pub fn unedited(value: &Option<Bytes>) -> Option<Bytes> {
     let value = value.as_ref()?;
-    let first_mark = value.iter().position(|byte| [RULE_MARK, NEW_VALUE_MARK].contains(&char::from(*byte)));
+    let first_mark = value
+        .iter()
+        .position(|byte| [RULE_MARK, NEW_VALUE_MARK].contains(&char::from(*byte)));
     Some(value.slice(..first_mark.unwrap_or(value.len())))
 }

@@ -1,10 +1,13 @@
-//! Runs the ledger and canary rules together through random histories: owners that crash or stall at any point, lost
-//! responses, and unsendable messages. Kafka is modeled as a list of records and the ledger as a list of entries.
+//! Runs the ledger and canary rules together through random histories: owners that crash or stall
+//! at any point, lost responses, and unsendable messages. Kafka is modeled as a list of records and
+//! the ledger as a list of entries.
 
 use proptest::prelude::*;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive::kafka::{TopicId, TopicPartition};
-use redrive::ledger::{End, History, Intent, LedgerEntry, Move, Outcome, Release, Start, Uncertain};
+use redrive::ledger::{
+    End, History, Intent, LedgerEntry, Move, Outcome, Release, Start, Uncertain,
+};
 use redrive_core::engine::accounting::{Account, next_batch_number};
 use redrive_core::engine::canary::{Action, Canary, Observation, Policy, Request};
 use redrive_core::engine::settle::offsets::Settlement;
@@ -27,7 +30,8 @@ enum Scenario {
     OwnerDies(u64),
     /// The owner crashes while the commit is in flight, and the commit succeeds.
     OwnerDiesCommitting,
-    /// The owner stalls after this percentage of the records, and another takes over until it wakes.
+    /// The owner stalls after this percentage of the records, and another takes over until it
+    /// wakes.
     OwnerStalls(u64),
 }
 
@@ -99,7 +103,11 @@ struct World {
 
 fn sets(dlq_offsets: impl IntoIterator<Item = i64>) -> PartitionSets {
     let set: OffsetSet = dlq_offsets.into_iter().collect();
-    if set.is_empty() { PartitionSets::new() } else { PartitionSets::from([(0, set)]) }
+    if set.is_empty() {
+        PartitionSets::new()
+    } else {
+        PartitionSets::from([(0, set)])
+    }
 }
 
 fn dlq_offsets(sets: &PartitionSets) -> Vec<i64> {
@@ -128,30 +136,62 @@ fn moves(appended: &[(i64, i64)]) -> Vec<Move> {
 
 impl World {
     fn new(policy: Policy, selected: i64, resumes: bool) -> Self {
-        let start = Start { uid: UID.into(), selected: sets(0..selected), ..Start::default() };
+        let start = Start {
+            uid: UID.into(),
+            selected: sets(0..selected),
+            ..Start::default()
+        };
         let account = Account::new(start.selected.clone(), PartitionSets::new());
         let canary = Canary::new(policy, account.remaining().count(), true);
-        let owner = Owner { account, index: SentIndex::default(), canary, intended: Vec::new(), batches: 0 };
+        let owner = Owner {
+            account,
+            index: SentIndex::default(),
+            canary,
+            intended: Vec::new(),
+            batches: 0,
+        };
         let target = Vec::new();
         let ledger = vec![LedgerEntry::Start(start)];
-        Self { policy, selected, target, ledger, owner, stalled: None, resumes, finished: false, returned: 0 }
+        Self {
+            policy,
+            selected,
+            target,
+            ledger,
+            owner,
+            stalled: None,
+            resumes,
+            finished: false,
+            returned: 0,
+        }
     }
 
     fn history(&self) -> History {
         let mut history = History::default();
-        self.ledger.iter().for_each(|entry| history.add(entry.clone()));
+        self.ledger
+            .iter()
+            .for_each(|entry| history.add(entry.clone()));
         history
     }
 
-    /// Models recovery: messages that have an intent but no outcome become uncertain if they are on the target.
+    /// Models recovery: messages that have an intent but no outcome become uncertain if they are on
+    /// the target.
     fn take_over(&mut self) {
         let history = self.history();
-        let Some(replay) = history.replay(UID) else { return };
+        let Some(replay) = history.replay(UID) else {
+            return;
+        };
         let open = replay.unresolved();
         let is_open = |dlq_offset: i64| open.values().any(|set| set.contains(dlq_offset));
-        let aborted =
-            self.target.iter().enumerate().filter(|(_, record)| !record.committed && is_open(record.dlq_offset));
-        let moves = moves(&aborted.map(|(offset, record)| (record.dlq_offset, offset as i64)).collect::<Vec<_>>());
+        let aborted = self
+            .target
+            .iter()
+            .enumerate()
+            .filter(|(_, record)| !record.committed && is_open(record.dlq_offset));
+        let moves = moves(
+            &aborted
+                .map(|(offset, record)| (record.dlq_offset, offset as i64))
+                .collect::<Vec<_>>(),
+        );
         if !moves.is_empty() {
             let step = replay.intent.as_ref().map_or(0, |intent| intent.step);
             let number = replay.uncertain.len() as u32;
@@ -171,13 +211,17 @@ impl World {
     fn rejoin(&mut self) {
         self.take_over();
         let history = self.history();
-        let Some(replay) = history.replay(UID) else { return };
+        let Some(replay) = history.replay(UID) else {
+            return;
+        };
         let owner = &mut self.owner;
         let left_out = |account: &Account| account.uncertain.count() + account.skipped.count();
         let before = left_out(&owner.account);
         let new = owner.account.update_from_ledger(&replay, &mut owner.index);
         let sent = new.iter().map(|moved| moved.dlq_offsets.len()).sum();
-        owner.canary.record_batch(sent, left_out(&owner.account) - before, 0);
+        owner
+            .canary
+            .record_batch(sent, left_out(&owner.account) - before, 0);
         owner.intended.clear();
         owner.batches = next_batch_number(&replay).max(owner.batches + 1);
     }
@@ -196,12 +240,21 @@ impl World {
         let already = account.prior_progress(&replay, 0);
         let canary = Canary::resume(self.policy, self.selected.unsigned_abs(), true, already, 0);
         let batches = next_batch_number(&replay);
-        let owner = Owner { account, index, canary, intended: Vec::new(), batches };
+        let owner = Owner {
+            account,
+            index,
+            canary,
+            intended: Vec::new(),
+            batches,
+        };
         Some(std::mem::replace(&mut self.owner, owner))
     }
 
     fn end(&mut self) {
-        let end = End { uid: UID.into(), ..End::default() };
+        let end = End {
+            uid: UID.into(),
+            ..End::default()
+        };
         self.ledger.push(LedgerEntry::End(end));
         self.finished = true;
     }
@@ -217,14 +270,25 @@ impl World {
             return self.rejoin();
         }
         if tick.hands_over {
-            self.ledger.push(LedgerEntry::Release(Release { uid: UID.into(), at: 0 }));
+            self.ledger.push(LedgerEntry::Release(Release {
+                uid: UID.into(),
+                at: 0,
+            }));
             drop(self.replace_owner());
             return;
         }
         self.returned += u64::from(tick.returns && self.owner.account.sent.count() > 0);
         // The consumers settle everything immediately, because this model is about sending.
-        let sent = self.owner.canary.step().filter(|step| step.end.is_none()).map_or(0, |step| step.sent);
-        let settlement = Settlement { settled: sent, ..Settlement::default() };
+        let sent = self
+            .owner
+            .canary
+            .step()
+            .filter(|step| step.end.is_none())
+            .map_or(0, |step| step.sent);
+        let settlement = Settlement {
+            settled: sent,
+            ..Settlement::default()
+        };
         let observation = Observation {
             returned: self.returned,
             returned_in_step: 0,
@@ -233,7 +297,14 @@ impl World {
             dlq_ready: true,
             extends_deadline: false,
         };
-        match self.owner.canary.next(&observation, Request { suspend: false, cancel: tick.cancel }, 0) {
+        match self.owner.canary.next(
+            &observation,
+            Request {
+                suspend: false,
+                cancel: tick.cancel,
+            },
+            0,
+        ) {
             Action::BeginStep { number, size } => {
                 self.owner.canary.record_step_started(number, size, 0);
                 self.owner.intended.clear();
@@ -252,42 +323,71 @@ impl World {
             .skip(skip)
             .take(at_most.min(20) as usize)
             .collect();
-        let (step, size) = self.owner.canary.step().map_or((0, 0), |step| (step.number, step.size));
+        let (step, size) = self
+            .owner
+            .canary
+            .step()
+            .map_or((0, 0), |step| (step.number, step.size));
         let dlq_offsets = sets(pending.clone());
-        (pending, Intent { uid: UID.into(), step, size, dlq_offsets, ..Intent::default() })
+        (
+            pending,
+            Intent {
+                uid: UID.into(),
+                step,
+                size,
+                dlq_offsets,
+                ..Intent::default()
+            },
+        )
     }
 
     fn intend(&mut self) {
-        let rest = self.owner.canary.step().map_or(0, |step| step.size - step.sent - step.left_out);
+        let rest = self
+            .owner
+            .canary
+            .step()
+            .map_or(0, |step| step.size - step.sent - step.left_out);
         let (pending, intent) = self.next_intent(0, rest);
         self.ledger.push(LedgerEntry::Intent(intent));
         self.owner.intended = pending;
     }
 
     fn send(&mut self, at_most: u64, tick: &Tick) {
-        let size = tick.batch_size.min(at_most).min(self.owner.intended.len() as u64) as usize;
+        let size = tick
+            .batch_size
+            .min(at_most)
+            .min(self.owner.intended.len() as u64) as usize;
         let batch: Vec<i64> = self.owner.intended.iter().take(size).copied().collect();
-        let (skipped, sendable): (Vec<i64>, Vec<i64>) =
-            batch.iter().partition(|dlq_offset| *dlq_offset % UNSENDABLE == 0);
+        let (skipped, sendable): (Vec<i64>, Vec<i64>) = batch
+            .iter()
+            .partition(|dlq_offset| *dlq_offset % UNSENDABLE == 0);
         let left = at_most - size as u64;
         let runs_out = size == self.owner.intended.len() && tick.pipelined && left > 0;
         let pipelined = runs_out.then(|| self.next_intent(size, left));
         let append_count = match tick.scenario {
-            Scenario::Fails(percent) | Scenario::OwnerDies(percent) | Scenario::OwnerStalls(percent) => {
-                sendable.len() as u64 * percent / 100
-            }
+            Scenario::Fails(percent)
+            | Scenario::OwnerDies(percent)
+            | Scenario::OwnerStalls(percent) => sendable.len() as u64 * percent / 100,
             _ => sendable.len() as u64,
         };
         let first = self.target.len();
-        let committed =
-            matches!(tick.scenario, Scenario::Commits | Scenario::ResponseLost | Scenario::OwnerDiesCommitting);
+        let committed = matches!(
+            tick.scenario,
+            Scenario::Commits | Scenario::ResponseLost | Scenario::OwnerDiesCommitting
+        );
         let appended = sendable
             .iter()
             .take(append_count as usize)
-            .map(|dlq_offset| TargetRecord { dlq_offset: *dlq_offset, committed });
+            .map(|dlq_offset| TargetRecord {
+                dlq_offset: *dlq_offset,
+                committed,
+            });
         self.target.extend(appended);
-        let placements: Vec<_> =
-            sendable.iter().enumerate().map(|(i, dlq_offset)| (*dlq_offset, (first + i) as i64)).collect();
+        let placements: Vec<_> = sendable
+            .iter()
+            .enumerate()
+            .map(|(i, dlq_offset)| (*dlq_offset, (first + i) as i64))
+            .collect();
         if committed {
             self.ledger.push(LedgerEntry::Outcome(Outcome {
                 uid: UID.into(),
@@ -297,17 +397,32 @@ impl World {
                 skipped: sets(skipped.clone()),
                 at: 0,
             }));
-            self.ledger.extend(pipelined.iter().map(|(_, intent)| LedgerEntry::Intent(intent.clone())));
+            self.ledger.extend(
+                pipelined
+                    .iter()
+                    .map(|(_, intent)| LedgerEntry::Intent(intent.clone())),
+            );
         }
         match tick.scenario {
-            Scenario::Commits => self.note_sent(&placements, &skipped, size, pipelined.map(|(pending, _)| pending)),
+            Scenario::Commits => self.note_sent(
+                &placements,
+                &skipped,
+                size,
+                pipelined.map(|(pending, _)| pending),
+            ),
             Scenario::Fails(_) | Scenario::ResponseLost => self.rejoin(),
             Scenario::OwnerDies(_) | Scenario::OwnerDiesCommitting => drop(self.replace_owner()),
             Scenario::OwnerStalls(_) => self.stalled = self.replace_owner(),
         }
     }
 
-    fn note_sent(&mut self, placements: &[(i64, i64)], skipped: &[i64], size: usize, pipelined: Option<Vec<i64>>) {
+    fn note_sent(
+        &mut self,
+        placements: &[(i64, i64)],
+        skipped: &[i64],
+        size: usize,
+        pipelined: Option<Vec<i64>>,
+    ) {
         let owner = &mut self.owner;
         for moved in moves(placements) {
             owner.account.add_sent(&moved);
@@ -316,7 +431,9 @@ impl World {
         owner.account.add_skipped(&sets(skipped.to_vec()));
         owner.intended.drain(..size);
         owner.batches += 1;
-        owner.canary.record_batch(placements.len() as u64, skipped.len() as u64, 0);
+        owner
+            .canary
+            .record_batch(placements.len() as u64, skipped.len() as u64, 0);
         owner.intended = pipelined.unwrap_or_else(|| std::mem::take(&mut owner.intended));
     }
 
@@ -328,16 +445,46 @@ impl World {
         let twice: Vec<_> = seen.iter().filter(|(_, times)| **times > 1).collect();
         prop_assert!(twice.is_empty(), "on the target more than once: {twice:?}");
         let history = self.history();
-        let Some(replay) = history.replay(UID) else { return Ok(()) };
-        let committed = sets(self.target.iter().filter(|record| record.committed).map(|record| record.dlq_offset));
-        prop_assert_eq!(replay.sent(), committed, "the ledger lists exactly what was committed");
+        let Some(replay) = history.replay(UID) else {
+            return Ok(());
+        };
+        let committed = sets(
+            self.target
+                .iter()
+                .filter(|record| record.committed)
+                .map(|record| record.dlq_offset),
+        );
+        prop_assert_eq!(
+            replay.sent(),
+            committed,
+            "the ledger lists exactly what was committed"
+        );
         let account = &self.owner.account;
-        let parts =
-            [&account.sent, &account.uncertain, &account.skipped, &account.remaining()].map(PartitionSets::count);
-        prop_assert_eq!(parts.iter().sum::<u64>(), account.selected.count(), "sums add up: {:?}", parts);
+        let parts = [
+            &account.sent,
+            &account.uncertain,
+            &account.skipped,
+            &account.remaining(),
+        ]
+        .map(PartitionSets::count);
+        prop_assert_eq!(
+            parts.iter().sum::<u64>(),
+            account.selected.count(),
+            "sums add up: {:?}",
+            parts
+        );
         if self.finished {
-            let appended = sets(self.target.iter().filter(|record| !record.committed).map(|record| record.dlq_offset));
-            prop_assert_eq!(&replay.uncertain_offsets(), &appended, "exactly the aborted records are uncertain");
+            let appended = sets(
+                self.target
+                    .iter()
+                    .filter(|record| !record.committed)
+                    .map(|record| record.dlq_offset),
+            );
+            prop_assert_eq!(
+                &replay.uncertain_offsets(),
+                &appended,
+                "exactly the aborted records are uncertain"
+            );
         }
         Ok(())
     }
@@ -346,8 +493,9 @@ impl World {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_000))]
 
-    /// In any history: no message is on the target twice, the ledger lists exactly what was committed, aborted records are
-    /// uncertain, nothing is sent after the end, the counts add up, and the replay finishes.
+    /// In any history: no message is on the target twice, the ledger lists exactly what was
+    /// committed, aborted records are uncertain, nothing is sent after the end, the counts add up,
+    /// and the replay finishes.
     #[test]
     fn no_message_is_sent_twice_or_unrecorded(
         selected in 1i64..150,
@@ -361,7 +509,8 @@ proptest! {
         for tick in &ticks {
             let before = (world.finished, world.target.len());
             world.advance(tick);
-            // A violation is never undone, so one after a successful commit is still caught by the final check.
+            // A violation is never undone, so one after a successful commit is still caught by the
+            // final check.
             if tick.scenario != Scenario::Commits {
                 world.check()?;
             }

@@ -1,5 +1,5 @@
-//! Deterministic simulation: runs the real controllers, engine and Kafka client against a model of Kafka, in simulated
-//! time. A seed determines the whole run. See docs/design/simulation.md.
+//! Deterministic simulation: runs the real controllers, engine and Kafka client against a model of
+//! Kafka, in simulated time. A seed determines the whole run. See docs/design/simulation.md.
 
 mod actors;
 mod api_server;
@@ -100,7 +100,10 @@ fn check_seeds<W: Workload>(seeds: Range<u64>) {
             println!("{trace}");
         }
         if !passed {
-            let cause = trace.lines().find(|line| line.contains(VIOLATION)).unwrap_or("the process was killed");
+            let cause = trace
+                .lines()
+                .find(|line| line.contains(VIOLATION))
+                .unwrap_or("the process was killed");
             println!("seed {seed}: {cause}");
             failed.push(seed);
         }
@@ -112,14 +115,21 @@ fn check_seeds<W: Workload>(seeds: Range<u64>) {
     println!("seeds {seeds:?}: {coverage:#?}");
     assert!(
         failed.is_empty(),
-        "seeds {failed:?} failed. To see a trace, run: REDRIVE_SEEDS={} cargo test --test redrive {}",
+        "seeds {failed:?} failed. To see a trace, run: REDRIVE_SEEDS={} cargo test --test redrive \
+         {}",
         failed[0],
         W::TEST_NAME
     );
-    let expected =
-        World::<W>::fault_names().filter(|_| W::COVERS_ALL_FAULTS).chain(W::EXPECTED_OUTCOMES.iter().copied());
-    let missed: Vec<_> = expected.filter(|name| !coverage.contains_key(*name)).collect();
-    assert!(seeds != W::DEFAULT_SEEDS || missed.is_empty(), "no seed covered {missed:?}");
+    let expected = World::<W>::fault_names()
+        .filter(|_| W::COVERS_ALL_FAULTS)
+        .chain(W::EXPECTED_OUTCOMES.iter().copied());
+    let missed: Vec<_> = expected
+        .filter(|name| !coverage.contains_key(*name))
+        .collect();
+    assert!(
+        seeds != W::DEFAULT_SEEDS || missed.is_empty(),
+        "no seed covered {missed:?}"
+    );
 }
 
 /// A trace ends with a checksum of all Kafka traffic, so this test compares the traffic too.
@@ -133,10 +143,17 @@ fn same_seed_gives_same_trace() {
         (Actors::<ShareGroups>::TEST_NAME, 4),
         (Actors::<ConsumerGroups>::TEST_NAME, 4),
     ];
-    for (test, seed) in seed_counts.into_iter().flat_map(|(test, count)| (0..count).map(move |seed| (test, seed))) {
+    for (test, seed) in seed_counts
+        .into_iter()
+        .flat_map(|(test, count)| (0..count).map(move |seed| (test, seed)))
+    {
         let trace = Run::in_child(test, seed).trace;
         assert!(trace.contains("checksum"), "{test}, seed {seed}: {trace}");
-        assert_eq!(trace, Run::in_child(test, seed).trace, "{test}, seed {seed}");
+        assert_eq!(
+            trace,
+            Run::in_child(test, seed).trace,
+            "{test}, seed {seed}"
+        );
     }
 }
 
@@ -147,15 +164,27 @@ struct Run {
 }
 
 impl Run {
-    /// Re-executes `test` in a child process. The clocks are process-wide, as is the counter that seeds tokio's
-    /// `select!`, so runs cannot share a process.
+    /// Re-executes `test` in a child process. The clocks are process-wide, as is the counter that
+    /// seeds tokio's `select!`, so runs cannot share a process.
     fn in_child(test: &str, seed: u64) -> Self {
         let mut command = Command::new(env::current_exe().expect("the path of the test binary"));
-        // With more threads, the test harness waits with a timeout, and spins because the clock is simulated.
-        command.args([test, "--exact", "--nocapture", "--quiet", "--test-threads=1"]).env(CHILD_SEED, seed.to_string());
+        // With more threads, the test harness waits with a timeout, and spins because the clock is
+        // simulated.
+        command
+            .args([
+                test,
+                "--exact",
+                "--nocapture",
+                "--quiet",
+                "--test-threads=1",
+            ])
+            .env(CHILD_SEED, seed.to_string());
         let output = command.output().expect("the test binary starts");
         let trace = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        Self { passed: output.status.success() && trace.contains(PASSED), trace }
+        Self {
+            passed: output.status.success() && trace.contains(PASSED),
+            trace,
+        }
     }
 }
 
@@ -166,7 +195,9 @@ fn run_in_parallel(test: &'static str, seeds: &Range<u64>) -> Receiver<(u64, Run
     for worker in 0..workers {
         let mut seeds = seeds.clone().skip(worker).step_by(workers);
         let sender = sender.clone();
-        thread::spawn(move || seeds.try_for_each(|seed| sender.send((seed, Run::in_child(test, seed)))));
+        thread::spawn(move || {
+            seeds.try_for_each(|seed| sender.send((seed, Run::in_child(test, seed))))
+        });
     }
     runs
 }
@@ -184,8 +215,12 @@ fn run_generated<W: Workload>(default_seeds: Range<u64>, script: fn(Rng) -> Worl
 fn run_as_current_test<W: Workload>(seeds: Range<u64>, script: fn(Rng) -> World<W>) {
     run_if_child(script);
     for seed in seeds {
-        let Run { trace, passed } =
-            Run::in_child(thread::current().name().expect("a test's thread has its name"), seed);
+        let Run { trace, passed } = Run::in_child(
+            thread::current()
+                .name()
+                .expect("a test's thread has its name"),
+            seed,
+        );
         assert!(passed, "{trace}seed {seed} failed");
     }
 }
@@ -196,40 +231,61 @@ fn seeds_or(default: Range<u64>) -> Range<u64> {
 
 /// In a child process, runs the workload and exits. In the parent, does nothing.
 fn run_if_child<W: Workload>(run: fn(Rng) -> World<W>) {
-    let Ok(seed) = env::var(CHILD_SEED) else { return };
+    let Ok(seed) = env::var(CHILD_SEED) else {
+        return;
+    };
     let seed = seed.parse().expect("a numeric seed");
     system::limit_cpu_time(W::MAX_CPU_SECONDS);
     system::simulate(seed);
-    // The hook also fails the run on a panic in an operator task, which tokio would otherwise catch.
+    // The hook also fails the run on a panic in an operator task, which tokio would otherwise
+    // catch.
     panic::set_hook(Box::new(|panic| {
-        system::trace(format!("{VIOLATION} {}", panic.to_string().replace('\n', " ")));
+        system::trace(format!(
+            "{VIOLATION} {}",
+            panic.to_string().replace('\n', " ")
+        ));
         exit(1);
     }));
     // A new thread draws new hash map keys, which now come from the seed.
     let simulation = thread::Builder::new().stack_size(16 << 20).spawn(move || {
-        // The process is about to exit, and dropping the operators would be a noticeable part of a short run.
+        // The process is about to exit, and dropping the operators would be a noticeable part of a
+        // short run.
         let world = ManuallyDrop::new(run(Rng::new(seed)));
         let network = &world.network;
-        system::trace(format!("{PASSED}; {} requests with checksum {:08x}", network.requests, network.checksum));
+        system::trace(format!(
+            "{PASSED}; {} requests with checksum {:08x}",
+            network.requests, network.checksum
+        ));
     });
-    simulation.expect("the thread starts").join().expect("the panic hook exits the process");
+    simulation
+        .expect("the thread starts")
+        .join()
+        .expect("the panic hook exits the process");
     exit(0)
 }
 
 fn parse_seeds(text: &str) -> Range<u64> {
-    let number =
-        |text: &str| text.trim().parse::<u64>().expect("REDRIVE_SEEDS must be a seed or a range, such as 7 or 0..5000");
+    let number = |text: &str| {
+        text.trim()
+            .parse::<u64>()
+            .expect("REDRIVE_SEEDS must be a seed or a range, such as 7 or 0..5000")
+    };
     let seeds = match text.split_once("..") {
         Some((start, end)) => number(start)..number(end),
         None => number(text)..number(text) + 1,
     };
-    assert!(!seeds.is_empty(), "REDRIVE_SEEDS={text} is empty: a range excludes its end");
+    assert!(
+        !seeds.is_empty(),
+        "REDRIVE_SEEDS={text} is empty: a range excludes its end"
+    );
     seeds
 }
 
 /// Extracts the name from a `FAULT`, `ACTOR` or `END` line of a trace.
 fn fault_or_outcome(line: &str) -> Option<&str> {
     let (_, event) = line.trim_start().split_once(' ')?;
-    let detail = [" FAULT ", " ACTOR ", " END "].iter().find_map(|marker| event.strip_prefix(marker))?;
+    let detail = [" FAULT ", " ACTOR ", " END "]
+        .iter()
+        .find_map(|marker| event.strip_prefix(marker))?;
     detail.split(" (").next()
 }

@@ -1,4 +1,5 @@
-//! The simulated network between operators and brokers. As with TCP, order is preserved only within a connection.
+//! The simulated network between operators and brokers. As with TCP, order is preserved only within
+//! a connection.
 
 use super::kafka::Kafka;
 use super::kafka::wire::api_key;
@@ -16,7 +17,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 thread_local! {
-    /// The broker port and response channel of each connection, indexed by connection ID. A closed one has no channel.
+    /// The broker port and response channel of each connection, indexed by connection ID. A closed
+    /// one has no channel.
     static PEERS: RefCell<Vec<(u16, Option<UnboundedSender<Bytes>>)>> = const { RefCell::new(Vec::new()) };
     static WRITTEN: RefCell<Vec<(usize, Bytes)>> = const { RefCell::new(Vec::new()) };
 }
@@ -43,8 +45,8 @@ pub struct Request {
     pub fault: Option<(NetworkFault, Millis)>,
 }
 
-/// Holds back a commit from a closed connection. It is harmful only if it arrives during a subsequent transaction,
-/// which random delays almost never achieve.
+/// Holds back a commit from a closed connection. It is harmful only if it arrives during a
+/// subsequent transaction, which random delays almost never achieve.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum OrphanedCommit {
     None,
@@ -77,7 +79,9 @@ pub struct Network {
 
 impl Network {
     pub fn new(latency: Millis, rng: Rng) -> Self {
-        NETWORK.set(connect).expect("a process has only one network");
+        NETWORK
+            .set(connect)
+            .expect("a process has only one network");
         Self {
             connections: Vec::new(),
             busy: Vec::new(),
@@ -106,14 +110,26 @@ impl Network {
         if let OrphanedCommit::Held(id) = self.orphaned_commit
             && self.rng.one_in(2)
         {
-            self.connections[id].requests.iter_mut().for_each(|(due, _)| *due = now());
+            self.connections[id]
+                .requests
+                .iter_mut()
+                .for_each(|(due, _)| *due = now());
             self.orphaned_commit = OrphanedCommit::None;
         }
     }
 
     /// Takes the requests that the most recently run operator wrote to its sockets.
     pub fn take_written(term: u64) -> Vec<Request> {
-        WRITTEN.take().into_iter().map(|(connection, frame)| Request { connection, term, frame, fault: None }).collect()
+        WRITTEN
+            .take()
+            .into_iter()
+            .map(|(connection, frame)| Request {
+                connection,
+                term,
+                frame,
+                fault: None,
+            })
+            .collect()
     }
 
     pub fn send(&mut self, mut request: Request) {
@@ -122,7 +138,10 @@ impl Network {
             return;
         }
         self.hold_commit(&mut request);
-        if matches!(request.fault, Some((NetworkFault::LostRequest | NetworkFault::OrphanedRequest, _))) {
+        if matches!(
+            request.fault,
+            Some((NetworkFault::LostRequest | NetworkFault::OrphanedRequest, _))
+        ) {
             disconnect(id);
         }
         let delay = match request.fault {
@@ -131,10 +150,20 @@ impl Network {
                 self.last_delayed_at = now();
                 delay
             }
-            _ => self.latency * if self.rng.one_in(12) { self.rng.within(2..6) } else { 1 },
+            _ => {
+                self.latency
+                    * if self.rng.one_in(12) {
+                        self.rng.within(2..6)
+                    } else {
+                        1
+                    }
+            }
         };
-        self.connections.resize_with(self.connections.len().max(id + 1), Connection::default);
-        self.connections[id].requests.push_back((now() + delay, request));
+        self.connections
+            .resize_with(self.connections.len().max(id + 1), Connection::default);
+        self.connections[id]
+            .requests
+            .push_back((now() + delay, request));
         if !self.busy.contains(&id) {
             self.busy.insert(self.rng.index(self.busy.len() + 1), id);
         }
@@ -147,8 +176,12 @@ impl Network {
                 self.serve(request, kafka);
             }
             while let Some(response) = take_due(&mut self.connections[id].responses) {
-                let is_delivered =
-                    PEERS.with_borrow(|peers| peers[id].1.as_ref().is_some_and(|sender| sender.send(response).is_ok()));
+                let is_delivered = PEERS.with_borrow(|peers| {
+                    peers[id]
+                        .1
+                        .as_ref()
+                        .is_some_and(|sender| sender.send(response).is_ok())
+                });
                 if !is_delivered {
                     disconnect(id);
                 }
@@ -157,7 +190,16 @@ impl Network {
         self.busy.retain(|id| self.connections[*id].due().is_some());
     }
 
-    fn serve(&mut self, Request { connection: id, term, frame, fault }: Request, kafka: &mut Kafka) {
+    fn serve(
+        &mut self,
+        Request {
+            connection: id,
+            term,
+            frame,
+            fault,
+        }: Request,
+        kafka: &mut Kafka,
+    ) {
         let broker = i32::from(PEERS.with_borrow(|peers| peers[id].0) - kafka.address.1);
         if !kafka.is_up(broker) {
             return disconnect(id);
@@ -165,16 +207,21 @@ impl Network {
         let response = kafka.handle(broker, term, &frame);
         let connection = &mut self.connections[id];
         self.requests += 1;
-        self.checksum = crc32c::crc32c_append(self.checksum, &[&now().to_be_bytes()[..], &frame, &response].concat());
+        self.checksum = crc32c::crc32c_append(
+            self.checksum,
+            &[&now().to_be_bytes()[..], &frame, &response].concat(),
+        );
         connection.muted_until = now() + Millis::from(kafka.throttle(api_key(&frame)));
         match fault {
             _ if connection.is_half_open => {}
             Some((NetworkFault::HalfOpen, _)) => connection.is_half_open = true,
             Some((NetworkFault::LostResponse, _)) => disconnect(id),
-            Some((NetworkFault::DelayedResponse, delay)) => connection.responses.push_back((now() + delay, response)),
-            Some((NetworkFault::DuplicateResponse, _)) => {
-                connection.responses.extend([(now(), response.clone()), (now(), response)])
+            Some((NetworkFault::DelayedResponse, delay)) => {
+                connection.responses.push_back((now() + delay, response))
             }
+            Some((NetworkFault::DuplicateResponse, _)) => connection
+                .responses
+                .extend([(now(), response.clone()), (now(), response)]),
             _ => connection.responses.push_back((now(), response)),
         }
         if api_key(&frame) == Produce {
@@ -184,22 +231,39 @@ impl Network {
 
     /// Returns the time of the next delivery on each busy connection.
     pub fn due(&self) -> impl Iterator<Item = Millis> {
-        self.busy.iter().filter_map(|id| self.connections[*id].due())
+        self.busy
+            .iter()
+            .filter_map(|id| self.connections[*id].due())
     }
 
     pub fn disconnect_all(port: u16) {
-        PEERS.with_borrow_mut(|peers| peers.iter_mut().filter(|peer| peer.0 == port).for_each(|peer| peer.1 = None));
+        PEERS.with_borrow_mut(|peers| {
+            peers
+                .iter_mut()
+                .filter(|peer| peer.0 == port)
+                .for_each(|peer| peer.1 = None)
+        });
     }
 }
 
 impl Connection {
     fn next_request(&mut self) -> Option<Request> {
-        if now() < self.muted_until { None } else { take_due(&mut self.requests) }
+        if now() < self.muted_until {
+            None
+        } else {
+            take_due(&mut self.requests)
+        }
     }
 
     fn due(&self) -> Option<Millis> {
-        let request = self.requests.front().map(|(due, _)| self.muted_until.max(*due));
-        request.into_iter().chain(self.responses.front().map(|(due, _)| *due)).min()
+        let request = self
+            .requests
+            .front()
+            .map(|(due, _)| self.muted_until.max(*due));
+        request
+            .into_iter()
+            .chain(self.responses.front().map(|(due, _)| *due))
+            .min()
     }
 }
 
@@ -219,7 +283,11 @@ fn connect(port: u16) -> Box<dyn Transport> {
     let (sender, responses) = unbounded_channel();
     let connection = PEERS.with_borrow(Vec::len);
     PEERS.with_borrow_mut(|peers| peers.push((port, Some(sender))));
-    Box::new(Socket { connection, responses, unread: Bytes::new() })
+    Box::new(Socket {
+        connection,
+        responses,
+        unread: Bytes::new(),
+    })
 }
 
 /// The client's end of a connection.
@@ -236,7 +304,8 @@ impl AsyncRead for Socket {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         if self.unread.is_empty() {
-            self.unread = ready!(self.responses.poll_recv(context)).ok_or(io::ErrorKind::ConnectionReset)?;
+            self.unread =
+                ready!(self.responses.poll_recv(context)).ok_or(io::ErrorKind::ConnectionReset)?;
         }
         let length = self.unread.len().min(buffer.remaining());
         buffer.put_slice(&self.unread.split_to(length));
@@ -245,8 +314,14 @@ impl AsyncRead for Socket {
 }
 
 impl AsyncWrite for Socket {
-    fn poll_write(self: Pin<&mut Self>, _: &mut Context<'_>, frame: &[u8]) -> Poll<io::Result<usize>> {
-        WRITTEN.with_borrow_mut(|written| written.push((self.connection, Bytes::copy_from_slice(frame))));
+    fn poll_write(
+        self: Pin<&mut Self>,
+        _: &mut Context<'_>,
+        frame: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        WRITTEN.with_borrow_mut(|written| {
+            written.push((self.connection, Bytes::copy_from_slice(frame)))
+        });
         Poll::Ready(Ok(frame.len()))
     }
 

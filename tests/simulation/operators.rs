@@ -1,5 +1,5 @@
-//! Operator processes and their lease. Each process is a tokio runtime that runs a real controller. It is frozen
-//! whenever the simulation does not drive it, and dropping it simulates a crash.
+//! Operator processes and their lease. Each process is a tokio runtime that runs a real controller.
+//! It is frozen whenever the simulation does not drive it, and dropping it simulates a crash.
 
 use super::api_server::ApiServer;
 use super::system::{self, Millis, now, trace};
@@ -53,23 +53,36 @@ impl Operators {
     pub fn new(refresh_interval: Duration, controller: Controller) -> Self {
         let flags = Config::augment_args(Command::new("run")).get_matches_from(["run"]);
         let config = Config::from_arg_matches(&flags).expect("the default flags are valid");
-        Self { all: Vec::new(), term: 0, lease_expires_at: 0, config, refresh_interval, controller }
+        Self {
+            all: Vec::new(),
+            term: 0,
+            lease_expires_at: 0,
+            config,
+            refresh_interval,
+            controller,
+        }
     }
 
     pub fn leader(&mut self) -> Option<&mut Operator> {
-        self.all.iter_mut().find(|operator| operator.term() == self.term)
+        self.all
+            .iter_mut()
+            .find(|operator| operator.term() == self.term)
     }
 
     /// Counts the operators whose controller is running.
     pub fn active_count(&self) -> usize {
-        self.all.iter().filter(|operator| !operator.is_standby()).count()
+        self.all
+            .iter()
+            .filter(|operator| !operator.is_standby())
+            .count()
     }
 
     pub fn crash_leader(&mut self) {
         self.all.retain(|operator| operator.term() != self.term);
     }
 
-    /// Frees the lease while the old leader believes for `duration` that it still leads, as if its clock had stopped.
+    /// Frees the lease while the old leader believes for `duration` that it still leads, as if its
+    /// clock had stopped.
     pub fn depose_silently(&mut self, duration: Millis) {
         self.lease_expires_at = now();
         if let Some(leader) = self.leader() {
@@ -98,7 +111,10 @@ impl Operators {
     fn elect(&mut self, api: &ApiServer) {
         self.term += 1;
         self.lease_expires_at = now() + LEASE_DURATION;
-        let standby = self.all.iter().position(|operator| operator.is_running() && operator.is_standby());
+        let standby = self
+            .all
+            .iter()
+            .position(|operator| operator.is_running() && operator.is_standby());
         let mut operator = match standby {
             Some(index) => self.all.remove(index),
             None => Operator::start(&format!("operator-{}", self.term), self, api),
@@ -112,8 +128,10 @@ impl Operator {
     fn start(identity: &str, operators: &Operators, api: &ApiServer) -> Self {
         let idle = Arc::new(Notify::new());
         let parked = idle.clone();
-        let runtime =
-            Builder::new_current_thread().enable_time().on_thread_park(move || parked.notify_waiters()).build();
+        let runtime = Builder::new_current_thread()
+            .enable_time()
+            .on_thread_park(move || parked.notify_waiters())
+            .build();
         let runtime = runtime.expect("a runtime");
         let context = runtime.block_on(async { context(identity, operators, api) });
         Self {
@@ -130,9 +148,16 @@ impl Operator {
 
     fn lead(&mut self, term: u64, controller: Controller) {
         let previous = &self.context.leadership;
-        trace(format!("{} becomes the leader in term {term}", previous.identity()));
-        self.context.leadership =
-            Leadership::new(previous.identity(), previous.installation(), term, from_now(RENEW_DEADLINE));
+        trace(format!(
+            "{} becomes the leader in term {term}",
+            previous.identity()
+        ));
+        self.context.leadership = Leadership::new(
+            previous.identity(),
+            previous.installation(),
+            term,
+            from_now(RENEW_DEADLINE),
+        );
         let context = Arc::new(self.context.clone());
         let shutdown = self.shutdown.clone();
         self.controller = Some(self.runtime.spawn(async move {
@@ -199,7 +224,8 @@ impl Operator {
     }
 
     fn has_ended(&self) -> bool {
-        self.ends_at.is_some_and(|end| now() >= end || self.is_standby())
+        self.ends_at
+            .is_some_and(|end| now() >= end || self.is_standby())
     }
 }
 
@@ -211,7 +237,10 @@ fn context(identity: &str, operators: &Operators, api: &ApiServer) -> Context {
     let client = api.client();
     let metrics = Metrics::default();
     let connections = ConnectionResolver::new(operators.refresh_interval);
-    let resolver = KubeResolver { client: client.clone(), connections: connections.clone() };
+    let resolver = KubeResolver {
+        client: client.clone(),
+        connections: connections.clone(),
+    };
     Context {
         schemas: redrive_core::payload::schemas::SchemaStore::new(
             Arc::new(resolver),

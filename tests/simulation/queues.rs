@@ -1,5 +1,5 @@
-//! The ShareGroupDLQ workload. Each round applies some actions and faults, waits for steady state, and then checks that
-//! Kafka matches the specs.
+//! The ShareGroupDLQ workload. Each round applies some actions and faults, waits for steady state,
+//! and then checks that Kafka matches the specs.
 
 mod invariants;
 mod other_clients;
@@ -30,8 +30,8 @@ const TOPICS: [&str; 2] = [DEAD_LETTERS, "dlq.shipping"];
 const RESYNC: Millis = 60_000;
 /// How long a reconcile can take, including one request that times out.
 const MAX_RECONCILE_TIME: Millis = 15_000;
-/// How long after the last action or fault the operator may still change Kafka. It spans several resyncs because an
-/// object sees a repair made for another object only at its next resync.
+/// How long after the last action or fault the operator may still change Kafka. It spans several
+/// resyncs because an object sees a repair made for another object only at its next resync.
 const QUIESCENCE_TIMEOUT: Millis = 4 * RESYNC;
 
 #[derive(Default)]
@@ -51,11 +51,18 @@ impl Queues {
     pub fn world(mut rng: Rng) -> World<Self> {
         let mut kafka = Kafka::new(rng.pick(&[1, 1, 2, 3]), rng.fork());
         kafka.create_topic(SOURCE, 1);
-        kafka.broker_configs.insert(AUTO_CREATE.into(), rng.one_in(2).to_string());
-        trace(format!("brokers: {}, with {:?}", kafka.brokers.len(), kafka.broker_configs));
-        let operators = Operators::new(Duration::from_millis(RESYNC.unsigned_abs()), |context, shutdown| {
-            Box::pin(redrive::controllers::queue::run(context, shutdown))
-        });
+        kafka
+            .broker_configs
+            .insert(AUTO_CREATE.into(), rng.one_in(2).to_string());
+        trace(format!(
+            "brokers: {}, with {:?}",
+            kafka.brokers.len(),
+            kafka.broker_configs
+        ));
+        let operators = Operators::new(
+            Duration::from_millis(RESYNC.unsigned_abs()),
+            |context, shutdown| Box::pin(redrive::controllers::queue::run(context, shutdown)),
+        );
         World::new(Self::default(), kafka, operators, rng)
     }
 }
@@ -74,10 +81,20 @@ impl Workload for Queues {
         "PartitionDecreaseNotSupported",
     ];
     const FAULTS: &[Fault<Self>] = &[
-        ("the user acts concurrently", |world, _| world.run_user_action()),
-        ("another client acts concurrently", |world, _| world.run_client_action()),
+        ("the user acts concurrently", |world, _| {
+            world.run_user_action()
+        }),
+        ("another client acts concurrently", |world, _| {
+            world.run_client_action()
+        }),
     ];
-    const WRITE_APIS: &[ApiKey] = &[CreateTopics, CreatePartitions, DeleteTopics, IncrementalAlterConfigs, Produce];
+    const WRITE_APIS: &[ApiKey] = &[
+        CreateTopics,
+        CreatePartitions,
+        DeleteTopics,
+        IncrementalAlterConfigs,
+        Produce,
+    ];
     const IDLE_TICK: Millis = 1000;
 
     fn run(rng: Rng) -> World<Self> {
@@ -95,7 +112,12 @@ impl Workload for Queues {
     fn check_step(world: &mut World<Self>) {
         for object in std::mem::take(&mut world.api.queues.written) {
             let ready = ready(&object);
-            trace(format!("{} reports {}: {}", object.name_any(), ready.reason, ready.message));
+            trace(format!(
+                "{} reports {}: {}",
+                object.name_any(),
+                ready.reason,
+                ready.message
+            ));
             world.workload.round.versions.push(object);
         }
         for change in std::mem::take(&mut world.kafka.changes) {
@@ -114,11 +136,20 @@ impl World<Queues> {
         let spread = self.rng.pick(&[500, 3000, 15_000]);
         for _ in 0..self.rng.within(1..7) {
             let delay = start + self.rng.within(0..spread);
-            let action = if self.rng.one_in(4) { Self::run_client_action } else { Self::run_user_action };
+            let action = if self.rng.one_in(4) {
+                Self::run_client_action
+            } else {
+                Self::run_user_action
+            };
             self.schedule(delay, action);
         }
         while self.has_scheduled_tasks()
-            || now() < self.last_action_or_fault().max(self.workload.last_change_at) + RESYNC + MAX_RECONCILE_TIME
+            || now()
+                < self
+                    .last_action_or_fault()
+                    .max(self.workload.last_change_at)
+                    + RESYNC
+                    + MAX_RECONCILE_TIME
         {
             self.step();
             assert!(
@@ -136,14 +167,21 @@ impl World<Queues> {
 
     fn may_create(&self, object: &ShareGroupDLQ) -> bool {
         match object.spec.topic.create {
-            CreatePolicy::FollowBroker => self.kafka.config(Resource::Broker, "", AUTO_CREATE) == Some("true"),
+            CreatePolicy::FollowBroker => {
+                self.kafka.config(Resource::Broker, "", AUTO_CREATE) == Some("true")
+            }
             policy => policy == CreatePolicy::Always,
         }
     }
 }
 
 fn topic_of(object: &ShareGroupDLQ) -> String {
-    object.spec.topic.name.clone().unwrap_or_else(|| format!("dlq.{}", object.spec.group_id))
+    object
+        .spec
+        .topic
+        .name
+        .clone()
+        .unwrap_or_else(|| format!("dlq.{}", object.spec.group_id))
 }
 
 fn ready(object: &ShareGroupDLQ) -> &Condition {

@@ -1,4 +1,5 @@
-//! The replay workload: a user replays the dead letters of a small cluster while faults are injected.
+//! The replay workload: a user replays the dead letters of a small cluster while faults are
+//! injected.
 
 mod cluster;
 mod edits;
@@ -31,7 +32,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// A run continues for this long after all replays have finished, to check that nothing more is sent.
+/// A run continues for this long after all replays have finished, to check that nothing more is
+/// sent.
 const COOLDOWN: Millis = 2000;
 /// Every replay must finish within this time after the last fault.
 const COMPLETION_TIMEOUT: Millis = 180_000;
@@ -53,7 +55,8 @@ impl Replays {
             open_count: OpenCount::default(),
             earlier,
         };
-        // The refresh interval is a day, because no ShareGroupDLQ controller runs to refresh the connections.
+        // The refresh interval is a day, because no ShareGroupDLQ controller runs to refresh the
+        // connections.
         let operators = Operators::new(Duration::from_secs(86_400), |context, shutdown| {
             Box::pin(run_controller(context, shutdown))
         });
@@ -89,13 +92,20 @@ impl Workload for Replays {
     const IDLE_TICK: Millis = TICK;
 
     fn run(mut rng: Rng) -> World<Self> {
-        let faults = FaultPlan::new(rng.within(2..8), rng.pick(&[4, 8, 16]), rng.pick(&[0, 6, 12, 12]));
+        let faults = FaultPlan::new(
+            rng.within(2..8),
+            rng.pick(&[4, 8, 16]),
+            rng.pick(&[0, 6, 12, 12]),
+        );
         let mut world = Self::world(rng);
         world.faults = faults;
         world.begin_replays();
         world.run_until_finished();
         world.run_until_quiet();
-        world.workload.invariants.check_end(&world.kafka, world.api.replays.objects.values());
+        world
+            .workload
+            .invariants
+            .check_end(&world.kafka, world.api.replays.objects.values());
         let messages = Messages::new(&world.kafka, GROUP, &world.workload.earlier);
         message_invariants::check_no_duplicates(&messages, &world.workload.user);
         message_invariants::check_origin_order(&messages);
@@ -110,7 +120,10 @@ impl Workload for Replays {
         }
         for replay in std::mem::take(&mut world.api.replays.written) {
             world.read_status(&replay);
-            world.workload.invariants.check_status(&world.kafka, &replay);
+            world
+                .workload
+                .invariants
+                .check_status(&world.kafka, &replay);
             if world.rng.one_in(6) {
                 world.begin_open_count();
             }
@@ -130,7 +143,11 @@ impl World<Replays> {
             self.step();
             let unfinished = &self.workload.user.unfinished;
             let is_delayed = self.network.due().any(|due| due > now() + COOLDOWN / 2);
-            if is_delayed || self.has_operator_without_watch() || self.has_scheduled_tasks() || !unfinished.is_empty() {
+            if is_delayed
+                || self.has_operator_without_watch()
+                || self.has_scheduled_tasks()
+                || !unfinished.is_empty()
+            {
                 last_activity = now();
             }
             assert!(
@@ -147,13 +164,26 @@ impl World<Replays> {
         self.workload.user.stop_replaying();
         loop {
             let messages = Messages::new(&self.kafka, GROUP, &self.workload.earlier);
-            let lost = message_invariants::silently_lost(&messages, &self.api.replays.objects, &self.workload.user);
+            let lost = message_invariants::silently_lost(
+                &messages,
+                &self.api.replays.objects,
+                &self.workload.user,
+            );
             // A deposed leader can still overwrite a final status, which the leader then restores.
-            if lost.is_empty() && self.is_open_count_checked() && self.workload.user.unfinished.is_empty() {
+            if lost.is_empty()
+                && self.is_open_count_checked()
+                && self.workload.user.unfinished.is_empty()
+            {
                 return;
             }
-            assert!(now() < deadline || lost.is_empty(), "no silent loss: dead letters {lost:?} count as sent");
-            assert!(now() < deadline, "termination: the open count or a replay did not finish");
+            assert!(
+                now() < deadline || lost.is_empty(),
+                "no silent loss: dead letters {lost:?} count as sent"
+            );
+            assert!(
+                now() < deadline,
+                "termination: the open count or a replay did not finish"
+            );
             if open_count::is_ledger_stable(&self.kafka) {
                 self.begin_open_count();
             }
@@ -164,12 +194,15 @@ impl World<Replays> {
     /// Writes the ShareGroupDLQ as its controller would after a reconcile.
     fn publish_queue(&mut self) {
         let kafka = &self.kafka;
-        let first_ledger = kafka.deleted.iter().find(|topic| topic.name == LEDGER).unwrap_or(&kafka.topics[LEDGER]);
+        let first_ledger = kafka
+            .deleted
+            .iter()
+            .find(|topic| topic.name == LEDGER)
+            .unwrap_or(&kafka.topics[LEDGER]);
         let source = topic_id_text(kafka.topics[SOURCE].id);
         let since = time(kafka.topics[SOURCE].created);
         let other_until = kafka.was_recreated(SOURCE).then_some(&since);
-        let ready =
-            json!({"type": "Ready", "status": "True", "reason": "Ready", "message": "", "lastTransitionTime": time(0)});
+        let ready = json!({"type": "Ready", "status": "True", "reason": "Ready", "message": "", "lastTransitionTime": time(0)});
         let status = json!({
             "conditions": [ready],
             "broker": {"clusterId": CLUSTER, "ledgerTopicId": topic_id_text(first_ledger.id)},
@@ -184,6 +217,10 @@ impl World<Replays> {
 
 async fn run_controller(context: Arc<Context>, shutdown: CancellationToken) {
     let spec = serde_json::from_value(kafka_spec()).expect("spec.kafka");
-    context.connections.resolve(&context.client, NAMESPACE, &spec).await.expect("no Secret is needed");
+    context
+        .connections
+        .resolve(&context.client, NAMESPACE, &spec)
+        .await
+        .expect("no Secret is needed");
     redrive::controllers::replay::controller::run(context, shutdown).await;
 }

@@ -1,7 +1,8 @@
 //! Overrides the C library's clock and entropy functions with simulated ones.
 //!
-//! Timers, timestamps, hash map order and the choices of `select!` all come from these two functions, so the production
-//! code needs no test hook for them. Until [`simulate`] is called, the overrides delegate to the real functions.
+//! Timers, timestamps, hash map order and the choices of `select!` all come from these two
+//! functions, so the production code needs no test hook for them. Until [`simulate`] is called, the
+//! overrides delegate to the real functions.
 
 use super::rng::Rng;
 use libc::{c_int, c_uint, c_void, clockid_t, timespec};
@@ -20,13 +21,24 @@ static SKEW: AtomicI64 = AtomicI64::new(0);
 
 /// Switches the whole process to simulated time and entropy, permanently.
 pub fn simulate(seed: u64) {
-    assert!(ENTROPY.set(Mutex::new(Rng::new(!seed))).is_ok(), "a process can simulate only one run");
+    assert!(
+        ENTROPY.set(Mutex::new(Rng::new(!seed))).is_ok(),
+        "a process can simulate only one run"
+    );
 }
 
-/// Kills the process after this much CPU time. A simulated timeout cannot catch a busy loop, which stops the clock.
+/// Kills the process after this much CPU time. A simulated timeout cannot catch a busy loop, which
+/// stops the clock.
 pub fn limit_cpu_time(seconds: u64) {
     use rustix::process::{Resource, Rlimit, setrlimit};
-    setrlimit(Resource::Cpu, Rlimit { current: Some(seconds), maximum: Some(seconds) }).expect("a lower limit");
+    setrlimit(
+        Resource::Cpu,
+        Rlimit {
+            current: Some(seconds),
+            maximum: Some(seconds),
+        },
+    )
+    .expect("a lower limit");
 }
 
 pub fn now() -> Millis {
@@ -52,15 +64,28 @@ unsafe extern "C" fn clock_gettime(clock: clockid_t, time: *mut timespec) -> c_i
     type Clock = unsafe extern "C" fn(clockid_t, *mut timespec) -> c_int;
     // SAFETY: the C library has a function of this name and type.
     static REAL: LazyLock<Clock> = LazyLock::new(|| unsafe {
-        std::mem::transmute::<*mut c_void, Clock>(libc::dlsym(libc::RTLD_NEXT, c"clock_gettime".as_ptr()))
+        std::mem::transmute::<*mut c_void, Clock>(libc::dlsym(
+            libc::RTLD_NEXT,
+            c"clock_gettime".as_ptr(),
+        ))
     });
     if ENTROPY.get().is_none() {
         // SAFETY: the caller's arguments are passed on unchanged.
         return unsafe { REAL(clock, time) };
     }
-    let millis = now() + if clock == libc::CLOCK_REALTIME { EPOCH + SKEW.load(Relaxed) } else { 0 };
+    let millis = now()
+        + if clock == libc::CLOCK_REALTIME {
+            EPOCH + SKEW.load(Relaxed)
+        } else {
+            0
+        };
     // SAFETY: the caller guarantees that `time` points to a writable `timespec`.
-    unsafe { time.write(timespec { tv_sec: millis / 1000, tv_nsec: millis % 1000 * 1_000_000 }) };
+    unsafe {
+        time.write(timespec {
+            tv_sec: millis / 1000,
+            tv_nsec: millis % 1000 * 1_000_000,
+        })
+    };
     0
 }
 

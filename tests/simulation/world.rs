@@ -1,4 +1,5 @@
-//! The simulated world that all workloads share: Kafka, the API server, the operators, the network and the event loop.
+//! The simulated world that all workloads share: Kafka, the API server, the operators, the network
+//! and the event loop.
 
 use super::api_server::ApiServer;
 use super::faults::{Fault, FaultPlan};
@@ -10,12 +11,14 @@ use super::system::{self, Millis, now, trace};
 use kafka_protocol::messages::ApiKey;
 use std::ops::Range;
 
-/// The longest time step while the network or API server is busy, and so the most that a timer fires late.
+/// The longest time step while the network or API server is busy, and so the most that a timer
+/// fires late.
 pub const TICK: Millis = 100;
 
 /// A workload: the user actions, faults and invariants of one kind of run, with their state.
 pub trait Workload: Sized + 'static {
-    /// The full name of the test that runs this workload. Child processes re-execute the test by this name.
+    /// The full name of the test that runs this workload. Child processes re-execute the test by
+    /// this name.
     const TEST_NAME: &str;
     /// The seeds that run when `REDRIVE_SEEDS` is not set.
     const DEFAULT_SEEDS: Range<u64>;
@@ -89,8 +92,17 @@ impl<W: Workload> World<W> {
         if next_delivery.is_some() {
             self.last_busy = now();
         }
-        let tick = if now() < self.last_busy + W::IDLE_TICK { TICK } else { W::IDLE_TICK };
-        let next = self.scheduled.iter().map(|(at, _)| *at).chain(next_delivery).min();
+        let tick = if now() < self.last_busy + W::IDLE_TICK {
+            TICK
+        } else {
+            W::IDLE_TICK
+        };
+        let next = self
+            .scheduled
+            .iter()
+            .map(|(at, _)| *at)
+            .chain(next_delivery)
+            .min();
         system::advance(next.map_or(tick, |next| (next - now()).clamp(1, tick)));
     }
 
@@ -118,7 +130,12 @@ impl<W: Workload> World<W> {
 
     fn run_operators(&mut self) {
         let mut requests = Vec::new();
-        for operator in self.operators.all.iter().filter(|operator| operator.is_running()) {
+        for operator in self
+            .operators
+            .all
+            .iter()
+            .filter(|operator| operator.is_running())
+        {
             operator.run();
             requests.extend(Network::take_written(operator.term()));
         }

@@ -18,15 +18,30 @@ pub struct Acl {
 
 /// Converts `DescribeConfigs` to `DESCRIBE_CONFIGS`.
 pub fn screaming_snake_case(camel: &str) -> String {
-    let character =
-        |character: char| if character.is_uppercase() { format!("_{character}") } else { character.to_string() };
-    camel.chars().map(character).collect::<String>().trim_start_matches('_').to_uppercase()
+    let character = |character: char| {
+        if character.is_uppercase() {
+            format!("_{character}")
+        } else {
+            character.to_string()
+        }
+    };
+    camel
+        .chars()
+        .map(character)
+        .collect::<String>()
+        .trim_start_matches('_')
+        .to_uppercase()
 }
 
 impl Acl {
     /// `verb` is allow, deny or withdraw.
     pub async fn apply(&self, verb: &str, scenario: &Scenario) {
-        let Self { resource, name, pattern, operation } = self;
+        let Self {
+            resource,
+            name,
+            pattern,
+            operation,
+        } = self;
         let principal = format!("User:{USER}");
         let acl = json!({"resource": resource, "name": name, "pattern": pattern, "operation": operation, "principal": principal});
         scenario.clients.request(verb, acl).await;
@@ -40,23 +55,49 @@ impl Acl {
 
 /// Returns the ACLs that the first code block after `heading` grants.
 pub fn documented_acls(heading: &str) -> Vec<Acl> {
-    let page =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/how-to/connections.md")).expect("the page");
+    let page = std::fs::read_to_string(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/docs/how-to/connections.md"
+    ))
+    .expect("the page");
     let (_, section) = page.split_once(heading).expect("the page has the heading");
     let block = section.split("```").nth(1).expect("a code block");
-    let acls: Vec<_> = block.lines().filter_map(|line| line.strip_prefix("acls --")).flat_map(parse_command).collect();
-    assert!(acls.len() >= 10, "the page no longer lists the `acls` commands: {acls:?}");
+    let acls: Vec<_> = block
+        .lines()
+        .filter_map(|line| line.strip_prefix("acls --"))
+        .flat_map(parse_command)
+        .collect();
+    assert!(
+        acls.len() >= 10,
+        "the page no longer lists the `acls` commands: {acls:?}"
+    );
     acls
 }
 
-/// Parses a command such as `topic dlq. --resource-pattern-type prefixed --operation Create --operation Read`.
+/// Parses a command such as `topic dlq. --resource-pattern-type prefixed --operation Create
+/// --operation Read`.
 fn parse_command(command: &str) -> Vec<Acl> {
-    let mut options = command.split(" --").map(|option| option.split_once(' ').unwrap_or((option, "")));
+    let mut options = command
+        .split(" --")
+        .map(|option| option.split_once(' ').unwrap_or((option, "")));
     let (kind, name) = options.next().expect("a resource");
     let resource = kind.replace('-', "_").to_uppercase();
-    let name = if kind == "cluster" { "kafka-cluster" } else { name.trim_matches('\'') };
-    let pattern = if command.contains("prefixed") { "PREFIXED" } else { "LITERAL" };
-    let acl = |operation| Acl { resource: resource.clone(), name: name.into(), pattern, operation };
+    let name = if kind == "cluster" {
+        "kafka-cluster"
+    } else {
+        name.trim_matches('\'')
+    };
+    let pattern = if command.contains("prefixed") {
+        "PREFIXED"
+    } else {
+        "LITERAL"
+    };
+    let acl = |operation| Acl {
+        resource: resource.clone(),
+        name: name.into(),
+        pattern,
+        operation,
+    };
     options
         .filter(|(option, _)| *option == "operation")
         .map(|(_, operation)| acl(screaming_snake_case(operation)))
@@ -68,20 +109,32 @@ pub async fn start_with_authorizer(name: &str) -> (Scenario, SecuredKafka) {
     start_with_authorizer_and_partitions(name, 2).await
 }
 
-pub async fn start_with_authorizer_and_partitions(name: &str, partitions: usize) -> (Scenario, SecuredKafka) {
-    let properties =
-        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n";
+pub async fn start_with_authorizer_and_partitions(
+    name: &str,
+    partitions: usize,
+) -> (Scenario, SecuredKafka) {
+    let properties = "authorizer.class.name=org.apache.kafka.metadata.authorizer.\
+                      StandardAuthorizer\nsuper.users=User:ANONYMOUS\n";
     let secured = SecuredKafka::start(properties).await;
-    secured.kafka.clients().create_topic(name, partitions as i32, json!({})).await;
+    secured
+        .kafka
+        .clients()
+        .create_topic(name, partitions as i32, json!({}))
+        .await;
     let scenario = Scenario::start_with_topic(secured.kafka, name, partitions).await;
     let api: Api<Secret> = Api::namespaced(Cluster::shared().await.client().await, name);
-    for (name, data) in
-        [("ca", json!({"ca.crt": secured.ca})), ("user", json!({"username": USER, "password": PASSWORD}))]
-    {
+    for (name, data) in [
+        ("ca", json!({"ca.crt": secured.ca})),
+        ("user", json!({"username": USER, "password": PASSWORD})),
+    ] {
         let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": data});
-        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(secret))
-            .await
-            .expect("the Secret is accepted");
+        api.patch(
+            name,
+            &PatchParams::apply("test").force(),
+            &Patch::Apply(secret),
+        )
+        .await
+        .expect("the Secret is accepted");
     }
     (scenario, secured)
 }

@@ -1,5 +1,5 @@
-//! An HTTP proxy in front of the API server. Tests use it to record requests, reject chosen patches, fail chosen reads, or
-//! make every operator believe that it holds the lease.
+//! An HTTP proxy in front of the API server. Tests use it to record requests, reject chosen
+//! patches, fail chosen reads, or make every operator believe that it holds the lease.
 
 use super::Cluster;
 use super::ports::free_port;
@@ -54,7 +54,11 @@ pub struct PatchRejection(Arc<PatchRule>);
 impl PatchRejection {
     /// Returns the body of the rejected patch, or `None` if no patch has matched yet.
     pub fn patch(&self) -> Option<String> {
-        self.0.rejected_patch.lock().expect("no panic while locked").clone()
+        self.0
+            .rejected_patch
+            .lock()
+            .expect("no panic while locked")
+            .clone()
     }
 }
 
@@ -75,13 +79,24 @@ impl ApiGate {
         let (ready, started) = std::sync::mpsc::channel();
         // The server needs its own thread because every test has a separate runtime.
         std::thread::spawn(move || {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()
+                .expect("a runtime");
             runtime.block_on(async move {
-                let state = ServerState { client: cluster.client().await, shared: server_shared, split_brain };
+                let state = ServerState {
+                    client: cluster.client().await,
+                    shared: server_shared,
+                    split_brain,
+                };
                 let router = axum::Router::new().fallback(handle).with_state(state);
-                let listener = tokio::net::TcpListener::bind(("127.0.0.1", port)).await.expect("a port for the gate");
+                let listener = tokio::net::TcpListener::bind(("127.0.0.1", port))
+                    .await
+                    .expect("a port for the gate");
                 ready.send(()).expect("the test is waiting");
-                axum::serve(listener, router).await.expect("the gate serves");
+                axum::serve(listener, router)
+                    .await
+                    .expect("the gate serves");
             });
         });
         started.recv().expect("the gate starts");
@@ -95,7 +110,8 @@ impl ApiGate {
 
     /// Returns a kubeconfig without credentials that points at `port` over plain HTTP.
     pub fn kubeconfig_for_port(port: u16) -> String {
-        let cluster = json!({"name": "gate", "cluster": {"server": format!("http://127.0.0.1:{port}")}});
+        let cluster =
+            json!({"name": "gate", "cluster": {"server": format!("http://127.0.0.1:{port}")}});
         let context = json!({"name": "gate", "context": {"cluster": "gate", "user": "nobody"}});
         let user = json!({"name": "nobody", "user": {}});
         let config = json!({
@@ -105,15 +121,29 @@ impl ApiGate {
         config.to_string()
     }
 
-    /// Fails GET requests whose path contains the string with the given code. `None` lets them through again.
+    /// Fails GET requests whose path contains the string with the given code. `None` lets them
+    /// through again.
     pub fn fail_reads(&self, rule: Option<(&str, u16)>) {
-        let rule = rule.map(|(path, code)| (path.into(), StatusCode::from_u16(code).expect("a status code")));
-        *self.shared.failing_reads.lock().expect("no panic while locked") = rule;
+        let rule = rule.map(|(path, code)| {
+            (
+                path.into(),
+                StatusCode::from_u16(code).expect("a status code"),
+            )
+        });
+        *self
+            .shared
+            .failing_reads
+            .lock()
+            .expect("no panic while locked") = rule;
     }
 
     /// Fails every status patch that contains the given text. `None` lets them through again.
     pub fn fail_statuses(&self, contains: Option<&str>) {
-        *self.shared.failing_statuses.lock().expect("no panic while locked") = contains.map(str::to_owned);
+        *self
+            .shared
+            .failing_statuses
+            .lock()
+            .expect("no panic while locked") = contains.map(str::to_owned);
     }
 
     /// Rejects the next status patch that contains the given text with 409 Conflict.
@@ -121,14 +151,28 @@ impl ApiGate {
         self.add_patch_rule(true, contains, StatusCode::CONFLICT)
     }
 
-    /// Rejects the next patch that contains the given text with `code`. Status patches do not match.
+    /// Rejects the next patch that contains the given text with `code`. Status patches do not
+    /// match.
     pub fn reject_patch(&self, contains: &str, code: u16) -> PatchRejection {
-        self.add_patch_rule(false, contains, StatusCode::from_u16(code).expect("a status code"))
+        self.add_patch_rule(
+            false,
+            contains,
+            StatusCode::from_u16(code).expect("a status code"),
+        )
     }
 
     fn add_patch_rule(&self, is_status: bool, contains: &str, code: StatusCode) -> PatchRejection {
-        let rule = Arc::new(PatchRule { is_status, contains: contains.into(), code, rejected_patch: Mutex::default() });
-        self.shared.patch_rules.lock().expect("no panic while locked").push(rule.clone());
+        let rule = Arc::new(PatchRule {
+            is_status,
+            contains: contains.into(),
+            code,
+            rejected_patch: Mutex::default(),
+        });
+        self.shared
+            .patch_rules
+            .lock()
+            .expect("no panic while locked")
+            .push(rule.clone());
         PatchRejection(rule)
     }
 }
@@ -136,9 +180,17 @@ impl ApiGate {
 impl Shared {
     /// Returns the code to reject a patch with, if a rule matches it. Each rule fires once.
     fn match_patch(&self, is_status: bool, patch: &str) -> Option<StatusCode> {
-        for rule in self.patch_rules.lock().expect("no panic while locked").iter() {
+        for rule in self
+            .patch_rules
+            .lock()
+            .expect("no panic while locked")
+            .iter()
+        {
             let mut rejected_patch = rule.rejected_patch.lock().expect("no panic while locked");
-            if rejected_patch.is_none() && rule.is_status == is_status && patch.contains(&rule.contains) {
+            if rejected_patch.is_none()
+                && rule.is_status == is_status
+                && patch.contains(&rule.contains)
+            {
                 *rejected_patch = Some(patch.into());
                 return Some(rule.code);
             }
@@ -150,17 +202,31 @@ impl Shared {
 }
 
 async fn handle(State(state): State<ServerState>, request: Request) -> Response {
-    let ServerState { client, shared, split_brain } = state;
+    let ServerState {
+        client,
+        shared,
+        split_brain,
+    } = state;
     let (mut head, body) = request.into_parts();
-    shared.requests.lock().expect("no panic while locked").push(format!("{} {}", head.method, head.uri));
-    let Ok(body) = to_bytes(body, MAX_BODY_BYTES).await else { return StatusCode::BAD_REQUEST.into_response() };
+    shared
+        .requests
+        .lock()
+        .expect("no panic while locked")
+        .push(format!("{} {}", head.method, head.uri));
+    let Ok(body) = to_bytes(body, MAX_BODY_BYTES).await else {
+        return StatusCode::BAD_REQUEST.into_response();
+    };
     let is_status = head.uri.path().ends_with("/status");
     if head.method == Method::PATCH
         && let Some(code) = shared.match_patch(is_status, &String::from_utf8_lossy(&body))
     {
         return error_response(code);
     }
-    let failing_reads = shared.failing_reads.lock().expect("no panic while locked").clone();
+    let failing_reads = shared
+        .failing_reads
+        .lock()
+        .expect("no panic while locked")
+        .clone();
     if head.method == Method::GET
         && let Some((path, code)) = failing_reads
         && head.uri.path().contains(&path)
@@ -170,7 +236,12 @@ async fn handle(State(state): State<ServerState>, request: Request) -> Response 
     if split_brain && head.uri.path().contains("/leases") {
         return fake_lease(&head.method, &body);
     }
-    for name in [header::HOST, header::AUTHORIZATION, header::CONNECTION, header::CONTENT_LENGTH] {
+    for name in [
+        header::HOST,
+        header::AUTHORIZATION,
+        header::CONNECTION,
+        header::CONTENT_LENGTH,
+    ] {
         head.headers.remove(name);
     }
     let forwarded = Request::from_parts(head, kube::client::Body::from(body.to_vec()));
@@ -180,7 +251,8 @@ async fn handle(State(state): State<ServerState>, request: Request) -> Response 
     }
 }
 
-/// Reports on every read that the lease does not exist and accepts every write, so that each operator acquires it.
+/// Reports on every read that the lease does not exist and accepts every write, so that each
+/// operator acquires it.
 fn fake_lease(method: &Method, body: &[u8]) -> Response {
     if *method == Method::GET {
         let status = json!({
@@ -196,7 +268,12 @@ fn fake_lease(method: &Method, body: &[u8]) -> Response {
 }
 
 fn json_response(code: StatusCode, body: &Value) -> Response {
-    (code, [(header::CONTENT_TYPE, "application/json")], body.to_string()).into_response()
+    (
+        code,
+        [(header::CONTENT_TYPE, "application/json")],
+        body.to_string(),
+    )
+        .into_response()
 }
 
 /// Builds the `Status` response that the API server sends with this code.
@@ -204,7 +281,8 @@ fn error_response(code: StatusCode) -> Response {
     let (reason, message) = match code {
         StatusCode::CONFLICT => (
             "Conflict",
-            "Operation cannot be fulfilled: the object has been modified; please apply your changes to the latest version and try again",
+            "Operation cannot be fulfilled: the object has been modified; please apply your \
+             changes to the latest version and try again",
         ),
         StatusCode::NOT_FOUND => ("NotFound", "there is no such object"),
         StatusCode::TOO_MANY_REQUESTS => ("TooManyRequests", "please try again later"),

@@ -1,4 +1,5 @@
-//! Writes a queue's past directly to Kafka, which is much faster than living through it. All topics have one partition.
+//! Writes a queue's past directly to Kafka, which is much faster than living through it. All topics
+//! have one partition.
 
 use super::{Kafka, Operator, outgoing_dead_letter};
 use bytes::Bytes;
@@ -6,7 +7,9 @@ use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::OffsetSet;
 use redrive::kafka::sender::{OutgoingRecord, Sender};
 use redrive::kafka::{TopicId, TopicPartition};
-use redrive::ledger::{End, Intent, Ledger, LedgerEntry, LedgerSpec, Move, Origins, Outcome, Start};
+use redrive::ledger::{
+    End, Intent, Ledger, LedgerEntry, LedgerSpec, Move, Origins, Outcome, Start,
+};
 use serde_json::json;
 use std::ops::Range;
 use std::sync::Arc;
@@ -23,13 +26,15 @@ pub struct Backfill {
     started_at: i64,
     /// The size of the source records that are written from now on.
     pub value_bytes: usize,
-    /// Whether a replay lists each message on its own, as it does when they come from many partitions.
+    /// Whether a replay lists each message on its own, as it does when they come from many
+    /// partitions.
     pub is_scattered: bool,
     records: usize,
     replays: usize,
 }
 
-/// The offsets of a replay's messages: where they failed, their dead letters, and where they were sent.
+/// The offsets of a replay's messages: where they failed, their dead letters, and where they were
+/// sent.
 struct Offsets<'a> {
     originals: &'a [i64],
     dead_letters: &'a [i64],
@@ -48,7 +53,12 @@ impl Offsets<'_> {
             source: partition.clone(),
             source_id,
             source_offsets: originals.clone(),
-            origins: Some(Origins { topic: queue.into(), id: source_id, partition: 0, offsets: originals }),
+            origins: Some(Origins {
+                topic: queue.into(),
+                id: source_id,
+                partition: 0,
+                offsets: originals,
+            }),
             target: partition,
             target_id: source_id,
             target_offsets: sent,
@@ -61,8 +71,12 @@ impl Backfill {
     /// Creates the ledger of the namespace's operator.
     pub async fn new(kafka: &'static Kafka, namespace: &str) -> Self {
         let spec = LedgerSpec::new(Operator::ledger(namespace), 1, Some(1));
-        let ledger = Ledger::ensure(&Admin::connect(&kafka.settings()), &spec).await.expect("a ledger");
-        let sender = Sender::take_over(&kafka.settings(), &format!("backfill.{namespace}")).await.expect("a producer");
+        let ledger = Ledger::ensure(&Admin::connect(&kafka.settings()), &spec)
+            .await
+            .expect("a ledger");
+        let sender = Sender::take_over(&kafka.settings(), &format!("backfill.{namespace}"))
+            .await
+            .expect("a producer");
         let started_at = jiff::Timestamp::now().as_millisecond() - 3_600_000;
         Self {
             kafka,
@@ -84,7 +98,8 @@ impl Backfill {
         self.dead_letter(queue, &originals).await
     }
 
-    /// Adds finished replays of `messages` each, named `past-1` and so on. Returns the offsets of their dead letters.
+    /// Adds finished replays of `messages` each, named `past-1` and so on. Returns the offsets of
+    /// their dead letters.
     pub async fn add_replays(&mut self, queue: &str, replays: usize, messages: usize) -> Vec<i64> {
         let source_id = self.kafka.topic_id(queue).await;
         let dlq_id = self.kafka.topic_id(&format!("dlq.{queue}")).await;
@@ -101,23 +116,44 @@ impl Backfill {
                 sent: &sent[range],
             };
             let entries = self.entries(queue, source_id, &offsets);
-            records.extend(entries.iter().map(|entry| entry.outgoing(&self.ledger, dlq_id)));
+            records.extend(
+                entries
+                    .iter()
+                    .map(|entry| entry.outgoing(&self.ledger, dlq_id)),
+            );
         }
         self.write(records.into_iter()).await;
         dead_letters
     }
 
-    /// Adds an open message, and returns the entries with which another queue replays its record to the same source.
+    /// Adds an open message, and returns the entries with which another queue replays its record to
+    /// the same source.
     pub async fn add_shared_failure(&mut self, queue: &str) -> Vec<OutgoingRecord> {
         let records = self.produce(queue, 2).await;
         self.consume(queue, &records).await;
         let (originals, sent) = records.split_at(1);
         let dead_letters = &self.dead_letter(queue, originals).await;
-        let entries = self.entries(queue, self.kafka.topic_id(queue).await, &Offsets { originals, dead_letters, sent });
-        entries.iter().map(|entry| entry.outgoing(&self.ledger, TopicId::max())).collect()
+        let entries = self.entries(
+            queue,
+            self.kafka.topic_id(queue).await,
+            &Offsets {
+                originals,
+                dead_letters,
+                sent,
+            },
+        );
+        entries
+            .iter()
+            .map(|entry| entry.outgoing(&self.ledger, TopicId::max()))
+            .collect()
     }
 
-    fn entries(&mut self, queue: &str, source_id: TopicId, offsets: &Offsets<'_>) -> [LedgerEntry; 4] {
+    fn entries(
+        &mut self,
+        queue: &str,
+        source_id: TopicId,
+        offsets: &Offsets<'_>,
+    ) -> [LedgerEntry; 4] {
         self.replays += 1;
         let uid = uuid::Uuid::new_v4().to_string();
         let at = self.started_at + self.replays as i64;
@@ -134,30 +170,66 @@ impl Backfill {
             selected: [(0, offsets.dead_letters.iter().copied().collect())].into(),
             topics: [(queue.into(), source_id)].into(),
             settling_group: queue.into(),
-            dead_letter_ends: [(0, offsets.dead_letters[offsets.dead_letters.len() - 1] + 1)].into(),
+            dead_letter_ends: [(0, offsets.dead_letters[offsets.dead_letters.len() - 1] + 1)]
+                .into(),
             tracks_settlement: true,
             at,
             ..Start::default()
         };
-        let intent = Intent { uid: uid.clone(), size, dlq_offsets: start.selected.clone(), at, ..Intent::default() };
-        let length = if self.is_scattered { 1 } else { offsets.sent.len() };
+        let intent = Intent {
+            uid: uid.clone(),
+            size,
+            dlq_offsets: start.selected.clone(),
+            at,
+            ..Intent::default()
+        };
+        let length = if self.is_scattered {
+            1
+        } else {
+            offsets.sent.len()
+        };
         let firsts = (0..offsets.sent.len()).step_by(length);
-        let moves = firsts.map(|first| offsets.to_move(first..first + length, queue, source_id)).collect();
-        let outcome = Outcome { uid: uid.clone(), moves, at, ..Outcome::default() };
+        let moves = firsts
+            .map(|first| offsets.to_move(first..first + length, queue, source_id))
+            .collect();
+        let outcome = Outcome {
+            uid: uid.clone(),
+            moves,
+            at,
+            ..Outcome::default()
+        };
         let counts = [("sent".into(), size), ("settled".into(), size)].into();
-        let end = End { uid, reason: "AllSettled".into(), counts, saw_all_failures: true, at, ..End::default() };
-        [LedgerEntry::Start(start), LedgerEntry::Intent(intent), LedgerEntry::Outcome(outcome), LedgerEntry::End(end)]
+        let end = End {
+            uid,
+            reason: "AllSettled".into(),
+            counts,
+            saw_all_failures: true,
+            at,
+            ..End::default()
+        };
+        [
+            LedgerEntry::Start(start),
+            LedgerEntry::Intent(intent),
+            LedgerEntry::Outcome(outcome),
+            LedgerEntry::End(end),
+        ]
     }
 
     /// Writes JSON records, each with a key of its own.
     async fn produce(&mut self, topic: &str, count: usize) -> Vec<i64> {
         let partition = Arc::new(TopicPartition::new(topic, 0));
-        let value = Bytes::from(json!({"order": "v".repeat(self.value_bytes - r#"{"order":""}"#.len())}).to_string());
+        let value = Bytes::from(
+            json!({"order": "v".repeat(self.value_bytes - r#"{"order":""}"#.len())}).to_string(),
+        );
         let keys = self.records..self.records + count;
         self.records += count;
-        self.write(
-            keys.map(|key| OutgoingRecord::new(partition.clone(), Some(key.to_string().into()), Some(value.clone()))),
-        )
+        self.write(keys.map(|key| {
+            OutgoingRecord::new(
+                partition.clone(),
+                Some(key.to_string().into()),
+                Some(value.clone()),
+            )
+        }))
         .await
     }
 
@@ -165,11 +237,19 @@ impl Backfill {
     async fn consume(&self, queue: &str, records: &[i64]) {
         let offset = records[records.len() - 1] + 1;
         let request = json!({"group": queue, "topic": queue, "partition": 0, "offset": offset});
-        self.kafka.clients().request("alterShareOffsets", request).await;
+        self.kafka
+            .clients()
+            .request("alterShareOffsets", request)
+            .await;
     }
 
     async fn dead_letter(&mut self, queue: &str, originals: &[i64]) -> Vec<i64> {
-        self.write(originals.iter().map(|offset| outgoing_dead_letter(queue, 0, *offset, 1))).await
+        self.write(
+            originals
+                .iter()
+                .map(|offset| outgoing_dead_letter(queue, 0, *offset, 1)),
+        )
+        .await
     }
 
     pub async fn write(&mut self, mut records: impl Iterator<Item = OutgoingRecord>) -> Vec<i64> {
@@ -180,7 +260,10 @@ impl Backfill {
                 return offsets;
             }
             let sender = self.sender.take().expect("a producer");
-            let (sender, positions, _) = sender.transact(batch, |_| Vec::new()).await.expect("the records are written");
+            let (sender, positions, _) = sender
+                .transact(batch, |_| Vec::new())
+                .await
+                .expect("the records are written");
             offsets.extend(positions.iter().map(|position| position.offset));
             self.sender = Some(sender);
         }

@@ -1,7 +1,8 @@
 //! A service whose traffic and failures never stop, with a queue that replays automatically.
 //!
-//! An order's IBAN decides whether it fails, and every order fails while the service's file `outage` exists. Each
-//! member appends its deliveries to a log of its own, from which [`Recovery`] is computed.
+//! An order's IBAN decides whether it fails, and every order fails while the service's file
+//! `outage` exists. Each member appends its deliveries to a log of its own, from which [`Recovery`]
+//! is computed.
 
 mod librdkafka;
 mod recovery;
@@ -35,11 +36,19 @@ pub enum ClientKind {
 
 impl ClientKind {
     fn queue_kind(self) -> QueueKind {
-        if self == Self::Share { QueueKind::ShareGroupDLQ } else { QueueKind::ConsumerGroupDLQ }
+        if self == Self::Share {
+            QueueKind::ShareGroupDLQ
+        } else {
+            QueueKind::ConsumerGroupDLQ
+        }
     }
 
     fn resource(self) -> ApiResource {
-        if self == Self::Share { ShareGroupDLQ::api_resource() } else { ConsumerGroupDLQ::api_resource() }
+        if self == Self::Share {
+            ShareGroupDLQ::api_resource()
+        } else {
+            ConsumerGroupDLQ::api_resource()
+        }
     }
 }
 
@@ -59,8 +68,8 @@ pub struct Service {
 }
 
 impl Service {
-    /// Waits until the queue is ready and every member has received a record. The logs are written below `folder`.
-    /// Each service of a scenario needs its own `seed`.
+    /// Waits until the queue is ready and every member has received a record. The logs are written
+    /// below `folder`. Each service of a scenario needs its own `seed`.
     pub async fn start(
         scenario: &Scenario,
         kind: ClientKind,
@@ -72,16 +81,32 @@ impl Service {
         let name = format!("{}-{kind:?}-{seed}", scenario.name).to_lowercase();
         let folder = folder.join(&name);
         std::fs::create_dir(&folder).expect("the service's folder");
-        scenario.clients.create_topic(&name, PARTITIONS, json!({})).await;
+        scenario
+            .clients
+            .create_topic(&name, PARTITIONS, json!({}))
+            .await;
 
         let bootstrap = scenario.kafka.direct();
         let traffic = Traffic::start(&bootstrap, &name, load, seed);
-        let queues = Api::namespaced_with(scenario.dlqs().into_client(), &scenario.namespace, &kind.resource());
-        let mut service =
-            Self { name, kind, bootstrap, folder, queues, traffic, members: VecDeque::new(), logs: Vec::new() };
+        let queues = Api::namespaced_with(
+            scenario.dlqs().into_client(),
+            &scenario.namespace,
+            &kind.resource(),
+        );
+        let mut service = Self {
+            name,
+            kind,
+            bootstrap,
+            folder,
+            queues,
+            traffic,
+            members: VecDeque::new(),
+            logs: Vec::new(),
+        };
         service.declare_queue(scenario, policy).await;
 
-        // A share group reads its configuration when it starts, whereas a consumer group's queue needs the group.
+        // A share group reads its configuration when it starts, whereas a consumer group's queue
+        // needs the group.
         if kind == ClientKind::Share {
             service.until_ready().await;
         }
@@ -95,11 +120,18 @@ impl Service {
     }
 
     pub fn dead_letter_topic(&self) -> String {
-        if self.kind == ClientKind::Share { format!("dlq.{}", self.name) } else { format!("{}-dlt", self.name) }
+        if self.kind == ClientKind::Share {
+            format!("dlq.{}", self.name)
+        } else {
+            format!("{}-dlt", self.name)
+        }
     }
 
     pub fn dlq_ref(&self) -> DlqRef {
-        DlqRef { kind: self.kind.queue_kind(), name: self.name.clone() }
+        DlqRef {
+            kind: self.kind.queue_kind(),
+            name: self.name.clone(),
+        }
     }
 
     async fn declare_queue(&self, scenario: &Scenario, policy: &Value) {
@@ -107,7 +139,10 @@ impl Service {
         let queues = if self.kind == ClientKind::Share {
             Objects::new::<ShareGroupDLQ>(client, &scenario.namespace)
         } else {
-            scenario.clients.create_topic(&self.dead_letter_topic(), PARTITIONS, json!({})).await;
+            scenario
+                .clients
+                .create_topic(&self.dead_letter_topic(), PARTITIONS, json!({}))
+                .await;
             Objects::new::<ConsumerGroupDLQ>(client, &scenario.namespace)
         };
 
@@ -124,7 +159,10 @@ impl Service {
             ClientKind::Spring => json!({"format": "Spring"}),
             ClientKind::Librdkafka => json!({"format": "Custom", "custom": librdkafka::mapping()}),
         };
-        queues.apply(&self.name, &merge_patch(&common, specific)).await.expect("the queue is accepted");
+        queues
+            .apply(&self.name, &merge_patch(&common, specific))
+            .await
+            .expect("the queue is accepted");
     }
 
     /// Returns the queue as JSON, in which both kinds look alike.
@@ -133,9 +171,16 @@ impl Service {
     }
 
     async fn until_ready(&self) {
-        let conditions = async || self.queue().await["status"]["conditions"].as_array().cloned().unwrap_or_default();
+        let conditions = async || {
+            self.queue().await["status"]["conditions"]
+                .as_array()
+                .cloned()
+                .unwrap_or_default()
+        };
         until("the queue to be ready", conditions, |conditions| {
-            conditions.iter().any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
+            conditions
+                .iter()
+                .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
         })
         .await;
     }
@@ -169,11 +214,15 @@ impl Service {
     async fn until_members_receive(&self) {
         for log in &self.logs {
             let size = async || log.metadata().expect("the member's log").len();
-            until(&format!("a delivery in {}", log.display()), size, |size| *size > 0).await;
+            until(&format!("a delivery in {}", log.display()), size, |size| {
+                *size > 0
+            })
+            .await;
         }
     }
 
-    /// Replaces the members one at a time. Each shuts down gracefully once its successor has received a record.
+    /// Replaces the members one at a time. Each shuts down gracefully once its successor has
+    /// received a record.
     pub async fn roll(&mut self) {
         for _ in 0..MEMBERS {
             self.add_member();
@@ -201,8 +250,18 @@ impl Service {
 
     /// Returns what has become of the first `count` orders.
     pub async fn recovery(&self, count: usize) -> Recovery {
-        let max_attempts = self.queue().await["spec"]["autoReplay"]["maxAttempts"].as_u64().expect("maxAttempts");
-        let deliveries = self.logs.iter().flat_map(|log| Delivery::read_log(log)).collect();
-        Recovery::new(&self.traffic.orders()[..count], deliveries, max_attempts as usize)
+        let max_attempts = self.queue().await["spec"]["autoReplay"]["maxAttempts"]
+            .as_u64()
+            .expect("maxAttempts");
+        let deliveries = self
+            .logs
+            .iter()
+            .flat_map(|log| Delivery::read_log(log))
+            .collect();
+        Recovery::new(
+            &self.traffic.orders()[..count],
+            deliveries,
+            max_attempts as usize,
+        )
     }
 }

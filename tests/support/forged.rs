@@ -1,4 +1,5 @@
-//! Builds dead letters in the broker's format, for tests that write to a dead-letter topic directly.
+//! Builds dead letters in the broker's format, for tests that write to a dead-letter topic
+//! directly.
 
 use super::base64;
 use redrive::kafka::TopicPartition;
@@ -6,8 +7,15 @@ use redrive::kafka::record::Header;
 use redrive::kafka::sender::OutgoingRecord;
 use serde_json::{Value, json};
 
-/// Returns a dead letter for a `produce` request. `extra_fields` adds record fields, such as a timestamp.
-pub fn forged_dead_letter(group: &str, topic: &str, partition: i32, offset: i64, extra_fields: Value) -> Value {
+/// Returns a dead letter for a `produce` request. `extra_fields` adds record fields, such as a
+/// timestamp.
+pub fn forged_dead_letter(
+    group: &str,
+    topic: &str,
+    partition: i32,
+    offset: i64,
+    extra_fields: Value,
+) -> Value {
     let headers = json!([
         ["__dlq.errors.topic", base64(topic)],
         ["__dlq.errors.partition", base64(&partition.to_string())],
@@ -22,8 +30,14 @@ pub fn forged_dead_letter(group: &str, topic: &str, partition: i32, offset: i64,
     record
 }
 
-/// Returns a dead letter for Redrive's own producer. The group and the source topic are both called `name`.
-pub fn outgoing_dead_letter(name: &str, partition: i32, offset: i64, partitions: i32) -> OutgoingRecord {
+/// Returns a dead letter for Redrive's own producer. The group and the source topic are both called
+/// `name`.
+pub fn outgoing_dead_letter(
+    name: &str,
+    partition: i32,
+    offset: i64,
+    partitions: i32,
+) -> OutgoingRecord {
     let headers = [
         ("__dlq.errors.topic", name.to_owned()),
         ("__dlq.errors.partition", partition.to_string()),
@@ -32,7 +46,13 @@ pub fn outgoing_dead_letter(name: &str, partition: i32, offset: i64, partitions:
         ("__dlq.errors.delivery.count", "1".into()),
         ("__dlq.errors.message", "Offset rejected by client.".into()),
     ];
-    let headers = headers.iter().map(|(key, value)| Header::new(key, Some(value.as_bytes()))).collect();
+    let headers = headers
+        .iter()
+        .map(|(key, value)| Header::new(key, Some(value.as_bytes())))
+        .collect();
     let to = TopicPartition::new(format!("dlq.{name}"), partition % partitions);
-    OutgoingRecord { headers, ..OutgoingRecord::new(to.into(), None, None) }
+    OutgoingRecord {
+        headers,
+        ..OutgoingRecord::new(to.into(), None, None)
+    }
 }

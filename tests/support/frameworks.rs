@@ -1,4 +1,5 @@
-//! Deploys the applications in `tests/env/frameworks`. Each framework's JVM starts on first use and serves the whole run.
+//! Deploys the applications in `tests/env/frameworks`. Each framework's JVM starts on first use and
+//! serves the whole run.
 
 use super::cache;
 use super::process::{SupervisedProcess, log_tail};
@@ -22,14 +23,21 @@ impl Host {
         let jars = cache(&format!("frameworks/{framework}"));
         let dir = super::temp_dir::create("f-");
         let mut command = Command::new("java");
-        command.args(JVM_OPTIONS).arg("-cp").arg(format!("{0}/app.jar:{0}/libs/*", jars.display()));
+        command
+            .args(JVM_OPTIONS)
+            .arg("-cp")
+            .arg(format!("{0}/app.jar:{0}/libs/*", jars.display()));
         command.arg(format!("-Djava.io.tmpdir={}", dir.path().display()));
         command.arg("dev.redrive.test.Main").arg(dir.path());
-        Self { _process: SupervisedProcess::start(&command, &dir.path().join("log")), dir }
+        Self {
+            _process: SupervisedProcess::start(&command, &dir.path().join("log")),
+            dir,
+        }
     }
 }
 
-/// A running application. It fails on orders without an IBAN until it is fixed, and stops when dropped.
+/// A running application. It fails on orders without an IBAN until it is fixed, and stops when
+/// dropped.
 pub struct Application {
     /// The path of its files, without an extension.
     path: PathBuf,
@@ -38,12 +46,22 @@ pub struct Application {
 impl Application {
     /// `framework` is a folder in `tests/env/frameworks`, whose `Main.java` lists the settings.
     pub fn deploy(framework: &'static str, name: &str, settings: &[(&str, &str)]) -> Self {
-        let mut hosts = HOSTS.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
-        let host = hosts.entry(framework).or_insert_with(|| Host::start(framework));
-        let application = Self { path: host.dir.path().join(name) };
-        let properties: String = settings.iter().map(|(name, value)| format!("{name}={value}\n")).collect();
+        let mut hosts = HOSTS
+            .lock()
+            .unwrap_or_else(|poisoned| poisoned.into_inner());
+        let host = hosts
+            .entry(framework)
+            .or_insert_with(|| Host::start(framework));
+        let application = Self {
+            path: host.dir.path().join(name),
+        };
+        let properties: String = settings
+            .iter()
+            .map(|(name, value)| format!("{name}={value}\n"))
+            .collect();
         write(&application.file("partial"), &properties);
-        std::fs::rename(application.file("partial"), application.file("properties")).expect("the file is renamed");
+        std::fs::rename(application.file("partial"), application.file("properties"))
+            .expect("the file is renamed");
         application
     }
 
@@ -75,7 +93,10 @@ impl Application {
     /// Returns the sorted IDs of the orders that succeeded, including repeats.
     pub fn processed(&self) -> Vec<usize> {
         let lines = std::fs::read_to_string(self.file("processed")).unwrap_or_default();
-        let mut ids: Vec<_> = lines.lines().map(|id| id.parse().expect("an order ID")).collect();
+        let mut ids: Vec<_> = lines
+            .lines()
+            .map(|id| id.parse().expect("an order ID"))
+            .collect();
         ids.sort();
         ids
     }
@@ -84,7 +105,10 @@ impl Application {
 impl Drop for Application {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("--- last lines of the application's log\n{}\n---", log_tail(&self.path.with_file_name("log")));
+            eprintln!(
+                "--- last lines of the application's log\n{}\n---",
+                log_tail(&self.path.with_file_name("log"))
+            );
         }
         for extension in ["held", "properties"] {
             // The first file usually does not exist.

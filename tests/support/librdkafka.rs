@@ -7,14 +7,21 @@ pub struct LibrdkafkaConsumer(Python);
 
 impl LibrdkafkaConsumer {
     pub fn start(kafka: &Kafka, group: &str, topic: &str) -> Self {
-        Self(Python::start("confluent-kafka", "librdkafka_consumer.py", &[&kafka.direct(), group, topic]))
+        Self(Python::start(
+            "confluent-kafka",
+            "librdkafka_consumer.py",
+            &[&kafka.direct(), group, topic],
+        ))
     }
 
     /// The partition and offset of each delivery so far, sorted.
     pub fn processed(&self) -> Vec<(i32, i64)> {
         let parse = |line: &String| {
             let (partition, offset) = line.split_once(' ').expect("a partition and an offset");
-            (partition.parse().expect("a partition"), offset.parse().expect("an offset"))
+            (
+                partition.parse().expect("a partition"),
+                offset.parse().expect("an offset"),
+            )
         };
         let mut processed: Vec<_> = self.0.lines("processed ").iter().map(parse).collect();
         processed.sort_unstable();

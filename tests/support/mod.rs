@@ -1,7 +1,8 @@
-//! The end-to-end test environment: a real API server, real brokers, Kafka's Java clients and the operator binary.
+//! The end-to-end test environment: a real API server, real brokers, Kafka's Java clients and the
+//! operator binary.
 //!
-//! Anything slow to start is shared by the whole run, so every test must use unique names. Child processes watch their
-//! stdin and exit with the test binary, even if it panics or is killed.
+//! Anything slow to start is shared by the whole run, so every test must use unique names. Child
+//! processes watch their stdin and exit with the test binary, even if it panics or is killed.
 
 pub mod acls;
 mod api_gate;
@@ -41,7 +42,9 @@ pub use operator::Operator;
 pub use ports::free_port;
 pub use python::Python;
 pub use rng::SeededRng;
-pub use scenario::{Scenario, ScenarioOptions, accept, accept_except, dead_letter_headers, message, reason, reject};
+pub use scenario::{
+    Scenario, ScenarioOptions, accept, accept_except, dead_letter_headers, message, reason, reject,
+};
 pub use until::{WAIT_TIMEOUT, until, until_within};
 
 use std::env;
@@ -54,7 +57,11 @@ pub fn cache(name: &str) -> PathBuf {
         None => Path::new(env!("CARGO_MANIFEST_DIR")).join(".cache"),
     };
     let path = root.join(name);
-    assert!(path.exists(), "{} is missing: run `make test-environment`", path.display());
+    assert!(
+        path.exists(),
+        "{} is missing: run `make test-environment`",
+        path.display()
+    );
     path
 }
 

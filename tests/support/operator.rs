@@ -28,7 +28,8 @@ pub struct Operator {
 }
 
 impl Operator {
-    /// Starts an operator for one namespace, with a separate lease and ledger, and waits until it is ready.
+    /// Starts an operator for one namespace, with a separate lease and ledger, and waits until it
+    /// is ready.
     pub async fn start(namespace: &str, arguments: &[&str]) -> Self {
         Self::start_at(Cluster::shared().await, namespace, arguments).await
     }
@@ -53,21 +54,36 @@ impl Operator {
     }
 
     /// Starts an operator that authenticates as a service account.
-    pub async fn start_as(cluster: &Cluster, namespace: &str, account: &str, arguments: &[&str]) -> Self {
+    pub async fn start_as(
+        cluster: &Cluster,
+        namespace: &str,
+        account: &str,
+        arguments: &[&str],
+    ) -> Self {
         let api = ApiProxy::start(cluster.port());
         let direct = cluster.kubeconfig_as(namespace, account).await;
-        let kubeconfig = direct.replace(&format!("127.0.0.1:{}", cluster.port()), &format!("127.0.0.1:{}", api.port));
+        let kubeconfig = direct.replace(
+            &format!("127.0.0.1:{}", cluster.port()),
+            &format!("127.0.0.1:{}", api.port),
+        );
         Self::start_with(namespace, arguments, api, &kubeconfig).await
     }
 
-    /// Starts an operator with `roots` as its system trust store, which applies when a spec names no CA.
+    /// Starts an operator with `roots` as its system trust store, which applies when a spec names
+    /// no CA.
     pub async fn start_trusting(namespace: &str, roots: &str) -> Self {
         let cluster = Cluster::shared().await;
         let api = ApiProxy::start(cluster.port());
         let file = super::temp_dir::create("roots-").keep().join("roots.crt");
         std::fs::write(&file, roots).expect("a file");
         let kubeconfig = cluster.kubeconfig_for_port(api.port);
-        let operator = Self::launch(namespace, &[], api, &kubeconfig, &[("SSL_CERT_FILE", &file.to_string_lossy())]);
+        let operator = Self::launch(
+            namespace,
+            &[],
+            api,
+            &kubeconfig,
+            &[("SSL_CERT_FILE", &file.to_string_lossy())],
+        );
         operator.until_ready().await;
         operator
     }
@@ -79,7 +95,12 @@ impl Operator {
         Self::launch(namespace, &[], api, &kubeconfig, &[])
     }
 
-    async fn start_with(namespace: &str, arguments: &[&str], api: ApiProxy, kubeconfig: &str) -> Self {
+    async fn start_with(
+        namespace: &str,
+        arguments: &[&str],
+        api: ApiProxy,
+        kubeconfig: &str,
+    ) -> Self {
         let operator = Self::launch(namespace, arguments, api, kubeconfig, &[]);
         operator.until_ready().await;
         operator
@@ -98,24 +119,51 @@ impl Operator {
         let kubeconfig_path = dir.path().join("kubeconfig");
         std::fs::write(&kubeconfig_path, kubeconfig).expect("the kubeconfig is written");
         let mut command = Command::new(Self::program());
-        command.args(["run", "--namespaces", namespace, "--lease-namespace", namespace]);
+        command.args([
+            "run",
+            "--namespaces",
+            namespace,
+            "--lease-namespace",
+            namespace,
+        ]);
         if !arguments.contains(&"--lease-seconds") {
             command.args(["--lease-seconds", "15"]);
         }
         if !arguments.contains(&"--resync-seconds") {
             command.args(["--resync-seconds", "2"]);
         }
-        command.args(["--ledger-topic", &Self::ledger(namespace), "--ledger-partitions", "1"]);
-        command.args(["--listen", &format!("127.0.0.1:{port}")]).args(arguments).env("KUBECONFIG", &kubeconfig_path);
+        command.args([
+            "--ledger-topic",
+            &Self::ledger(namespace),
+            "--ledger-partitions",
+            "1",
+        ]);
+        command
+            .args(["--listen", &format!("127.0.0.1:{port}")])
+            .args(arguments)
+            .env("KUBECONFIG", &kubeconfig_path);
         let identity = format!("operator-{port}");
-        command.env("REDRIVE_IDENTITY", &identity).envs(extra_env.iter().copied());
+        command
+            .env("REDRIVE_IDENTITY", &identity)
+            .envs(extra_env.iter().copied());
         let process = SupervisedProcess::start(&command, &log);
-        Self { namespace: namespace.into(), identity, process, log, port, api, _dir: dir }
+        Self {
+            namespace: namespace.into(),
+            identity,
+            process,
+            log,
+            port,
+            api,
+            _dir: dir,
+        }
     }
 
-    /// Benchmarks and tests of memory set `REDRIVE_OPERATOR`, to run a binary with the image's allocator.
+    /// Benchmarks and tests of memory set `REDRIVE_OPERATOR`, to run a binary with the image's
+    /// allocator.
     pub fn program() -> PathBuf {
-        std::env::var_os("REDRIVE_OPERATOR").unwrap_or(env!("CARGO_BIN_EXE_redrive").into()).into()
+        std::env::var_os("REDRIVE_OPERATOR")
+            .unwrap_or(env!("CARGO_BIN_EXE_redrive").into())
+            .into()
     }
 
     /// Returns everything that the operator has logged so far.
@@ -130,7 +178,10 @@ impl Operator {
 
     pub async fn until_ready(&self) {
         let probe = || async { self.get("/readyz").await.unwrap_or_default() };
-        until("the operator to be ready", probe, |response: &String| response.contains(" 200 ")).await;
+        until("the operator to be ready", probe, |response: &String| {
+            response.contains(" 200 ")
+        })
+        .await;
     }
 
     /// Sends a GET request to the operator and returns the raw response, including its headers.
@@ -138,7 +189,10 @@ impl Operator {
         use tokio::io::{AsyncReadExt, AsyncWriteExt};
         let mut stream = tokio::net::TcpStream::connect(("127.0.0.1", self.port)).await?;
         stream
-            .write_all(format!("GET {path} HTTP/1.1\r\nHost: redrive\r\nConnection: close\r\n\r\n").as_bytes())
+            .write_all(
+                format!("GET {path} HTTP/1.1\r\nHost: redrive\r\nConnection: close\r\n\r\n")
+                    .as_bytes(),
+            )
             .await?;
         let mut response = String::new();
         stream.read_to_string(&mut response).await?;
@@ -147,7 +201,9 @@ impl Operator {
 
     /// Returns whether the operator reports itself as the leader.
     pub async fn is_leader(&self) -> bool {
-        self.get("/metrics").await.is_ok_and(|page| page.contains("\nredrive_leader 1"))
+        self.get("/metrics")
+            .await
+            .is_ok_and(|page| page.contains("\nredrive_leader 1"))
     }
 
     /// Returns the peak resident memory in bytes.
@@ -155,36 +211,57 @@ impl Operator {
         self.memory("VmHWM:")
     }
 
-    /// Returns the resident bytes that no file backs. The rest is mostly the binary, which the kernel can drop.
+    /// Returns the resident bytes that no file backs. The rest is mostly the binary, which the
+    /// kernel can drop.
     pub fn allocated_memory(&self) -> u64 {
         self.memory("RssAnon:")
     }
 
     fn memory(&self, field: &str) -> u64 {
-        let status =
-            std::fs::read_to_string(format!("/proc/{}/status", self.process.pid())).expect("the process's status");
-        let line = status.lines().find_map(|line| line.strip_prefix(field)).expect("the field");
-        line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number") << 10
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.process.pid()))
+            .expect("the process's status");
+        let line = status
+            .lines()
+            .find_map(|line| line.strip_prefix(field))
+            .expect("the field");
+        line.trim()
+            .trim_end_matches(" kB")
+            .parse::<u64>()
+            .expect("a number")
+            << 10
     }
 
     pub fn open_files(&self) -> usize {
-        std::fs::read_dir(format!("/proc/{}/fd", self.process.pid())).expect("the process's files").count()
+        std::fs::read_dir(format!("/proc/{}/fd", self.process.pid()))
+            .expect("the process's files")
+            .count()
     }
 
     /// Returns the CPU time used so far.
     pub fn cpu_time(&self) -> Duration {
-        let stat =
-            std::fs::read_to_string(format!("/proc/{}/stat", self.process.pid())).expect("the process's stat file");
-        let fields = stat.rsplit(')').next().expect("the fields after the command name").split_whitespace();
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.process.pid()))
+            .expect("the process's stat file");
+        let fields = stat
+            .rsplit(')')
+            .next()
+            .expect("the fields after the command name")
+            .split_whitespace();
         // These fields are utime and stime, in ticks of 10 ms.
-        let ticks: u64 = fields.skip(11).take(2).filter_map(|field| field.parse::<u64>().ok()).sum();
+        let ticks: u64 = fields
+            .skip(11)
+            .take(2)
+            .filter_map(|field| field.parse::<u64>().ok())
+            .sum();
         Duration::from_millis(10 * ticks)
     }
 
-    /// An operator that starts afterward leads at once. One that is already running waits for the lease to expire.
+    /// An operator that starts afterward leads at once. One that is already running waits for the
+    /// lease to expire.
     pub fn kill(&self) {
         self.process.signal("KILL");
-        KILLED.lock().push((self.namespace.clone(), self.identity.clone()));
+        KILLED
+            .lock()
+            .push((self.namespace.clone(), self.identity.clone()));
     }
 
     /// Requests a graceful shutdown.
@@ -203,12 +280,20 @@ impl Operator {
 
     /// Waits until the process has exited.
     pub async fn until_exited(&self) {
-        until("the operator to exit", || async { self.process.is_running() }, |running| !running).await;
+        until(
+            "the operator to exit",
+            || async { self.process.is_running() },
+            |running| !running,
+        )
+        .await;
     }
 }
 
 async fn release_leases_of_killed(cluster: &Cluster, namespace: &str) {
-    let killed: Vec<_> = KILLED.lock().extract_if(.., |(other, _)| other == namespace).collect();
+    let killed: Vec<_> = KILLED
+        .lock()
+        .extract_if(.., |(other, _)| other == namespace)
+        .collect();
     if killed.is_empty() {
         return;
     }
@@ -216,12 +301,22 @@ async fn release_leases_of_killed(cluster: &Cluster, namespace: &str) {
     let leases: Api<Lease> = Api::namespaced(cluster.client().await, namespace);
     for lease in leases.list(&Default::default()).await.expect("the leases") {
         let holder = lease.spec.and_then(|spec| spec.holder_identity);
-        if !killed.iter().any(|(_, identity)| holder.as_ref() == Some(identity)) {
+        if !killed
+            .iter()
+            .any(|(_, identity)| holder.as_ref() == Some(identity))
+        {
             continue;
         }
         let metadata = json!({"resourceVersion": lease.metadata.resource_version});
         let patch = Patch::Merge(json!({"metadata": metadata, "spec": {"holderIdentity": null}}));
-        match leases.patch(&lease.metadata.name.expect("a name"), &PatchParams::default(), &patch).await {
+        match leases
+            .patch(
+                &lease.metadata.name.expect("a name"),
+                &PatchParams::default(),
+                &patch,
+            )
+            .await
+        {
             // Another operator has taken over, or a last renewal arrived late and will expire.
             Err(kube::Error::Api(status)) if status.is_conflict() => {}
             result => drop(result.expect("the lease is released")),
@@ -232,7 +327,10 @@ async fn release_leases_of_killed(cluster: &Cluster, namespace: &str) {
 impl Drop for Operator {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("--- last lines of the operator's log\n{}\n---", log_tail(&self.log));
+            eprintln!(
+                "--- last lines of the operator's log\n{}\n---",
+                log_tail(&self.log)
+            );
         }
     }
 }

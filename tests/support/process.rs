@@ -7,8 +7,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 /// Runs a program and kills it when stdin closes, which also happens if the tests are killed.
-const SUPERVISOR_SCRIPT: &str =
-    r#"log=$1; shift; exec 3<&0; "$@" >"$log" 2>&1 <&3 & echo $!; read -r _; kill -9 $! 2>/dev/null; wait"#;
+const SUPERVISOR_SCRIPT: &str = r#"log=$1; shift; exec 3<&0; "$@" >"$log" 2>&1 <&3 & echo $!; read -r _; kill -9 $! 2>/dev/null; wait"#;
 
 /// A child process under a supervising shell. The process is killed on drop.
 pub struct SupervisedProcess {
@@ -30,7 +29,10 @@ impl SupervisedProcess {
         for (name, value) in command.get_envs() {
             shell.env(name, value.unwrap_or_default());
         }
-        shell.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
+        shell
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .process_group(0);
         let mut supervisor = shell.spawn().expect("a shell");
         let mut line = String::new();
         BufReader::new(supervisor.stdout.take().expect("stdout is piped"))
@@ -46,13 +48,19 @@ impl SupervisedProcess {
 
     pub fn signal(&self, name: &str) {
         // This fails harmlessly if the process has already exited.
-        let _ = Command::new("kill").arg(format!("-{name}")).arg(self.pid.to_string()).stderr(Stdio::null()).status();
+        let _ = Command::new("kill")
+            .arg(format!("-{name}"))
+            .arg(self.pid.to_string())
+            .stderr(Stdio::null())
+            .status();
     }
 
     /// Returns whether the process is running. A zombie does not count.
     pub fn is_running(&self) -> bool {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.pid)).unwrap_or_default();
-        stat.rsplit(')').next().is_some_and(|rest| !rest.trim_start().starts_with('Z') && !rest.is_empty())
+        stat.rsplit(')')
+            .next()
+            .is_some_and(|rest| !rest.trim_start().starts_with('Z') && !rest.is_empty())
     }
 }
 
@@ -67,7 +75,9 @@ impl Drop for SupervisedProcess {
 
 /// Returns the last lines of a log, to show when a test fails.
 pub fn log_tail(log: &Path) -> String {
-    let Ok(file) = File::open(log) else { return String::new() };
+    let Ok(file) = File::open(log) else {
+        return String::new();
+    };
     let lines: Vec<_> = BufReader::new(file).lines().map_while(Result::ok).collect();
     lines[lines.len().saturating_sub(60)..].join("\n")
 }

@@ -1,5 +1,6 @@
-//! Fault-injecting TCP proxies. The Kafka proxy parses just enough of the protocol to hold a chosen request or response,
-//! and can add random delays. Both it and the API server proxy can be frozen to simulate a network partition.
+//! Fault-injecting TCP proxies. The Kafka proxy parses just enough of the protocol to hold a chosen
+//! request or response, and can add random delays. Both it and the API server proxy can be frozen
+//! to simulate a network partition.
 
 use super::SeededRng;
 use super::ports::free_port;
@@ -28,7 +29,8 @@ pub enum Side {
     Response,
 }
 
-/// Selects the `nth` request (counting from 1) with this API key whose bytes include all of `contains`, or its response.
+/// Selects the `nth` request (counting from 1) with this API key whose bytes include all of
+/// `contains`, or its response.
 #[derive(Clone, Debug)]
 pub struct Gate {
     pub api: i16,
@@ -47,7 +49,11 @@ struct GateState {
 impl GateState {
     /// Counts the request if it matches, and returns whether it is the one to hold.
     fn should_hold(&self, api: i16, frame: &[u8]) -> bool {
-        let contains = |text: &String| frame.windows(text.len()).any(|window| window == text.as_bytes());
+        let contains = |text: &String| {
+            frame
+                .windows(text.len())
+                .any(|window| window == text.as_bytes())
+        };
         if api != self.gate.api || !self.gate.contains.iter().all(contains) {
             return false;
         }
@@ -143,13 +149,29 @@ impl KafkaProxy {
                 delays: delays.clone(),
                 open: open.subscribe(),
             };
-            // The listener keeps the sender alive, so that a frozen proxy stays frozen after it is dropped.
+            // The listener keeps the sender alive, so that a frozen proxy stays frozen after it is
+            // dropped.
             let open = open.clone();
             ports.push(serve(move |client| {
-                proxy_kafka(client, broker, Faults { open: open.subscribe(), ..faults.clone() })
+                proxy_kafka(
+                    client,
+                    broker,
+                    Faults {
+                        open: open.subscribe(),
+                        ..faults.clone()
+                    },
+                )
             }));
         }
-        Self { ports, gates, counts, meters, response_bytes, delays, open }
+        Self {
+            ports,
+            gates,
+            counts,
+            meters,
+            response_bytes,
+            delays,
+            open,
+        }
     }
 
     /// Returns the number of requests since the last call, by API key.
@@ -163,12 +185,18 @@ impl KafkaProxy {
     }
 
     pub fn meter(&self, topic: TopicId) -> Meter {
-        self.meters.lock().expect("no panic while locked").entry(topic).or_default().clone()
+        self.meters
+            .lock()
+            .expect("no panic while locked")
+            .entry(topic)
+            .or_default()
+            .clone()
     }
 
     /// Delays a random third of all requests and responses by up to `max_delay` each.
     pub fn start_delays(&self, rng: &mut SeededRng, max_delay: Duration) {
-        *self.delays.lock().expect("no panic while locked") = Some(Delay::Random(rng.fork(), max_delay));
+        *self.delays.lock().expect("no panic while locked") =
+            Some(Delay::Random(rng.fork(), max_delay));
     }
 
     /// Makes the brokers take this long for each response.
@@ -188,7 +216,10 @@ impl KafkaProxy {
             released: watch::Sender::new(false),
         };
         let state = Arc::new(state);
-        self.gates.lock().expect("no panic while locked").push(state.clone());
+        self.gates
+            .lock()
+            .expect("no panic while locked")
+            .push(state.clone());
         GateHandle(state)
     }
 
@@ -212,7 +243,10 @@ impl ApiProxy {
     pub fn start(server: u16) -> Self {
         let open = Arc::new(watch::Sender::new(true));
         let listener_open = open.clone();
-        Self { port: serve(move |client| proxy_bytes(client, server, listener_open.subscribe())), open }
+        Self {
+            port: serve(move |client| proxy_bytes(client, server, listener_open.subscribe())),
+            open,
+        }
     }
 
     pub fn freeze(&self) {
@@ -224,7 +258,8 @@ impl ApiProxy {
     }
 }
 
-/// Listens on a free port and returns it. The listener needs its own thread because every test has a separate runtime.
+/// Listens on a free port and returns it. The listener needs its own thread because every test has
+/// a separate runtime.
 fn serve<F>(handle: impl Fn(TcpStream) -> F + Send + 'static) -> u16
 where
     F: Future<Output = io::Result<()>> + Send + 'static,
@@ -232,9 +267,14 @@ where
     let port = free_port();
     let (ready, started) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .expect("a runtime");
         runtime.block_on(async move {
-            let listener = TcpListener::bind(("127.0.0.1", port)).await.expect("a port for the proxy");
+            let listener = TcpListener::bind(("127.0.0.1", port))
+                .await
+                .expect("a port for the proxy");
             ready.send(()).expect("the test waits");
             while let Ok((client, _)) = listener.accept().await {
                 let connection = handle(client);
@@ -247,7 +287,11 @@ where
     port
 }
 
-async fn proxy_bytes(client: TcpStream, server: u16, open: watch::Receiver<bool>) -> io::Result<()> {
+async fn proxy_bytes(
+    client: TcpStream,
+    server: u16,
+    open: watch::Receiver<bool>,
+) -> io::Result<()> {
     let server = TcpStream::connect(("127.0.0.1", server)).await?;
     let (from_client, to_client) = client.into_split();
     let (from_server, to_server) = server.into_split();
@@ -257,7 +301,11 @@ async fn proxy_bytes(client: TcpStream, server: u16, open: watch::Receiver<bool>
     }
 }
 
-async fn copy(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut open: watch::Receiver<bool>) -> io::Result<()> {
+async fn copy(
+    mut from: OwnedReadHalf,
+    mut to: OwnedWriteHalf,
+    mut open: watch::Receiver<bool>,
+) -> io::Result<()> {
     let mut bytes = vec![0; 64 * 1024];
     loop {
         let count = from.read(&mut bytes).await?;
@@ -298,7 +346,9 @@ impl Faults {
     /// Redrive fetches one topic in each request, and names it by ID.
     fn meter_of(&self, fetch: &[u8]) -> Option<Meter> {
         let meters = self.meters.lock().expect("no panic while locked");
-        fetch.windows(16).find_map(|window| meters.get(&TopicId::from_slice(window).ok()?).cloned())
+        fetch
+            .windows(16)
+            .find_map(|window| meters.get(&TopicId::from_slice(window).ok()?).cloned())
     }
 
     fn next_delay(&self, side: Side) -> Duration {
@@ -363,18 +413,31 @@ async fn proxy_requests(
         let frame = read_frame(&mut from).await?;
         let api = i16::from_be_bytes([frame[0], frame[1]]);
         let correlation_id = i32::from_be_bytes([frame[4], frame[5], frame[6], frame[7]]);
-        *faults.counts.lock().expect("no panic while locked").entry(api).or_default() += 1;
+        *faults
+            .counts
+            .lock()
+            .expect("no panic while locked")
+            .entry(api)
+            .or_default() += 1;
         if api == FETCH
             && let Some(meter) = faults.meter_of(&frame)
         {
-            in_flight.lock().expect("no panic while locked").meters.insert(correlation_id, meter);
+            in_flight
+                .lock()
+                .expect("no panic while locked")
+                .meters
+                .insert(correlation_id, meter);
         }
         let gates: Vec<_> = faults.gates.lock().expect("no panic while locked").clone();
         for gate in gates.iter().filter(|gate| gate.should_hold(api, &frame)) {
             match gate.gate.side {
                 Side::Request => gate.hold().await,
                 Side::Response => {
-                    in_flight.lock().expect("no panic while locked").gates.insert(correlation_id, gate.clone());
+                    in_flight
+                        .lock()
+                        .expect("no panic while locked")
+                        .gates
+                        .insert(correlation_id, gate.clone());
                 }
             }
         }
@@ -392,11 +455,22 @@ async fn proxy_responses(
     loop {
         let frame = read_frame(&mut from).await?;
         let correlation_id = i32::from_be_bytes([frame[0], frame[1], frame[2], frame[3]]);
-        faults.response_bytes.fetch_add(frame.len(), Ordering::Relaxed);
-        if let Some(meter) = in_flight.lock().expect("no panic while locked").meters.remove(&correlation_id) {
+        faults
+            .response_bytes
+            .fetch_add(frame.len(), Ordering::Relaxed);
+        if let Some(meter) = in_flight
+            .lock()
+            .expect("no panic while locked")
+            .meters
+            .remove(&correlation_id)
+        {
             meter.0.fetch_add(frame.len(), Ordering::Relaxed);
         }
-        let gate = in_flight.lock().expect("no panic while locked").gates.remove(&correlation_id);
+        let gate = in_flight
+            .lock()
+            .expect("no panic while locked")
+            .gates
+            .remove(&correlation_id);
         if let Some(gate) = gate {
             gate.hold().await;
         }

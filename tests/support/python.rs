@@ -12,15 +12,24 @@ pub struct Python {
 }
 
 impl Python {
-    /// `environment` is one of those that `tests/env/fetch.sh` installs. The script gets a folder in `$SCRATCH`.
+    /// `environment` is one of those that `tests/env/fetch.sh` installs. The script gets a folder
+    /// in `$SCRATCH`.
     pub fn start(environment: &str, script: &str, arguments: &[&str]) -> Self {
         let dir = super::temp_dir::create("python-");
         let mut command = Command::new(cache(&format!("tools/{environment}/bin/python")));
-        command.arg(format!("{}/tests/support/{script}", env!("CARGO_MANIFEST_DIR"))).args(arguments);
+        command
+            .arg(format!(
+                "{}/tests/support/{script}",
+                env!("CARGO_MANIFEST_DIR")
+            ))
+            .args(arguments);
         command.env("SCRATCH", dir.path());
         let log = dir.path().join("log");
         std::fs::write(&log, "").expect("the log is created");
-        Self { process: SupervisedProcess::start(&command, &log), dir }
+        Self {
+            process: SupervisedProcess::start(&command, &log),
+            dir,
+        }
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -30,12 +39,24 @@ impl Python {
     /// Returns the rest of each line of its output that starts with `prefix`.
     pub fn lines(&self, prefix: &str) -> Vec<String> {
         let log = self.path("log");
-        assert!(self.process.is_running(), "the script exited: {}", log_tail(&log));
+        assert!(
+            self.process.is_running(),
+            "the script exited: {}",
+            log_tail(&log)
+        );
         let log = std::fs::read_to_string(log).expect("the script's log");
-        log.lines().filter_map(|line| line.strip_prefix(prefix)).map(str::to_owned).collect()
+        log.lines()
+            .filter_map(|line| line.strip_prefix(prefix))
+            .map(str::to_owned)
+            .collect()
     }
 
     pub async fn until_line(&self, prefix: &str) {
-        until(prefix, async || self.lines(prefix), |lines| !lines.is_empty()).await;
+        until(
+            prefix,
+            async || self.lines(prefix),
+            |lines| !lines.is_empty(),
+        )
+        .await;
     }
 }

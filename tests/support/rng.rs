@@ -9,7 +9,9 @@ pub struct SeededRng(u64);
 impl SeededRng {
     /// Uses the seed in `REDRIVE_SEED` or else a random one, and prints it after `label`.
     pub fn from_env_or_random(label: &str) -> Self {
-        let from_env = std::env::var("REDRIVE_SEED").ok().and_then(|seed| seed.parse().ok());
+        let from_env = std::env::var("REDRIVE_SEED")
+            .ok()
+            .and_then(|seed| seed.parse().ok());
         let seed = from_env.unwrap_or_else(|| u64::from(uuid::Uuid::new_v4().as_fields().0));
         eprintln!("{label}: REDRIVE_SEED={seed}");
         Self(seed)

@@ -1,4 +1,5 @@
-//! The common fixture of replay tests: a source topic, a share group, its dead-letter topic, an operator and dead letters.
+//! The common fixture of replay tests: a source topic, a share group, its dead-letter topic, an
+//! operator and dead letters.
 
 use super::proxy::{Gate, PRODUCE, Side};
 use super::{Clients, Cluster, ConsumedRecord, Kafka, Operator, WAIT_TIMEOUT, until, until_within};
@@ -30,7 +31,8 @@ pub struct ScenarioOptions {
 }
 
 impl ScenarioOptions {
-    /// Sets a delivery limit of 2 and a short record lock, so that consumer crashes produce dead letters quickly.
+    /// Sets a delivery limit of 2 and a short record lock, so that consumer crashes produce dead
+    /// letters quickly.
     pub fn with_lock_millis(millis: u32) -> Self {
         let group = json!({
             "share.record.lock.duration.ms": millis.to_string(),
@@ -38,7 +40,10 @@ impl ScenarioOptions {
             "share.session.timeout.ms": "5000",
             "share.heartbeat.interval.ms": "500",
         });
-        Self { partitions: 1, dlq: json!({"groupConfig": group}) }
+        Self {
+            partitions: 1,
+            dlq: json!({"groupConfig": group}),
+        }
     }
 }
 
@@ -52,7 +57,8 @@ pub fn reject() -> Value {
     json!({"default": "REJECT"})
 }
 
-/// Returns share consumer rules that apply `verdict` to the given offsets and accept all other records.
+/// Returns share consumer rules that apply `verdict` to the given offsets and accept all other
+/// records.
 pub fn accept_except(offsets: &str, verdict: &str) -> Value {
     json!({"default": "ACCEPT", "rules": [{"then": verdict, "offsets": offsets}]})
 }
@@ -63,10 +69,14 @@ impl Scenario {
         Self::start_on(Kafka::shared().await, name).await
     }
 
-    /// Starts a scenario on the given brokers, such as dedicated ones that the test may kill or disconnect.
+    /// Starts a scenario on the given brokers, such as dedicated ones that the test may kill or
+    /// disconnect.
     pub async fn start_on(kafka: &'static Kafka, name: &str) -> Self {
         let partitions = 2;
-        kafka.clients().create_topic(name, partitions as i32, json!({})).await;
+        kafka
+            .clients()
+            .create_topic(name, partitions as i32, json!({}))
+            .await;
         Self::start_with_topic(kafka, name, partitions).await
     }
 
@@ -77,8 +87,14 @@ impl Scenario {
         Self::start_with_operator(kafka, name, partitions, operator).await
     }
 
-    /// Starts a scenario with an operator that the test has already started in the namespace `name`.
-    pub async fn start_with_operator(kafka: &'static Kafka, name: &str, partitions: usize, operator: Operator) -> Self {
+    /// Starts a scenario with an operator that the test has already started in the namespace
+    /// `name`.
+    pub async fn start_with_operator(
+        kafka: &'static Kafka,
+        name: &str,
+        partitions: usize,
+        operator: Operator,
+    ) -> Self {
         let client = Cluster::shared().await.client().await;
         Self {
             namespace: name.into(),
@@ -91,30 +107,52 @@ impl Scenario {
         }
     }
 
-    /// Starts a scenario with `count` dead letters, from a consumer that rejected every record and then stopped.
+    /// Starts a scenario with `count` dead letters, from a consumer that rejected every record and
+    /// then stopped.
     pub async fn with_dead_letters(name: &str, count: usize) -> Self {
         Self::with_dead_letters_on(Kafka::shared().await, name, count).await
     }
 
     pub async fn with_dead_letters_on(kafka: &'static Kafka, name: &str, count: usize) -> Self {
-        Self::start_on(kafka, name).await.add_dead_letters(count, json!({})).await
+        Self::start_on(kafka, name)
+            .await
+            .add_dead_letters(count, json!({}))
+            .await
     }
 
     pub async fn with_options(name: &str, count: usize, options: ScenarioOptions) -> Self {
         Self::with_options_on(Kafka::shared().await, name, count, options).await
     }
 
-    /// With one partition, each batch is a single Produce request, so a proxy gate can select a specific batch.
+    /// With one partition, each batch is a single Produce request, so a proxy gate can select a
+    /// specific batch.
     pub async fn with_one_partition_on(kafka: &'static Kafka, name: &str, count: usize) -> Self {
-        Self::with_options_on(kafka, name, count, ScenarioOptions { partitions: 1, dlq: json!({}) }).await
+        Self::with_options_on(
+            kafka,
+            name,
+            count,
+            ScenarioOptions {
+                partitions: 1,
+                dlq: json!({}),
+            },
+        )
+        .await
     }
 
     pub async fn with_one_partition(name: &str, count: usize) -> Self {
         Self::with_one_partition_on(Kafka::shared().await, name, count).await
     }
 
-    async fn with_options_on(kafka: &'static Kafka, name: &str, count: usize, options: ScenarioOptions) -> Self {
-        kafka.clients().create_topic(name, options.partitions as i32, json!({})).await;
+    async fn with_options_on(
+        kafka: &'static Kafka,
+        name: &str,
+        count: usize,
+        options: ScenarioOptions,
+    ) -> Self {
+        kafka
+            .clients()
+            .create_topic(name, options.partitions as i32, json!({}))
+            .await;
         let scenario = Self::start_with_topic(kafka, name, options.partitions).await;
         scenario.add_dead_letters(count, options.dlq).await
     }
@@ -123,7 +161,9 @@ impl Scenario {
     pub async fn add_dead_letters(self, count: usize, dlq: Value) -> Self {
         self.apply_dlq(dlq).await;
         self.until_dlq("Ready", "True").await;
-        self.clients.produce(&self.name, count, self.partitions).await;
+        self.clients
+            .produce(&self.name, count, self.partitions)
+            .await;
         self.reject_until(count).await;
         self
     }
@@ -139,25 +179,40 @@ impl Scenario {
     /// Runs a rejecting consumer until the dead-letter topic holds at least `count` records.
     pub async fn reject_until(&self, count: usize) {
         let consumer = format!("{}-failing", self.name);
-        self.clients.start_share_consumer(&consumer, &self.name, &self.name, reject()).await;
-        until("the dead letters", || self.dead_letters(), |records| records.len() >= count).await;
+        self.clients
+            .start_share_consumer(&consumer, &self.name, &self.name, reject())
+            .await;
+        until(
+            "the dead letters",
+            || self.dead_letters(),
+            |records| records.len() >= count,
+        )
+        .await;
         self.clients.stop_share_consumer(&consumer).await;
     }
 
     pub async fn start_consumer(&self, rules: Value) {
-        self.clients.start_share_consumer(&self.name, &self.name, &self.name, rules).await;
+        self.clients
+            .start_share_consumer(&self.name, &self.name, &self.name, rules)
+            .await;
     }
 
     pub async fn dead_letters(&self) -> Vec<ConsumedRecord> {
-        self.clients.read(&self.dead_letter_topic(), "read_uncommitted").await
+        self.clients
+            .read(&self.dead_letter_topic(), "read_uncommitted")
+            .await
     }
 
-    /// Reads `topic` with the Java consumer and returns the sorted `redrive.dead_letter` headers of a replay's records.
+    /// Reads `topic` with the Java consumer and returns the sorted `redrive.dead_letter` headers of
+    /// a replay's records.
     pub async fn replayed(&self, topic: &str, replay: &str, isolation: &str) -> Vec<String> {
         let prefix = format!("{}/{replay}/", self.namespace);
         let mut ids = Vec::new();
         for record in self.clients.read(topic, isolation).await {
-            if record.header("redrive.replay").is_some_and(|replay| replay.starts_with(&prefix)) {
+            if record
+                .header("redrive.replay")
+                .is_some_and(|replay| replay.starts_with(&prefix))
+            {
                 ids.extend(record.header("redrive.dead_letter"));
             }
         }
@@ -165,13 +220,22 @@ impl Scenario {
         ids
     }
 
-    /// Asserts that the source topic holds exactly the records that the status lists, once each, at both isolation levels.
+    /// Asserts that the source topic holds exactly the records that the status lists, once each, at
+    /// both isolation levels.
     pub async fn assert_status_matches_kafka(&self, replay: &str, status: &DLQReplayStatus) {
         let dlq = self.dead_letter_topic();
         let committed = self.replayed(&self.name, replay, "read_committed").await;
         let appended = self.replayed(&self.name, replay, "read_uncommitted").await;
-        assert_eq!(committed, dead_letter_headers(&dlq, &[&status.sent]), "sent");
-        assert_eq!(appended, dead_letter_headers(&dlq, &[&status.sent, &status.uncertain]), "sent and uncertain");
+        assert_eq!(
+            committed,
+            dead_letter_headers(&dlq, &[&status.sent]),
+            "sent"
+        );
+        assert_eq!(
+            appended,
+            dead_letter_headers(&dlq, &[&status.sent, &status.uncertain]),
+            "sent and uncertain"
+        );
     }
 
     pub async fn apply_dlq(&self, overrides: Value) {
@@ -194,23 +258,31 @@ impl Scenario {
 
     async fn apply<K: CustomResourceExt>(&self, name: &str, spec: Value) {
         let resource = K::api_resource();
-        let api: Api<DynamicObject> = Api::namespaced_with(self.client.clone(), &self.namespace, &resource);
+        let api: Api<DynamicObject> =
+            Api::namespaced_with(self.client.clone(), &self.namespace, &resource);
         let metadata = json!({"name": name, "namespace": self.namespace});
-        let object =
-            json!({"apiVersion": resource.api_version, "kind": resource.kind, "metadata": metadata, "spec": spec});
-        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(object))
-            .await
-            .expect("the object is applied");
+        let object = json!({"apiVersion": resource.api_version, "kind": resource.kind, "metadata": metadata, "spec": spec});
+        api.patch(
+            name,
+            &PatchParams::apply("test").force(),
+            &Patch::Apply(object),
+        )
+        .await
+        .expect("the object is applied");
     }
 
     /// Applies a merge patch to a DLQReplay's spec.
     pub async fn patch_replay(&self, name: &str, spec: Value) {
         let patch = Patch::Merge(json!({"spec": spec}));
-        self.replays().patch(name, &PatchParams::default(), &patch).await.expect("the patch is accepted");
+        self.replays()
+            .patch(name, &PatchParams::default(), &patch)
+            .await
+            .expect("the patch is accepted");
     }
 
-    /// Makes the API server reject DLQReplay status updates in this namespace that match a CEL expression. `replay` names an
-    /// existing DLQReplay, which is used to detect when the policy takes effect.
+    /// Makes the API server reject DLQReplay status updates in this namespace that match a CEL
+    /// expression. `replay` names an existing DLQReplay, which is used to detect when the policy
+    /// takes effect.
     pub async fn reject_statuses(&self, replay: &str, expression: &str) {
         use k8s_openapi::api::admissionregistration::v1 as admission;
         let name = format!("refuse-{}", self.namespace);
@@ -230,22 +302,47 @@ impl Scenario {
             "metadata": {"name": name},
             "spec": {"policyName": name, "validationActions": ["Deny"], "matchResources": {"namespaceSelector": labels}},
         });
-        let policy: admission::ValidatingAdmissionPolicy = serde_json::from_value(policy).expect("a policy");
-        let binding: admission::ValidatingAdmissionPolicyBinding = serde_json::from_value(binding).expect("a binding");
-        Api::all(self.client.clone()).create(&Default::default(), &policy).await.expect("the policy is created");
-        Api::all(self.client.clone()).create(&Default::default(), &binding).await.expect("the binding is created");
-        let dry_run = PatchParams { dry_run: true, ..PatchParams::default() };
+        let policy: admission::ValidatingAdmissionPolicy =
+            serde_json::from_value(policy).expect("a policy");
+        let binding: admission::ValidatingAdmissionPolicyBinding =
+            serde_json::from_value(binding).expect("a binding");
+        Api::all(self.client.clone())
+            .create(&Default::default(), &policy)
+            .await
+            .expect("the policy is created");
+        Api::all(self.client.clone())
+            .create(&Default::default(), &binding)
+            .await
+            .expect("the binding is created");
+        let dry_run = PatchParams {
+            dry_run: true,
+            ..PatchParams::default()
+        };
         let empty_patch = Patch::Merge(json!({}));
         let replays = self.replays();
-        let probe = async || replays.patch_status(replay, &dry_run, &empty_patch).await.map(drop);
-        until("the policy to take effect", probe, Result::is_err).await.expect_err("the dry run is rejected");
+        let probe = async || {
+            replays
+                .patch_status(replay, &dry_run, &empty_patch)
+                .await
+                .map(drop)
+        };
+        until("the policy to take effect", probe, Result::is_err)
+            .await
+            .expect_err("the dry run is rejected");
     }
 
     /// Returns the notes of the namespace's Events that have this reason.
     pub async fn events(&self, reason: &str) -> Vec<String> {
-        let api: Api<k8s_openapi::api::events::v1::Event> = Api::namespaced(self.client.clone(), &self.namespace);
-        let events = api.list(&Default::default()).await.expect("the events").items;
-        let matching = events.into_iter().filter(|event| event.reason.as_deref() == Some(reason));
+        let api: Api<k8s_openapi::api::events::v1::Event> =
+            Api::namespaced(self.client.clone(), &self.namespace);
+        let events = api
+            .list(&Default::default())
+            .await
+            .expect("the events")
+            .items;
+        let matching = events
+            .into_iter()
+            .filter(|event| event.reason.as_deref() == Some(reason));
         matching.filter_map(|event| event.note).collect()
     }
 
@@ -263,10 +360,20 @@ impl Scenario {
 
     /// Waits until the ShareGroupDLQ's condition has the given status.
     pub async fn until_dlq(&self, condition: &str, status: &str) -> ShareGroupDLQ {
-        let get = || async { self.dlqs().get(&self.name).await.expect("the ShareGroupDLQ") };
+        let get = || async {
+            self.dlqs()
+                .get(&self.name)
+                .await
+                .expect("the ShareGroupDLQ")
+        };
         let predicate = |dlq: &ShareGroupDLQ| {
-            let conditions = dlq.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
-            redrive::api::conditions::find(conditions, condition).is_some_and(|actual| actual.status == status)
+            let conditions = dlq
+                .status
+                .as_ref()
+                .map(|status| status.conditions.as_slice())
+                .unwrap_or_default();
+            redrive::api::conditions::find(conditions, condition)
+                .is_some_and(|actual| actual.status == status)
         };
         until(&format!("{condition}={status}"), get, predicate).await
     }
@@ -274,9 +381,14 @@ impl Scenario {
     /// Waits until a queue's status has this open count.
     pub async fn until_open(&self, queue: &str, count: usize) {
         let open = async || {
-            json!(self.dlqs().get(queue).await.expect("the queue"))["status"]["backlog"]["notReplayed"].clone()
+            json!(self.dlqs().get(queue).await.expect("the queue"))["status"]["backlog"]
+                ["notReplayed"]
+                .clone()
         };
-        until(&format!("{count} open messages"), open, |open| *open == count).await;
+        until(&format!("{count} open messages"), open, |open| {
+            *open == count
+        })
+        .await;
     }
 
     /// Waits until the DLQReplay's status satisfies `predicate`.
@@ -286,7 +398,8 @@ impl Scenario {
         description: &str,
         predicate: impl Fn(&DLQReplayStatus) -> bool,
     ) -> DLQReplay {
-        self.until_replay_within(WAIT_TIMEOUT, name, description, predicate).await
+        self.until_replay_within(WAIT_TIMEOUT, name, description, predicate)
+            .await
     }
 
     /// Waits up to `timeout` until the DLQReplay's status satisfies `predicate`.
@@ -298,14 +411,26 @@ impl Scenario {
         predicate: impl Fn(&DLQReplayStatus) -> bool,
     ) -> DLQReplay {
         let get = || self.replay(name);
-        until_within(timeout, description, get, |replay| replay.status.as_ref().is_some_and(&predicate)).await
+        until_within(timeout, description, get, |replay| {
+            replay.status.as_ref().is_some_and(&predicate)
+        })
+        .await
     }
 
-    /// Starts a replay and kills the operator after it has written the first batch but before it commits.
+    /// Starts a replay and kills the operator after it has written the first batch but before it
+    /// commits.
     pub async fn crash_before_first_commit(&self, name: &str, mut spec: Value) {
         let contains = vec![self.ledger(), "\"kind\":\"outcome\"".into()];
-        let held = self.kafka.proxy.hold(Gate { api: PRODUCE, contains, nth: 1, side: Side::Request });
-        merge(&mut spec, json!({"action": "Replay", "messagesPerSecond": 1000}));
+        let held = self.kafka.proxy.hold(Gate {
+            api: PRODUCE,
+            contains,
+            nth: 1,
+            side: Side::Request,
+        });
+        merge(
+            &mut spec,
+            json!({"action": "Replay", "messagesPerSecond": 1000}),
+        );
         self.create_replay(name, spec).await;
         held.reached().await;
         self.operator.kill();
@@ -314,19 +439,35 @@ impl Scenario {
 
     /// Waits until the replay has sent at least `count` messages.
     pub async fn until_sent(&self, name: &str, count: i64) -> DLQReplay {
-        let sent = |status: &DLQReplayStatus| status.progress.as_ref().is_some_and(|progress| progress.sent >= count);
-        self.until_replay(name, &format!("{count} sent"), sent).await
+        let sent = |status: &DLQReplayStatus| {
+            status
+                .progress
+                .as_ref()
+                .is_some_and(|progress| progress.sent >= count)
+        };
+        self.until_replay(name, &format!("{count} sent"), sent)
+            .await
     }
 
     /// Waits for the replay's preview and returns it.
     pub async fn until_previewed(&self, name: &str) -> redrive::api::Preview {
-        let replay = self.until_replay(name, "a preview", |status| status.preview.is_some()).await;
-        replay.status.and_then(|status| status.preview).expect("a preview")
+        let replay = self
+            .until_replay(name, "a preview", |status| status.preview.is_some())
+            .await;
+        replay
+            .status
+            .and_then(|status| status.preview)
+            .expect("a preview")
     }
 
-    /// Waits until the replay has finished, and returns the reason of its `Succeeded` condition and its status.
+    /// Waits until the replay has finished, and returns the reason of its `Succeeded` condition and
+    /// its status.
     pub async fn until_finished(&self, name: &str) -> (String, redrive::api::DLQReplayStatus) {
-        let replay = self.until_replay(name, "the replay to finish", |status| status.completion_time.is_some()).await;
+        let replay = self
+            .until_replay(name, "the replay to finish", |status| {
+                status.completion_time.is_some()
+            })
+            .await;
         let status = replay.status.expect("a status");
         (reason(&status), status)
     }
@@ -335,21 +476,30 @@ impl Scenario {
 /// Returns the reason of the `Succeeded` condition.
 pub fn reason(status: &redrive::api::DLQReplayStatus) -> String {
     let succeeded = redrive::api::conditions::find(&status.conditions, "Succeeded");
-    succeeded.map(|condition| condition.reason.clone()).unwrap_or_default()
+    succeeded
+        .map(|condition| condition.reason.clone())
+        .unwrap_or_default()
 }
 
 /// Returns the message of the `Succeeded` condition.
 pub fn message(status: &redrive::api::DLQReplayStatus) -> String {
     let succeeded = redrive::api::conditions::find(&status.conditions, "Succeeded");
-    succeeded.map(|condition| condition.message.clone()).unwrap_or_default()
+    succeeded
+        .map(|condition| condition.message.clone())
+        .unwrap_or_default()
 }
 
-/// Expands offset ranges into the sorted values that their `redrive.dead_letter` headers would have.
+/// Expands offset ranges into the sorted values that their `redrive.dead_letter` headers would
+/// have.
 pub fn dead_letter_headers(topic: &str, lists: &[&[PartitionRanges]]) -> Vec<String> {
     let mut ids = Vec::new();
     for ranges in lists.iter().copied().flatten() {
         let offsets = OffsetSet::parse(&ranges.ranges).expect("valid offset ranges");
-        ids.extend(offsets.iter().map(|offset| format!("{topic}-{}@{offset}", ranges.partition)));
+        ids.extend(
+            offsets
+                .iter()
+                .map(|offset| format!("{topic}-{}@{offset}", ranges.partition)),
+        );
     }
     ids.sort();
     ids

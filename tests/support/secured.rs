@@ -26,7 +26,8 @@ pub struct SecuredKafka {
     pub kafka: &'static Kafka,
     /// The PEM certificate of the CA that signed the broker, server and client certificates.
     pub ca: String,
-    /// The PEM certificate of a second CA, which the broker only uses after its credentials are rotated.
+    /// The PEM certificate of a second CA, which the broker only uses after its credentials are
+    /// rotated.
     pub other_ca: String,
     /// A broker certificate and key signed by the second CA.
     other_broker: (String, String),
@@ -42,22 +43,30 @@ fn new_ca(name: &str) -> Ca {
     let mut params = CertificateParams::new(Vec::new()).expect("parameters");
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.distinguished_name.push(DnType::CommonName, name);
-    CertifiedIssuer::self_signed(params, KeyPair::generate().expect("a key")).expect("a certificate")
+    CertifiedIssuer::self_signed(params, KeyPair::generate().expect("a key"))
+        .expect("a certificate")
 }
 
 /// Returns a certificate and key that are valid for localhost, with `name` as the common name.
 fn issue_certificate(ca: &Ca, name: &str) -> (String, String) {
-    let mut params = CertificateParams::new(vec!["127.0.0.1".into(), "localhost".into()]).expect("parameters");
+    let mut params =
+        CertificateParams::new(vec!["127.0.0.1".into(), "localhost".into()]).expect("parameters");
     params.distinguished_name.push(DnType::CommonName, name);
     let key = KeyPair::generate().expect("a key");
-    (params.signed_by(&key, ca).expect("a certificate").pem(), key.serialize_pem())
+    (
+        params.signed_by(&key, ca).expect("a certificate").pem(),
+        key.serialize_pem(),
+    )
 }
 
 impl SecuredKafka {
     /// Returns the broker that tests share if they change neither its settings nor its credentials.
     pub async fn shared() -> Self {
         static SHARED: OnceCell<SecuredKafka> = OnceCell::const_new();
-        SHARED.get_or_init(|| Self::start_with("", Kafka::start_static)).await.clone()
+        SHARED
+            .get_or_init(|| Self::start_with("", Kafka::start_static))
+            .await
+            .clone()
     }
 
     /// Starts a broker for one test.
@@ -65,11 +74,20 @@ impl SecuredKafka {
         Self::start_with(extra_properties, Kafka::dedicated).await
     }
 
-    async fn start_with(extra_properties: &str, start: impl AsyncFnOnce(KafkaOptions) -> &'static Kafka) -> Self {
+    async fn start_with(
+        extra_properties: &str,
+        start: impl AsyncFnOnce(KafkaOptions) -> &'static Kafka,
+    ) -> Self {
         let ca = new_ca("the brokers' CA");
         let other = new_ca("another CA");
-        let properties = properties(&ca.pem(), &issue_certificate(&ca, "broker")) + extra_properties;
-        let kafka = start(KafkaOptions { listeners: &LISTENERS, properties, ..KafkaOptions::default() }).await;
+        let properties =
+            properties(&ca.pem(), &issue_certificate(&ca, "broker")) + extra_properties;
+        let kafka = start(KafkaOptions {
+            listeners: &LISTENERS,
+            properties,
+            ..KafkaOptions::default()
+        })
+        .await;
         let secured = Self {
             kafka,
             ca: ca.pem(),
@@ -91,7 +109,8 @@ impl SecuredKafka {
     pub async fn rotate_credentials(&self, password: &str) {
         // Established connections would survive the rotation, so kill the broker to close them.
         self.kafka.kill(0);
-        self.kafka.append_properties(0, &keystore(&self.other_broker));
+        self.kafka
+            .append_properties(0, &keystore(&self.other_broker));
         self.kafka.restart(0).await;
         self.set_password(password).await;
     }
@@ -107,26 +126,55 @@ pub fn escape_pem(pem: &str) -> String {
 }
 
 fn keystore((certificate, key): &(String, String)) -> String {
-    format!("ssl.keystore.certificate.chain={}\nssl.keystore.key={}\n", escape_pem(certificate), escape_pem(key))
+    format!(
+        "ssl.keystore.certificate.chain={}\nssl.keystore.key={}\n",
+        escape_pem(certificate),
+        escape_pem(key)
+    )
 }
 
 fn properties(ca: &str, broker: &(String, String)) -> String {
-    let plain = format!("org.apache.kafka.common.security.plain.PlainLoginModule required user_{USER}=\"{PASSWORD}\";");
-    let token = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=\"broker\";";
+    let plain = format!(
+        "org.apache.kafka.common.security.plain.PlainLoginModule required \
+         user_{USER}=\"{PASSWORD}\";"
+    );
+    let token = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required \
+                 unsecuredLoginStringClaim_sub=\"broker\";";
     let scram = "org.apache.kafka.common.security.scram.ScramLoginModule required;";
     [
         ("ssl.keystore.type", "PEM".into()),
         ("ssl.truststore.type", "PEM".into()),
         ("ssl.truststore.certificates", escape_pem(ca)),
         ("listener.name.mutual.ssl.client.auth", "required".into()),
-        ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER".into()),
-        ("listener.name.plain.sasl.enabled.mechanisms", "PLAIN".into()),
+        (
+            "sasl.enabled.mechanisms",
+            "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER".into(),
+        ),
+        (
+            "listener.name.plain.sasl.enabled.mechanisms",
+            "PLAIN".into(),
+        ),
         ("listener.name.plain.plain.sasl.jaas.config", plain),
-        ("listener.name.scram.sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512".into()),
-        ("listener.name.scram.scram-sha-256.sasl.jaas.config", scram.into()),
-        ("listener.name.scram.scram-sha-512.sasl.jaas.config", scram.into()),
-        ("listener.name.token.sasl.enabled.mechanisms", "OAUTHBEARER".into()),
-        ("listener.name.token.oauthbearer.sasl.jaas.config", token.into()),
+        (
+            "listener.name.scram.sasl.enabled.mechanisms",
+            "SCRAM-SHA-256,SCRAM-SHA-512".into(),
+        ),
+        (
+            "listener.name.scram.scram-sha-256.sasl.jaas.config",
+            scram.into(),
+        ),
+        (
+            "listener.name.scram.scram-sha-512.sasl.jaas.config",
+            scram.into(),
+        ),
+        (
+            "listener.name.token.sasl.enabled.mechanisms",
+            "OAUTHBEARER".into(),
+        ),
+        (
+            "listener.name.token.oauthbearer.sasl.jaas.config",
+            token.into(),
+        ),
         (
             "listener.name.token.oauthbearer.sasl.login.callback.handler.class",
             format!("{UNSECURED_PACKAGE}.OAuthBearerUnsecuredLoginCallbackHandler"),
@@ -135,7 +183,10 @@ fn properties(ca: &str, broker: &(String, String)) -> String {
             "listener.name.token.oauthbearer.sasl.server.callback.handler.class",
             "dev.redrive.test.TokenValidator".into(),
         ),
-        ("listener.name.token.oauthbearer.connections.max.reauth.ms", MAX_REAUTH_MS.into()),
+        (
+            "listener.name.token.oauthbearer.connections.max.reauth.ms",
+            MAX_REAUTH_MS.into(),
+        ),
     ]
     .map(|(name, value): (&str, String)| format!("{name}={value}\n"))
     .concat()

@@ -1,9 +1,12 @@
-//! Stand-ins for Strimzi: the relevant parts of its CRDs, a `Kafka` object and a fake Topic Operator.
+//! Stand-ins for Strimzi: the relevant parts of its CRDs, a `Kafka` object and a fake Topic
+//! Operator.
 
 use super::Cluster;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
-use redrive::kafka::admin::{Admin, AdminError, ConfigChange, ConfigNames, ConfigSource, NewTopic, Topic, TopicLookup};
+use redrive::kafka::admin::{
+    Admin, AdminError, ConfigChange, ConfigNames, ConfigSource, NewTopic, Topic, TopicLookup,
+};
 use redrive::kafka::settings::Settings;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -21,13 +24,30 @@ async fn install_crd(cluster: &Cluster, kind: &str, plural: &str, versions: Valu
         "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": name},
         "spec": {"group": "kafka.strimzi.io", "scope": "Namespaced", "names": names, "versions": versions},
     });
-    cluster.kubectl_with_stdin(&APPLY, &crd.to_string()).await.expect("the CRD is applied");
-    let established = ["wait", "--for=condition=Established", &format!("crd/{name}"), "--timeout=30s"];
-    cluster.kubectl(&established).await.expect("the CRD is established");
+    cluster
+        .kubectl_with_stdin(&APPLY, &crd.to_string())
+        .await
+        .expect("the CRD is applied");
+    let established = [
+        "wait",
+        "--for=condition=Established",
+        &format!("crd/{name}"),
+        "--timeout=30s",
+    ];
+    cluster
+        .kubectl(&established)
+        .await
+        .expect("the CRD is established");
 }
 
 /// Installs the Kafka CRD and applies a `Kafka` named `our` with one internal listener.
-pub async fn install_kafka(cluster: &Cluster, namespace: &str, listener: &str, tls: bool, address: &str) {
+pub async fn install_kafka(
+    cluster: &Cluster,
+    namespace: &str,
+    listener: &str,
+    tls: bool,
+    address: &str,
+) {
     let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
     let versions = json!([{"name": "v1beta2", "served": true, "storage": true, "schema": schema}]);
     install_crd(cluster, "Kafka", "kafkas", versions).await;
@@ -37,7 +57,10 @@ pub async fn install_kafka(cluster: &Cluster, namespace: &str, listener: &str, t
         "spec": {"kafka": {"listeners": [{"name": listener, "port": 9093, "type": "internal", "tls": tls}]}},
         "status": {"listeners": [{"name": listener, "bootstrapServers": address}]},
     });
-    cluster.kubectl_with_stdin(&APPLY, &kafka.to_string()).await.expect("the Kafka is applied");
+    cluster
+        .kubectl_with_stdin(&APPLY, &kafka.to_string())
+        .await
+        .expect("the Kafka is applied");
 }
 
 /// Installs the KafkaTopic CRD with its published schema, in both versions.
@@ -62,7 +85,13 @@ pub async fn install_kafka_topic_crd(cluster: &Cluster) {
         let status = json!({"status": {}});
         json!({"name": name, "served": true, "storage": storage, "schema": schema, "subresources": status})
     };
-    install_crd(cluster, "KafkaTopic", "kafkatopics", json!([version("v1", true), version("v1beta2", false)])).await;
+    install_crd(
+        cluster,
+        "KafkaTopic",
+        "kafkatopics",
+        json!([version("v1", true), version("v1beta2", false)]),
+    )
+    .await;
 }
 
 /// Installs the KafkaUser CRD with the parts of its published schema that concern ACLs.
@@ -109,7 +138,11 @@ pub async fn install_kafka_user_crd(cluster: &Cluster) {
 }
 
 pub fn topics(client: &Client, namespace: &str) -> Api<DynamicObject> {
-    let resource = ApiResource::from_gvk(&GroupVersionKind::gvk("kafka.strimzi.io", "v1", "KafkaTopic"));
+    let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(
+        "kafka.strimzi.io",
+        "v1",
+        "KafkaTopic",
+    ));
     Api::namespaced_with(client.clone(), namespace, &resource)
 }
 
@@ -117,7 +150,8 @@ const FINALIZER: &str = "strimzi.io/topic-operator";
 /// The real Topic Operator resyncs every 120 seconds.
 const RESYNC_INTERVAL: Duration = Duration::from_millis(300);
 
-/// Creates, alters and deletes topics to match KafkaTopics, reverts config changes by other clients, and reports a status.
+/// Creates, alters and deletes topics to match KafkaTopics, reverts config changes by other
+/// clients, and reports a status.
 pub struct TopicOperator {
     task: JoinHandle<()>,
     reverts: Arc<AtomicUsize>,
@@ -132,8 +166,11 @@ struct Reconciler {
 impl TopicOperator {
     pub fn start(client: &Client, namespace: &str, settings: &Settings) -> Self {
         let reverts = Arc::new(AtomicUsize::new(0));
-        let reconciler =
-            Reconciler { api: topics(client, namespace), admin: Admin::connect(settings), reverts: reverts.clone() };
+        let reconciler = Reconciler {
+            api: topics(client, namespace),
+            admin: Admin::connect(settings),
+            reverts: reverts.clone(),
+        };
         let task = tokio::spawn(async move {
             let mut interval = tokio::time::interval(RESYNC_INTERVAL);
             loop {
@@ -159,13 +196,25 @@ impl Drop for TopicOperator {
 impl Reconciler {
     async fn reconcile_all(&self) {
         let selector = ListParams::default().labels("strimzi.io/cluster=our");
-        for object in self.api.list(&selector).await.map(|list| list.items).unwrap_or_default() {
-            let topic = object.data["spec"]["topicName"].as_str().map_or_else(|| object.name_any(), str::to_owned);
+        for object in self
+            .api
+            .list(&selector)
+            .await
+            .map(|list| list.items)
+            .unwrap_or_default()
+        {
+            let topic = object.data["spec"]["topicName"]
+                .as_str()
+                .map_or_else(|| object.name_any(), str::to_owned);
             if object.metadata.deletion_timestamp.is_some() {
                 self.delete_topic(&object, &topic).await;
                 continue;
             }
-            if object.annotations().get("strimzi.io/managed").is_some_and(|managed| managed == "false") {
+            if object
+                .annotations()
+                .get("strimzi.io/managed")
+                .is_some_and(|managed| managed == "false")
+            {
                 continue;
             }
             if object.finalizers().is_empty() {
@@ -182,9 +231,15 @@ impl Reconciler {
     }
 
     async fn delete_topic(&self, object: &DynamicObject, topic: &str) {
-        let Ok(lookup) = self.admin.topic(topic).await else { return };
+        let Ok(lookup) = self.admin.topic(topic).await else {
+            return;
+        };
         if let Some(existing) = lookup.found()
-            && self.admin.delete_topic_by_id(existing.id).await.is_err_and(|error| !error.is_unknown())
+            && self
+                .admin
+                .delete_topic_by_id(existing.id)
+                .await
+                .is_err_and(|error| !error.is_unknown())
         {
             return;
         }
@@ -194,22 +249,45 @@ impl Reconciler {
     async fn set_finalizers(&self, object: &DynamicObject, finalizers: &[&str]) {
         let patch = Patch::Merge(json!({"metadata": {"finalizers": finalizers}}));
         // The next resync retries a failed patch.
-        let _ = self.api.patch(&object.name_any(), &PatchParams::default(), &patch).await;
+        let _ = self
+            .api
+            .patch(&object.name_any(), &PatchParams::default(), &patch)
+            .await;
     }
 
-    async fn reconcile_topic(&self, object: &DynamicObject, topic: &str) -> Result<(), (&'static str, String)> {
+    async fn reconcile_topic(
+        &self,
+        object: &DynamicObject,
+        topic: &str,
+    ) -> Result<(), (&'static str, String)> {
         let kafka_error = |error: AdminError| ("KafkaError", error.to_string());
         let spec = &object.data["spec"];
-        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let text = |value: &Value| {
+            value
+                .as_str()
+                .map_or_else(|| value.to_string(), str::to_owned)
+        };
         let config = spec["config"].as_object().cloned().unwrap_or_default();
-        let configs: BTreeMap<_, _> = config.iter().map(|(name, value)| (name.clone(), text(value))).collect();
+        let configs: BTreeMap<_, _> = config
+            .iter()
+            .map(|(name, value)| (name.clone(), text(value)))
+            .collect();
         let partitions = spec["partitions"].as_i64().map(|number| number as i32);
         match self.admin.topic(topic).await.map_err(kafka_error)? {
             TopicLookup::Found(existing) => self.alter_topic(&existing, partitions, &configs).await,
             _ => {
                 let replication_factor = spec["replicas"].as_i64().map(|number| number as i16);
-                let new = NewTopic { name: topic.into(), partitions, replication_factor, configs };
-                self.admin.create_topic(&new).await.map(drop).map_err(kafka_error)
+                let new = NewTopic {
+                    name: topic.into(),
+                    partitions,
+                    replication_factor,
+                    configs,
+                };
+                self.admin
+                    .create_topic(&new)
+                    .await
+                    .map(drop)
+                    .map_err(kafka_error)
             }
         }
     }
@@ -226,34 +304,56 @@ impl Reconciler {
             Some(desired) if desired < current => {
                 return Err(("NotSupported", "Decreasing partitions not supported".into()));
             }
-            Some(desired) if desired > current => {
-                self.admin.grow_partitions(&existing.name, desired).await.map_err(kafka_error)?
-            }
+            Some(desired) if desired > current => self
+                .admin
+                .grow_partitions(&existing.name, desired)
+                .await
+                .map_err(kafka_error)?,
             _ => {}
         }
-        let Ok(configs) = self.admin.topic_config(&existing.name, ConfigNames::All).await.map_err(kafka_error)? else {
+        let Ok(configs) = self
+            .admin
+            .topic_config(&existing.name, ConfigNames::All)
+            .await
+            .map_err(kafka_error)?
+        else {
             return Ok(());
         };
-        let overrides = configs.0.iter().filter(|(_, entry)| entry.source == ConfigSource::Topic);
-        let deletions =
-            overrides.filter(|(name, _)| !desired.contains_key(*name)).map(|(name, _)| ConfigChange::delete(name));
-        let differs = |(name, value): &(&String, &String)| configs.value(name) != Some(value.as_str());
-        let updates = desired.iter().filter(differs).map(|(name, value)| ConfigChange::set(name, value));
+        let overrides = configs
+            .0
+            .iter()
+            .filter(|(_, entry)| entry.source == ConfigSource::Topic);
+        let deletions = overrides
+            .filter(|(name, _)| !desired.contains_key(*name))
+            .map(|(name, _)| ConfigChange::delete(name));
+        let differs =
+            |(name, value): &(&String, &String)| configs.value(name) != Some(value.as_str());
+        let updates = desired
+            .iter()
+            .filter(differs)
+            .map(|(name, value)| ConfigChange::set(name, value));
         let changes: Vec<_> = deletions.chain(updates).collect();
         if changes.is_empty() {
             return Ok(());
         }
         self.reverts.fetch_add(1, Ordering::Relaxed);
-        self.admin.alter_topic_config(&existing.name, &changes).await.map_err(kafka_error)
+        self.admin
+            .alter_topic_config(&existing.name, &changes)
+            .await
+            .map_err(kafka_error)
     }
 
     async fn write_status(&self, object: &DynamicObject, ready: Value) {
-        let status = json!({"observedGeneration": object.metadata.generation, "conditions": [ready]});
+        let status =
+            json!({"observedGeneration": object.metadata.generation, "conditions": [ready]});
         if object.data["status"] == status {
             return;
         }
         let patch = Patch::Merge(json!({"status": status}));
         // The next resync retries a failed patch.
-        let _ = self.api.patch_status(&object.name_any(), &PatchParams::default(), &patch).await;
+        let _ = self
+            .api
+            .patch_status(&object.name_any(), &PatchParams::default(), &patch)
+            .await;
     }
 }

@@ -1,4 +1,5 @@
-//! A mock OAuth server. It serves the client credentials grant over TLS and issues unsigned tokens that the brokers accept.
+//! A mock OAuth server. It serves the client credentials grant over TLS and issues unsigned tokens
+//! that the brokers accept.
 
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, header};
@@ -38,15 +39,25 @@ impl TokenServer {
     /// Starts the server, which runs until the test's runtime shuts down.
     pub async fn start((certificate, key): &(String, String)) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let tokens = Self { port: listener.local_addr().expect("its address").port(), requests: Arc::default() };
-        let app = axum::Router::new().fallback(issue_token).with_state(tokens.clone());
+        let tokens = Self {
+            port: listener.local_addr().expect("its address").port(),
+            requests: Arc::default(),
+        };
+        let app = axum::Router::new()
+            .fallback(issue_token)
+            .with_state(tokens.clone());
         let tls_listener = TlsListener::new(listener, certificate, key, None);
-        tokio::spawn(async move { axum::serve(tls_listener, app).await.expect("the token server runs") });
+        tokio::spawn(async move {
+            axum::serve(tls_listener, app)
+                .await
+                .expect("the token server runs")
+        });
         tokens
     }
 
-    /// Returns an endpoint's URL. `/token` issues valid tokens, `/old` issues expired ones, and `/literal` issues valid ones
-    /// but does not form-decode the credentials. `/assertion` trusts the ServiceAccount `trusted`. Any other path returns an HTML page.
+    /// Returns an endpoint's URL. `/token` issues valid tokens, `/old` issues expired ones, and
+    /// `/literal` issues valid ones but does not form-decode the credentials. `/assertion` trusts
+    /// the ServiceAccount `trusted`. Any other path returns an HTML page.
     pub fn url(&self, path: &str) -> String {
         format!("https://127.0.0.1:{}{path}", self.port)
     }
@@ -59,13 +70,23 @@ impl TokenServer {
 
 async fn issue_token(State(tokens): State<TokenServer>, request: Request) -> Response {
     let path = request.uri().path().to_owned();
-    let credentials =
-        format!("{CLIENT_ID}:{}", if path == "/literal" { CLIENT_SECRET } else { "s3cret%3A+with%2Bspace" });
+    let credentials = format!(
+        "{CLIENT_ID}:{}",
+        if path == "/literal" {
+            CLIENT_SECRET
+        } else {
+            "s3cret%3A+with%2Bspace"
+        }
+    );
     let basic = format!("Basic {}", BASE64_STANDARD.encode(credentials));
     let has_authorization = request.headers().contains_key(header::AUTHORIZATION);
-    let mut is_authenticated =
-        request.headers().get(header::AUTHORIZATION).is_some_and(|actual| actual.as_bytes() == basic.as_bytes());
-    let form = axum::body::to_bytes(request.into_body(), 1 << 16).await.expect("a form");
+    let mut is_authenticated = request
+        .headers()
+        .get(header::AUTHORIZATION)
+        .is_some_and(|actual| actual.as_bytes() == basic.as_bytes());
+    let form = axum::body::to_bytes(request.into_body(), 1 << 16)
+        .await
+        .expect("a form");
     let form = String::from_utf8(form.to_vec()).expect("text");
     if path == "/assertion" {
         is_authenticated = !has_authorization && is_trusted_assertion(&form).await;
@@ -76,9 +97,20 @@ async fn issue_token(State(tokens): State<TokenServer>, request: Request) -> Res
         let body = json!({"error": "invalid_client", "error_description": "unknown client"});
         return (StatusCode::UNAUTHORIZED, body.to_string()).into_response();
     }
-    tokens.requests.lock().expect("no panic while locked").push(form);
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
-    let expires = if path == "/old" { now - 1000 } else { now + LIFETIME_SECONDS };
+    tokens
+        .requests
+        .lock()
+        .expect("no panic while locked")
+        .push(form);
+    let now = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .expect("after 1970")
+        .as_secs();
+    let expires = if path == "/old" {
+        now - 1000
+    } else {
+        now + LIFETIME_SECONDS
+    };
     let claims = json!({"sub": CLIENT_ID, "iat": now - 2000, "exp": expires, "scope": "kafka"});
     let body = json!({"access_token": unsigned_jwt(&claims), "token_type": "Bearer", "expires_in": LIFETIME_SECONDS});
     body.to_string().into_response()
@@ -86,13 +118,27 @@ async fn issue_token(State(tokens): State<TokenServer>, request: Request) -> Res
 
 /// Asks the real API server whose token it is.
 async fn is_trusted_assertion(form: &str) -> bool {
-    let assertion = form.split('&').find_map(|field| field.strip_prefix("client_assertion="));
+    let assertion = form
+        .split('&')
+        .find_map(|field| field.strip_prefix("client_assertion="));
     let spec = json!({"token": assertion, "audiences": [AUDIENCE]});
-    let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": spec});
-    let arguments = ["create", "-f", "-", "--validate=false", "-o", "jsonpath={.status.user.username}"];
-    let user = super::Cluster::shared().await.kubectl_with_stdin(&arguments, &review.to_string()).await;
-    form.contains("client_assertion_type=urn%3Aietf%3Aparams%3Aoauth%3Aclient-assertion-type%3Ajwt-bearer")
-        && user.is_ok_and(|user| user.ends_with(":trusted"))
+    let review =
+        json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": spec});
+    let arguments = [
+        "create",
+        "-f",
+        "-",
+        "--validate=false",
+        "-o",
+        "jsonpath={.status.user.username}",
+    ];
+    let user = super::Cluster::shared()
+        .await
+        .kubectl_with_stdin(&arguments, &review.to_string())
+        .await;
+    form.contains(
+        "client_assertion_type=urn%3Aietf%3Aparams%3Aoauth%3Aclient-assertion-type%3Ajwt-bearer",
+    ) && user.is_ok_and(|user| user.ends_with(":trusted"))
 }
 
 /// Encodes an unsigned JSON Web Token.
@@ -107,8 +153,16 @@ pub struct TlsListener {
 }
 
 impl TlsListener {
-    pub fn new(listener: TcpListener, certificate: &str, key: &str, client_ca: Option<&str>) -> Self {
-        Self { listener, acceptor: acceptor(certificate, key, client_ca) }
+    pub fn new(
+        listener: TcpListener,
+        certificate: &str,
+        key: &str,
+        client_ca: Option<&str>,
+    ) -> Self {
+        Self {
+            listener,
+            acceptor: acceptor(certificate, key, client_ca),
+        }
     }
 }
 
@@ -135,11 +189,16 @@ impl Listener for TlsListener {
 fn acceptor(certificate: &str, key: &str, client_ca: Option<&str>) -> TlsAcceptor {
     let verifier = client_ca.map_or_else(WebPkiClientVerifier::no_client_auth, |ca| {
         let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from_pem_slice(ca.as_bytes()).expect("a certificate")).expect("a CA");
+        roots
+            .add(CertificateDer::from_pem_slice(ca.as_bytes()).expect("a certificate"))
+            .expect("a CA");
         let provider = Arc::new(aws_lc_rs::default_provider());
-        WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build().expect("a verifier")
+        WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider)
+            .build()
+            .expect("a verifier")
     });
-    let chain = CertificateDer::pem_slice_iter(certificate.as_bytes()).collect::<Result<Vec<_>, _>>();
+    let chain =
+        CertificateDer::pem_slice_iter(certificate.as_bytes()).collect::<Result<Vec<_>, _>>();
     let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).expect("a key");
     let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()

@@ -8,7 +8,8 @@ pub const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Calls `poll` until its result satisfies `predicate`, and returns that result. Panics with `description` on timeout.
+/// Calls `poll` until its result satisfies `predicate`, and returns that result. Panics with
+/// `description` on timeout.
 pub async fn until<T: Debug, F: Future<Output = T>>(
     description: &str,
     poll: impl Fn() -> F,
@@ -34,7 +35,8 @@ pub async fn until_within<T: Debug, F: Future<Output = T>>(
             start.elapsed() < timeout,
             "timed out after {timeout:?} waiting for {description}; last value: {value:#?}"
         );
-        // Back off as the wait grows, because polling is a large part of the load during a test run.
+        // Back off as the wait grows, because polling is a large part of the load during a test
+        // run.
         tokio::time::sleep((start.elapsed() / 8).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL)).await;
     }
 }

@@ -1,7 +1,8 @@
 //! A second person's approval of a replay, and the names that it relies on.
 //!
-//! Kubernetes 1.30 cannot record a user's name, but a validating policy can check one that the client states. The annotations here
-//! can be trusted only while that policy is in effect, which [`policy_probe`] tests.
+//! Kubernetes 1.30 cannot record a user's name, but a validating policy can check one that the
+//! client states. The annotations here can be trusted only while that policy is in effect, which
+//! [`policy_probe`] tests.
 
 use crate::{Action, DLQReplay, DLQReplaySpec, DlqRef};
 use kube::ResourceExt;
@@ -9,8 +10,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Annotation on a DLQReplay. If it is `true` from the start, the API server checks [`REPLAY_REQUESTED_BY`](crate::REPLAY_REQUESTED_BY)
-/// and [`EDITED_BY`](crate::EDITED_BY).
+/// Annotation on a DLQReplay. If it is `true` from the start, the API server checks
+/// [`REPLAY_REQUESTED_BY`](crate::REPLAY_REQUESTED_BY) and [`EDITED_BY`](crate::EDITED_BY).
 pub const VERIFY_NAMES: &str = "redrive.dev/verify-names";
 /// Annotation on a DLQReplay: the user who approves it.
 pub const APPROVED_BY: &str = "redrive.dev/approved-by";
@@ -25,12 +26,15 @@ pub const MAX_DECLINE_REASON_CHARS: usize = 512;
 pub const QUERIED_BY: &str = "redrive.dev/queried-by";
 
 /// Why names cannot be trusted, and the remedy.
-pub const POLICIES_MISSING: &str = "the admission policies that verify users are missing or too old. Upgrade the chart with policies.enabled, or apply manifests/";
+pub const POLICIES_MISSING: &str = "the admission policies that verify users are missing or too \
+                                    old. Upgrade the chart with policies.enabled, or apply \
+                                    manifests/";
 
 /// Which replays wait for a second person.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Approval {
-    /// Edits covers replays with an edit. Always covers every replay, dismissal and reopening that a user starts.
+    /// Edits covers replays with an edit. Always covers every replay, dismissal and reopening that
+    /// a user starts.
     pub required: ApprovalScope,
 }
 
@@ -53,7 +57,8 @@ impl Approval {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct ApprovalStatus {
-    /// Identifies this object's UID, action, token and overrides. An approver copies it to the annotation redrive.dev/approval-id.
+    /// Identifies this object's UID, action, token and overrides. An approver copies it to the
+    /// annotation redrive.dev/approval-id.
     #[schemars(length(max = 64))]
     pub id: String,
     /// The user whose approval the operator has accepted.
@@ -92,11 +97,16 @@ pub fn policy_probe(queue: &DlqRef) -> DLQReplay {
     let mut probe = DLQReplay::new("", DLQReplaySpec::preview_of(queue.clone()));
     probe.metadata.name = None;
     probe.metadata.generate_name = Some("policy-check-".into());
-    probe.annotations_mut().insert(APPROVED_BY.into(), "(policy check)".into());
+    probe
+        .annotations_mut()
+        .insert(APPROVED_BY.into(), "(policy check)".into());
     probe
 }
 
 /// Whether the API server's response to a [`policy_probe`] shows that the policy is in effect.
 pub fn is_probe_denial(error: &kube::core::Status) -> bool {
-    error.code == 403 && error.message.contains(&format!("{APPROVED_BY} must name the requesting user"))
+    error.code == 403
+        && error
+            .message
+            .contains(&format!("{APPROVED_BY} must name the requesting user"))
 }

@@ -1,4 +1,5 @@
-//! Conditions that follow the Kubernetes API conventions: one per type, with a transition time that changes only with the status.
+//! Conditions that follow the Kubernetes API conventions: one per type, with a transition time that
+//! changes only with the status.
 
 use super::{Condition, Time, clip};
 use std::fmt;
@@ -25,7 +26,8 @@ pub const SUSPENDED: &str = "Suspended";
 pub const RECONCILING: &str = "Reconciling";
 pub const STALLED: &str = "Stalled";
 
-/// Maximum characters in a condition message. A status holds ten conditions and must stay below 64 KiB.
+/// Maximum characters in a condition message. A status holds ten conditions and must stay below 64
+/// KiB.
 pub const MAX_MESSAGE_CHARS: usize = 2048;
 
 #[deprecated(note = "renamed to `MAX_MESSAGE_CHARS`")]
@@ -51,8 +53,8 @@ impl From<bool> for ConditionStatus {
     }
 }
 
-/// Sets the condition of the given type in place. `lastTransitionTime` becomes `now` only if the status changes or the
-/// condition is new. A long message is truncated.
+/// Sets the condition of the given type in place. `lastTransitionTime` becomes `now` only if the
+/// status changes or the condition is new. A long message is truncated.
 pub fn set(
     conditions: &mut Vec<Condition>,
     type_: &str,
@@ -62,10 +64,16 @@ pub fn set(
     generation: Option<i64>,
     now: &Time,
 ) {
-    let existing = conditions.iter_mut().find(|condition| condition.type_ == type_);
-    let unchanged = existing.as_ref().filter(|condition| condition.status == status.as_str());
+    let existing = conditions
+        .iter_mut()
+        .find(|condition| condition.type_ == type_);
+    let unchanged = existing
+        .as_ref()
+        .filter(|condition| condition.status == status.as_str());
     let condition = Condition {
-        last_transition_time: unchanged.map_or(now, |condition| &condition.last_transition_time).clone(),
+        last_transition_time: unchanged
+            .map_or(now, |condition| &condition.last_transition_time)
+            .clone(),
         message: clip(message, MAX_MESSAGE_CHARS),
         observed_generation: generation,
         reason: reason.to_string(),
@@ -113,10 +121,27 @@ mod tests {
             (5, Unknown, "KafkaUnreachable", 5),
         ];
         for (second, status, reason, expected) in rows {
-            set(&mut conditions, READY, status, reason, "", Some(second), &at(second));
-            let [condition] = conditions.as_slice() else { panic!("one condition per type: {conditions:?}") };
-            assert_eq!(condition.last_transition_time, at(expected), "after {reason}");
-            assert_eq!((condition.status.as_str(), condition.reason.as_str()), (status.as_str(), reason));
+            set(
+                &mut conditions,
+                READY,
+                status,
+                reason,
+                "",
+                Some(second),
+                &at(second),
+            );
+            let [condition] = conditions.as_slice() else {
+                panic!("one condition per type: {conditions:?}")
+            };
+            assert_eq!(
+                condition.last_transition_time,
+                at(expected),
+                "after {reason}"
+            );
+            assert_eq!(
+                (condition.status.as_str(), condition.reason.as_str()),
+                (status.as_str(), reason)
+            );
             assert_eq!(condition.observed_generation, Some(second));
         }
     }
@@ -127,7 +152,13 @@ mod tests {
         for type_ in [READY, STALLED, READY] {
             set(&mut conditions, type_, True, "Exists", "", None, &at(1));
         }
-        assert_eq!(conditions.iter().map(|c| c.type_.as_str()).collect::<Vec<_>>(), [READY, STALLED]);
+        assert_eq!(
+            conditions
+                .iter()
+                .map(|c| c.type_.as_str())
+                .collect::<Vec<_>>(),
+            [READY, STALLED]
+        );
         assert!(is_true(&conditions, STALLED) && !is_true(&conditions, SUSPENDED));
         remove(&mut conditions, STALLED);
         assert_eq!(find(&conditions, STALLED), None);
@@ -136,7 +167,15 @@ mod tests {
     #[test]
     fn long_message_is_truncated() {
         let mut conditions = Vec::new();
-        set(&mut conditions, READY, True, "Exists", &"x".repeat(100_000), None, &at(1));
+        set(
+            &mut conditions,
+            READY,
+            True,
+            "Exists",
+            &"x".repeat(100_000),
+            None,
+            &at(1),
+        );
         assert_eq!(conditions[0].message.chars().count(), MAX_MESSAGE_CHARS);
     }
 }

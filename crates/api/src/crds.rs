@@ -15,7 +15,8 @@ pub enum PrintCrdError {
     WriteYaml(#[from] serde_saphyr::ser::Error),
 }
 
-/// Deleting a CustomResourceDefinition deletes all its objects, so these annotations stop Argo CD, Helm and Flux from pruning it.
+/// Deleting a CustomResourceDefinition deletes all its objects, so these annotations stop Argo CD,
+/// Helm and Flux from pruning it.
 const NO_PRUNE_ANNOTATIONS: [(&str, &str); 3] = [
     ("argocd.argoproj.io/sync-options", "Prune=false"),
     ("helm.sh/resource-policy", "keep"),
@@ -24,20 +25,32 @@ const NO_PRUNE_ANNOTATIONS: [(&str, &str); 3] = [
 
 /// All CustomResourceDefinitions.
 pub fn crds() -> Vec<CustomResourceDefinition> {
-    let all = [ShareGroupDLQ::crd(), DLQReplay::crd(), DLQQuery::crd(), consumer_group_dlq::crd::definition()];
+    let all = [
+        ShareGroupDLQ::crd(),
+        DLQReplay::crd(),
+        DLQQuery::crd(),
+        consumer_group_dlq::crd::definition(),
+    ];
     all.map(forbid_null).map(prevent_pruning).into()
 }
 
 fn prevent_pruning(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
-    crd.metadata.annotations =
-        Some(NO_PRUNE_ANNOTATIONS.map(|(name, value)| (name.to_owned(), value.to_owned())).into());
+    crd.metadata.annotations = Some(
+        NO_PRUNE_ANNOTATIONS
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .into(),
+    );
     crd
 }
 
-/// kube marks the status and optional int-or-string fields as nullable. A `null` status would prevent its default from applying.
+/// kube marks the status and optional int-or-string fields as nullable. A `null` status would
+/// prevent its default from applying.
 fn forbid_null(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
-    let schemas =
-        crd.spec.versions.iter_mut().filter_map(|version| version.schema.as_mut()?.open_api_v3_schema.as_mut());
+    let schemas = crd
+        .spec
+        .versions
+        .iter_mut()
+        .filter_map(|version| version.schema.as_mut()?.open_api_v3_schema.as_mut());
     for (name, field) in schemas.flat_map(|schema| schema.properties.iter_mut().flatten()) {
         forbid_null_int_or_string(field);
         if name == "status" {
@@ -50,19 +63,29 @@ fn forbid_null(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
 /// All CustomResourceDefinitions in one YAML stream, for `kubectl apply -f -`.
 pub fn crds_yaml() -> Result<String, PrintCrdError> {
     let files = crd_files()?;
-    Ok(files.into_iter().map(|(_, yaml)| format!("---\n{yaml}")).collect())
+    Ok(files
+        .into_iter()
+        .map(|(_, yaml)| format!("---\n{yaml}"))
+        .collect())
 }
 
 /// Returns the name and content of each file in `crds/`.
 pub fn crd_files() -> Result<Vec<(String, String)>, PrintCrdError> {
-    crds().iter().map(|crd| Ok((format!("{}.yaml", crd.spec.names.plural), yaml(crd)?))).collect()
+    crds()
+        .iter()
+        .map(|crd| Ok((format!("{}.yaml", crd.spec.names.plural), yaml(crd)?)))
+        .collect()
 }
 
 fn forbid_null_int_or_string(field: &mut JSONSchemaProps) {
     if field.x_kubernetes_int_or_string == Some(true) {
         field.nullable = None;
     }
-    field.properties.iter_mut().flatten().for_each(|(_, inner)| forbid_null_int_or_string(inner));
+    field
+        .properties
+        .iter_mut()
+        .flatten()
+        .for_each(|(_, inner)| forbid_null_int_or_string(inner));
     if let Some(JSONSchemaPropsOrArray::Schema(item)) = &mut field.items {
         forbid_null_int_or_string(item);
     }
@@ -74,11 +97,15 @@ fn yaml(crd: &CustomResourceDefinition) -> Result<String, PrintCrdError> {
     Ok(serde_saphyr::to_string(&json)?)
 }
 
-/// The CustomResourceDefinition type stores bounds as floats, which users would otherwise see as `minimum: 1.0`.
+/// The CustomResourceDefinition type stores bounds as floats, which users would otherwise see as
+/// `minimum: 1.0`.
 fn floats_to_integers(json: &mut Value) {
     match json {
         Value::Number(number) => {
-            if let Some(float) = number.as_f64().filter(|float| number.is_f64() && float.fract() == 0.0) {
+            if let Some(float) = number
+                .as_f64()
+                .filter(|float| number.is_f64() && float.fract() == 0.0)
+            {
                 *number = (float as i64).into();
             }
         }
@@ -99,19 +126,26 @@ mod tests {
     fn committed_crds_are_up_to_date() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crds");
         for (name, yaml) in crd_files().expect("all resources can be written as YAML") {
-            let committed = fs::read_to_string(folder.join(&name)).expect("crds/ has a file for each resource");
-            assert!(committed == yaml, "crds/{name} differs from crates/api; regenerate it: redrive crds --write crds");
+            let committed =
+                fs::read_to_string(folder.join(&name)).expect("crds/ has a file for each resource");
+            assert!(
+                committed == yaml,
+                "crds/{name} differs from crates/api; regenerate it: redrive crds --write crds"
+            );
         }
     }
 
-    /// Lists how a field breaks the conventions: it must have bounds, a merge strategy and a description, and not be nullable.
+    /// Lists how a field breaks the conventions: it must have bounds, a merge strategy and a
+    /// description, and not be nullable.
     fn violations(path: &str, field: &Value) -> Vec<String> {
         let required: &[&str] = match field["type"].as_str() {
             Some("integer") => &["minimum", "maximum", "format"],
             Some("array") => &["minItems", "maxItems", "x-kubernetes-list-type"],
             Some("string") if field["enum"].is_array() || field["format"] == "date-time" => &[],
             Some("string") => &["maxLength"],
-            Some("object") if field["additionalProperties"].is_object() => &["minProperties", "maxProperties"],
+            Some("object") if field["additionalProperties"].is_object() => {
+                &["minProperties", "maxProperties"]
+            }
             Some("object" | "boolean") => &[],
             None if field["x-kubernetes-int-or-string"] == true => &["maxLength"],
             other => return vec![format!("{path}: type {other:?}")],
@@ -122,17 +156,26 @@ mod tests {
             .map(|keyword| format!("{path}: no {keyword}"));
         // Server-side apply turns an emptied map of configs into null.
         let is_configs = field["x-kubernetes-preserve-unknown-fields"] == true;
-        let null = (field.get("nullable").is_some() && !is_configs).then(|| format!("{path}: nullable"));
-        let fields = [("[]", &field["items"]), ("{}", &field["additionalProperties"])];
+        let null =
+            (field.get("nullable").is_some() && !is_configs).then(|| format!("{path}: nullable"));
+        let fields = [
+            ("[]", &field["items"]),
+            ("{}", &field["additionalProperties"]),
+        ];
         let fields = fields.into_iter().filter(|(_, field)| field.is_object());
         let properties = field["properties"].as_object().into_iter().flatten();
-        let undescribed =
-            properties.clone().filter(|(_, property)| property["description"].as_str().is_none_or(str::is_empty));
+        let undescribed = properties
+            .clone()
+            .filter(|(_, property)| property["description"].as_str().is_none_or(str::is_empty));
         missing
             .chain(null)
             .chain(undescribed.map(|(name, _)| format!("{path}.{name}: no description")))
             .chain(fields.flat_map(|(name, field)| violations(&format!("{path}{name}"), field)))
-            .chain(properties.clone().flat_map(|(name, property)| violations(&format!("{path}.{name}"), property)))
+            .chain(
+                properties
+                    .clone()
+                    .flat_map(|(name, property)| violations(&format!("{path}.{name}"), property)),
+            )
             .collect()
     }
 
@@ -140,7 +183,10 @@ mod tests {
     fn every_field_follows_schema_conventions() {
         for crd in crds() {
             let schema = json!(crd)["spec"]["versions"][0]["schema"]["openAPIV3Schema"].take();
-            assert_eq!(violations(&crd.spec.names.kind, &schema), Vec::<String>::new());
+            assert_eq!(
+                violations(&crd.spec.names.kind, &schema),
+                Vec::<String>::new()
+            );
         }
     }
 }

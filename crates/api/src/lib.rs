@@ -1,7 +1,9 @@
-//! Redrive's custom resources: types, schemas with CEL rules, conditions, and the advice that a status gives. This crate does no I/O.
+//! Redrive's custom resources: types, schemas with CEL rules, conditions, and the advice that a
+//! status gives. This crate does no I/O.
 //!
-//! A [`ShareGroupDLQ`] or [`ConsumerGroupDLQ`] declares a queue. A [`DLQQuery`] reads it, and a [`DLQReplay`] previews a replay and
-//! then runs it. Each [`Problem`] of a preview has its [`Remedy`]s, and [`Advice`] says what to do once the replay has ended.
+//! A [`ShareGroupDLQ`] or [`ConsumerGroupDLQ`] declares a queue. A [`DLQQuery`] reads it, and a
+//! [`DLQReplay`] previews a replay and then runs it. Each [`Problem`] of a preview has its
+//! [`Remedy`]s, and [`Advice`] says what to do once the replay has ended.
 //!
 //! ```
 //! use redrive_api::{Advice, DLQReplay, DLQReplaySpec, Leftovers};
@@ -42,21 +44,23 @@ pub use share_group_dlq::*;
 /// Annotation on a queue: the ID of a Kafka cluster to accept in place of the recorded one.
 pub const ACCEPT_CLUSTER: &str = "redrive.dev/accept-cluster";
 
-/// Annotation on a queue: the topic ID of a ledger to accept in place of the recorded one. If the ledger no longer
-/// exists, the value is `none-after-` followed by the recorded ID.
+/// Annotation on a queue: the topic ID of a ledger to accept in place of the recorded one. If the
+/// ledger no longer exists, the value is `none-after-` followed by the recorded ID.
 pub const ACCEPT_LEDGER: &str = "redrive.dev/accept-ledger";
 
-/// Annotation on a ShareGroupDLQ. If `true`, deletion leaves the topic and group configs alone and does not wait for Kafka.
+/// Annotation on a ShareGroupDLQ. If `true`, deletion leaves the topic and group configs alone and
+/// does not wait for Kafka.
 pub const ORPHAN: &str = "redrive.dev/orphan";
 
 /// Annotation on a ConsumerGroupDLQ whose topic was empty when `create` tried to detect its format.
 pub const FORMAT_PENDING: &str = "redrive.dev/format-pending";
 
-/// Label on generated replays and queries. A replay that was waiting would otherwise run after a restore.
+/// Label on generated replays and queries. A replay that was waiting would otherwise run after a
+/// restore.
 pub const EXCLUDE_FROM_BACKUP: &str = "velero.io/exclude-from-backup";
 
-/// Added to every `kubectl patch` and `kubectl annotate` command that a status suggests. Flux treats changes by a field
-/// manager whose name starts with `kubectl` as drift and reverts them.
+/// Added to every `kubectl patch` and `kubectl annotate` command that a status suggests. Flux
+/// treats changes by a field manager whose name starts with `kubectl` as drift and reverts them.
 pub const FIELD_MANAGER_FLAG: &str = "--field-manager=redrive-cli";
 
 /// Annotation on a DLQReplay: the user who requested the replay, as recorded by the API server.
@@ -65,7 +69,8 @@ pub const REPLAY_REQUESTED_BY: &str = "redrive.dev/replay-requested-by";
 /// Annotation on a DLQReplay with an edit: the user who created it, as recorded by the API server.
 pub const EDITED_BY: &str = "redrive.dev/edited-by";
 
-/// Maximum characters of external text (a broker error, a dead letter's cause) that a status list quotes.
+/// Maximum characters of external text (a broker error, a dead letter's cause) that a status list
+/// quotes.
 pub const MAX_QUOTED_CHARS: usize = 256;
 
 /// Truncates `text` to `max` characters, ending it with an ellipsis if anything was removed.
@@ -74,7 +79,10 @@ pub fn clip(text: &str, max: usize) -> String {
     if text.chars().count() <= max {
         return text.to_owned();
     }
-    text.chars().take(max.saturating_sub(1)).chain(['…']).collect()
+    text.chars()
+        .take(max.saturating_sub(1))
+        .chain(['…'])
+        .collect()
 }
 
 #[cfg(test)]
@@ -83,8 +91,12 @@ mod tests {
 
     #[test]
     fn clip_truncates_at_character_boundary() {
-        for (text, max, expected) in [("", 3, ""), ("abc", 3, "abc"), ("abcd", 3, "ab…"), ("äöüß", 3, "äö…")]
-        {
+        for (text, max, expected) in [
+            ("", 3, ""),
+            ("abc", 3, "abc"),
+            ("abcd", 3, "ab…"),
+            ("äöüß", 3, "äö…"),
+        ] {
             assert_eq!(clip(text, max), expected, "{text} to {max}");
         }
     }

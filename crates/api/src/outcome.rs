@@ -150,7 +150,9 @@ impl FromStr for Reason {
     type Err = UnknownReason;
 
     fn from_str(text: &str) -> Result<Self, UnknownReason> {
-        let reason = Self::ALL.into_iter().find(|reason| reason.to_string() == text);
+        let reason = Self::ALL
+            .into_iter()
+            .find(|reason| reason.to_string() == text);
         reason.ok_or_else(|| UnknownReason(text.to_owned()))
     }
 }
@@ -171,7 +173,11 @@ pub fn conditions_for(reason: Reason) -> [Derived; 8] {
         Stage::Succeeded => ConditionStatus::True,
         Stage::Cancelled | Stage::Failed => ConditionStatus::False,
     };
-    let derived = |type_, status: ConditionStatus| Derived { type_, status, reason: reason.to_string() };
+    let derived = |type_, status: ConditionStatus| Derived {
+        type_,
+        status,
+        reason: reason.to_string(),
+    };
     let interrupted = match reason {
         Reason::Interrupted => "OwnerLost".to_owned(),
         other => other.to_string(),
@@ -184,23 +190,45 @@ pub fn conditions_for(reason: Reason) -> [Derived; 8] {
         derived(conditions::RECONCILING, (stage == Stage::Working).into()),
         derived(conditions::STALLED, (stage == Stage::Failed).into()),
         derived(conditions::SUSPENDED, (reason == Reason::Suspended).into()),
-        Derived { reason: interrupted, ..derived(conditions::INTERRUPTED, (reason == Reason::Interrupted).into()) },
+        Derived {
+            reason: interrupted,
+            ..derived(
+                conditions::INTERRUPTED,
+                (reason == Reason::Interrupted).into(),
+            )
+        },
     ]
 }
 
-/// Sets `Succeeded` and its derived conditions. To avoid repeating the message eight times, only `Succeeded` and the True
-/// conditions carry it.
-pub fn set(conditions: &mut Vec<Condition>, reason: Reason, message: &str, generation: Option<i64>, now: &Time) {
+/// Sets `Succeeded` and its derived conditions. To avoid repeating the message eight times, only
+/// `Succeeded` and the True conditions carry it.
+pub fn set(
+    conditions: &mut Vec<Condition>,
+    reason: Reason,
+    message: &str,
+    generation: Option<i64>,
+    now: &Time,
+) {
     for derived in conditions_for(reason) {
-        let has_message = derived.type_ == conditions::SUCCEEDED || derived.status == ConditionStatus::True;
+        let has_message =
+            derived.type_ == conditions::SUCCEEDED || derived.status == ConditionStatus::True;
         let message = if has_message { message } else { "" };
-        conditions::set(conditions, derived.type_, derived.status, derived.reason, message, generation, now);
+        conditions::set(
+            conditions,
+            derived.type_,
+            derived.status,
+            derived.reason,
+            message,
+            generation,
+            now,
+        );
     }
 }
 
 /// Returns the reason of `Succeeded`, if it is set and this version knows it.
 pub fn reason_of(conditions: &[Condition]) -> Option<Reason> {
-    conditions::find(conditions, conditions::SUCCEEDED).and_then(|condition| condition.reason.parse().ok())
+    conditions::find(conditions, conditions::SUCCEEDED)
+        .and_then(|condition| condition.reason.parse().ok())
 }
 
 /// Whether `Succeeded` has a reason that only a newer version knows.
@@ -225,7 +253,8 @@ mod tests {
     use ConditionStatus::{False, True, Unknown};
     use jiff::Timestamp;
 
-    /// The documented table: reasons, then the status of Succeeded, Complete, Failed, Finished, Reconciling and Stalled.
+    /// The documented table: reasons, then the status of Succeeded, Complete, Failed, Finished,
+    /// Reconciling and Stalled.
     const TABLE: [(&[Reason], [ConditionStatus; 6]); 5] = [
         (
             &[
@@ -242,9 +271,20 @@ mod tests {
             ],
             [Unknown, False, False, False, True, False],
         ),
-        (&[AwaitingReplay, AwaitingApproval, Suspended], [Unknown, False, False, False, False, False]),
         (
-            &[AllSettled, WithinTolerance, SentWithoutCheck, NothingSelected, Dismissed, Reopened, AlreadyReplayed],
+            &[AwaitingReplay, AwaitingApproval, Suspended],
+            [Unknown, False, False, False, False, False],
+        ),
+        (
+            &[
+                AllSettled,
+                WithinTolerance,
+                SentWithoutCheck,
+                NothingSelected,
+                Dismissed,
+                Reopened,
+                AlreadyReplayed,
+            ],
             [True, True, False, True, False, False],
         ),
         (&[Cancelled], [False, False, False, True, False, False]),
@@ -284,43 +324,82 @@ mod tests {
         for (reasons, statuses) in TABLE {
             for &reason in reasons {
                 let mut conditions = Vec::new();
-                set(&mut conditions, reason, "why", Some(7), &Time(Timestamp::UNIX_EPOCH));
+                set(
+                    &mut conditions,
+                    reason,
+                    "why",
+                    Some(7),
+                    &Time(Timestamp::UNIX_EPOCH),
+                );
                 for (type_, status) in COLUMNS.into_iter().zip(statuses) {
                     let condition = conditions::find(&conditions, type_).expect(type_);
                     assert_eq!(condition.status, status.as_str(), "{type_} with {reason}");
                     assert_eq!(condition.reason, reason.to_string());
-                    let message = if type_ == conditions::SUCCEEDED || status == True { "why" } else { "" };
+                    let message = if type_ == conditions::SUCCEEDED || status == True {
+                        "why"
+                    } else {
+                        ""
+                    };
                     assert_eq!(condition.message, message, "{type_} with {reason}");
                 }
-                assert_eq!(conditions::is_true(&conditions, conditions::SUSPENDED), reason == Suspended, "{reason}");
+                assert_eq!(
+                    conditions::is_true(&conditions, conditions::SUSPENDED),
+                    reason == Suspended,
+                    "{reason}"
+                );
                 assert_eq!(
                     conditions::is_true(&conditions, conditions::INTERRUPTED),
                     reason == Interrupted,
                     "{reason}"
                 );
                 assert_eq!(reason_of(&conditions), Some(reason));
-                assert_eq!((is_finished(&conditions), is_newer(&conditions)), (reason.is_final(), false));
+                assert_eq!(
+                    (is_finished(&conditions), is_newer(&conditions)),
+                    (reason.is_final(), false)
+                );
                 seen.push(reason);
             }
         }
-        assert_eq!(seen, Reason::ALL, "the table has every reason, in the order of the type");
+        assert_eq!(
+            seen,
+            Reason::ALL,
+            "the table has every reason, in the order of the type"
+        );
     }
 
     #[test]
     fn interrupted_condition_has_reason_owner_lost() {
         let mut conditions = Vec::new();
-        set(&mut conditions, Interrupted, "", None, &Time(Timestamp::UNIX_EPOCH));
-        let interrupted = conditions::find(&conditions, conditions::INTERRUPTED).expect("it is set");
+        set(
+            &mut conditions,
+            Interrupted,
+            "",
+            None,
+            &Time(Timestamp::UNIX_EPOCH),
+        );
+        let interrupted =
+            conditions::find(&conditions, conditions::INTERRUPTED).expect("it is set");
         assert_eq!(interrupted.reason, "OwnerLost");
     }
 
     #[test]
     fn reason_from_newer_version_is_unknown() {
-        assert_eq!("Teleported".parse::<Reason>(), Err(UnknownReason("Teleported".into())));
+        assert_eq!(
+            "Teleported".parse::<Reason>(),
+            Err(UnknownReason("Teleported".into()))
+        );
         let mut conditions = Vec::new();
         assert!(!is_newer(&conditions), "a new object");
-        set(&mut conditions, Failed, "", None, &Time(Timestamp::UNIX_EPOCH));
-        conditions.iter_mut().for_each(|condition| condition.reason = "Teleported".into());
+        set(
+            &mut conditions,
+            Failed,
+            "",
+            None,
+            &Time(Timestamp::UNIX_EPOCH),
+        );
+        conditions
+            .iter_mut()
+            .for_each(|condition| condition.reason = "Teleported".into());
         assert!(is_newer(&conditions) && is_finished(&conditions));
     }
 }

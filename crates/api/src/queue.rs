@@ -1,8 +1,9 @@
 //! What ShareGroupDLQ and ConsumerGroupDLQ have in common.
 
 use crate::{
-    Approval, AutoReplay, Canary, Cause, Condition, ConsumerGroupDLQ, ConsumerGroupDLQSpec, FORMAT_PENDING,
-    HeaderMapping, Kafka, Mask, PayloadSpec, ReplayTopic, ShareGroupDLQ, ShareGroupDLQStatus, schema,
+    Approval, AutoReplay, Canary, Cause, Condition, ConsumerGroupDLQ, ConsumerGroupDLQSpec,
+    FORMAT_PENDING, HeaderMapping, Kafka, Mask, PayloadSpec, ReplayTopic, ShareGroupDLQ,
+    ShareGroupDLQStatus, schema,
 };
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
@@ -18,7 +19,8 @@ use std::fmt;
 #[serde(rename_all = "camelCase")]
 pub struct DlqRef {
     /// Kind of the queue. Defaults to ShareGroupDLQ.
-    // The default is never written, because the ledger holds digests of specs that predate this field.
+    // The default is never written, because the ledger holds digests of specs that predate this
+    // field.
     #[serde(default, skip_serializing_if = "QueueKind::is_default")]
     pub kind: QueueKind,
 
@@ -30,7 +32,10 @@ pub struct DlqRef {
 /// A name alone refers to a ShareGroupDLQ.
 impl<T: Into<String>> From<T> for DlqRef {
     fn from(name: T) -> Self {
-        Self { kind: QueueKind::default(), name: name.into() }
+        Self {
+            kind: QueueKind::default(),
+            name: name.into(),
+        }
     }
 }
 
@@ -102,13 +107,20 @@ pub trait QueueResource: fmt::Debug + Send + Sync {
 
     /// Whether it still has the empty mapping that `create` gives a queue for an empty topic.
     fn is_format_pending(&self) -> bool {
-        self.object_meta().annotations.as_ref().is_some_and(|annotations| annotations.contains_key(FORMAT_PENDING))
-            && self.application().is_some_and(|spec| spec.mapping() == HeaderMapping::default())
+        self.object_meta()
+            .annotations
+            .as_ref()
+            .is_some_and(|annotations| annotations.contains_key(FORMAT_PENDING))
+            && self
+                .application()
+                .is_some_and(|spec| spec.mapping() == HeaderMapping::default())
     }
 
     /// Returns the conditions, which are empty before the first reconcile.
     fn conditions(&self) -> &[Condition] {
-        self.queue_status().map(|status| status.conditions.as_slice()).unwrap_or_default()
+        self.queue_status()
+            .map(|status| status.conditions.as_slice())
+            .unwrap_or_default()
     }
 
     fn queue_name(&self) -> &str {
@@ -124,12 +136,17 @@ pub trait QueueResource: fmt::Debug + Send + Sync {
     }
 
     fn dlq_ref(&self) -> DlqRef {
-        DlqRef { kind: self.queue_kind(), name: self.queue_name().into() }
+        DlqRef {
+            kind: self.queue_kind(),
+            name: self.queue_name().into(),
+        }
     }
 
     /// The canary settings that a replay of this queue should start from.
     fn default_canary(&self) -> Canary {
-        self.application().map(ConsumerGroupDLQSpec::canary).unwrap_or_default()
+        self.application()
+            .map(ConsumerGroupDLQSpec::canary)
+            .unwrap_or_default()
     }
 }
 

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 /// Returns the content of `docs/reference/api.md`.
 pub fn reference() -> String {
     let mut page = String::from(
-        "# API reference\n\nAll kinds belong to `redrive.dev/v1alpha1`. `make crds` generates this page from the Rust types.\n",
+        "# API reference\n\nAll kinds belong to `redrive.dev/v1alpha1`. `make crds` generates \
+         this page from the Rust types.\n",
     );
     for crd in crds() {
         page += &kind_section(&json!(crd.spec));
@@ -16,8 +17,12 @@ pub fn reference() -> String {
 
 fn kind_section(crd: &Value) -> String {
     let schema = &crd["versions"][0]["schema"]["openAPIV3Schema"];
-    let table =
-        |part| format!("\n| field | type | meaning |\n|---|---|---|\n{}", rows(part, &schema["properties"][part]));
+    let table = |part| {
+        format!(
+            "\n| field | type | meaning |\n|---|---|---|\n{}",
+            rows(part, &schema["properties"][part])
+        )
+    };
     format!(
         "\n## {}\n\n{}\n{}{}",
         escape(&crd["names"]["kind"]),
@@ -37,10 +42,16 @@ fn rows(path: &str, schema: &Value) -> String {
         if is_forbidden {
             continue;
         }
-        let is_required = schema["required"].as_array().is_some_and(|names| names.contains(&json!(name)));
+        let is_required = schema["required"]
+            .as_array()
+            .is_some_and(|names| names.contains(&json!(name)));
         let required = if is_required { ", required" } else { "" };
         let path = format!("{path}.{name}");
-        table += &format!("| `{path}` | {}{required} | {} |\n", type_name(field), escape(&field["description"]));
+        table += &format!(
+            "| `{path}` | {}{required} | {} |\n",
+            type_name(field),
+            escape(&field["description"])
+        );
         table += &rows(&path, field);
     }
     table
@@ -48,7 +59,11 @@ fn rows(path: &str, schema: &Value) -> String {
 
 fn type_name(field: &Value) -> String {
     match (field["enum"].as_array(), field["type"].as_str()) {
-        (Some(values), _) => values.iter().map(|value| format!("`{}`", escape(value))).collect::<Vec<_>>().join(", "),
+        (Some(values), _) => values
+            .iter()
+            .map(|value| format!("`{}`", escape(value)))
+            .collect::<Vec<_>>()
+            .join(", "),
         (_, Some("array")) => format!("list of {}", type_name(&field["items"])),
         _ if field["format"] == "date-time" => "time".into(),
         (_, name) => name.unwrap_or("string").into(),
@@ -58,5 +73,7 @@ fn type_name(field: &Value) -> String {
 /// Formats a JSON string for a Markdown table cell.
 fn escape(value: &Value) -> String {
     let line = value.as_str().unwrap_or_default().replace('\n', " ");
-    ['\\', '|', '*', '<'].iter().fold(line, |line, special| line.replace(*special, &format!("\\{special}")))
+    ['\\', '|', '*', '<'].iter().fold(line, |line, special| {
+        line.replace(*special, &format!("\\{special}"))
+    })
 }

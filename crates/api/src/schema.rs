@@ -1,13 +1,15 @@
 //! Schemas shared by several fields, and transforms that adapt generated schemas to Kubernetes.
 //!
-//! These types are never instantiated. A field refers to one with `schemars(with = ...)` to get its bounds, pattern and rules.
+//! These types are never instantiated. A field refers to one with `schemars(with = ...)` to get its
+//! bounds, pattern and rules.
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema, transform::transform_subschemas};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 
 pub const GROUP_ID_RULE: &str = r"!self.matches(r'^ | $|[\p{C}\x{2018}-\x{201F}]|[^\P{Z} ]')";
-pub const GROUP_ID_MESSAGE: &str = "groupId contains a leading or trailing space, an invisible character or a curly quote; retype the consumers' group.id";
+pub const GROUP_ID_MESSAGE: &str = "groupId contains a leading or trailing space, an invisible \
+                                    character or a curly quote; retype the consumers' group.id";
 
 macro_rules! schemas {
     ($($(#[doc = $doc:literal])* $name:ident = $schema:tt;)*) => {$(
@@ -67,7 +69,8 @@ schemas! {
         ],
     };
 
-    /// A group ID. Kafka allows any string, but the default topic name is derived from it, so it has the same length limit.
+    /// A group ID. Kafka allows any string, but the default topic name is derived from it, so it
+    /// has the same length limit.
     GroupId = {"type": "string", "minLength": 1, "maxLength": 249};
 
     /// The name of a record header.
@@ -91,8 +94,9 @@ schemas! {
     /// A header name or prefix. A bare wildcard would remove all of a message's own headers.
     HeaderPattern = {"type": "string", "minLength": 1, "maxLength": 256, "pattern": r"^(write a name or a prefix like dlq-){0}[^*]+\*?$"};
 
-    /// Inclusive offset ranges. A CEL rule over 1000 strings of 64 KiB would exceed the cost budget, so this uses a pattern.
-    /// The API server prints the pattern in its error, so the pattern starts with a hint that is matched zero times.
+    /// Inclusive offset ranges. A CEL rule over 1000 strings of 64 KiB would exceed the cost
+    /// budget, so this uses a pattern. The API server prints the pattern in its error, so the
+    /// pattern starts with a hint that is matched zero times.
     Ranges = {
         "x-kubernetes-int-or-string": true, "minLength": 1, "maxLength": 65536, "minimum": 0,
         "pattern": r"^(write offsets like 0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$",
@@ -110,17 +114,20 @@ schemas! {
         "pattern": r"^(write a duration like 30s, 5m or 1h30m){0}([0-9]{1,4}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$",
     };
 
-    /// A timestamp entered by a user. CEL rules do not run on a malformed value, so the pattern carries the hint.
+    /// A timestamp entered by a user. CEL rules do not run on a malformed value, so the pattern
+    /// carries the hint.
     TypedTime = {
         "type": "string", "format": "date-time",
         "pattern": r"^(write a time with its zone like 2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$",
     };
 
-    /// A string that may look like a number. The schema accepts numbers only so that the rule can reject them with a hint.
+    /// A string that may look like a number. The schema accepts numbers only so that the rule can
+    /// reject them with a hint.
     Text = {
         "x-kubernetes-int-or-string": true, "maxLength": 1024,
         "x-kubernetes-validations": [
-            // The rule avoids ==, whose cost Kubernetes 1.30 estimates from the longest possible string.
+            // The rule avoids ==, whose cost Kubernetes 1.30 estimates from the longest possible
+            // string.
             {"rule": "type(self) in [string]", "message": "must be a string; put it in quotes, or YAML reads it as a number and 007 becomes 7"},
         ],
     };
@@ -135,23 +142,36 @@ schemas! {
     };
 }
 
-/// Adapts a schema to Kubernetes: removes `null`, bounds every number, and unwraps the lines of descriptions.
+/// Adapts a schema to Kubernetes: removes `null`, bounds every number, and unwraps the lines of
+/// descriptions.
 pub fn for_kubernetes(schema: &mut Schema) {
     transform_subschemas(&mut for_kubernetes, schema);
-    let Some(keywords) = schema.as_object_mut() else { return };
+    let Some(keywords) = schema.as_object_mut() else {
+        return;
+    };
     forbid_null(keywords);
     bound_number(keywords);
     join_lines(keywords);
     describe(keywords);
 }
 
-/// Declares common misspellings of `previewToken` in order to reject them. `kubectl patch` drops an unknown field with only a
-/// warning, and a replay that lost its token that way could send messages that the user never previewed.
+/// Declares common misspellings of `previewToken` in order to reject them. `kubectl patch` drops an
+/// unknown field with only a warning, and a replay that lost its token that way could send messages
+/// that the user never previewed.
 pub fn refuse_mistyped_token(schema: &mut Schema) {
     // kube also runs this transform on the schema of each field that has a rule.
     let fields = schema.get_mut("properties").and_then(Value::as_object_mut);
-    let Some(fields) = fields.filter(|fields| fields.contains_key("previewToken")) else { return };
-    for name in ["previewtoken", "PreviewToken", "Previewtoken", "preview_token", "preview-token", "token"] {
+    let Some(fields) = fields.filter(|fields| fields.contains_key("previewToken")) else {
+        return;
+    };
+    for name in [
+        "previewtoken",
+        "PreviewToken",
+        "Previewtoken",
+        "preview_token",
+        "preview-token",
+        "token",
+    ] {
         let forbidden = serde_json::json!({
             "type": "string", "maxLength": 80, "description": "Not allowed. Use previewToken.",
             "x-kubernetes-validations": [{"rule": "false", "message": "misspelled field, so nothing is sent; write previewToken"}],
@@ -160,7 +180,8 @@ pub fn refuse_mistyped_token(schema: &mut Schema) {
     }
 }
 
-/// Tidies descriptions for `kubectl explain`, which omits defaults and appends the item description to that of a list.
+/// Tidies descriptions for `kubectl explain`, which omits defaults and appends the item description
+/// to that of a list.
 fn describe(keywords: &mut Map<String, Value>) {
     if let Some(Value::Object(items)) = keywords.get_mut("items") {
         items.remove("description");
@@ -177,20 +198,26 @@ fn describe(keywords: &mut Map<String, Value>) {
     }
 }
 
-/// Applies [`for_kubernetes`] to a status and marks its objects as atomic. The operator always writes each object whole, and
-/// tracking ownership per field would account for a third of the API server's cost per write.
+/// Applies [`for_kubernetes`] to a status and marks its objects as atomic. The operator always
+/// writes each object whole, and tracking ownership per field would account for a third of the API
+/// server's cost per write.
 pub fn for_status(schema: &mut Schema) {
     for_kubernetes(schema);
     let parts = schema.get_mut("properties").and_then(Value::as_object_mut);
     for part in parts.into_iter().flat_map(Map::values_mut) {
-        let object = if part["type"] == "array" { &mut part["items"] } else { part };
+        let object = if part["type"] == "array" {
+            &mut part["items"]
+        } else {
+            part
+        };
         if object["type"] == "object" {
             object["x-kubernetes-map-type"] = "atomic".into();
         }
     }
 }
 
-/// Removes `null` from a schema. Kubernetes omits unset optional fields and drops a `null` that is sent for one.
+/// Removes `null` from a schema. Kubernetes omits unset optional fields and drops a `null` that is
+/// sent for one.
 fn forbid_null(keywords: &mut Map<String, Value>) {
     if let Some(Value::Array(values)) = keywords.get_mut("enum") {
         values.retain(|value| !value.is_null());
@@ -214,7 +241,8 @@ fn forbid_null(keywords: &mut Map<String, Value>) {
     }
 }
 
-/// Gives every integer a maximum. For int64 it is 2^53 - 1, the largest integer that every JSON parser represents exactly.
+/// Gives every integer a maximum. For int64 it is 2^53 - 1, the largest integer that every JSON
+/// parser represents exactly.
 fn bound_number(keywords: &mut Map<String, Value>) {
     let maximum = match keywords.get("format").and_then(Value::as_str) {
         Some("int32") => i64::from(i32::MAX),
@@ -224,10 +252,14 @@ fn bound_number(keywords: &mut Map<String, Value>) {
     keywords.entry("maximum").or_insert(maximum.into());
 }
 
-/// Unwraps lines, because `kubectl explain` wraps them itself. Blank lines still separate paragraphs.
+/// Unwraps lines, because `kubectl explain` wraps them itself. Blank lines still separate
+/// paragraphs.
 fn join_lines(keywords: &mut Map<String, Value>) {
     if let Some(Value::String(description)) = keywords.get_mut("description") {
-        let paragraphs: Vec<String> = description.split("\n\n").map(|paragraph| paragraph.replace('\n', " ")).collect();
+        let paragraphs: Vec<String> = description
+            .split("\n\n")
+            .map(|paragraph| paragraph.replace('\n', " "))
+            .collect();
         *description = paragraphs.join("\n\n");
     }
 }

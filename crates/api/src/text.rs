@@ -8,15 +8,22 @@ pub const MAX_TOPIC_NAME_BYTES: usize = 249;
 /// Whether Kafka accepts the characters and the length of a topic name.
 pub fn is_topic_name(name: &str) -> bool {
     (1..=MAX_TOPIC_NAME_BYTES).contains(&name.len())
-        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
 }
 
 /// Formats a count with a noun that has a regular plural: `1 message`, `1,204 messages`.
 pub fn counted(count: impl TryInto<u8> + Display + Copy, noun: &str) -> String {
-    format!("{} {noun}{}", with_separators(count), if is_one(count) { "" } else { "s" })
+    format!(
+        "{} {noun}{}",
+        with_separators(count),
+        if is_one(count) { "" } else { "s" }
+    )
 }
 
-/// Replaces each `<singular|plural>` with the form that fits `count`. Topic and object names cannot contain these characters.
+/// Replaces each `<singular|plural>` with the form that fits `count`. Topic and object names cannot
+/// contain these characters.
 ///
 /// ```
 /// use redrive_api::text::pluralize;
@@ -25,7 +32,9 @@ pub fn counted(count: impl TryInto<u8> + Display + Copy, noun: &str) -> String {
 /// ```
 pub fn pluralize(count: impl TryInto<u8>, text: &str) -> String {
     let is_singular = is_one(count);
-    text.split_inclusive('>').map(|piece| choose_form(piece, is_singular).unwrap_or_else(|| piece.into())).collect()
+    text.split_inclusive('>')
+        .map(|piece| choose_form(piece, is_singular).unwrap_or_else(|| piece.into()))
+        .collect()
 }
 
 fn choose_form(piece: &str, is_singular: bool) -> Option<String> {
@@ -56,8 +65,8 @@ pub fn is_unsafe_char(c: char) -> bool {
         || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// Quotes a word for a POSIX shell if necessary. Control characters are escaped, because the plugin would otherwise replace them
-/// and so change the command.
+/// Quotes a word for a POSIX shell if necessary. Control characters are escaped, because the plugin
+/// would otherwise replace them and so change the command.
 pub fn shell_quote(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@=,+".contains(c);
     // zsh expands a word that starts with =.
@@ -66,9 +75,12 @@ pub fn shell_quote(word: &str) -> String {
     }
     let quote = |c: char| match c {
         '\'' => r"'\''".into(),
-        _ if is_unsafe_char(c) => {
-            c.to_string().bytes().map(|byte| format!(r"'$'\x{byte:02x}''")).collect::<Vec<_>>().concat()
-        }
+        _ if is_unsafe_char(c) => c
+            .to_string()
+            .bytes()
+            .map(|byte| format!(r"'$'\x{byte:02x}''"))
+            .collect::<Vec<_>>()
+            .concat(),
         _ => c.to_string(),
     };
     format!("'{}'", word.chars().map(quote).collect::<String>())

@@ -1,7 +1,9 @@
-//! Counts a queue's open messages. The status, the metrics, previews and queries all take their number from here.
+//! Counts a queue's open messages. The status, the metrics, previews and queries all take their
+//! number from here.
 //!
-//! The dead-letter topic is counted in chunks, and the unclosed dead letters of a chunk are read again only if something has
-//! happened to one of them. A count after the first therefore costs little more than the new dead letters and ledger entries.
+//! The dead-letter topic is counted in chunks, and the unclosed dead letters of a chunk are read
+//! again only if something has happened to one of them. A count after the first therefore costs
+//! little more than the new dead letters and ledger entries.
 
 mod attempts;
 mod changes;
@@ -14,7 +16,9 @@ mod expired;
 mod reading;
 mod uncounted;
 
-pub use self::attempts::{Attempts, Failure, Holds, Split, WaitingMessage, parse_offsets, ranges_within};
+pub use self::attempts::{
+    Attempts, Failure, Holds, Split, WaitingMessage, parse_offsets, ranges_within,
+};
 pub use self::changes::COMPACTION_CHECK_INTERVAL;
 use self::closed_index::ClosedIndex;
 use self::counter::Counter;
@@ -65,7 +69,8 @@ pub struct OpenMessages {
     /// The dead letters of the open messages. A message may have several.
     pub dead_letters: PartitionSets,
     pub unconfirmed_dead_letters: PartitionSets,
-    /// The source records that have a dead letter, open or not. Topic IDs are nil, and stand for the current topic.
+    /// The source records that have a dead letter, open or not. Topic IDs are nil, and stand for
+    /// the current topic.
     pub failed: PositionSet,
     /// When the oldest open message first failed.
     pub oldest_failure: Option<Millis>,
@@ -79,9 +84,18 @@ pub struct OpenMessages {
     pub first_unreadable: Option<String>,
 }
 
-/// The cluster ID, the dead-letter topic and the group. It includes the queue's namespace, because credentials differ by namespace.
-/// A new format, or a change in what automatic replay needs, starts a new count.
-type Key = (String, String, String, String, Format, Option<AutoReplaySelection>, bool);
+/// The cluster ID, the dead-letter topic and the group. It includes the queue's namespace, because
+/// credentials differ by namespace. A new format, or a change in what automatic replay needs,
+/// starts a new count.
+type Key = (
+    String,
+    String,
+    String,
+    String,
+    Format,
+    Option<AutoReplaySelection>,
+    bool,
+);
 
 fn key(queue: &Queue) -> Key {
     let namespace = queue.connector.namespace.clone();
@@ -100,7 +114,12 @@ fn key(queue: &Queue) -> Key {
 type TopicKey = (String, TopicId, String, Format);
 
 fn topic_key(queue: &Queue, dlq_id: TopicId) -> TopicKey {
-    (queue.connector.namespace.clone(), dlq_id, queue.group.clone(), queue.format.clone())
+    (
+        queue.connector.namespace.clone(),
+        dlq_id,
+        queue.group.clone(),
+        queue.format.clone(),
+    )
 }
 
 #[derive(Default)]
@@ -135,7 +154,8 @@ impl Backlogs {
         }
     }
 
-    /// Counts what is open now. If the call is canceled, the next one continues from where it stopped.
+    /// Counts what is open now. If the call is canceled, the next one continues from where it
+    /// stopped.
     pub async fn count(&self, queue: &Queue) -> Result<Arc<OpenMessages>, ScanError> {
         loop {
             let open = self.count_provisionally(queue).await?;
@@ -143,7 +163,13 @@ impl Backlogs {
                 return Ok(open);
             }
             // The wait is outside the lock, so that it holds up no query.
-            queue.read_ledger(Ledger::find(&queue.admin, &self.ledger_topic).await?.as_ref()).await?;
+            queue
+                .read_ledger(
+                    Ledger::find(&queue.admin, &self.ledger_topic)
+                        .await?
+                        .as_ref(),
+                )
+                .await?;
         }
     }
 
@@ -158,23 +184,34 @@ impl Backlogs {
 
     /// Returns the dead letters that a scan of open messages need not read. It makes no request.
     pub fn closed(&self, queue: &Queue, past: &Past) -> ClosedDeadLetters {
-        let index = self.counters.get(&key(queue)).map(|slot| slot.closed.lock().clone());
+        let index = self
+            .counters
+            .get(&key(queue))
+            .map(|slot| slot.closed.lock().clone());
         index.unwrap_or_default().as_of(past, &queue.group)
     }
 
-    /// Counts as if nothing had been replayed or dismissed, for a Kafka user that may not read the ledger.
-    pub async fn count_without_ledger(&self, queue: &Queue) -> Result<Arc<OpenMessages>, ScanError> {
-        let slot = self.counters_without_ledger.get_or_insert_with(key(queue), Arc::default);
+    /// Counts as if nothing had been replayed or dismissed, for a Kafka user that may not read the
+    /// ledger.
+    pub async fn count_without_ledger(
+        &self,
+        queue: &Queue,
+    ) -> Result<Arc<OpenMessages>, ScanError> {
+        let slot = self
+            .counters_without_ledger
+            .get_or_insert_with(key(queue), Arc::default);
         let mut counter = slot.counter.lock().await;
         counter.refresh(queue, None, self).await
     }
 
     pub fn tracker(&self, queue: &Queue, dlq_id: TopicId) -> Arc<RedeliveryTracker> {
-        self.trackers.get_or_insert_with(topic_key(queue, dlq_id), Arc::default)
+        self.trackers
+            .get_or_insert_with(topic_key(queue, dlq_id), Arc::default)
     }
 
     pub fn originals(&self, queue: &Queue, dlq_id: TopicId) -> Arc<OriginalCache> {
-        self.originals.get_or_insert_with(topic_key(queue, dlq_id), Arc::default)
+        self.originals
+            .get_or_insert_with(topic_key(queue, dlq_id), Arc::default)
     }
 
     /// Keeps what has been counted in memory, so that the next count does not start over.
@@ -191,16 +228,27 @@ impl Backlogs {
         self.counters_without_ledger.remove(key);
     }
 
-    /// Counts for a caller that can do without the number. After `timeout` it returns `None`, and counting goes on in the
-    /// background.
-    pub async fn count_within(&self, queue: &Queue, timeout: Duration) -> Option<Arc<OpenMessages>> {
+    /// Counts for a caller that can do without the number. After `timeout` it returns `None`, and
+    /// counting goes on in the background.
+    pub async fn count_within(
+        &self,
+        queue: &Queue,
+        timeout: Duration,
+    ) -> Option<Arc<OpenMessages>> {
         /// Ends background counts that queue up behind an unreachable broker.
         const BACKGROUND_TIMEOUT: Duration = Duration::from_secs(30);
         let backlogs = self.clone();
         let queue = queue.clone();
         let count = async move {
-            let counted = tokio::time::timeout(timeout.max(BACKGROUND_TIMEOUT), backlogs.count(&queue)).await.ok()?;
-            counted.inspect_err(|error| tracing::warn!(%error, queue.group, "cannot count the open messages")).ok()
+            let counted =
+                tokio::time::timeout(timeout.max(BACKGROUND_TIMEOUT), backlogs.count(&queue))
+                    .await
+                    .ok()?;
+            counted
+                .inspect_err(
+                    |error| tracing::warn!(%error, queue.group, "cannot count the open messages"),
+                )
+                .ok()
         };
         let mut count = task::spawn(count);
         let counted = tokio::time::timeout(timeout, &mut count).await;

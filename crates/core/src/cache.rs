@@ -1,6 +1,7 @@
 //! Caches for connections and the data read over them.
 //!
-//! They keep the simulation repeatable: moka starts no thread, and reads only the standard library's clock and hash keys.
+//! They keep the simulation repeatable: moka starts no thread, and reads only the standard
+//! library's clock and hash keys.
 
 use std::hash::Hash;
 use std::sync::Arc;
@@ -15,7 +16,9 @@ const TTL: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub struct IdleCache<K, V>(moka::sync::Cache<K, V>);
 
-impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + Sync + 'static> Default for IdleCache<K, V> {
+impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + Sync + 'static> Default
+    for IdleCache<K, V>
+{
     fn default() -> Self {
         Self::for_interval(Duration::ZERO)
     }
@@ -24,7 +27,11 @@ impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + Sync + 'static> Def
 impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + Sync + 'static> IdleCache<K, V> {
     /// Creates a cache for entries that are used only once per `interval`.
     pub fn for_interval(interval: Duration) -> Self {
-        Self(moka::sync::Cache::builder().time_to_idle(IDLE_TIMEOUT.max(2 * interval)).build())
+        Self(
+            moka::sync::Cache::builder()
+                .time_to_idle(IDLE_TIMEOUT.max(2 * interval))
+                .build(),
+        )
     }
 
     pub fn get(&self, key: &K) -> Option<V> {
@@ -47,10 +54,12 @@ impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + Sync + 'static> Idl
     }
 }
 
-/// Callers queue on this lock. Moka's own asynchronous cache panics a caller after 200 others were cancelled ahead of it.
+/// Callers queue on this lock. Moka's own asynchronous cache panics a caller after 200 others were
+/// cancelled ahead of it.
 type Slot<V> = Arc<tokio::sync::Mutex<Option<(Instant, V)>>>;
 
-/// A short-lived cache that merges concurrent requests. Objects are reconciled together, and many of them name the same Secret.
+/// A short-lived cache that merges concurrent requests. Objects are reconciled together, and many
+/// of them name the same Secret.
 ///
 /// Clones share the entries. Errors are cached like any other value.
 #[derive(Clone)]
@@ -60,12 +69,15 @@ pub struct Cache<K, V> {
 
 impl<K: Eq + Hash + Send + Sync + 'static, V: Send + 'static> Default for Cache<K, V> {
     fn default() -> Self {
-        Self { slots: IdleCache::default() }
+        Self {
+            slots: IdleCache::default(),
+        }
     }
 }
 
 impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + 'static> Cache<K, V> {
-    /// Returns the cached value if it is fresh, or else the result of `fetch`. Concurrent callers wait for that result.
+    /// Returns the cached value if it is fresh, or else the result of `fetch`. Concurrent callers
+    /// wait for that result.
     pub async fn get_or_fetch(&self, key: K, fetch: impl Future<Output = V>) -> V {
         let slot = self.slots.get_or_insert_with(key, Slot::default);
         let mut slot = slot.lock().await;
@@ -96,12 +108,21 @@ mod tests {
     #[test]
     fn entries_stay_until_they_are_idle() {
         let cache = IdleCache::default();
-        assert_eq!((cache.get_or_insert_with("a", || 1), cache.get_or_insert_with("a", || 2)), (1, 1));
+        assert_eq!(
+            (
+                cache.get_or_insert_with("a", || 1),
+                cache.get_or_insert_with("a", || 2)
+            ),
+            (1, 1)
+        );
         cache.insert("b", 3);
         assert_eq!((cache.get(&"a"), cache.get(&"b")), (Some(1), Some(3)));
         assert_eq!(cache.0.policy().time_to_idle(), Some(IDLE_TIMEOUT));
         let rarely_used = IdleCache::<u8, u8>::for_interval(IDLE_TIMEOUT);
-        assert_eq!(rarely_used.0.policy().time_to_idle(), Some(2 * IDLE_TIMEOUT));
+        assert_eq!(
+            rarely_used.0.policy().time_to_idle(),
+            Some(2 * IDLE_TIMEOUT)
+        );
     }
 
     #[tokio::test]
@@ -112,7 +133,8 @@ mod tests {
             tokio::time::sleep(Duration::from_millis(10)).await;
             fetches.fetch_add(1, Ordering::Relaxed)
         };
-        let values = futures::future::join_all((0..1000).map(|_| cache.get_or_fetch("a", fetch()))).await;
+        let values =
+            futures::future::join_all((0..1000).map(|_| cache.get_or_fetch("a", fetch()))).await;
         assert!(values.iter().all(|value| *value == 0));
         assert_eq!(cache.get_or_fetch("b", fetch()).await, 1);
         tokio::time::sleep(TTL).await;

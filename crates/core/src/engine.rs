@@ -1,12 +1,14 @@
-//! Runs one replay: acquires the dead-letter topic, freezes the selection, sends it in steps, and records the outcome.
+//! Runs one replay: acquires the dead-letter topic, freezes the selection, sends it in steps, and
+//! records the outcome.
 //!
 //! - `ownership` fences earlier owners and decides whether the replay starts, resumes or ends.
 //! - `steps` asks the `canary` what to do next.
 //! - `send` commits batches of messages, and `settle` judges whether the consumers processed them.
 //!
-//! The task keeps no state that cannot be rebuilt. The process may crash at any point, and the next owner learns from the
-//! ledger what was sent. Controls come in as `Requests` and status goes out as `Snapshot`s, both through watch channels, so a
-//! slow or disconnected status writer never delays the replay.
+//! The task keeps no state that cannot be rebuilt. The process may crash at any point, and the next
+//! owner learns from the ledger what was sent. Controls come in as `Requests` and status goes out
+//! as `Snapshot`s, both through watch channels, so a slow or disconnected status writer never
+//! delays the replay.
 
 pub mod accounting;
 pub mod canary;
@@ -62,7 +64,8 @@ pub const RECOVERING_MESSAGE: &str = "determining what an earlier owner sent";
 pub struct Snapshot {
     pub reason: Reason,
     pub message: String,
-    /// While a step runs normally, the part of the message that does not repeat the counts. It is usually empty.
+    /// While a step runs normally, the part of the message that does not repeat the counts. It is
+    /// usually empty.
     pub note: Option<String>,
     pub account: Account,
     /// `None` if this run has no steps, for example because another owner ran them.
@@ -71,7 +74,8 @@ pub struct Snapshot {
     pub is_checked: bool,
     /// Set once the replay has finished, if this run watched everything that was sent.
     pub outstanding: Option<Outstanding>,
-    /// A cancel is being reported before the ledger has it. Another owner may have sent more than this run knows of.
+    /// A cancel is being reported before the ledger has it. Another owner may have sent more than
+    /// this run knows of.
     pub is_unconfirmed: bool,
 }
 
@@ -108,7 +112,8 @@ struct Run {
     /// `None` until ownership is acquired, and again after any producer error.
     owner: Option<Owner>,
     phase: Phase,
-    /// Whether the ledger had a claim with a higher lease term. That owner may be active and must not be fenced again.
+    /// Whether the ledger had a claim with a higher lease term. That owner may be active and must
+    /// not be fenced again.
     has_stale_term: bool,
     /// How often the claim that this run replaced came from another installation.
     foreign_claims: u32,
@@ -152,37 +157,50 @@ impl Run {
             };
             let has_started = self.job.is_started || self.phase.has_started();
             if !has_started && let Some(message) = error.not_fenceable_message() {
-                self.phase.end_without_ledger_entry(Reason::Blocked, message);
+                self.phase
+                    .end_without_ledger_entry(Reason::Blocked, message);
                 continue;
             }
             let action = match error.action() {
-                // While this process holds the lease, no other can have taken over. A user has to investigate.
+                // While this process holds the lease, no other can have taken over. A user has to
+                // investigate.
                 ErrorAction::LostLease if self.job.leadership.is_held() => {
                     self.has_stale_term = true;
                     ErrorAction::RetryLater
                 }
-                // The outcome is already decided, so the only thing left is to keep trying to record it.
-                ErrorAction::End(reason) if reason != Reason::LedgerLost && self.phase.ending().is_some() => {
+                // The outcome is already decided, so the only thing left is to keep trying to
+                // record it.
+                ErrorAction::End(reason)
+                    if reason != Reason::LedgerLost && self.phase.ending().is_some() =>
+                {
                     ErrorAction::RetryLater
                 }
                 action => action,
             };
             match action {
                 ErrorAction::LostLease => {
-                    tracing::info!("the replay has stopped here, because this process is no longer the leader");
+                    tracing::info!(
+                        "the replay has stopped here, because this process is no longer the leader"
+                    );
                     return;
                 }
                 ErrorAction::End(reason) => self.end_with_error(reason, &error),
-                ErrorAction::RetryLater if self.requests.borrow().release => return self.try_hand_over().await,
+                ErrorAction::RetryLater if self.requests.borrow().release => {
+                    return self.try_hand_over().await;
+                }
                 ErrorAction::RetryLater => self.wait_for_kafka(&error).await,
                 ErrorAction::RetryNow => {}
             }
         }
     }
 
-    /// Acquires ownership if necessary, then works until the replay finishes, is handed over, or hits an error.
+    /// Acquires ownership if necessary, then works until the replay finishes, is handed over, or
+    /// hits an error.
     async fn advance(&mut self) -> Result<(), RunError> {
-        let needs_producer = self.phase.ending().is_none_or(|ending| ending.needs_ledger_entry);
+        let needs_producer = self
+            .phase
+            .ending()
+            .is_none_or(|ending| ending.needs_ledger_entry);
         if self.owner.is_none() && needs_producer {
             self.become_owner().await?;
         }
@@ -197,8 +215,13 @@ impl Run {
         self.record_end().await
     }
 
-    /// On cancel, finishes even if Kafka cannot be polled, because the ledger has what was sent. Returns `None` in that case.
-    fn unless_cancelled<T>(&mut self, polled: Result<T, RunError>, cancel: bool) -> Result<Option<T>, RunError> {
+    /// On cancel, finishes even if Kafka cannot be polled, because the ledger has what was sent.
+    /// Returns `None` in that case.
+    fn unless_cancelled<T>(
+        &mut self,
+        polled: Result<T, RunError>,
+        cancel: bool,
+    ) -> Result<Option<T>, RunError> {
         match polled {
             Err(error) if cancel && error.action() == ErrorAction::RetryLater => {
                 tracing::info!(%error, "cancelled without a final poll");
@@ -209,15 +232,22 @@ impl Run {
         }
     }
 
-    /// Commits ledger entries. After an error the producer is gone, so ownership has to be acquired again.
+    /// Commits ledger entries. After an error the producer is gone, so ownership has to be acquired
+    /// again.
     async fn record(&mut self, entries: Vec<LedgerEntry>) -> Result<(), RunError> {
         let topic = self.job.queue.dead_letter_topic_id;
-        self.record_for_topics(entries.into_iter().map(|entry| (topic, entry)).collect()).await
+        self.record_for_topics(entries.into_iter().map(|entry| (topic, entry)).collect())
+            .await
     }
 
-    async fn record_for_topics(&mut self, entries: Vec<(TopicId, LedgerEntry)>) -> Result<(), RunError> {
+    async fn record_for_topics(
+        &mut self,
+        entries: Vec<(TopicId, LedgerEntry)>,
+    ) -> Result<(), RunError> {
         let _operation = self.progress.begin_operation("writing to the ledger");
-        let Some(owner) = self.owner.take() else { return Err(OwnershipError::LeaseLost.into()) };
+        let Some(owner) = self.owner.take() else {
+            return Err(OwnershipError::LeaseLost.into());
+        };
         self.owner = Some(owner.record(entries).await?);
         Ok(())
     }
@@ -233,8 +263,12 @@ impl Run {
         Ok(())
     }
 
-    /// Commits `entries` together with any change to the unconfirmed messages. Does nothing if there is neither.
-    async fn record_with_unconfirmed(&mut self, mut entries: Vec<LedgerEntry>) -> Result<(), RunError> {
+    /// Commits `entries` together with any change to the unconfirmed messages. Does nothing if
+    /// there is neither.
+    async fn record_with_unconfirmed(
+        &mut self,
+        mut entries: Vec<LedgerEntry>,
+    ) -> Result<(), RunError> {
         let revised = self.account.revised_unconfirmed(&self.find_unconfirmed());
         if let Some(revised) = &revised {
             entries.insert(0, revised.to_entry(&self.job.start.uid));
@@ -253,11 +287,14 @@ impl Run {
             (Some(steps), lost_target) => {
                 let mut found = steps.unconfirmed(&self.index, self.phase.ending().is_some());
                 if let Some(topic) = lost_target {
-                    found.add(&UnconfirmedMessages::skipped(steps.unsettled_on(topic, &self.index)));
+                    found.add(&UnconfirmedMessages::skipped(
+                        steps.unsettled_on(topic, &self.index),
+                    ));
                 }
                 found
             }
-            // The target was lost while no owner was watching, so only the ledger shows what had settled.
+            // The target was lost while no owner was watching, so only the ledger shows what had
+            // settled.
             (None, Some(_)) => UnconfirmedMessages::skipped(self.account.unresolved()),
             (None, None) => UnconfirmedMessages::default(),
         }
@@ -265,7 +302,9 @@ impl Run {
 
     /// Writes the outcome to the ledger, then publishes it.
     async fn record_end(&mut self) -> Result<(), RunError> {
-        let Some(ending) = self.phase.ending_mut() else { return Ok(()) };
+        let Some(ending) = self.phase.ending_mut() else {
+            return Ok(());
+        };
         if self.progress.has_reported_cancel() {
             ending.reason = Reason::Cancelled;
         }
@@ -274,21 +313,32 @@ impl Run {
         if ending.needs_ledger_entry {
             let unsettled = self.unsettled();
             let group = self.phase.steps().map(|steps| &steps.last_sample.group);
-            let report = self.phase.steps().and_then(|steps| steps.returns.report(&self.job));
-            let is_certain = self.outstanding().is_some_and(|outstanding| outstanding.is_certain());
+            let report = self
+                .phase
+                .steps()
+                .and_then(|steps| steps.returns.report(&self.job));
+            let is_certain = self
+                .outstanding()
+                .is_some_and(|outstanding| outstanding.is_certain());
             let end = End {
                 uid: self.job.start.uid.clone(),
                 reason: reason.to_string(),
                 message: message.clone(),
                 counts: self.final_counts(),
                 returned: self.account.returned_offsets().clone(),
-                active_epoch: group.filter(|group| !group.empty && !unsettled.is_empty()).map(|group| group.epoch),
+                active_epoch: group
+                    .filter(|group| !group.empty && !unsettled.is_empty())
+                    .map(|group| group.epoch),
                 unsettled,
-                saw_all_failures: report.is_some_and(|report| report.sees_all_failures()) && is_certain,
+                saw_all_failures: report.is_some_and(|report| report.sees_all_failures())
+                    && is_certain,
                 at: now(),
             };
-            self.record_with_unconfirmed(vec![LedgerEntry::End(end)]).await?;
-            self.job.ownerships.forget_replay(self.job.queue.dead_letter_topic_id, &self.job.start.uid);
+            self.record_with_unconfirmed(vec![LedgerEntry::End(end)])
+                .await?;
+            self.job
+                .ownerships
+                .forget_replay(self.job.queue.dead_letter_topic_id, &self.job.start.uid);
         }
         self.log_result(reason);
         self.publish(reason, message);
@@ -325,17 +375,24 @@ impl Run {
         ];
         // Only a run that has steps knows about settlement.
         if let Some(steps) = self.phase.steps().map(|steps| steps.counts(&self.job)) {
-            counts.extend([(settle::post_run::SETTLED, steps.settled), ("expired", steps.expired)]);
+            counts.extend([
+                (settle::post_run::SETTLED, steps.settled),
+                ("expired", steps.expired),
+            ]);
         }
         if let Some(outstanding) = self.outstanding()
             && outstanding.doubt.is_some()
         {
             counts.push((settle::post_run::DOUBTED, outstanding.unsettled.count()));
         }
-        counts.into_iter().map(|(name, count)| (name.to_string(), count)).collect()
+        counts
+            .into_iter()
+            .map(|(name, count)| (name.to_string(), count))
+            .collect()
     }
 
-    /// Hands over after a Kafka error. If only a read failed, the release can still be recorded for the next owner.
+    /// Hands over after a Kafka error. If only a read failed, the release can still be recorded for
+    /// the next owner.
     async fn try_hand_over(&mut self) {
         if let Err(error) = self.hand_over().await {
             tracing::warn!(%error, "failed to record the handover in the ledger");
@@ -343,15 +400,22 @@ impl Run {
     }
 
     async fn hand_over(&mut self) -> Result<(), RunError> {
-        let release = Release { uid: self.job.start.uid.clone(), at: now() };
+        let release = Release {
+            uid: self.job.start.uid.clone(),
+            at: now(),
+        };
         self.record(vec![LedgerEntry::Release(release)]).await?;
-        tracing::info!(sent = self.account.sent.count(), "the replay was handed over");
+        tracing::info!(
+            sent = self.account.sent.count(),
+            "the replay was handed over"
+        );
         Ok(())
     }
 
     fn end_with_error(&mut self, reason: Reason, error: &RunError) {
         if reason == Reason::LedgerLost {
-            // The in-flight batch can no longer be resolved, and it cannot commit without its ledger entry.
+            // The in-flight batch can no longer be resolved, and it cannot commit without its
+            // ledger entry.
             let in_doubt = std::mem::take(&mut self.account.in_doubt);
             self.account.uncertain.add(&in_doubt);
         }
@@ -361,11 +425,13 @@ impl Run {
         {
             self.lost_target = Some(topic.to_owned());
         }
-        let message = outcome::error_message(reason, error, &self.account, &self.job.dead_letter_topic);
+        let message =
+            outcome::error_message(reason, error, &self.account, &self.job.dead_letter_topic);
         self.end_with(reason, message);
     }
 
-    /// Stops the current step and ends the replay. If an outcome was already decided, that one stays.
+    /// Stops the current step and ends the replay. If an outcome was already decided, that one
+    /// stays.
     fn end_with(&mut self, reason: Reason, message: String) {
         if let Some(steps) = self.phase.steps_mut() {
             steps.abort_step(StepVerdict::Stopped);
@@ -373,7 +439,11 @@ impl Run {
         if reason == Reason::LedgerLost {
             self.phase.end_without_ledger_entry(reason, message);
         } else {
-            self.phase.end(Ending { reason, message, needs_ledger_entry: true });
+            self.phase.end(Ending {
+                reason,
+                message,
+                needs_ledger_entry: true,
+            });
         }
     }
 
@@ -384,9 +454,13 @@ impl Run {
             steps.note_missed_poll();
             steps.builder.release_memory();
         }
-        let unwritable = progress::find_unwritable(&self.job.queue.admin, self.written_topics()).await;
+        let unwritable =
+            progress::find_unwritable(&self.job.queue.admin, self.written_topics()).await;
         let (reason, cause) = if let Some(topics) = unwritable {
-            (Reason::DLQNotReady, format!("no longer authorized to write to {topics}: grant Write again"))
+            (
+                Reason::DLQNotReady,
+                format!("no longer authorized to write to {topics}: grant Write again"),
+            )
         } else if error.is_about_queue() || error.action() == ErrorAction::LostLease {
             (Reason::DLQNotReady, error.to_string())
         } else {
@@ -396,19 +470,26 @@ impl Run {
         if suspend {
             self.publish(
                 Reason::Suspended,
-                format!("{}. There is also a Kafka error: {cause}", progress::SUSPENDED_MESSAGE),
+                format!(
+                    "{}. There is also a Kafka error: {cause}",
+                    progress::SUSPENDED_MESSAGE
+                ),
             );
         } else {
             let seconds = RETRY_INTERVAL.as_secs();
             self.publish(
                 reason,
-                format!("{cause}. Nothing more is sent until this is resolved; retrying every {seconds} s"),
+                format!(
+                    "{cause}. Nothing more is sent until this is resolved; retrying every \
+                     {seconds} s"
+                ),
             );
         }
         self.progress.note_error_reported();
         self.sleep(RETRY_INTERVAL).await;
         self.job.queue.connector.reread().await;
-        // If the credentials changed, the producer has to be recreated along with the other connections.
+        // If the credentials changed, the producer has to be recreated along with the other
+        // connections.
         if self.job.queue.refresh_connection() {
             self.owner = None;
         }
@@ -416,8 +497,15 @@ impl Run {
 
     /// The ledger topic and the target topics.
     fn written_topics(&self) -> BTreeSet<String> {
-        let targets = if self.job.start.dismisses { BTreeSet::new() } else { self.job.targets() };
-        targets.into_iter().chain([self.job.queue.ledger.topic.clone()]).collect()
+        let targets = if self.job.start.dismisses {
+            BTreeSet::new()
+        } else {
+            self.job.targets()
+        };
+        targets
+            .into_iter()
+            .chain([self.job.queue.ledger.topic.clone()])
+            .collect()
     }
 
     /// Sleeps for `duration`, or until the requests change.
@@ -438,7 +526,11 @@ impl Run {
             account: self.account.clone(),
             step_counts: self.phase.steps().map(|steps| steps.counts(&self.job)),
             is_checked: self.job.settling_group.is_some(),
-            outstanding: if reason.is_final() { self.outstanding() } else { None },
+            outstanding: if reason.is_final() {
+                self.outstanding()
+            } else {
+                None
+            },
             is_unconfirmed: false,
         }
     }
@@ -448,7 +540,10 @@ impl Run {
         if !self.job.start.tracks_settlement {
             return PartitionSets::new();
         }
-        self.outstanding().map_or_else(|| self.account.unresolved(), |outstanding| outstanding.unsettled)
+        self.outstanding().map_or_else(
+            || self.account.unresolved(),
+            |outstanding| outstanding.unsettled,
+        )
     }
 
     fn outstanding(&self) -> Option<Outstanding> {

@@ -23,34 +23,53 @@ pub enum ScanError {
     #[error(transparent)]
     InvalidEdit(#[from] InvalidEdit),
     #[error(
-        "the queue masks {0}, so a filter can only compare it with null or test its type. Filter by other fields or, with the verb unmask, add --unmask and --reason to the command"
+        "the queue masks {0}, so a filter can only compare it with null or test its type. Filter \
+         by other fields or, with the verb unmask, add --unmask and --reason to the command"
     )]
     MaskedFilter(String),
     #[error("cannot load the schemas that the filters need: {0}")]
     LoadSchemas(#[from] PayloadError),
     #[error("cannot load the schemas that the edit needs: {0}")]
     LoadEditSchemas(#[source] PayloadError),
-    #[error("dead-letter topic {topic} was not found ({lookup:?}); check the conditions of the queue")]
-    DeadLetterTopicNotFound { topic: String, lookup: Option<TopicLookup> },
+    #[error(
+        "dead-letter topic {topic} was not found ({lookup:?}); check the conditions of the queue"
+    )]
+    DeadLetterTopicNotFound {
+        topic: String,
+        lookup: Option<TopicLookup>,
+    },
     #[error("cannot read the offsets of {partition}: {error}")]
-    ReadOffsets { partition: TopicPartition, error: BrokerError },
+    ReadOffsets {
+        partition: TopicPartition,
+        error: BrokerError,
+    },
     #[error("the brokers returned no offsets for {partition}")]
     MissingOffsets { partition: TopicPartition },
     #[error(
-        "the dead letters name more than {topics} source topics or {partitions} partitions, and may be forged. Narrow the selection in a new preview, by source topic, source partition or a limit"
+        "the dead letters name more than {topics} source topics or {partitions} partitions, and \
+         may be forged. Narrow the selection in a new preview, by source topic, source partition \
+         or a limit"
     )]
     TooManySources { topics: usize, partitions: usize },
     #[error(
-        "counting the open messages would take more than {mebibytes} MiB of memory. Replay or dismiss some, or shorten the dead-letter topic's retention"
+        "counting the open messages would take more than {mebibytes} MiB of memory. Replay or \
+         dismiss some, or shorten the dead-letter topic's retention"
     )]
     TooManyToCount { mebibytes: usize },
     #[error(
-        "the selection asks for the remainder of {0}, but the ledger has no replay of this queue with that name or UID. Check the name in the log of replays; one that never started has no remainder"
+        "the selection asks for the remainder of {0}, but the ledger has no replay of this queue \
+         with that name or UID. Check the name in the log of replays; one that never started has \
+         no remainder"
     )]
     ReplayNotFound(String),
-    #[error("the ledger has no dismissal {0} for this queue. Check the name in the log of replays and dismissals")]
+    #[error(
+        "the ledger has no dismissal {0} for this queue. Check the name in the log of replays and \
+         dismissals"
+    )]
     DismissalNotFound(String),
-    #[error("cannot read the configs of group {group}: {error}. Grant DescribeConfigs on the group")]
+    #[error(
+        "cannot read the configs of group {group}: {error}. Grant DescribeConfigs on the group"
+    )]
     ReadConfigs { group: String, error: BrokerError },
 }
 
@@ -69,13 +88,21 @@ impl ScanError {
 #[derive(Debug, thiserror::Error)]
 pub enum ParseSelectionError {
     #[error("spec.selection.{field}: invalid ranges for partition {partition}: {source}")]
-    InvalidRanges { field: &'static str, partition: i32, source: ParseOffsetsError },
+    InvalidRanges {
+        field: &'static str,
+        partition: i32,
+        source: ParseOffsetsError,
+    },
     #[error(
-        "spec.selection.keys[{index}] is not valid {encoding:?}; correct it, or choose another spec.selection.keyEncoding"
+        "spec.selection.keys[{index}] is not valid {encoding:?}; correct it, or choose another \
+         spec.selection.keyEncoding"
     )]
     InvalidKey { index: usize, encoding: KeyEncoding },
     #[error("spec.selection.{field} cannot be searched for: {source}; try a shorter text")]
-    InvalidSearch { field: &'static str, source: regex::Error },
+    InvalidSearch {
+        field: &'static str,
+        source: regex::Error,
+    },
     #[error("spec.selection.where[{index}]: {source}")]
     InvalidWhere { index: usize, source: FilterError },
     #[error("spec.selection.contains[{index}]: {source}")]

@@ -3,7 +3,9 @@
 use crate::kafka::Coordinates;
 use crate::kafka::LogRange;
 use crate::kafka::TopicId;
-use crate::kafka::admin::{ConfigEntry, ConfigSource, Configs, Operations, Partition, Topic, TopicLookup};
+use crate::kafka::admin::{
+    ConfigEntry, ConfigSource, Configs, Operations, Partition, Topic, TopicLookup,
+};
 use crate::kafka::record::Record;
 use crate::ledger::dead_letter::{Cause, DeadLetter, Source};
 use crate::message::resolve::{PayloadSource, Resolution};
@@ -18,20 +20,44 @@ pub const TOPIC_ID: TopicId = TopicId::from_u128(1);
 pub fn configs(settings: &[(&str, &str)]) -> Configs {
     let entry = |(name, value): &(&str, &str)| {
         let value = Some((*value).to_owned());
-        ((*name).to_owned(), ConfigEntry { value, is_default: false, source: ConfigSource::Topic })
+        (
+            (*name).to_owned(),
+            ConfigEntry {
+                value,
+                is_default: false,
+                source: ConfigSource::Topic,
+            },
+        )
     };
     Configs(settings.iter().map(entry).collect())
 }
 
 pub fn topic(name: &str) -> Topic {
-    let partition = Partition { id: 0, leader: Some(1), replicas: vec![1], isr: vec![1] };
-    let operations = Operations { read: true, write: true };
-    Topic { name: name.into(), id: TOPIC_ID, partitions: vec![partition], operations }
+    let partition = Partition {
+        id: 0,
+        leader: Some(1),
+        replicas: vec![1],
+        isr: vec![1],
+    };
+    let operations = Operations {
+        read: true,
+        write: true,
+    };
+    Topic {
+        name: name.into(),
+        id: TOPIC_ID,
+        partitions: vec![partition],
+        operations,
+    }
 }
 
 /// A topic of one partition whose log has these offsets.
 pub fn topic_info(name: &str, log: Range<i64>, settings: &[(&str, &str)]) -> TopicInfo {
-    let range = LogRange { start: log.start, end: log.end, stable: log.end };
+    let range = LogRange {
+        start: log.start,
+        end: log.end,
+        stable: log.end,
+    };
     TopicInfo {
         lookup: TopicLookup::Found(topic(name)),
         configs: Some(configs(settings)),
@@ -76,7 +102,11 @@ pub fn message(offset: i64) -> Message {
         age: Age::Current,
         source_id: TOPIC_ID,
         is_source_current: true,
-        resolution: Resolution { payload: PayloadSource::Original, replaced: false, is_original: Answer::Unknown },
+        resolution: Resolution {
+            payload: PayloadSource::Original,
+            replaced: false,
+            is_original: Answer::Unknown,
+        },
         embedded: None,
         replayed: None,
         returned: None,

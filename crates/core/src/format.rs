@@ -1,6 +1,8 @@
-//! How a queue's dead letters are written: by brokers for a share group, or by an application with a mapping. Pure.
+//! How a queue's dead letters are written: by brokers for a share group, or by an application with
+//! a mapping. Pure.
 //!
-//! Whatever reads the dead-letter topic first calls [`Format::unwrap`], or uses [`Format::fetcher`].
+//! Whatever reads the dead-letter topic first calls [`Format::unwrap`], or uses
+//! [`Format::fetcher`].
 //!
 //! Any producer may write to a dead-letter topic, so all headers are untrusted.
 
@@ -14,7 +16,9 @@ mod mapped;
 
 use self::exception::{Exception, classes_and_frames, looks_like_class};
 use self::mapped::MappedFormat;
-use crate::api::{ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, DeadLetterTime, HeaderMapping};
+use crate::api::{
+    ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, DeadLetterTime, HeaderMapping,
+};
 use crate::kafka::Coordinates;
 use crate::kafka::Isolation;
 use crate::kafka::reader::Fetcher;
@@ -29,8 +33,12 @@ use std::sync::Arc;
 /// The prefix of every header that Redrive adds. Replaying a record again replaces these headers.
 pub const REDRIVE_PREFIX: &[u8] = b"redrive.";
 /// The endings of the topics that Kafka Streams creates for an application.
-const INTERNAL_SUFFIXES: [&str; 4] =
-    ["-repartition", "-changelog", "-subscription-registration-topic", "-subscription-response-topic"];
+const INTERNAL_SUFFIXES: [&str; 4] = [
+    "-repartition",
+    "-changelog",
+    "-subscription-registration-topic",
+    "-subscription-response-topic",
+];
 /// No log is this long. A larger offset would overflow in the arithmetic on positions.
 const MAX_OFFSET: i64 = (1 << 62) - 1;
 
@@ -53,7 +61,10 @@ pub enum ParseDeadLetterError {
     OffsetTooLarge(String),
     /// It does not quote the value, because a wrong mapping can name a header with payload data.
     #[error("header {header} {problem}")]
-    Mismatch { header: String, problem: &'static str },
+    Mismatch {
+        header: String,
+        problem: &'static str,
+    },
     #[error("field {path} {problem}")]
     FieldMismatch { path: String, problem: &'static str },
     #[error("the value is not a JSON object")]
@@ -74,9 +85,14 @@ impl Format {
         Self(self.0.as_ref().map(|mapped| Arc::new(mapped.unmasked())))
     }
 
-    /// If every copy has matched its original, a returned message can be recognized by its value too, whatever the mapping says.
+    /// If every copy has matched its original, a returned message can be recognized by its value
+    /// too, whatever the mapping says.
     pub fn with_recognizable_copies(&self, have_all_matched: bool) -> Self {
-        Self(self.0.as_ref().map(|mapped| Arc::new(mapped.with_recognizable_copies(have_all_matched))))
+        Self(
+            self.0
+                .as_ref()
+                .map(|mapped| Arc::new(mapped.with_recognizable_copies(have_all_matched))),
+        )
     }
 
     /// Returns `None` for the format of brokers.
@@ -93,22 +109,35 @@ impl Format {
         }
     }
 
-    /// Takes the message out of its envelope, if the format has one. Doing so twice changes nothing.
+    /// Takes the message out of its envelope, if the format has one. Doing so twice changes
+    /// nothing.
     pub fn unwrap(&self, record: Record) -> Record {
         match self.0.as_ref().map(|mapped| &mapped.mapping) {
-            Some(HeaderMapping { envelope: Some(fields), copy, .. }) => envelope::unwrap(fields, *copy, record),
+            Some(HeaderMapping {
+                envelope: Some(fields),
+                copy,
+                ..
+            }) => envelope::unwrap(fields, *copy, record),
             _ => record,
         }
     }
 
-    /// Makes a fetcher unwrap the records of the dead-letter topic. They are also the originals of messages without a position.
+    /// Makes a fetcher unwrap the records of the dead-letter topic. They are also the originals of
+    /// messages without a position.
     pub fn fetcher(&self, fetcher: Fetcher) -> Fetcher {
-        let Some(mapped) = self.0.as_ref().filter(|mapped| mapped.mapping.envelope.is_some()) else { return fetcher };
+        let Some(mapped) = self
+            .0
+            .as_ref()
+            .filter(|mapped| mapped.mapping.envelope.is_some())
+        else {
+            return fetcher;
+        };
         let format = self.clone();
         fetcher.transforming(&mapped.topic, move |record| format.unwrap(record))
     }
 
-    /// The topic that a message is assumed to come from if its dead letter names none, and has no position to confirm that.
+    /// The topic that a message is assumed to come from if its dead letter names none, and has no
+    /// position to confirm that.
     pub fn assumed_topic(&self) -> Option<&str> {
         let mapping = &self.0.as_ref()?.mapping;
         let topic = mapping.topic.as_ref()?;
@@ -121,20 +150,34 @@ impl Format {
 
     /// Whether copies are trusted although they may lack the original's headers.
     pub fn loses_headers(&self) -> bool {
-        self.0.as_ref().is_some_and(|mapped| mapped.mapping.copy == CopyFidelity::ExactPayload)
+        self.0
+            .as_ref()
+            .is_some_and(|mapped| mapped.mapping.copy == CopyFidelity::ExactPayload)
     }
 
-    /// Returns the positions of the group's failures that the record's headers name, newest first. There are several if a dead
-    /// letter was resent with its headers and failed again.
+    /// Returns the positions of the group's failures that the record's headers name, newest first.
+    /// There are several if a dead letter was resent with its headers and failed again.
     pub fn named_failures(&self, record: &Record) -> Vec<Coordinates> {
-        self.0.as_ref().map(|mapped| mapped.named_failures(record)).unwrap_or_default()
+        self.0
+            .as_ref()
+            .map(|mapped| mapped.named_failures(record))
+            .unwrap_or_default()
     }
 
-    /// Whether the record has the headers of more than one failure. This is much cheaper than parsing them.
+    /// Whether the record has the headers of more than one failure. This is much cheaper than
+    /// parsing them.
     pub fn has_repeated_headers(&self, record: &Record) -> bool {
-        let offset = self.0.as_ref().and_then(|mapped| mapped.mapping.offset.as_ref());
+        let offset = self
+            .0
+            .as_ref()
+            .and_then(|mapped| mapped.mapping.offset.as_ref());
         offset.is_some_and(|offset| {
-            record.headers.iter().filter(|header| header.key == offset.header.as_bytes()).count() > 1
+            record
+                .headers
+                .iter()
+                .filter(|header| header.key == offset.header.as_bytes())
+                .count()
+                > 1
         })
     }
 
@@ -150,11 +193,17 @@ impl Format {
         }
     }
 
-    /// Returns the fidelity of the copy, if that may be all that links a dead letter to the record that failed.
+    /// Returns the fidelity of the copy, if that may be all that links a dead letter to the record
+    /// that failed.
     pub fn identifying_copy(&self) -> Option<CopyFidelity> {
-        let mapped = self.0.as_ref().filter(|mapped| mapped.mapping.offset.is_none())?;
+        let mapped = self
+            .0
+            .as_ref()
+            .filter(|mapped| mapped.mapping.offset.is_none())?;
         Some(match mapped.mapping.copy {
-            CopyFidelity::Reserialized if mapped.are_copies_recognizable => CopyFidelity::ExactValue,
+            CopyFidelity::Reserialized if mapped.are_copies_recognizable => {
+                CopyFidelity::ExactValue
+            }
             copy => copy,
         })
     }
@@ -172,10 +221,13 @@ impl Format {
         }
     }
 
-    /// Whether a header of the original record must not be replayed. A record that was once replayed by hand still has the
-    /// framework's headers, which grow with each failure and can disable its retries.
+    /// Whether a header of the original record must not be replayed. A record that was once
+    /// replayed by hand still has the framework's headers, which grow with each failure and can
+    /// disable its retries.
     pub fn is_stale_header(&self, key: &[u8]) -> bool {
-        self.0.as_ref().is_some_and(|mapped| mapped.is_context_header(key))
+        self.0
+            .as_ref()
+            .is_some_and(|mapped| mapped.is_context_header(key))
     }
 
     /// Returns the dead letter's copy of the message, unless it has none.
@@ -183,36 +235,71 @@ impl Format {
         if dead_letter.key.is_none() && dead_letter.value.is_none() {
             return None;
         }
-        let own_headers = || dead_letter.headers.iter().filter(|header| !self.is_context_header(header.key)).collect();
-        let has_headers = self.0.as_ref().is_some_and(|mapped| mapped.mapping.copy != CopyFidelity::PayloadOnly);
-        let headers = if has_headers { own_headers() } else { Headers::default() };
-        Some(Record { key: dead_letter.key.clone(), value: dead_letter.value.clone(), headers, ..*dead_letter })
+        let own_headers = || {
+            dead_letter
+                .headers
+                .iter()
+                .filter(|header| !self.is_context_header(header.key))
+                .collect()
+        };
+        let has_headers = self
+            .0
+            .as_ref()
+            .is_some_and(|mapped| mapped.mapping.copy != CopyFidelity::PayloadOnly);
+        let headers = if has_headers {
+            own_headers()
+        } else {
+            Headers::default()
+        };
+        Some(Record {
+            key: dead_letter.key.clone(),
+            value: dead_letter.value.clone(),
+            headers,
+            ..*dead_letter
+        })
     }
 
     /// Whether the copy includes the original's headers.
     pub fn keeps_headers(&self) -> bool {
-        self.0
-            .as_ref()
-            .is_some_and(|mapped| matches!(mapped.mapping.copy, CopyFidelity::Exact | CopyFidelity::Reserialized))
+        self.0.as_ref().is_some_and(|mapped| {
+            matches!(
+                mapped.mapping.copy,
+                CopyFidelity::Exact | CopyFidelity::Reserialized
+            )
+        })
     }
 
-    /// Whether a dead letter has the timestamp of its original record. `timestamp_type` is the dead-letter topic's
-    /// `message.timestamp.type`.
+    /// Whether a dead letter has the timestamp of its original record. `timestamp_type` is the
+    /// dead-letter topic's `message.timestamp.type`.
     pub fn keeps_timestamp(&self, timestamp_type: Option<&str>) -> bool {
         timestamp_type != Some("LogAppendTime")
-            && self.0.as_ref().is_some_and(|mapped| mapped.mapping.timestamp == DeadLetterTime::Original)
+            && self
+                .0
+                .as_ref()
+                .is_some_and(|mapped| mapped.mapping.timestamp == DeadLetterTime::Original)
     }
 
-    /// Applications can write dead letters in transactions. After an abort they process the record again, so such a dead letter
-    /// does not stand for a failed message.
+    /// Applications can write dead letters in transactions. After an abort they process the record
+    /// again, so such a dead letter does not stand for a failed message.
     pub fn isolation(&self) -> Isolation {
-        if self.0.is_some() { Isolation::ReadCommitted } else { Isolation::ReadUncommitted }
+        if self.0.is_some() {
+            Isolation::ReadCommitted
+        } else {
+            Isolation::ReadUncommitted
+        }
     }
 
-    /// Returns the message of the application's root exception. It may hold payload data, so a queue with masks hides it.
+    /// Returns the message of the application's root exception. It may hold payload data, so a
+    /// queue with masks hides it.
     pub fn error_message<'r>(&self, dead_letter: &'r Record) -> Option<&'r [u8]> {
         let mapped = self.0.as_ref()?;
-        mapped.exception(dead_letter).message.map(|text| if mapped.is_masked { HIDDEN.as_bytes() } else { text })
+        mapped.exception(dead_letter).message.map(|text| {
+            if mapped.is_masked {
+                HIDDEN.as_bytes()
+            } else {
+                text
+            }
+        })
     }
 
     /// Returns the application's stack trace. A queue with masks shows only its classes and frames.
@@ -220,7 +307,9 @@ impl Format {
         let mapped = self.0.as_ref()?;
         let trace = mapped.exception(dead_letter).trace?;
         Some(if mapped.is_masked {
-            Vec::from_iter(classes_and_frames(trace)).join(&b'\n').into()
+            Vec::from_iter(classes_and_frames(trace))
+                .join(&b'\n')
+                .into()
         } else {
             trace.into()
         })
@@ -228,18 +317,29 @@ impl Format {
 
     /// Whether a search for this text would need the part of the errors that masks hide.
     pub fn may_hide_error(&self, text: &str) -> bool {
-        self.0.as_ref().is_some_and(|mapped| mapped.is_masked && !(mapped.has_classes() && looks_like_class(text)))
+        self.0.as_ref().is_some_and(|mapped| {
+            mapped.is_masked && !(mapped.has_classes() && looks_like_class(text))
+        })
     }
 
     /// Returns what may be searched of the headers that describe the application's error.
     pub fn error_texts<'r>(&'r self, dead_letter: &'r Record) -> impl Iterator<Item = &'r [u8]> {
-        let all = self.0.iter().filter(|mapped| !mapped.is_masked).flat_map(|mapped| mapped.error_texts(dead_letter));
+        let all = self
+            .0
+            .iter()
+            .filter(|mapped| !mapped.is_masked)
+            .flat_map(|mapped| mapped.error_texts(dead_letter));
         let masked = self.0.iter().filter(|mapped| mapped.is_masked);
-        all.chain(masked.filter_map(|mapped| mapped.exception(dead_letter).trace).flat_map(classes_and_frames))
+        all.chain(
+            masked
+                .filter_map(|mapped| mapped.exception(dead_letter).trace)
+                .flat_map(classes_and_frames),
+        )
     }
 }
 
-/// Stands in for the owner of a dead letter that names only its source topic. No group's ID starts with a space.
+/// Stands in for the owner of a dead letter that names only its source topic. No group's ID starts
+/// with a space.
 pub fn reader_of(topic: &str) -> String {
     format!("{READER_OF}{topic}")
 }
@@ -250,7 +350,11 @@ pub fn is_reader_of_topic(owner: &str) -> bool {
 }
 
 fn check_offset(header: &str, offset: i64) -> Result<i64, ParseDeadLetterError> {
-    if offset > MAX_OFFSET { Err(ParseDeadLetterError::OffsetTooLarge(header.into())) } else { Ok(offset) }
+    if offset > MAX_OFFSET {
+        Err(ParseDeadLetterError::OffsetTooLarge(header.into()))
+    } else {
+        Ok(offset)
+    }
 }
 
 fn key_hash(record: &Record) -> Option<u64> {
@@ -259,8 +363,11 @@ fn key_hash(record: &Record) -> Option<u64> {
     Some(hasher.finish())
 }
 
-/// Whether the topic is named like one that Kafka Streams creates for this application, or for any: `APPLICATION-NAME-SUFFIX`.
+/// Whether the topic is named like one that Kafka Streams creates for this application, or for any:
+/// `APPLICATION-NAME-SUFFIX`.
 pub fn is_internal_topic(topic: &str, application: Option<&str>) -> bool {
-    let stem = INTERNAL_SUFFIXES.iter().find_map(|suffix| topic.strip_suffix(suffix));
+    let stem = INTERNAL_SUFFIXES
+        .iter()
+        .find_map(|suffix| topic.strip_suffix(suffix));
     stem.is_some_and(|stem| application.is_none_or(|id| stem.starts_with(&format!("{id}-"))))
 }

@@ -1,14 +1,16 @@
 //! One replica's leadership during one term of the lease.
 //!
-//! A lost term is never regained: a replica that becomes leader again gets a new `Leadership` with a higher term. Work that was
-//! delayed in the meantime therefore can't mistake the new term for its own.
+//! A lost term is never regained: a replica that becomes leader again gets a new `Leadership` with
+//! a higher term. Work that was delayed in the meantime therefore can't mistake the new term for
+//! its own.
 
 use crate::time::boot_time;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Timers stop while the machine is suspended but the deadline does not, so a waiter rechecks at least this often.
+/// Timers stop while the machine is suspended but the deadline does not, so a waiter rechecks at
+/// least this often.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One term of leadership. Clones refer to the same term.
@@ -25,10 +27,16 @@ impl Leadership {
     /// A term held until `deadline` (by [`boot_time`]) unless it is extended.
     pub fn new(identity: &str, installation: &str, term: u64, deadline: Duration) -> Self {
         let deadline = Arc::new(watch::Sender::new(deadline));
-        Self { term, identity: identity.into(), installation: installation.into(), deadline }
+        Self {
+            term,
+            identity: identity.into(),
+            installation: installation.into(),
+            deadline,
+        }
     }
 
-    /// Returns whether this replica may act. This turns false before another replica can take the lease.
+    /// Returns whether this replica may act. This turns false before another replica can take the
+    /// lease.
     pub fn is_held(&self) -> bool {
         boot_time() < *self.deadline.borrow()
     }
@@ -43,8 +51,9 @@ impl Leadership {
         &self.identity
     }
 
-    /// Identifies the installation as `<namespace>/<name>/<uid>` of the lease. Terms of two installations can't be compared, and
-    /// neither can terms from before and after the lease was recreated.
+    /// Identifies the installation as `<namespace>/<name>/<uid>` of the lease. Terms of two
+    /// installations can't be compared, and neither can terms from before and after the lease was
+    /// recreated.
     pub fn installation(&self) -> &str {
         &self.installation
     }
@@ -116,6 +125,10 @@ mod tests {
             async move { term.lost().await }
         });
         term.end();
-        assert!(tokio::time::timeout(Duration::from_secs(5), waiter).await.is_ok());
+        assert!(
+            tokio::time::timeout(Duration::from_secs(5), waiter)
+                .await
+                .is_ok()
+        );
     }
 }

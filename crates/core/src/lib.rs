@@ -1,14 +1,19 @@
-//! Redrive's rules and its replay engine. This crate talks to Kafka and to schema registries, but has no Kubernetes client.
+//! Redrive's rules and its replay engine. This crate talks to Kafka and to schema registries, but
+//! has no Kubernetes client.
 //!
-//! A [`queue::Queue`] is a group with its dead-letter topic. [`scan`] reads the dead letters, [`past`] loads what is known about
-//! them, and [`message`] decides whether each is open. Everything else builds on that one decision:
+//! A [`queue::Queue`] is a group with its dead-letter topic. [`scan`] reads the dead letters,
+//! [`past`] loads what is known about them, and [`message`] decides whether each is open.
+//! Everything else builds on that one decision:
 //!
 //! - [`backlog`] counts the open messages, and [`query`] lists and explains them.
-//! - [`preview`] finds what a replay would send and what stands in its way. Its token identifies exactly that set.
+//! - [`preview`] finds what a replay would send and what stands in its way. Its token identifies
+//!   exactly that set.
 //! - [`start`] checks that a replay would still send that set.
-//! - [`engine`] sends the set in steps, and records each in the ledger so that no message is sent twice.
+//! - [`engine`] sends the set in steps, and records each in the ledger so that no message is sent
+//!   twice.
 //!
-//! The operator provides what a spec refers to by name, such as Secrets, through [`resolver::Resolver`].
+//! The operator provides what a spec refers to by name, such as Secrets, through
+//! [`resolver::Resolver`].
 //!
 //! ```no_run
 //! # use redrive_core::{backlog::Backlogs, error::ScanError, queue::Queue};

@@ -1,7 +1,8 @@
-//! One memory budget for the scans and replays of the whole process. Work waits for its share, in the order of arrival.
+//! One memory budget for the scans and replays of the whole process. Work waits for its share, in
+//! the order of arrival.
 //!
-//! Small jobs need no share, so they never wait behind large ones. A cluster gets only a part of the budget, so that a slow one
-//! does not hold up another.
+//! Small jobs need no share, so they never wait behind large ones. A cluster gets only a part of
+//! the budget, so that a slow one does not hold up another.
 
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
@@ -14,7 +15,8 @@ use tokio::time::Instant;
 /// The chart's memory limit.
 pub const DEFAULT_LIMIT: usize = 512 << 20;
 pub const SMALL_JOB: usize = 4 << 20;
-/// If no share is returned for this long, their clusters are slow, and one without a share may exceed the budget.
+/// If no share is returned for this long, their clusters are slow, and one without a share may
+/// exceed the budget.
 const STALL: Duration = Duration::from_secs(10);
 /// Work that can pause returns its share after this long if others are waiting.
 const TURN: Duration = Duration::from_secs(5);
@@ -65,15 +67,27 @@ impl Default for MemoryBudget {
 }
 
 impl MemoryBudget {
-    /// `limit` is the process's memory limit. Three eighths of it stay free for caches, queries and small jobs.
+    /// `limit` is the process's memory limit. Three eighths of it stay free for caches, queries and
+    /// small jobs.
     pub fn new(limit: usize, waiting: Gauge) -> Self {
-        let state =
-            State { total: limit / 8 * 5, next_id: 0, requests: BTreeMap::new(), last_progress: Instant::now() };
-        Self(Arc::new(Shared { state: Mutex::new(state), granted: Notify::new(), waiting }))
+        let state = State {
+            total: limit / 8 * 5,
+            next_id: 0,
+            requests: BTreeMap::new(),
+            last_progress: Instant::now(),
+        };
+        Self(Arc::new(Shared {
+            state: Mutex::new(state),
+            granted: Notify::new(),
+            waiting,
+        }))
     }
 
     pub fn of_cluster(&self, cluster_id: &str) -> ClusterMemory {
-        ClusterMemory { budget: self.clone(), cluster: cluster_id.into() }
+        ClusterMemory {
+            budget: self.clone(),
+            cluster: cluster_id.into(),
+        }
     }
 
     /// Applies a change, and then grants whatever fits.
@@ -98,23 +112,39 @@ impl ClusterMemory {
                 granted_at: None,
             })
         };
-        Share { budget: self.budget.clone(), id: (bytes > SMALL_JOB).then(|| self.budget.update(add)) }
+        Share {
+            budget: self.budget.clone(),
+            id: (bytes > SMALL_JOB).then(|| self.budget.update(add)),
+        }
     }
 
-    /// Returns memory that a job can do without and may keep for long. All of that together gets a quarter of the budget.
+    /// Returns memory that a job can do without and may keep for long. All of that together gets a
+    /// quarter of the budget.
     pub fn spare(&self, bytes: usize) -> Option<Share> {
         let id = self.budget.update(|state| {
-            let fits =
-                state.held(|_| true) + bytes <= state.total && state.held(Option::is_none) + bytes <= state.total / 4;
-            fits.then(|| state.add(Request { cluster: None, bytes, granted_at: Some(Instant::now()) }))
+            let fits = state.held(|_| true) + bytes <= state.total
+                && state.held(Option::is_none) + bytes <= state.total / 4;
+            fits.then(|| {
+                state.add(Request {
+                    cluster: None,
+                    bytes,
+                    granted_at: Some(Instant::now()),
+                })
+            })
         })?;
-        Some(Share { budget: self.budget.clone(), id: Some(id) })
+        Some(Share {
+            budget: self.budget.clone(),
+            id: Some(id),
+        })
     }
 }
 
 impl Share {
     pub fn is_granted(&self) -> bool {
-        self.id.is_none_or(|id| self.budget.update(|state| state.requests[&id].granted_at.is_some()))
+        self.id.is_none_or(|id| {
+            self.budget
+                .update(|state| state.requests[&id].granted_at.is_some())
+        })
     }
 
     /// Cancel-safe: the place in line stays.
@@ -133,7 +163,10 @@ impl Share {
     pub fn shrink_to(&self, bytes: usize) {
         let Some(id) = self.id else { return };
         self.budget.update(|state| {
-            _ = state.requests.entry(id).and_modify(|request| request.bytes = bytes.min(request.bytes))
+            _ = state
+                .requests
+                .entry(id)
+                .and_modify(|request| request.bytes = bytes.min(request.bytes))
         });
     }
 
@@ -141,7 +174,10 @@ impl Share {
     pub fn is_turn_over(&self) -> bool {
         let Some(id) = self.id else { return false };
         let state = self.budget.0.state.lock();
-        state.requests[&id].granted_at.is_some_and(|at| at.elapsed() >= TURN) && state.waiting() > 0
+        state.requests[&id]
+            .granted_at
+            .is_some_and(|at| at.elapsed() >= TURN)
+            && state.waiting() > 0
     }
 }
 
@@ -149,7 +185,11 @@ impl Drop for Share {
     fn drop(&mut self) {
         let Some(id) = self.id else { return };
         self.budget.update(|state| {
-            if state.requests.remove(&id).is_some_and(|request| request.granted_at.is_some()) {
+            if state
+                .requests
+                .remove(&id)
+                .is_some_and(|request| request.granted_at.is_some())
+            {
                 state.last_progress = Instant::now();
             }
         });
@@ -164,18 +204,32 @@ impl State {
     }
 
     fn held(&self, is_counted: impl Fn(&Option<Arc<str>>) -> bool) -> usize {
-        let granted = self.requests.values().filter(|request| request.granted_at.is_some());
-        granted.filter(|request| is_counted(&request.cluster)).map(|request| request.bytes).sum()
+        let granted = self
+            .requests
+            .values()
+            .filter(|request| request.granted_at.is_some());
+        granted
+            .filter(|request| is_counted(&request.cluster))
+            .map(|request| request.bytes)
+            .sum()
     }
 
     fn waiting(&self) -> usize {
-        self.requests.values().filter(|request| request.granted_at.is_none()).count()
+        self.requests
+            .values()
+            .filter(|request| request.granted_at.is_none())
+            .count()
     }
 
     /// Returns whether any request was granted.
     fn grant(&mut self, now: Instant) -> bool {
-        let waiting = self.requests.iter().filter(|(_, request)| request.granted_at.is_none());
-        let waiting: Vec<_> = waiting.map(|(id, request)| (*id, request.cluster.clone(), request.bytes)).collect();
+        let waiting = self
+            .requests
+            .iter()
+            .filter(|(_, request)| request.granted_at.is_none());
+        let waiting: Vec<_> = waiting
+            .map(|(id, request)| (*id, request.cluster.clone(), request.bytes))
+            .collect();
         let mut full_clusters = BTreeSet::new();
         let mut is_full = false;
         let mut has_granted = false;
@@ -187,7 +241,9 @@ impl State {
             }
             is_full |= self.held(|_| true) + bytes > self.total;
             if !is_full || (held == 0 && now - self.last_progress >= STALL) {
-                self.requests.entry(id).and_modify(|request| request.granted_at = Some(now));
+                self.requests
+                    .entry(id)
+                    .and_modify(|request| request.granted_at = Some(now));
                 self.last_progress = now;
                 has_granted = true;
             }
@@ -211,11 +267,17 @@ mod tests {
         let budget = MemoryBudget::default();
         let cluster = budget.of_cluster("a");
         let mut shares = Vec::from([100, 60, 100, 10].map(|size| cluster.request(size * MIB)));
-        assert_eq!((granted(&shares), budget.0.waiting.get()), (vec![true, true, false, false], 2));
+        assert_eq!(
+            (granted(&shares), budget.0.waiting.get()),
+            (vec![true, true, false, false], 2)
+        );
         assert!(cluster.request(MIB).is_granted());
         shares.remove(0);
         shares[2].granted().await;
-        assert_eq!((granted(&shares), budget.0.waiting.get()), (vec![true; 3], 0));
+        assert_eq!(
+            (granted(&shares), budget.0.waiting.get()),
+            (vec![true; 3], 0)
+        );
     }
 
     #[tokio::test]
@@ -223,9 +285,15 @@ mod tests {
         let budget = MemoryBudget::default();
         let request = |cluster| budget.of_cluster(cluster).request(64 * MIB);
         let shares = ["a", "a", "a", "a", "b", "b", "b", "c", "d"].map(request);
-        assert_eq!(granted(&shares), [true, true, true, false, true, true, false, false, false]);
+        assert_eq!(
+            granted(&shares),
+            [true, true, true, false, true, true, false, false, false]
+        );
         budget.0.state.lock().grant(Instant::now() + STALL);
-        assert_eq!(granted(&shares), [true, true, true, false, true, true, false, true, false]);
+        assert_eq!(
+            granted(&shares),
+            [true, true, true, false, true, true, false, true, false]
+        );
     }
 
     #[tokio::test]

@@ -1,6 +1,7 @@
 //! The message that a dead letter stands for, and its state. Pure.
 //!
-//! Only [`decide`] produces a [`State`]. Other modules gather its [`Evidence`], or act on its result.
+//! Only [`decide`] produces a [`State`]. Other modules gather its [`Evidence`], or act on its
+//! result.
 
 pub mod identity;
 pub mod lookups;
@@ -35,7 +36,8 @@ pub struct Message {
     /// Whether that topic is the one that has the name today.
     pub is_source_current: bool,
     pub resolution: Resolution,
-    /// The fingerprint of the embedded payload. It is computed only if it is needed to identify the message.
+    /// The fingerprint of the embedded payload. It is computed only if it is needed to identify the
+    /// message.
     pub embedded: Option<Fingerprint>,
     /// Set if the record that failed is a replayed one.
     pub replayed: Option<Box<Replayed>>,
@@ -54,7 +56,8 @@ pub struct Facts {
     pub is_lost: bool,
     /// The last thing that a user did with the message was to undo its dismissal.
     pub is_reopened: bool,
-    /// Its position is certainly wrong although the topic is not known to have been recreated, as after a migration.
+    /// Its position is certainly wrong although the topic is not known to have been recreated, as
+    /// after a migration.
     pub is_misplaced: bool,
 }
 
@@ -65,7 +68,8 @@ pub struct Replayed {
     /// If false, `origin` is only the earliest record that the message can be traced to.
     pub is_origin_known: bool,
     pub replay: Arc<ReplayRef>,
-    /// How often this group has replayed the message and seen it return. It is 0 if another group's replay wrote the record.
+    /// How often this group has replayed the message and seen it return. It is 0 if another group's
+    /// replay wrote the record.
     pub returns: u32,
     /// When the message first failed in this group, if that was looked up.
     pub first_failed_at: Option<Millis>,
@@ -89,7 +93,9 @@ impl Message {
 
     /// The position of the record that a producer first wrote.
     pub fn origin(&self) -> Position<'_> {
-        self.replayed.as_ref().map_or(self.source(), |replayed| replayed.origin.position())
+        self.replayed
+            .as_ref()
+            .map_or(self.source(), |replayed| replayed.origin.position())
     }
 
     /// The origin if the record that failed is in a replay topic, and otherwise that record.
@@ -100,10 +106,13 @@ impl Message {
         }
     }
 
-    /// The topic of the main source. It is the dead-letter topic only if the dead letter names no other.
+    /// The topic of the main source. It is the dead-letter topic only if the dead letter names no
+    /// other.
     pub fn main_topic(&self) -> &str {
         match &self.dead_letter.source {
-            Source::Unknown { topic: Some(topic), .. } => topic,
+            Source::Unknown {
+                topic: Some(topic), ..
+            } => topic,
             _ => &self.main_source().topic,
         }
     }
@@ -112,25 +121,43 @@ impl Message {
     pub fn is_from_replay_topic(&self) -> bool {
         self.is_source_current
             && self.dead_letter.source.is_known()
-            && self.replayed.as_ref().is_some_and(|replayed| replayed.replay.uses_replay_topic)
+            && self
+                .replayed
+                .as_ref()
+                .is_some_and(|replayed| replayed.replay.uses_replay_topic)
     }
 
-    /// The position that all dead letters of the message share. An origin without a topic ID may be shared by several messages,
-    /// so the record that failed takes its place.
+    /// The position that all dead letters of the message share. An origin without a topic ID may be
+    /// shared by several messages, so the record that failed takes its place.
     pub fn identity(&self) -> Position<'_> {
         let origin = self.origin();
-        if origin.id.is_nil() { self.source() } else { origin }
+        if origin.id.is_nil() {
+            self.source()
+        } else {
+            origin
+        }
     }
 
     /// The position by which a replay sorts.
     pub fn sort_position(&self) -> Position<'_> {
         let source = &self.dead_letter.source;
-        if source.is_found() { Position::new(source.stored_at(), self.source_id) } else { self.origin_to_send() }
+        if source.is_found() {
+            Position::new(source.stored_at(), self.source_id)
+        } else {
+            self.origin_to_send()
+        }
     }
 
     /// The origin that a replay records. A replay knows only the current topics.
     pub fn origin_to_send(&self) -> Position<'_> {
-        if self.is_source_current { self.origin() } else { Position { id: TopicId::nil(), ..self.source() } }
+        if self.is_source_current {
+            self.origin()
+        } else {
+            Position {
+                id: TopicId::nil(),
+                ..self.source()
+            }
+        }
     }
 
     /// Whether all that is left of the message is a copy that may differ from the original.
@@ -139,27 +166,42 @@ impl Message {
     }
 
     pub fn returns(&self) -> u32 {
-        let returns = self.replayed.as_ref().map_or(0, |replayed| replayed.returns);
-        let returns = self.returned.as_ref().map_or(returns, |returned| returned.count);
-        self.taken_back_by().map_or(returns, |action| action.attempt.max(returns))
+        let returns = self
+            .replayed
+            .as_ref()
+            .map_or(0, |replayed| replayed.returns);
+        let returns = self
+            .returned
+            .as_ref()
+            .map_or(returns, |returned| returned.count);
+        self.taken_back_by()
+            .map_or(returns, |action| action.attempt.max(returns))
     }
 
-    /// Set if the message last failed where no queue shows it, so that this dead letter stands for it again.
+    /// Set if the message last failed where no queue shows it, so that this dead letter stands for
+    /// it again.
     pub fn taken_back_by(&self) -> Option<&Action> {
-        self.action.as_ref().filter(|action| action.kind == ActionKind::TakenBack)
+        self.action
+            .as_ref()
+            .filter(|action| action.kind == ActionKind::TakenBack)
     }
 
     /// The time of the dead letter or, if it was taken back, that of its replay.
     pub fn last_failed_at(&self) -> Millis {
-        self.taken_back_by().map_or(self.dead_letter.timestamp, |action| action.at)
+        self.taken_back_by()
+            .map_or(self.dead_letter.timestamp, |action| action.at)
     }
 
     /// The replay of this group that the message returned from.
     pub fn returned_from(&self) -> Option<&Arc<ReplayRef>> {
-        self.replayed.as_ref().filter(|replayed| replayed.returns > 0).map(|replayed| &replayed.replay)
+        self.replayed
+            .as_ref()
+            .filter(|replayed| replayed.returns > 0)
+            .map(|replayed| &replayed.replay)
     }
 
-    /// Like [`Self::returned_from`], with the record that failed. It includes what only a value shows, so no state depends on it.
+    /// Like [`Self::returned_from`], with the record that failed. It includes what only a value
+    /// shows, so no state depends on it.
     pub fn last_return(&self) -> Option<(&Arc<ReplayRef>, &Coordinates)> {
         match &self.returned {
             Some(returned) => Some((&returned.replay, &returned.record)),
@@ -167,7 +209,8 @@ impl Message {
         }
     }
 
-    /// Whether the record that failed may have been written by the replay with this UID, even in a topic that is gone.
+    /// Whether the record that failed may have been written by the replay with this UID, even in a
+    /// topic that is gone.
     pub fn may_have_returned_from(&self, uid: &str) -> bool {
         if let Some(action) = self.taken_back_by() {
             return action.replay.uid == uid;
@@ -178,10 +221,13 @@ impl Message {
         if self.source_id.is_nil() {
             return self.possible_writers.iter().any(|replay| replay.uid == uid);
         }
-        self.replayed.as_ref().is_some_and(|replayed| replayed.replay.uid == uid)
+        self.replayed
+            .as_ref()
+            .is_some_and(|replayed| replayed.replay.uid == uid)
     }
 
-    /// Whether the open count includes the message. A replay to another topic can be sending one that is closed.
+    /// Whether the open count includes the message. A replay to another topic can be sending one
+    /// that is closed.
     pub fn is_counted(&self) -> bool {
         match (&self.state, &self.action) {
             (State::InDoubt, Some(action)) => State::after(action.kind).is_open(),
@@ -190,7 +236,10 @@ impl Message {
     }
 
     pub fn first_failed_at(&self) -> Millis {
-        self.replayed.as_ref().and_then(|replayed| replayed.first_failed_at).unwrap_or(self.dead_letter.timestamp)
+        self.replayed
+            .as_ref()
+            .and_then(|replayed| replayed.first_failed_at)
+            .unwrap_or(self.dead_letter.timestamp)
     }
 }
 

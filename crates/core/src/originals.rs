@@ -1,7 +1,7 @@
 //! Finds the originals of dead letters that name no position. See docs/design/messages.md.
 //!
-//! - `search` reads the sources around some times, and collects the records with certain values. `create` and `why` use it to
-//!   find likely originals.
+//! - `search` reads the sources around some times, and collects the records with certain values.
+//!   `create` and `why` use it to find likely originals.
 //! - `choice` decides whether one of those records is certain enough to send.
 //! - `lookup` does both for a set of dead letters, and `cache` keeps the results for a queue.
 

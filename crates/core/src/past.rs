@@ -1,7 +1,7 @@
 //! Loads what is known about a queue besides the dead letters that a scan is reading.
 //!
-//! Each step returns the value that the next needs: [`Recorded`] from the ledger, a [`Past`] with the evidence of the queue's
-//! [`tracker`], and then what is [`Loaded`] for one batch.
+//! Each step returns the value that the next needs: [`Recorded`] from the ledger, a [`Past`] with
+//! the evidence of the queue's [`tracker`], and then what is [`Loaded`] for one batch.
 
 pub mod closed;
 pub mod rewind_detector;
@@ -12,7 +12,8 @@ use super::message::State;
 use crate::error::ScanError;
 use crate::kafka::{TopicId, parse_topic_id};
 use crate::ledger::{
-    Action, Generation, History, LedgerSnapshot, Lineage, Links, MessageActions, Position, ReplayIndex,
+    Action, Generation, History, LedgerSnapshot, Lineage, Links, MessageActions, Position,
+    ReplayIndex,
 };
 use crate::message::lookups::Lookups;
 use crate::message::redeliveries::Redeliveries;
@@ -45,7 +46,8 @@ pub struct Past {
     pub redeliveries: Arc<Redeliveries>,
     /// What the queue's last count found closed. Without it, a scan reads every dead letter.
     pub closed: ClosedDeadLetters,
-    /// The originals of dead letters without a position. No state depends on them, so a count has none.
+    /// The originals of dead letters without a position. No state depends on them, so a count has
+    /// none.
     pub lookups: Arc<Lookups>,
 }
 
@@ -58,12 +60,20 @@ pub struct Loaded<'a> {
 
 impl Past {
     pub fn new(recorded: Recorded, redeliveries: Arc<Redeliveries>) -> Self {
-        Self { recorded, redeliveries, closed: ClosedDeadLetters::default(), lookups: Arc::default() }
+        Self {
+            recorded,
+            redeliveries,
+            closed: ClosedDeadLetters::default(),
+            lookups: Arc::default(),
+        }
     }
 
     /// Loads the replays that may have written these records, or handled their messages.
     pub async fn load(&self, records: &[Position<'_>]) -> Result<Loaded<'_>, ScanError> {
-        Ok(Loaded { links: self.lineage.load(records).await?, actions: self.index.load(records).await? })
+        Ok(Loaded {
+            links: self.lineage.load(records).await?,
+            actions: self.index.load(records).await?,
+        })
     }
 }
 
@@ -76,10 +86,25 @@ impl Deref for Past {
 }
 
 impl Recorded {
-    pub async fn read(scope: &Scope<'_>, dlq_id: TopicId, ledger: LedgerSnapshot) -> Result<Self, ScanError> {
+    pub async fn read(
+        scope: &Scope<'_>,
+        dlq_id: TopicId,
+        ledger: LedgerSnapshot,
+    ) -> Result<Self, ScanError> {
         let history = ledger.history(dlq_id).await?;
-        let names = scope.sources.iter().map(|source| source.topic.clone()).chain(history.topics()).collect();
-        let mut recorded = Self::new(scope, dlq_id, history, ledger.lineage(), &scope.admin.topic_ids(&names).await?);
+        let names = scope
+            .sources
+            .iter()
+            .map(|source| source.topic.clone())
+            .chain(history.topics())
+            .collect();
+        let mut recorded = Self::new(
+            scope,
+            dlq_id,
+            history,
+            ledger.lineage(),
+            &scope.admin.topic_ids(&names).await?,
+        );
         recorded.ledger = ledger.generation();
         recorded.is_provisional = ledger.is_provisional();
         recorded.add_unrecorded_recreations(scope).await?;
@@ -99,7 +124,14 @@ impl Recorded {
             timelines.entry(topic.clone()).or_default().trust();
         }
         let index = ReplayIndex::new(&history, dlq_id, scope.group, scope.copies_to());
-        Self { dlq_id, history, lineage, index, timelines, ..Self::default() }
+        Self {
+            dlq_id,
+            history,
+            lineage,
+            index,
+            timelines,
+            ..Self::default()
+        }
     }
 
     /// Loads the replays that a selection names, however old they are.
@@ -110,23 +142,37 @@ impl Recorded {
         Ok(())
     }
 
-    /// Returns the action that sent or dismissed this exact dead letter. Nothing else needs to be looked up about it.
+    /// Returns the action that sent or dismissed this exact dead letter. Nothing else needs to be
+    /// looked up about it.
     pub fn closed_by(&self, partition: i32, offset: i64) -> Option<Action> {
         let action = self.index.of_dead_letter(partition, offset)?;
-        (!State::after(action.kind).is_open() && !self.index.is_in_doubt(partition, offset)).then_some(action)
+        (!State::after(action.kind).is_open() && !self.index.is_in_doubt(partition, offset))
+            .then_some(action)
     }
 
-    /// Handles topics that were recreated after the queue's last reconcile. Dead letters up to that reconcile come from the old
-    /// topic, and so do all others if the group has not read the new one yet.
+    /// Handles topics that were recreated after the queue's last reconcile. Dead letters up to that
+    /// reconcile come from the old topic, and so do all others if the group has not read the new
+    /// one yet.
     async fn add_unrecorded_recreations(&mut self, scope: &Scope<'_>) -> Result<(), ScanError> {
         for source in scope.sources {
-            let Some(timeline) = self.timelines.get_mut(&source.topic) else { continue };
-            if timeline.current().is_none_or(|current| Some(current) == parse_topic_id(&source.id)) {
+            let Some(timeline) = self.timelines.get_mut(&source.topic) else {
+                continue;
+            };
+            if timeline
+                .current()
+                .is_none_or(|current| Some(current) == parse_topic_id(&source.id))
+            {
                 continue;
             }
             let offsets = scope.group_offsets().await?;
-            let is_read = offsets.keys().any(|partition| partition.topic == source.topic);
-            let until = if is_read { scope.sources_checked_at } else { Some(now()) };
+            let is_read = offsets
+                .keys()
+                .any(|partition| partition.topic == source.topic);
+            let until = if is_read {
+                scope.sources_checked_at
+            } else {
+                Some(now())
+            };
             if let Some(until) = until {
                 timeline.extend_earlier(until);
             }

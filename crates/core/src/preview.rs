@@ -1,5 +1,5 @@
-//! Determines what a replay would do without doing it: `observe` reads Kafka, and `plan` evaluates the result. A preview's
-//! token identifies exactly the messages that it shows.
+//! Determines what a replay would do without doing it: `observe` reads Kafka, and `plan` evaluates
+//! the result. A preview's token identifies exactly the messages that it shows.
 
 pub mod left_out;
 pub mod observe;

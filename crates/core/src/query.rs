@@ -1,10 +1,12 @@
 //! Answers queries. It only reads from Kafka, and a page needs no state but its cursor.
 //!
-//! - `messages`, `message`, `export`, `groups`, `why`, `activity` and `sent` each answer one type of query.
+//! - `messages`, `message`, `export`, `groups`, `why`, `activity` and `sent` each answer one type
+//!   of query.
 //! - `discover` describes the cluster's groups, and needs only the queue's connection.
 //! - Every other query starts from a `snapshot` of the queue and returns a `page`.
 //! - `ordered_scan` yields the selected dead letters in time order, starting at a `cursor`.
-//! - `rows` reads and decodes the records of a page, and `view` turns each into a row. `edit` adds diffs and drafts.
+//! - `rows` reads and decodes the records of a page, and `view` turns each into a row. `edit` adds
+//!   diffs and drafts.
 //! - `history` follows a message through its dead letters and the ledger.
 
 mod activity;
@@ -41,8 +43,9 @@ use crate::queue::Queue;
 use crate::queue::scope::Scope;
 use jiff::Timestamp;
 
-/// Returns one page of any query but `discover`. Payloads are encrypted for the `recipient`, and never returned without one.
-/// The caller must have made sure that the API server checks `spec.unmask`.
+/// Returns one page of any query but `discover`. Payloads are encrypted for the `recipient`, and
+/// never returned without one. The caller must have made sure that the API server checks
+/// `spec.unmask`.
 pub async fn answer(
     spec: &DLQQuerySpec,
     recipient: Option<&Recipient>,
@@ -55,34 +58,76 @@ pub async fn answer(
     let needs_ledger = spec.activity.is_some() || spec.sent.is_some();
     let unmasked = spec.unmask.as_ref().map(|_| queue.unmasked());
     let scope = Scope::new(unmasked.as_ref().unwrap_or(queue));
-    let mut snapshot = Snapshot::read(queue, scope, backlogs, last_count, superseded, edit_key, needs_ledger).await?;
+    let mut snapshot = Snapshot::read(
+        queue,
+        scope,
+        backlogs,
+        last_count,
+        superseded,
+        edit_key,
+        needs_ledger,
+    )
+    .await?;
     if queue.finds_originals && !needs_ledger {
         snapshot.past.lookups = Box::pin(originals::find(spec, &snapshot, queue, backlogs)).await?;
     }
 
     let snapshot = &snapshot;
     match (spec, recipient) {
-        (DLQQuerySpec { messages: Some(request), .. }, Some(recipient)) => {
-            messages::answer(snapshot, request, recipient).await
-        }
-        (DLQQuerySpec { message: Some(request), .. }, Some(recipient)) => {
-            message::answer(snapshot, request, recipient).await
-        }
-        (DLQQuerySpec { export: Some(request), .. }, Some(recipient)) => {
-            export::answer(snapshot, request, recipient).await
-        }
-        (DLQQuerySpec { why: Some(request), .. }, Some(recipient)) => why::answer(snapshot, request, recipient).await,
-        (DLQQuerySpec { groups: Some(request), .. }, recipient) => groups::answer(snapshot, request, recipient).await,
-        (DLQQuerySpec { activity: Some(request), .. }, recipient) => {
-            activity::answer(snapshot, request, recipient).await
-        }
-        (DLQQuerySpec { sent: Some(request), .. }, recipient) => sent::answer(snapshot, request, recipient).await,
+        (
+            DLQQuerySpec {
+                messages: Some(request),
+                ..
+            },
+            Some(recipient),
+        ) => messages::answer(snapshot, request, recipient).await,
+        (
+            DLQQuerySpec {
+                message: Some(request),
+                ..
+            },
+            Some(recipient),
+        ) => message::answer(snapshot, request, recipient).await,
+        (
+            DLQQuerySpec {
+                export: Some(request),
+                ..
+            },
+            Some(recipient),
+        ) => export::answer(snapshot, request, recipient).await,
+        (
+            DLQQuerySpec {
+                why: Some(request), ..
+            },
+            Some(recipient),
+        ) => why::answer(snapshot, request, recipient).await,
+        (
+            DLQQuerySpec {
+                groups: Some(request),
+                ..
+            },
+            recipient,
+        ) => groups::answer(snapshot, request, recipient).await,
+        (
+            DLQQuerySpec {
+                activity: Some(request),
+                ..
+            },
+            recipient,
+        ) => activity::answer(snapshot, request, recipient).await,
+        (
+            DLQQuerySpec {
+                sent: Some(request),
+                ..
+            },
+            recipient,
+        ) => sent::answer(snapshot, request, recipient).await,
         _ => Err(QueryError::InvalidSpec("unknown query type".into())),
     }
 }
 
-/// Converts milliseconds since the epoch. A record may carry any number, and an invalid one becomes the epoch, which clients show
-/// as unknown.
+/// Converts milliseconds since the epoch. A record may carry any number, and an invalid one becomes
+/// the epoch, which clients show as unknown.
 fn time(millis: i64) -> Time {
     Time(Timestamp::from_millisecond(millis.max(0)).unwrap_or_default())
 }

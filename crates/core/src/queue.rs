@@ -24,8 +24,8 @@ pub mod topics;
 use self::handle::{Connector, QueueHandle, Services, SharedKafkaSpec};
 use self::settlement::SettlementRule;
 use crate::api::{
-    ACCEPT_LEDGER, Approval, AutoReplay, AutoReplaySelection, ConsumerGroupDLQSpec, QueueResource, ReplayTopic,
-    SourceStatus,
+    ACCEPT_LEDGER, Approval, AutoReplay, AutoReplaySelection, ConsumerGroupDLQSpec, QueueResource,
+    ReplayTopic, SourceStatus,
 };
 use crate::format::Format;
 use crate::kafka::admin::Admin;
@@ -71,13 +71,14 @@ pub struct Queue {
     pub recorded_ledger_id: Option<String>,
     /// The topic ID of a ledger that a user has accepted despite lost entries.
     pub accepted_ledger_id: Option<String>,
-    /// Whether a DLQReplay reports sent or dismissed messages, so that an empty ledger means data loss. Only the replay
-    /// controller knows this.
+    /// Whether a DLQReplay reports sent or dismissed messages, so that an empty ledger means data
+    /// loss. Only the replay controller knows this.
     pub expects_ledger_entries: bool,
 }
 
 impl Queue {
-    /// Resolves a queue of either kind, given the connection settings for its `spec.kafka`. Returns `None` if it has no status yet.
+    /// Resolves a queue of either kind, given the connection settings for its `spec.kafka`. Returns
+    /// `None` if it has no status yet.
     pub fn resolve(
         dlq: &dyn QueueResource,
         dead_letter_topic: String,
@@ -89,7 +90,11 @@ impl Queue {
         let broker = status.broker.as_ref();
         Some(Self {
             sources_checked_at: services.observations.last_unchanged_at(dlq),
-            declared_at: dlq.object_meta().creation_timestamp.as_ref().map(|time| time.0.as_millisecond()),
+            declared_at: dlq
+                .object_meta()
+                .creation_timestamp
+                .as_ref()
+                .map(|time| time.0.as_millisecond()),
             admin: services.clusters.admin(&settings),
             settings,
             payloads: Payloads::new(&services.schemas, dlq),
@@ -105,10 +110,14 @@ impl Queue {
             format: application.map(Format::of_application).unwrap_or_default(),
             finds_originals: application.is_some_and(|spec| spec.find_originals),
             is_format_pending: dlq.is_format_pending(),
-            settlement: application.map(|spec| SettlementRule::of_reader(spec, &status.sources)).unwrap_or_default(),
+            settlement: application
+                .map(|spec| SettlementRule::of_reader(spec, &status.sources))
+                .unwrap_or_default(),
             declared_sources: application.map(declared_sources).unwrap_or_default(),
             replay_topic: dlq.replay_topic().cloned(),
-            cluster_id: broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default(),
+            cluster_id: broker
+                .and_then(|broker| broker.cluster_id.clone())
+                .unwrap_or_default(),
             sources: status.sources.clone(),
             auto_replay: dlq.auto_replay().map(|policy| policy.into_owned().into()),
             recorded_ledger_id: broker.and_then(|broker| broker.ledger_topic_id.clone()),
@@ -119,11 +128,17 @@ impl Queue {
 
     /// Returns the queue as a user sees it who may see everything.
     pub fn unmasked(&self) -> Self {
-        Self { masks: Masks::default(), format: self.format.unmasked(), ..self.clone() }
+        Self {
+            masks: Masks::default(),
+            format: self.format.unmasked(),
+            ..self.clone()
+        }
     }
 
     pub fn auto_replay_selection(&self) -> Option<AutoReplaySelection> {
-        self.auto_replay.as_ref().map(|policy| policy.selection.clone())
+        self.auto_replay
+            .as_ref()
+            .map(|policy| policy.selection.clone())
     }
 
     /// Any open message can await an approval, and automatic replay then holds back its key.
@@ -132,11 +147,15 @@ impl Queue {
     }
 
     pub fn is_replay_topic(&self, topic: &str) -> bool {
-        self.replay_topic.as_ref().is_some_and(|replay_topic| replay_topic.matches(topic))
+        self.replay_topic
+            .as_ref()
+            .is_some_and(|replay_topic| replay_topic.matches(topic))
     }
 
     pub fn retries_unconfirmed(&self) -> bool {
-        self.auto_replay.as_ref().is_some_and(|policy| policy.retry_unconfirmed)
+        self.auto_replay
+            .as_ref()
+            .is_some_and(|policy| policy.retry_unconfirmed)
     }
 
     pub fn services(&self) -> &Services {
@@ -144,17 +163,35 @@ impl Queue {
     }
 
     /// Reads the ledger to its current end.
-    pub async fn read_ledger(&self, ledger: Option<&Ledger>) -> Result<LedgerSnapshot, LedgerError> {
-        let Some(ledger) = ledger else { return Ok(LedgerSnapshot::default()) };
-        self.services().ledgers.follower(&self.settings, &self.admin).read(ledger).await
+    pub async fn read_ledger(
+        &self,
+        ledger: Option<&Ledger>,
+    ) -> Result<LedgerSnapshot, LedgerError> {
+        let Some(ledger) = ledger else {
+            return Ok(LedgerSnapshot::default());
+        };
+        self.services()
+            .ledgers
+            .follower(&self.settings, &self.admin)
+            .read(ledger)
+            .await
     }
 
     /// Like [`Self::read_ledger`], but the result is provisional if a transaction stays open.
-    pub async fn read_ledger_promptly(&self, ledger: Option<&Ledger>) -> Result<LedgerSnapshot, LedgerError> {
+    pub async fn read_ledger_promptly(
+        &self,
+        ledger: Option<&Ledger>,
+    ) -> Result<LedgerSnapshot, LedgerError> {
         /// A running replay always has a transaction open, each for less than this.
         const WAIT: Duration = Duration::from_secs(2);
-        let Some(ledger) = ledger else { return Ok(LedgerSnapshot::default()) };
-        self.services().ledgers.follower(&self.settings, &self.admin).read_within(ledger, WAIT).await
+        let Some(ledger) = ledger else {
+            return Ok(LedgerSnapshot::default());
+        };
+        self.services()
+            .ledgers
+            .follower(&self.settings, &self.admin)
+            .read_within(ledger, WAIT)
+            .await
     }
 
     pub fn memory(&self) -> ClusterMemory {
@@ -167,25 +204,30 @@ impl Queue {
         recorded.is_some() && recorded != current.map(|ledger| ledger.id)
     }
 
-    /// Whether the ledger has lost entries, and no user has accepted that yet. See [`lost_entries`].
+    /// Whether the ledger has lost entries, and no user has accepted that yet. See
+    /// [`lost_entries`].
     pub fn has_lost_entries(&self, ledger: &LedgerSnapshot, dlq_id: TopicId) -> bool {
         let annotation = self.accepted_ledger_id.as_deref();
         ledger.has_unrecorded_loss(dlq_id)
-            || ledger.required_acceptance(dlq_id).is_some_and(|required| !lost_entries::accepts(annotation, &required))
+            || ledger
+                .required_acceptance(dlq_id)
+                .is_some_and(|required| !lost_entries::accepts(annotation, &required))
     }
 
-    /// Returns the ledger, and creates it if the queue never had one. Returns `None` after a loss, which an entry could hide.
+    /// Returns the ledger, and creates it if the queue never had one. Returns `None` after a loss,
+    /// which an entry could hide.
     pub async fn intact_ledger(&self) -> Result<Option<Ledger>, LedgerError> {
         let spec = &self.services().ledger;
         let ledger = match &self.recorded_ledger_id {
-            Some(id) => {
-                Ledger::find(&self.admin, &spec.topic).await?.filter(|ledger| parse_topic_id(id) == Some(ledger.id))
-            }
+            Some(id) => Ledger::find(&self.admin, &spec.topic)
+                .await?
+                .filter(|ledger| parse_topic_id(id) == Some(ledger.id)),
             None => Some(Ledger::ensure(&self.admin, spec).await?),
         };
         match ledger {
             Some(ledger)
-                if self.expects_ledger_entries && ledger.completeness(&self.admin).await? == Completeness::Empty =>
+                if self.expects_ledger_entries
+                    && ledger.completeness(&self.admin).await? == Completeness::Empty =>
             {
                 Ok(None)
             }
@@ -210,7 +252,11 @@ impl Queue {
 fn declared_sources(spec: &ConsumerGroupDLQSpec) -> Vec<String> {
     let mut topics = spec.source_topics.clone();
     if let Some(replay_topic) = &spec.replay_topic {
-        topics.extend(spec.source_topics.iter().map(|source| replay_topic.for_source(source)));
+        topics.extend(
+            spec.source_topics
+                .iter()
+                .map(|source| replay_topic.for_source(source)),
+        );
     }
     topics
 }

@@ -7,7 +7,8 @@ use crate::kafka::settings::{Redacted, Settings, Tls};
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
 
-/// The operator implements this with Secrets and ConfigMaps. Names are relative to the queue's namespace.
+/// The operator implements this with Secrets and ConfigMaps. Names are relative to the queue's
+/// namespace.
 pub trait Resolver: Send + Sync {
     /// Returns the most recently resolved settings, without any request.
     fn last_resolved(&self, namespace: &str, kafka: &Kafka) -> Option<Settings>;
@@ -16,8 +17,12 @@ pub trait Resolver: Send + Sync {
     fn reread<'a>(&'a self, namespace: &'a str, kafka: &'a Kafka) -> BoxFuture<'a, ()>;
 
     /// Returns the name of the Strimzi KafkaTopic that is known to manage the topic.
-    fn kafka_topic<'a>(&'a self, namespace: &'a str, kafka: &'a Kafka, topic: &'a str)
-    -> BoxFuture<'a, Option<String>>;
+    fn kafka_topic<'a>(
+        &'a self,
+        namespace: &'a str,
+        kafka: &'a Kafka,
+        topic: &'a str,
+    ) -> BoxFuture<'a, Option<String>>;
 
     fn registry<'a>(
         &'a self,
@@ -61,7 +66,9 @@ pub enum ResolveError {
 /// Decodes UTF-8, or UTF-16 as written by Windows PowerShell, and strips the byte-order mark.
 pub fn decode_text(bytes: &[u8]) -> Option<String> {
     let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| match bytes.as_chunks::<2>() {
-        (pairs, []) => char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>().ok(),
+        (pairs, []) => char::decode_utf16(pairs.iter().copied().map(unit))
+            .collect::<Result<String, _>>()
+            .ok(),
         _ => None,
     };
     match bytes {

@@ -1,4 +1,5 @@
-//! Reads dead letters: identifies their messages, decides the state of each, and selects among them.
+//! Reads dead letters: identifies their messages, decides the state of each, and selects among
+//! them.
 
 pub mod added_partitions;
 pub mod classifier;

@@ -1,4 +1,5 @@
-//! Decides whether a DLQReplay may start. The queue is scanned again, and only what the preview showed is run.
+//! Decides whether a DLQReplay may start. The queue is scanned again, and only what the preview
+//! showed is run.
 
 mod decline;
 mod edit;
@@ -16,7 +17,8 @@ use self::job::{destination, new_job, resumed_job};
 use self::ledger_loss::find_ledger_loss;
 pub use self::ledger_loss::may_have_sent;
 pub use self::object::{
-    ReferencedPreview, could_run_again, effective_spec, has_sent_or_dismissed, has_started, qualified_name, reason_of,
+    ReferencedPreview, could_run_again, effective_spec, has_sent_or_dismissed, has_started,
+    qualified_name, reason_of,
 };
 use self::object::{annotation, approved_by, name};
 pub use self::rules::explain_change;
@@ -68,9 +70,12 @@ pub async fn decide(
         return Ok(run(job));
     }
     match decide_first_start(env, queue, object, referenced).await? {
-        // A previous owner that has not yet noticed losing its lease may have started the replay during the scan.
+        // A previous owner that has not yet noticed losing its lease may have started the replay
+        // during the scan.
         finish @ Decision::Finish(..) if has_started(object) => {
-            Ok(unfinished_job(env, queue, object, referenced).await?.map_or(finish, run))
+            Ok(unfinished_job(env, queue, object, referenced)
+                .await?
+                .map_or(finish, run))
         }
         decision => Ok(decision),
     }
@@ -89,7 +94,10 @@ async fn decide_first_start(
         spec.preview_token = Some(referenced.preview.token.clone());
     }
     if has_sent_or_dismissed(object) {
-        let message = "this DLQReplay has sent or dismissed messages, but the ledger has no entry for it. The replay history is lost, so nothing more is sent. Check what happened to the ledger topic. A new replay would send those messages again, unless it excludes the offsets in status.sent and status.uncertain";
+        let message = "this DLQReplay has sent or dismissed messages, but the ledger has no entry \
+                       for it. The replay history is lost, so nothing more is sent. Check what \
+                       happened to the ledger topic. A new replay would send those messages \
+                       again, unless it excludes the offsets in status.sent and status.uncertain";
         return Ok(Decision::Finish(Reason::LedgerLost, message.into()));
     }
     let purpose = Purpose::Verify(&referenced.preview);
@@ -104,12 +112,15 @@ async fn decide_first_start(
     };
     let (observed, planned) = match scan.with_recovery().await {
         Err(error) if error.is_terminal() => {
-            // The preview succeeded, so the ledger may have lost the replay that `remainderOf` names.
+            // The preview succeeded, so the ledger may have lost the replay that `remainderOf`
+            // names.
             let ledger = Ledger::find(&queue.admin, &queue.services().ledger.topic).await?;
-            return Ok(match find_ledger_loss(queue, object, ledger.as_ref()).await? {
-                Some(message) => Decision::Finish(Reason::LedgerLost, message),
-                None => Decision::Finish(Reason::Blocked, error.to_string()),
-            });
+            return Ok(
+                match find_ledger_loss(queue, object, ledger.as_ref()).await? {
+                    Some(message) => Decision::Finish(Reason::LedgerLost, message),
+                    None => Decision::Finish(Reason::Blocked, error.to_string()),
+                },
+            );
         }
         result => result?,
     };
@@ -117,12 +128,20 @@ async fn decide_first_start(
         return Ok(Decision::Finish(Reason::LedgerLost, message));
     }
     // This can be fixed without changing the spec, so the replay waits instead of failing.
-    if let Some(topic) = observed.uncreatable_topics.iter().find(|topic| topic.is_certain) {
+    if let Some(topic) = observed
+        .uncreatable_topics
+        .iter()
+        .find(|topic| topic.is_certain)
+    {
         return Err(StartError::ClusterNotReady(topic.message.clone()));
     }
     if let Some((reason, message)) = reason_not_to_start(&spec, referenced, &observed, &planned) {
         if reason == Reason::Blocked {
-            let blocking = planned.preview.problems.into_iter().filter(|problem| problem.blocking);
+            let blocking = planned
+                .preview
+                .problems
+                .into_iter()
+                .filter(|problem| problem.blocking);
             return Ok(Decision::Block(message, blocking.collect()));
         }
         if reason == Reason::NothingSelected && could_run_again(object) {
@@ -134,15 +153,23 @@ async fn decide_first_start(
     if !ledger.is_writable() {
         return Ok(Decision::Finish(
             Reason::Blocked,
-            format!("the replay did not start: {}", plan::ledger_unwritable_message(&ledger)),
+            format!(
+                "the replay did not start: {}",
+                plan::ledger_unwritable_message(&ledger)
+            ),
         ));
     }
-    let start =
-        Start { edit: edit::ledger_entry(object, &observed), ..start_entry(queue, object, &spec, &referenced.preview) };
-    Ok(Decision::Run(Box::new(new_job(env, queue, &spec, start, ledger, &observed, planned).await?)))
+    let start = Start {
+        edit: edit::ledger_entry(object, &observed),
+        ..start_entry(queue, object, &spec, &referenced.preview)
+    };
+    Ok(Decision::Run(Box::new(
+        new_job(env, queue, &spec, start, ledger, &observed, planned).await?,
+    )))
 }
 
-/// The job that recovers what an earlier owner sent, or `None` if the ledger has no entry for the replay.
+/// The job that recovers what an earlier owner sent, or `None` if the ledger has no entry for the
+/// replay.
 pub async fn unfinished_job(
     env: &Environment,
     queue: &Queue,
@@ -150,24 +177,51 @@ pub async fn unfinished_job(
     referenced: &ReferencedPreview,
 ) -> Result<Option<Job>, StartError> {
     let spec = effective_spec(&object.spec, Some(referenced));
-    resumed_job(env, queue, object, &spec, &object.metadata.uid.clone().unwrap_or_default()).await
+    resumed_job(
+        env,
+        queue,
+        object,
+        &spec,
+        &object.metadata.uid.clone().unwrap_or_default(),
+    )
+    .await
 }
 
 /// Returns the outcome for an object that was recreated from a manifest that has already run.
-pub async fn earlier_run(queue: &Queue, object: &DLQReplay) -> Result<Option<(Reason, String)>, StartError> {
-    let Some(ledger) = Ledger::find(&queue.admin, &queue.services().ledger.topic).await? else { return Ok(None) };
+pub async fn earlier_run(
+    queue: &Queue,
+    object: &DLQReplay,
+) -> Result<Option<(Reason, String)>, StartError> {
+    let Some(ledger) = Ledger::find(&queue.admin, &queue.services().ledger.topic).await? else {
+        return Ok(None);
+    };
     let lookup = queue.admin.topic(&queue.dead_letter_topic).await?;
-    let Some(topic) = lookup.found() else { return Ok(None) };
-    let history = queue.read_ledger(Some(&ledger)).await?.history(topic.id).await?;
+    let Some(topic) = lookup.found() else {
+        return Ok(None);
+    };
+    let history = queue
+        .read_ledger(Some(&ledger))
+        .await?
+        .history(topic.id)
+        .await?;
 
     let namespace = object.metadata.namespace.clone().unwrap_or_default();
-    let manifest = Start { namespace, name: name(object), spec_digest: digest(&object.spec), ..Start::default() };
+    let manifest = Start {
+        namespace,
+        name: name(object),
+        spec_digest: digest(&object.spec),
+        ..Start::default()
+    };
     history.load_named(&manifest.name).await?;
     let earlier = history.named(&manifest.name).find(|earlier| {
         let start = earlier.start();
         start.has_manifest_of(&manifest)
             && object.metadata.uid.as_ref() != Some(&start.uid)
-            && object.spec.preview_token.as_ref().is_none_or(|token| *token == start.token)
+            && object
+                .spec
+                .preview_token
+                .as_ref()
+                .is_none_or(|token| *token == start.token)
     });
     Ok(earlier.map(|earlier| recreated_replay_outcome(&earlier, earlier.start())))
 }
@@ -188,7 +242,9 @@ pub async fn record_empty_run(
     {
         return Ok(());
     }
-    let Some(ledger) = queue.intact_ledger().await?.filter(Ledger::is_writable) else { return Ok(()) };
+    let Some(ledger) = queue.intact_ledger().await?.filter(Ledger::is_writable) else {
+        return Ok(());
+    };
     let end = End {
         uid: start.uid.clone(),
         reason: Reason::NothingSelected.to_string(),
@@ -204,13 +260,20 @@ pub async fn record_empty_run(
 /// Validates the existing ledger, or creates one if there is none.
 async fn ledger_to_write(queue: &Queue, existing: Option<&Ledger>) -> Result<Ledger, LedgerError> {
     let spec = &queue.services().ledger;
-    let Some(ledger) = existing else { return Ledger::ensure(&queue.admin, spec).await };
+    let Some(ledger) = existing else {
+        return Ledger::ensure(&queue.admin, spec).await;
+    };
     ledger.check_settings(&queue.admin, spec).await?;
     Ok(ledger.clone())
 }
 
 /// The fields of the ledger's start entry that come from the object alone.
-fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, preview: &Preview) -> Start {
+fn start_entry(
+    queue: &Queue,
+    object: &DLQReplay,
+    spec: &DLQReplaySpec,
+    preview: &Preview,
+) -> Start {
     Start {
         uid: object.metadata.uid.clone().unwrap_or_default(),
         namespace: object.metadata.namespace.clone().unwrap_or_default(),
@@ -234,7 +297,14 @@ fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, preview:
 
 /// Hashes the immutable fields of a spec, to recognize an object recreated from the same manifest.
 fn digest(spec: &DLQReplaySpec) -> String {
-    let fields = json!([spec.dlq_ref, spec.selection, spec.target, spec.strategy, spec.canary, spec.reason]);
+    let fields = json!([
+        spec.dlq_ref,
+        spec.selection,
+        spec.target,
+        spec.strategy,
+        spec.canary,
+        spec.reason
+    ]);
     match &spec.edit {
         Some(edit) => token::digest(&json!([fields, edit])),
         None => token::digest(&fields),

@@ -5,8 +5,9 @@ use std::task::{Context, Poll, ready};
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument;
 
-/// A part of the caller's work that runs in parallel to it. Awaiting the task resumes its panic in the caller, so the panic reaches
-/// the reconcile or replay that the work belongs to, which reports it. Dropping the task aborts it.
+/// A part of the caller's work that runs in parallel to it. Awaiting the task resumes its panic in
+/// the caller, so the panic reaches the reconcile or replay that the work belongs to, which reports
+/// it. Dropping the task aborts it.
 ///
 /// ```
 /// # #[tokio::main] async fn main() {
@@ -28,7 +29,8 @@ pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
 }
 
 impl<T> Task<T> {
-    /// Lets the task run to its end without a caller. Only the process's panic hook then reports a panic.
+    /// Lets the task run to its end without a caller. Only the process's panic hook then reports a
+    /// panic.
     pub fn detach(self) {
         drop(self.0.detach());
     }
@@ -42,10 +44,13 @@ impl<T> Future for Task<T> {
     type Output = T;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
-        match ready!(Pin::new(&mut self.0).poll(context)).map_err(tokio::task::JoinError::try_into_panic) {
+        match ready!(Pin::new(&mut self.0).poll(context))
+            .map_err(tokio::task::JoinError::try_into_panic)
+        {
             Ok(output) => Poll::Ready(output),
             Err(Ok(panic)) => std::panic::resume_unwind(panic),
-            // Only a runtime that is shutting down cancels the task, and it is about to drop the caller too.
+            // Only a runtime that is shutting down cancels the task, and it is about to drop the
+            // caller too.
             Err(Err(_)) => Poll::Pending,
         }
     }

@@ -21,7 +21,10 @@ pub fn now() -> Millis {
 /// Time since boot, including time the machine was suspended.
 pub fn boot_time() -> Duration {
     let now = clock_gettime(BOOT_CLOCK);
-    Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or(0))
+    Duration::new(
+        now.tv_sec.unsigned_abs(),
+        u32::try_from(now.tv_nsec).unwrap_or(0),
+    )
 }
 
 /// Truncates to whole seconds, the precision of a status.

@@ -2,10 +2,13 @@
 
 /// Drops case and punctuation.
 pub fn normalized(name: &str) -> impl Iterator<Item = char> {
-    name.chars().filter(|character| character.is_alphanumeric()).flat_map(char::to_lowercase)
+    name.chars()
+        .filter(|character| character.is_alphanumeric())
+        .flat_map(char::to_lowercase)
 }
 
-/// Returns whether the names differ by one or two characters, or one is a prefix or suffix of the other.
+/// Returns whether the names differ by one or two characters, or one is a prefix or suffix of the
+/// other.
 pub fn is_likely_typo(first: &str, second: &str) -> bool {
     let mut both = [first, second].map(|name| normalized(name).collect::<String>());
     both.sort_by_key(String::len);

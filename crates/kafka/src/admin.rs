@@ -1,5 +1,5 @@
-//! Admin requests for brokers, features, topics, configs, offsets and groups. They are sent in bulk where Kafka allows
-//! it.
+//! Admin requests for brokers, features, topics, configs, offsets and groups. They are sent in bulk
+//! where Kafka allows it.
 
 mod acls;
 mod append;
@@ -45,8 +45,9 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A cheaply cloned admin client. Clones share their connections and metadata cache.
 ///
-/// A call retries until the timeout, outlasts it only to wait for responses, and may be dropped at any time. A change
-/// whose response is lost is retried, so every change is expressed in a way that is safe to repeat.
+/// A call retries until the timeout, outlasts it only to wait for responses, and may be dropped at
+/// any time. A change whose response is lost is retried, so every change is expressed in a way that
+/// is safe to repeat.
 #[derive(Clone, Debug)]
 pub struct Admin {
     pub(super) connection: Connection,
@@ -71,14 +72,23 @@ impl Admin {
         }
     }
 
-    /// Like [`Self::with_retry_time`], but its calls end in time even if a slow broker is about to respond.
+    /// Like [`Self::with_retry_time`], but its calls end in time even if a slow broker is about to
+    /// respond.
     pub fn with_timeout(&self, timeout: Duration) -> Admin {
-        Admin { is_patient: false, ..self.with_retry_time(timeout) }
+        Admin {
+            is_patient: false,
+            ..self.with_retry_time(timeout)
+        }
     }
 
-    /// Returns a client with the same connections that retries for this long. Its calls are batched separately.
+    /// Returns a client with the same connections that retries for this long. Its calls are batched
+    /// separately.
     pub fn with_retry_time(&self, timeout: Duration) -> Admin {
-        Admin { timeout, batchers: Batchers::default(), ..self.clone() }
+        Admin {
+            timeout,
+            batchers: Batchers::default(),
+            ..self.clone()
+        }
     }
 
     /// Whether a quota is currently throttling admin requests.
@@ -87,6 +97,10 @@ impl Admin {
     }
 
     fn deadline(&self) -> Deadline {
-        if self.is_patient { Deadline::patient(self.timeout) } else { Deadline::within(self.timeout) }
+        if self.is_patient {
+            Deadline::patient(self.timeout)
+        } else {
+            Deadline::within(self.timeout)
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! Logs in to Amazon MSK with IAM. The token is a presigned URL, sent with OAUTHBEARER.
 //!
-//! Credentials come only from the settings. There is no default chain, so nothing asks a metadata service, and the operator's own
-//! identity is never used.
+//! Credentials come only from the settings. There is no default chain, so nothing asks a metadata
+//! service, and the operator's own identity is never used.
 
 mod signature;
 mod sts;
@@ -64,7 +64,10 @@ struct Session {
 
 impl IamLogin {
     pub fn new(region: String, source: CredentialSource) -> Self {
-        Self { settings: Arc::new((region, source)), cache: Arc::default() }
+        Self {
+            settings: Arc::new((region, source)),
+            cache: Arc::default(),
+        }
     }
 
     /// Signs a token for one connection.
@@ -86,16 +89,27 @@ impl IamLogin {
 impl SessionCache {
     /// While STS fails, the previous credentials are used until they expire.
     async fn key(&mut self, role: &WebIdentity) -> Result<AccessKey, TokenError> {
-        if let Some(session) = self.session.as_ref().filter(|session| Instant::now() < session.refresh_at) {
+        if let Some(session) = self
+            .session
+            .as_ref()
+            .filter(|session| Instant::now() < session.refresh_at)
+        {
             return Ok(session.key.clone());
         }
-        let error = match self.failure.as_ref().filter(|(at, _)| at.elapsed() < RETRY_INTERVAL) {
+        let error = match self
+            .failure
+            .as_ref()
+            .filter(|(at, _)| at.elapsed() < RETRY_INTERVAL)
+        {
             Some((_, error)) => error.clone(),
             None => match sts::assume_role(role).await {
                 Ok((key, lifetime)) => {
                     let now = Instant::now();
-                    self.session =
-                        Some(Session { key: key.clone(), refresh_at: now + lifetime / 2, expires_at: now + lifetime });
+                    self.session = Some(Session {
+                        key: key.clone(),
+                        refresh_at: now + lifetime / 2,
+                        expires_at: now + lifetime,
+                    });
                     return Ok(key);
                 }
                 Err(error) => {
@@ -126,13 +140,17 @@ impl Hash for IamLogin {
     }
 }
 
-/// Returns the region in the name of an MSK broker, such as `b-1.shop.kafka.eu-west-1.amazonaws.com:9098`.
+/// Returns the region in the name of an MSK broker, such as
+/// `b-1.shop.kafka.eu-west-1.amazonaws.com:9098`.
 pub fn region_of(bootstrap_servers: &str) -> Option<&str> {
-    let (name, _) =
-        bootstrap_servers.split_once(".amazonaws.com").or_else(|| bootstrap_servers.split_once(".api.aws"))?;
+    let (name, _) = bootstrap_servers
+        .split_once(".amazonaws.com")
+        .or_else(|| bootstrap_servers.split_once(".api.aws"))?;
     let region = name.rsplit('.').next()?;
     let is_region = region.ends_with(|c: char| c.is_ascii_digit())
-        && region.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
+        && region
+            .bytes()
+            .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
     is_region.then_some(region)
 }
 
@@ -148,8 +166,14 @@ mod tests {
 
     #[test]
     fn region_comes_from_the_name_of_a_broker() {
-        assert_eq!(region_of("b-1.shop.x.c2.kafka.eu-west-1.amazonaws.com:9098,b-2:9098"), Some("eu-west-1"));
-        assert_eq!(region_of("boot-x.c1.kafka-serverless.cn-north-1.amazonaws.com.cn:9098"), Some("cn-north-1"));
+        assert_eq!(
+            region_of("b-1.shop.x.c2.kafka.eu-west-1.amazonaws.com:9098,b-2:9098"),
+            Some("eu-west-1")
+        );
+        assert_eq!(
+            region_of("boot-x.c1.kafka-serverless.cn-north-1.amazonaws.com.cn:9098"),
+            Some("cn-north-1")
+        );
         assert_eq!(region_of("kafka.shop.example:9098"), None);
         assert_eq!(region_of("evil.example/x1.amazonaws.com:1"), None);
     }

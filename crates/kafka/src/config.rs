@@ -33,7 +33,10 @@ pub const OFFSET_RESET: &str = "share.auto.offset.reset";
 /// Group config: whether the group sees the records of aborted transactions.
 pub const ISOLATION_LEVEL: &str = "share.isolation.level";
 
-/// Whether a `cleanup.policy` value enables compaction. A compacted topic rejects dead letters that have no key.
+/// Whether a `cleanup.policy` value enables compaction. A compacted topic rejects dead letters that
+/// have no key.
 pub fn compacts(policy: &str) -> bool {
-    policy.split(',').any(|item| item.trim().eq_ignore_ascii_case("compact"))
+    policy
+        .split(',')
+        .any(|item| item.trim().eq_ignore_ascii_case("compact"))
 }

@@ -1,7 +1,7 @@
 //! Sends requests to a Kafka cluster, using tokio and the messages of kafka-protocol.
 //!
-//! A request goes to any broker, the controller, a given broker or a group coordinator. Broken connections, elections
-//! and coordinator moves are retried until the request's deadline.
+//! A request goes to any broker, the controller, a given broker or a group coordinator. Broken
+//! connections, elections and coordinator moves are retried until the request's deadline.
 
 mod backoff;
 mod bootstrap;
@@ -116,8 +116,8 @@ impl Connection {
         self.request_until(route, call, deadline, |_| true).await
     }
 
-    /// Like [`Self::request`], but also retries while `is_final` rejects the response. Returns the last response at the
-    /// deadline.
+    /// Like [`Self::request`], but also retries while `is_final` rejects the response. Returns the
+    /// last response at the deadline.
     pub async fn request_until<C: Call>(
         &self,
         route: Route,
@@ -135,21 +135,35 @@ impl Connection {
                 Err(error) => !error.is_retriable(),
             };
             if is_done || !backoff.wait(deadline).await {
-                return outcome.map_err(|error| if route == Route::Any { self.stable_error(error) } else { error });
+                return outcome.map_err(|error| {
+                    if route == Route::Any {
+                        self.stable_error(error)
+                    } else {
+                        error
+                    }
+                });
             }
             self.invalidate_brokers();
         }
     }
 
-    /// If several bootstrap servers fail the same way, reports the first one, regardless of which was tried last. This
-    /// keeps the status message for an unreachable cluster stable between reconciles.
+    /// If several bootstrap servers fail the same way, reports the first one, regardless of which
+    /// was tried last. This keeps the status message for an unreachable cluster stable between
+    /// reconciles.
     fn stable_error(&self, error: ConnectionError) -> ConnectionError {
-        let mut failures = self.0.bootstrap.iter().flatten().filter_map(|server| self.0.pool.failure(server));
-        failures.find(|failure| discriminant(failure) == discriminant(&error)).unwrap_or(error)
+        let mut failures = self
+            .0
+            .bootstrap
+            .iter()
+            .flatten()
+            .filter_map(|server| self.0.pool.failure(server));
+        failures
+            .find(|failure| discriminant(failure) == discriminant(&error))
+            .unwrap_or(error)
     }
 
-    /// Sends the request once. If a retry could go to another broker, a hanging broker gets only half of the remaining
-    /// time.
+    /// Sends the request once. If a retry could go to another broker, a hanging broker gets only
+    /// half of the remaining time.
     pub async fn attempt<C: Call>(
         &self,
         route: Route,
@@ -157,11 +171,21 @@ impl Connection {
         deadline: Deadline,
     ) -> Result<C::Response, ConnectionError> {
         let address = self.resolve(route, deadline).await?;
-        let attempt_deadline = if route == Route::Controller { deadline } else { deadline.half() };
+        let attempt_deadline = if route == Route::Controller {
+            deadline
+        } else {
+            deadline.half()
+        };
         if C::MAY_STALL {
             self.attempt_hedged(&address, call, attempt_deadline).await
         } else {
-            self.attempt_at(&address, TrafficClass::for_call(call), call, attempt_deadline).await
+            self.attempt_at(
+                &address,
+                TrafficClass::for_call(call),
+                call,
+                attempt_deadline,
+            )
+            .await
         }
     }
 
@@ -172,8 +196,11 @@ impl Connection {
         call: &C,
         deadline: Deadline,
     ) -> Result<C::Response, ConnectionError> {
-        let [first, second] =
-            self.0.pool.hedged_classes(address).map(|class| self.attempt_at(address, class, call, deadline));
+        let [first, second] = self
+            .0
+            .pool
+            .hedged_classes(address)
+            .map(|class| self.attempt_at(address, class, call, deadline));
         tokio::pin!(first);
         if let Ok(outcome) = timeout(HEDGE_DELAY, &mut first).await {
             return outcome;
@@ -192,9 +219,16 @@ impl Connection {
         deadline: Deadline,
     ) -> Result<C::Response, ConnectionError> {
         let pool = &self.0.pool;
-        // In an operation with several requests, the throttle times of earlier ones may have used up the deadline.
-        let deadline = if self.is_throttled() { deadline.at_least(throttle::GRACE_PERIOD) } else { deadline };
-        let broker = pool.broker(address, class, deadline.for_response(Instant::now())).await?;
+        // In an operation with several requests, the throttle times of earlier ones may have used
+        // up the deadline.
+        let deadline = if self.is_throttled() {
+            deadline.at_least(throttle::GRACE_PERIOD)
+        } else {
+            deadline
+        };
+        let broker = pool
+            .broker(address, class, deadline.for_response(Instant::now()))
+            .await?;
         // A mutation quota can throttle for minutes, so fail instead of blocking the caller.
         if class == TrafficClass::MUTATION && broker.throttle_time() > deadline.remaining() {
             return Err(ConnectionError::Throttled { api: C::name() });
@@ -205,7 +239,10 @@ impl Connection {
             self.0.cluster_state.record_response(sent_at.elapsed());
         }
         if let Err(error) = &outcome
-            && !matches!(error, ConnectionError::UnsupportedVersion { .. } | ConnectionError::EncodeFailed { .. })
+            && !matches!(
+                error,
+                ConnectionError::UnsupportedVersion { .. } | ConnectionError::EncodeFailed { .. }
+            )
         {
             pool.discard(address, class, &broker, error);
         }
@@ -220,7 +257,11 @@ impl Connection {
             self.refresh(deadline).await?;
         }
         let cache = self.cache();
-        let id = if let Route::Broker(id) = route { Some(id) } else { cache.controller };
+        let id = if let Route::Broker(id) = route {
+            Some(id)
+        } else {
+            cache.controller
+        };
         let address = id.and_then(|id| cache.brokers.get(&id)).cloned();
         match (address, route) {
             (Some(address), _) => Ok(address),
@@ -237,17 +278,32 @@ impl Connection {
         let cache = self.cache();
         let last_seen = self.0.cluster_state.addresses.lock();
         let candidates = cache.brokers.values().chain(bootstrap);
-        // Previously seen addresses are a last resort, because they may belong to another cluster by now.
-        let bootstrap_is_down =
-            bootstrap.iter().all(|server| self.0.pool.has_failed_within(server, BOOTSTRAP_RETRY_INTERVAL));
-        let fallback = if bootstrap_is_down { &last_seen[..] } else { &[] };
-        self.0.pool.best_address(candidates.chain(fallback).cloned()).ok_or(ConnectionError::NoBootstrapServers)
+        // Previously seen addresses are a last resort, because they may belong to another cluster
+        // by now.
+        let bootstrap_is_down = bootstrap.iter().all(|server| {
+            self.0
+                .pool
+                .has_failed_within(server, BOOTSTRAP_RETRY_INTERVAL)
+        });
+        let fallback = if bootstrap_is_down {
+            &last_seen[..]
+        } else {
+            &[]
+        };
+        self.0
+            .pool
+            .best_address(candidates.chain(fallback).cloned())
+            .ok_or(ConnectionError::NoBootstrapServers)
     }
 
     async fn refresh(&self, deadline: Deadline) -> Result<(), ConnectionError> {
-        let request = MetadataRequest::default().with_topics(Some(Vec::new())).with_allow_auto_topic_creation(false);
+        let request = MetadataRequest::default()
+            .with_topics(Some(Vec::new()))
+            .with_allow_auto_topic_creation(false);
         let address = self.any_address()?;
-        let response = self.attempt_at(&address, TrafficClass::GENERAL, &request, deadline.half()).await?;
+        let response = self
+            .attempt_at(&address, TrafficClass::GENERAL, &request, deadline.half())
+            .await?;
         self.cache_brokers(&response);
         Ok(())
     }

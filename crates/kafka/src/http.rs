@@ -1,7 +1,9 @@
-//! A minimal HTTP client for the services next to a Kafka cluster: token endpoints and schema registries.
+//! A minimal HTTP client for the services next to a Kafka cluster: token endpoints and schema
+//! registries.
 //!
-//! It uses the transport of broker connections, so it trusts certificates in the same way. It follows no redirects and uses
-//! no proxy, so a request and its credentials reach only the host of its URL.
+//! It uses the transport of broker connections, so it trusts certificates in the same way. It
+//! follows no redirects and uses no proxy, so a request and its credentials reach only the host of
+//! its URL.
 
 use crate::transport::tls::Tls;
 use crate::transport::{Address, OpenError, open};
@@ -30,8 +32,11 @@ impl Endpoint {
     pub fn parse(url: &str) -> Option<Self> {
         let uri: Uri = url.parse().ok()?;
         let has_host = uri.host().is_some_and(|host| !host.is_empty());
-        let has_no_credentials = uri.authority().is_some_and(|authority| !authority.as_str().contains('@'));
-        (matches!(uri.scheme_str(), Some("http" | "https")) && has_host && has_no_credentials).then_some(Self(uri))
+        let has_no_credentials = uri
+            .authority()
+            .is_some_and(|authority| !authority.as_str().contains('@'));
+        (matches!(uri.scheme_str(), Some("http" | "https")) && has_host && has_no_credentials)
+            .then_some(Self(uri))
     }
 
     pub fn is_secure(&self) -> bool {
@@ -43,14 +48,30 @@ impl Endpoint {
     }
 
     fn address(&self) -> Address {
-        let host = self.0.host().unwrap_or_default().trim_start_matches('[').trim_end_matches(']');
-        Address::new(host, self.0.port_u16().unwrap_or(if self.is_secure() { 443 } else { 80 }))
+        let host = self
+            .0
+            .host()
+            .unwrap_or_default()
+            .trim_start_matches('[')
+            .trim_end_matches(']');
+        Address::new(
+            host,
+            self.0
+                .port_u16()
+                .unwrap_or(if self.is_secure() { 443 } else { 80 }),
+        )
     }
 
     /// Starts a request for a path on this endpoint's host.
     pub fn request(&self, method: Method, path_and_query: &str) -> Builder {
-        let host = self.0.authority().map_or("", |authority| authority.as_str());
-        Request::builder().method(method).uri(path_and_query).header(HOST, host)
+        let host = self
+            .0
+            .authority()
+            .map_or("", |authority| authority.as_str());
+        Request::builder()
+            .method(method)
+            .uri(path_and_query)
+            .header(HOST, host)
     }
 
     /// Sends the request on a new connection. The caller sets the timeout.
@@ -61,16 +82,29 @@ impl Endpoint {
         body: Bytes,
         max_response_bytes: usize,
     ) -> Result<(StatusCode, Bytes), EndpointError> {
-        let request = request.body(Full::new(body)).map_err(|error| EndpointError::Unreachable(error.to_string()))?;
-        let stream = open(&self.address(), self.is_secure().then_some(tls)).await.map_err(open_failed)?;
-        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(http_failed)?;
+        let request = request
+            .body(Full::new(body))
+            .map_err(|error| EndpointError::Unreachable(error.to_string()))?;
+        let stream = open(&self.address(), self.is_secure().then_some(tls))
+            .await
+            .map_err(open_failed)?;
+        let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
+            .await
+            .map_err(http_failed)?;
         let exchange = async {
             let response = sender.send_request(request).await.map_err(http_failed)?;
             let status = response.status();
-            match Limited::new(response.into_body(), max_response_bytes).collect().await {
+            match Limited::new(response.into_body(), max_response_bytes)
+                .collect()
+                .await
+            {
                 Ok(body) => Ok((status, body.to_bytes())),
-                Err(error) if error.is::<LengthLimitError>() => Err(EndpointError::ResponseTooLarge),
-                Err(error) => Err(EndpointError::Unreachable(format!("cannot read its response: {error}"))),
+                Err(error) if error.is::<LengthLimitError>() => {
+                    Err(EndpointError::ResponseTooLarge)
+                }
+                Err(error) => Err(EndpointError::Unreachable(format!(
+                    "cannot read its response: {error}"
+                ))),
             }
         };
         tokio::pin!(exchange);
@@ -112,13 +146,28 @@ mod tests {
 
     #[test]
     fn accepts_only_http_urls_without_credentials() {
-        let address = |url: &str| Endpoint::parse(url).map(|endpoint| endpoint.address().to_string());
-        assert_eq!(address("https://sso.example/realms/kafka/token"), Some("sso.example:443".into()));
-        assert_eq!(address("http://sso:8080/token?tenant=a"), Some("sso:8080".into()));
-        assert_eq!(address("https://[::1]:8443/token"), Some("[::1]:8443".into()));
-        for url in
-            ["", "sso.example/token", "ftp://sso.example", "https://", "https://me:secret@sso.example", "https:///x"]
-        {
+        let address =
+            |url: &str| Endpoint::parse(url).map(|endpoint| endpoint.address().to_string());
+        assert_eq!(
+            address("https://sso.example/realms/kafka/token"),
+            Some("sso.example:443".into())
+        );
+        assert_eq!(
+            address("http://sso:8080/token?tenant=a"),
+            Some("sso:8080".into())
+        );
+        assert_eq!(
+            address("https://[::1]:8443/token"),
+            Some("[::1]:8443".into())
+        );
+        for url in [
+            "",
+            "sso.example/token",
+            "ftp://sso.example",
+            "https://",
+            "https://me:secret@sso.example",
+            "https:///x",
+        ] {
             assert_eq!(Endpoint::parse(url), None, "{url}");
         }
     }

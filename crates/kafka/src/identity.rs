@@ -1,4 +1,5 @@
-//! A workload identity: short-lived tokens that someone else issues, and that a login exchanges for its own credentials.
+//! A workload identity: short-lived tokens that someone else issues, and that a login exchanges for
+//! its own credentials.
 
 use crate::oauth::TokenError;
 use crate::secret::Redacted;
@@ -9,7 +10,8 @@ use std::sync::Arc;
 
 type Issue = dyn Fn() -> BoxFuture<'static, Result<Redacted, TokenError>> + Send + Sync;
 
-/// Identities are equal if their names are, so a name must cover everything that a token depends on.
+/// Identities are equal if their names are, so a name must cover everything that a token depends
+/// on.
 #[derive(Clone)]
 pub struct WorkloadIdentity {
     name: String,
@@ -21,7 +23,10 @@ impl WorkloadIdentity {
         name: String,
         issue: impl Fn() -> BoxFuture<'static, Result<Redacted, TokenError>> + Send + Sync + 'static,
     ) -> Self {
-        Self { name, issue: Arc::new(issue) }
+        Self {
+            name,
+            issue: Arc::new(issue),
+        }
     }
 
     /// Returns a new token each time, because some servers accept an assertion only once.

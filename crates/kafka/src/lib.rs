@@ -5,10 +5,12 @@
 //! 1. [`reader`] and [`sender`] fetch and produce records.
 //! 2. [`admin`] reads and changes topics, configs and groups.
 //! 3. [`connection`] routes, authenticates and retries requests.
-//! 4. [`settings`] and [`oauth`] describe a cluster and its credentials, and [`http`] calls the services next to it.
+//! 4. [`settings`] and [`oauth`] describe a cluster and its credentials, and [`http`] calls the
+//!    services next to it.
 //! 5. `transport` opens TCP and TLS streams, and [`record`] encodes records.
 //!
-//! The client joins no group and commits no offsets. A reader is given the exact offsets to read, and ends after the last.
+//! The client joins no group and commits no offsets. A reader is given the exact offsets to read,
+//! and ends after the last.
 //!
 //! ```no_run
 //! # use redrive_kafka::reader::{Order, ReadError, Reader};
@@ -51,7 +53,8 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The ID that Kafka assigns when it creates a topic. A recreated topic has a different ID (KIP-516).
+/// The ID that Kafka assigns when it creates a topic. A recreated topic has a different ID
+/// (KIP-516).
 pub type TopicId = uuid::Uuid;
 
 /// Formats the ID as Kafka's tools print it: base64url without padding.
@@ -62,7 +65,9 @@ pub fn topic_id_text(id: TopicId) -> String {
 /// Parses the output of [`topic_id_text`], or the standard UUID form that earlier versions wrote.
 pub fn parse_topic_id(text: &str) -> Option<TopicId> {
     let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok();
-    bytes.and_then(|bytes| TopicId::from_slice(&bytes).ok()).or_else(|| TopicId::try_parse(text).ok())
+    bytes
+        .and_then(|bytes| TopicId::from_slice(&bytes).ok())
+        .or_else(|| TopicId::try_parse(text).ok())
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -73,7 +78,10 @@ pub struct TopicPartition {
 
 impl TopicPartition {
     pub fn new(topic: impl Into<String>, partition: i32) -> Self {
-        Self { topic: topic.into(), partition }
+        Self {
+            topic: topic.into(),
+            partition,
+        }
     }
 }
 
@@ -83,7 +91,8 @@ impl fmt::Display for TopicPartition {
     }
 }
 
-/// The location of one record, which identifies a message in produce acknowledgments and in dead letter headers.
+/// The location of one record, which identifies a message in produce acknowledgments and in dead
+/// letter headers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Coordinates {
     pub topic: String,
@@ -93,7 +102,11 @@ pub struct Coordinates {
 
 impl Coordinates {
     pub fn new(topic: impl Into<String>, partition: i32, offset: i64) -> Self {
-        Self { topic: topic.into(), partition, offset }
+        Self {
+            topic: topic.into(),
+            partition,
+            offset,
+        }
     }
 
     pub fn topic_partition(&self) -> TopicPartition {
@@ -104,7 +117,11 @@ impl Coordinates {
     pub fn parse(text: &str) -> Option<Self> {
         let (topic_partition, offset) = text.rsplit_once('@')?;
         let (topic, partition) = topic_partition.rsplit_once('-')?;
-        Some(Self::new(topic, partition.parse().ok()?, offset.parse().ok()?))
+        Some(Self::new(
+            topic,
+            partition.parse().ok()?,
+            offset.parse().ok()?,
+        ))
     }
 }
 
@@ -146,8 +163,12 @@ mod tests {
 
     #[test]
     fn topic_ids_round_trip_in_both_forms() {
-        // Kafka's Uuid.ONE_UUID, and an ID with both characters in which base64url differs from base64.
-        for (id, text) in [(1, "AAAAAAAAAAAAAAAAAAAAAQ"), (0xfbff_fbff << 96, "-__7_wAAAAAAAAAAAAAAAA")] {
+        // Kafka's Uuid.ONE_UUID, and an ID with both characters in which base64url differs from
+        // base64.
+        for (id, text) in [
+            (1, "AAAAAAAAAAAAAAAAAAAAAQ"),
+            (0xfbff_fbff << 96, "-__7_wAAAAAAAAAAAAAAAA"),
+        ] {
             let id = TopicId::from_u128(id);
             assert_eq!(topic_id_text(id), text);
             assert_eq!(parse_topic_id(text), Some(id));

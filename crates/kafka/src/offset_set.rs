@@ -1,5 +1,5 @@
-//! A set of offsets in one partition. It is compact in memory and in the ledger, whether the offsets are contiguous or
-//! scattered.
+//! A set of offsets in one partition. It is compact in memory and in the ledger, whether the
+//! offsets are contiguous or scattered.
 
 mod encoding;
 mod members;
@@ -12,7 +12,8 @@ use roaring::RoaringTreemap;
 use std::fmt;
 use std::ops::RangeInclusive;
 
-/// A set of non-negative offsets. Negative values, which Kafka uses for "none" and "latest", are never members.
+/// A set of non-negative offsets. Negative values, which Kafka uses for "none" and "latest", are
+/// never members.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OffsetSet(Members);
 
@@ -39,7 +40,9 @@ impl OffsetSet {
 
     /// Adds `range` and returns how many offsets were newly added.
     pub fn insert_range(&mut self, range: RangeInclusive<i64>) -> u64 {
-        let Ok(last) = u64::try_from(*range.end()) else { return 0 };
+        let Ok(last) = u64::try_from(*range.end()) else {
+            return 0;
+        };
         let first = u64::try_from(*range.start()).unwrap_or(0);
         self.0.bitmap_mut().insert_range(first..=last)
     }
@@ -86,7 +89,9 @@ impl OffsetSet {
     /// Returns the zero-based rank of an offset, or `None` if it is not a member.
     pub fn rank_of(&self, offset: i64) -> Option<u64> {
         let offset = u64::try_from(offset).ok()?;
-        self.0.contains(offset).then(|| self.0.len_up_to(offset) - 1)
+        self.0
+            .contains(offset)
+            .then(|| self.0.len_up_to(offset) - 1)
     }
 
     /// Returns the member with the given zero-based rank.
@@ -95,7 +100,8 @@ impl OffsetSet {
     }
 
     pub fn union_with(&mut self, other: &Self) {
-        // A union copies each container that it touches, which is slow for the few offsets of a typical ledger entry.
+        // A union copies each container that it touches, which is slow for the few offsets of a
+        // typical ledger entry.
         const FEW: u64 = 4;
         if other.len() <= FEW {
             self.0.bitmap_mut().extend(other.0.iter());
@@ -115,7 +121,8 @@ impl OffsetSet {
     /// Returns the members in `from..until`.
     pub fn within(&self, from: i64, until: i64) -> Self {
         let clamp = |offset: i64| u64::try_from(offset).unwrap_or(0);
-        // Trim a clone instead of intersecting, because a set of the whole range could be far larger than this one.
+        // Trim a clone instead of intersecting, because a set of the whole range could be far
+        // larger than this one.
         let mut within = self.0.bitmap().into_owned();
         within.remove_range(..clamp(from));
         within.remove_range(clamp(until)..);
@@ -124,7 +131,9 @@ impl OffsetSet {
 
     /// Counts the members in `from..until`.
     pub fn len_within(&self, from: i64, until: i64) -> u64 {
-        let below = |offset: i64| u64::try_from(offset.saturating_sub(1)).map_or(0, |last| self.0.len_up_to(last));
+        let below = |offset: i64| {
+            u64::try_from(offset.saturating_sub(1)).map_or(0, |last| self.0.len_up_to(last))
+        };
         below(until).saturating_sub(below(from))
     }
 
@@ -139,7 +148,9 @@ impl OffsetSet {
 
     /// Iterates over the maximal runs of consecutive members, in ascending order.
     pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<i64>> + '_ {
-        self.0.ranges().map(|range| as_offset(*range.start())..=as_offset(*range.end()))
+        self.0
+            .ranges()
+            .map(|range| as_offset(*range.start())..=as_offset(*range.end()))
     }
 
     /// Formats the set as ranges, such as `0-9,12`.
@@ -164,8 +175,8 @@ impl OffsetSet {
         (text, true)
     }
 
-    /// Parses the output of [`to_ranges`](Self::to_ranges). Ranges may be in any order, and spaces and empty input are
-    /// allowed.
+    /// Parses the output of [`to_ranges`](Self::to_ranges). Ranges may be in any order, and spaces
+    /// and empty input are allowed.
     pub fn parse(text: &str) -> Result<Self, ParseOffsetsError> {
         let mut set = Self::new();
         for range in parse_ranges(text)? {
@@ -175,10 +186,14 @@ impl OffsetSet {
     }
 }
 
-/// Parses "0-9,12" without building a set. User input may span all possible offsets, and such a set would exhaust
-/// memory.
+/// Parses "0-9,12" without building a set. User input may span all possible offsets, and such a set
+/// would exhaust memory.
 pub fn parse_ranges(text: &str) -> Result<Vec<RangeInclusive<i64>>, ParseOffsetsError> {
-    text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(parse_range).collect()
+    text.split(',')
+        .map(str::trim)
+        .filter(|part| !part.is_empty())
+        .map(parse_range)
+        .collect()
 }
 
 fn as_offset(member: u64) -> i64 {
@@ -186,7 +201,11 @@ fn as_offset(member: u64) -> i64 {
 }
 
 fn range_text(range: &RangeInclusive<i64>) -> String {
-    if range.start() == range.end() { range.start().to_string() } else { format!("{}-{}", range.start(), range.end()) }
+    if range.start() == range.end() {
+        range.start().to_string()
+    } else {
+        format!("{}-{}", range.start(), range.end())
+    }
 }
 
 fn parse_range(text: &str) -> Result<RangeInclusive<i64>, ParseOffsetsError> {
@@ -199,7 +218,11 @@ fn parse_range(text: &str) -> Result<RangeInclusive<i64>, ParseOffsetsError> {
         }
     };
     let range = number(first)?..=number(last)?;
-    if range.is_empty() { Err(ParseOffsetsError::ReversedRange(text.to_owned())) } else { Ok(range) }
+    if range.is_empty() {
+        Err(ParseOffsetsError::ReversedRange(text.to_owned()))
+    } else {
+        Ok(range)
+    }
 }
 
 impl fmt::Display for OffsetSet {
@@ -210,7 +233,9 @@ impl fmt::Display for OffsetSet {
 
 impl FromIterator<i64> for OffsetSet {
     fn from_iter<I: IntoIterator<Item = i64>>(offsets: I) -> Self {
-        let members = offsets.into_iter().filter_map(|offset| u64::try_from(offset).ok());
+        let members = offsets
+            .into_iter()
+            .filter_map(|offset| u64::try_from(offset).ok());
         Self(RoaringTreemap::from_iter(members).into())
     }
 }

@@ -1,5 +1,5 @@
-//! The default partitioners of common clients, so that a replayed record lands in the partition its original producer
-//! would choose.
+//! The default partitioners of common clients, so that a replayed record lands in the partition its
+//! original producer would choose.
 
 use serde::{Deserialize, Serialize};
 
@@ -32,8 +32,8 @@ impl KeyHash {
         }
     }
 
-    /// Returns the partition for a key. An empty key is hashed like any other; the caller places records with a null
-    /// key.
+    /// Returns the partition for a key. An empty key is hashed like any other; the caller places
+    /// records with a null key.
     pub fn partition(self, key: &[u8], partitions: i32) -> i32 {
         (self.hash_key(key) % partitions.max(1).cast_unsigned()).cast_signed()
     }
@@ -46,7 +46,9 @@ fn crc32(data: &[u8]) -> u32 {
 }
 
 fn fnv1a(data: &[u8]) -> u32 {
-    data.iter().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193))
+    data.iter().fold(0x811c_9dc5, |hash, byte| {
+        (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193)
+    })
 }
 
 fn murmur2(data: &[u8]) -> u32 {
@@ -57,7 +59,9 @@ fn murmur2(data: &[u8]) -> u32 {
         hash.wrapping_mul(MIX) ^ (word ^ (word >> SHIFT)).wrapping_mul(MIX)
     });
     if !rest.is_empty() {
-        let tail = rest.iter().enumerate().fold(0, |tail, (index, byte)| tail | u32::from(*byte) << (8 * index));
+        let tail = rest.iter().enumerate().fold(0, |tail, (index, byte)| {
+            tail | u32::from(*byte) << (8 * index)
+        });
         hash = (hash ^ tail).wrapping_mul(MIX);
     }
     hash = (hash ^ (hash >> 13)).wrapping_mul(MIX);
@@ -76,19 +80,38 @@ mod tests {
             (b"foobar", -790_332_482),
             (b"a-little-bit-long-string", -985_981_536),
             (b"a-little-bit-longer-string", -1_486_304_829),
-            (b"lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8", -58_897_971),
+            (
+                b"lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8",
+                -58_897_971,
+            ),
             (b"abc", 479_470_107),
         ];
         for (key, hash) in table {
-            assert_eq!(murmur2(key).cast_signed(), hash, "{}", String::from_utf8_lossy(key));
+            assert_eq!(
+                murmur2(key).cast_signed(),
+                hash,
+                "{}",
+                String::from_utf8_lossy(key)
+            );
         }
     }
 
     #[test]
     fn every_key_has_a_partition() {
-        for key in [b"".as_slice(), b"a", b"ab", b"abc", b"abcd", b"\xff\xff\xff\xff\xff"] {
+        for key in [
+            b"".as_slice(),
+            b"a",
+            b"ab",
+            b"abc",
+            b"abcd",
+            b"\xff\xff\xff\xff\xff",
+        ] {
             for partitions in [1, 2, 3, 7, 1000] {
-                assert!(KeyHash::ALL.iter().all(|hash| (0..partitions).contains(&hash.partition(key, partitions))));
+                assert!(
+                    KeyHash::ALL
+                        .iter()
+                        .all(|hash| (0..partitions).contains(&hash.partition(key, partitions)))
+                );
             }
         }
     }

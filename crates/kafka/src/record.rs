@@ -1,5 +1,5 @@
-//! Kafka records, preserved exactly: null differs from empty, headers keep their order, and nothing is assumed to be
-//! text.
+//! Kafka records, preserved exactly: null differs from empty, headers keep their order, and nothing
+//! is assumed to be text.
 
 mod batch;
 mod compress;
@@ -14,8 +14,8 @@ pub(crate) use varint::VarintReader;
 use bytes::{Bytes, BytesMut};
 use varint::{bytes_size, varint_size};
 
-/// A fetched record shares the buffer of its whole fetch response. Call [`Record::detached`] before keeping it for
-/// long.
+/// A fetched record shares the buffer of its whole fetch response. Call [`Record::detached`] before
+/// keeping it for long.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
     pub partition: i32,
@@ -39,7 +39,12 @@ impl Record {
         let key = self.key.map(|key| copy_into(buffer, &key));
         let value = self.value.map(|value| copy_into(buffer, &value));
         let headers = self.headers.detached(buffer);
-        Self { key, value, headers, ..self }
+        Self {
+            key,
+            value,
+            headers,
+            ..self
+        }
     }
 
     /// The combined size of the key, value and headers.
@@ -54,7 +59,11 @@ impl Record {
 
     /// The value of the last header with this key, which is the one that consumers use.
     pub fn header(&self, key: &str) -> Option<&[u8]> {
-        self.headers.iter().filter(|header| header.key == key.as_bytes()).last()?.value
+        self.headers
+            .iter()
+            .filter(|header| header.key == key.as_bytes())
+            .last()?
+            .value
     }
 }
 
@@ -88,8 +97,8 @@ pub fn size(key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers) -> usiz
     bytes(key) + bytes(value) + headers.size()
 }
 
-/// The size of a v2 record batch header. A topic's `max.message.bytes` applies to the whole batch, so a record needs at
-/// least this much in addition to its own size.
+/// The size of a v2 record batch header. A topic's `max.message.bytes` applies to the whole batch,
+/// so a record needs at least this much in addition to its own size.
 pub const BATCH_OVERHEAD: usize = 61;
 
 /// A record's size as the first record of an uncompressed record batch.
@@ -105,9 +114,18 @@ mod tests {
 
     #[test]
     fn framed_size_includes_length_prefixes() {
-        assert_eq!(framed_size(None, None, &Headers::default()), 1 + 3 + 1 + 1 + 1);
-        assert_eq!(framed_size(Some(b"k"), Some(&[0; 64]), &Headers::default()), 2 + 3 + 2 + (2 + 64) + 1);
+        assert_eq!(
+            framed_size(None, None, &Headers::default()),
+            1 + 3 + 1 + 1 + 1
+        );
+        assert_eq!(
+            framed_size(Some(b"k"), Some(&[0; 64]), &Headers::default()),
+            2 + 3 + 2 + (2 + 64) + 1
+        );
         let header = Header::new("ab", None);
-        assert_eq!(framed_size(None, None, &Headers::from_iter([header])), 1 + 3 + 1 + 1 + 1 + 3 + 1);
+        assert_eq!(
+            framed_size(None, None, &Headers::from_iter([header])),
+            1 + 3 + 1 + 1 + 1 + 3 + 1
+        );
     }
 }

@@ -28,11 +28,12 @@ pub struct Settings {
     pub cluster_state: ClusterState,
 }
 
-/// What connections have learned about the cluster, shared between clones. It is not configuration, so all values
-/// compare equal.
+/// What connections have learned about the cluster, shared between clones. It is not configuration,
+/// so all values compare equal.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterState {
-    /// The last seen broker addresses, which a new connection falls back to if the bootstrap servers are down.
+    /// The last seen broker addresses, which a new connection falls back to if the bootstrap
+    /// servers are down.
     pub(crate) addresses: Arc<Mutex<Vec<Address>>>,
     pub throttles: Arc<Throttles>,
     /// Set while the latest login has failed.
@@ -46,7 +47,9 @@ impl ClusterState {
 
     /// Whether a broker has recently answered a request that should be quick, but took long.
     pub fn is_slow(&self) -> bool {
-        self.last_slow_response.lock().is_some_and(|at| at.elapsed() < Self::SLOW_PERIOD)
+        self.last_slow_response
+            .lock()
+            .is_some_and(|at| at.elapsed() < Self::SLOW_PERIOD)
     }
 
     pub(crate) fn record_response(&self, time: Duration) {
@@ -56,7 +59,11 @@ impl ClusterState {
     }
 
     pub fn login_failure_within(&self, period: Duration) -> Option<ConnectionError> {
-        self.login_failure.lock().clone().filter(|(at, _)| at.elapsed() <= period).map(|(_, error)| error)
+        self.login_failure
+            .lock()
+            .clone()
+            .filter(|(at, _)| at.elapsed() <= period)
+            .map(|(_, error)| error)
     }
 }
 
@@ -109,7 +116,9 @@ impl Mechanism {
 
 pub const OAUTHBEARER: &str = "OAUTHBEARER";
 
-const INSECURE_ENDPOINT_WARNING: &str = "the client secret and the token are sent in clear text, without TLS. Use https in spec.kafka.sasl.oauth.tokenEndpoint";
+const INSECURE_ENDPOINT_WARNING: &str = "the client secret and the token are sent in clear text, \
+                                         without TLS. Use https in \
+                                         spec.kafka.sasl.oauth.tokenEndpoint";
 
 impl Settings {
     pub fn plaintext(bootstrap: impl Into<String>) -> Self {
@@ -122,17 +131,27 @@ impl Settings {
         }
     }
 
-    /// Returns a warning with a remedy if credentials are sent unencrypted. SCRAM never sends the password.
+    /// Returns a warning with a remedy if credentials are sent unencrypted. SCRAM never sends the
+    /// password.
     pub fn cleartext_warning(&self) -> Option<String> {
         let secret = match (self.sasl.as_ref()?, &self.tls) {
-            (Sasl::Password(Credentials { mechanism: Mechanism::Plain, .. }), None) => "password",
+            (
+                Sasl::Password(Credentials {
+                    mechanism: Mechanism::Plain,
+                    ..
+                }),
+                None,
+            ) => "password",
             (Sasl::Token(_) | Sasl::Iam(_), None) => "token",
-            (Sasl::Token(provider), Some(_)) if !provider.is_secure() => return Some(INSECURE_ENDPOINT_WARNING.into()),
+            (Sasl::Token(provider), Some(_)) if !provider.is_secure() => {
+                return Some(INSECURE_ENDPOINT_WARNING.into());
+            }
             _ => return None,
         };
         Some(format!(
-            "the {secret} is sent to Kafka in clear text, without TLS. Use a listener with TLS and set spec.kafka.tls: {{}} (tls: \
-             with nothing under it counts as absent), or securityProtocol SASL_SSL in a bindingSecret"
+            "the {secret} is sent to Kafka in clear text, without TLS. Use a listener with TLS \
+             and set spec.kafka.tls: {{}} (tls: with nothing under it counts as absent), or \
+             securityProtocol SASL_SSL in a bindingSecret"
         ))
     }
 }
@@ -142,16 +161,34 @@ mod tests {
     use super::*;
 
     fn secured() -> Settings {
-        let identity = Identity { certificates: "cert".into(), key: Redacted::new("private") };
+        let identity = Identity {
+            certificates: "cert".into(),
+            key: Redacted::new("private"),
+        };
         let (username, password) = ("redrive".into(), Redacted::new("secret"));
-        let sasl = Sasl::Password(Credentials { mechanism: Mechanism::ScramSha512, username, password });
-        let tls = Tls { ca: Some("ca".into()), identity: Some(identity), ..Tls::default() };
-        Settings { tls: Some(tls), sasl: Some(sasl), ..Settings::plaintext("a:9092,b:9092") }
+        let sasl = Sasl::Password(Credentials {
+            mechanism: Mechanism::ScramSha512,
+            username,
+            password,
+        });
+        let tls = Tls {
+            ca: Some("ca".into()),
+            identity: Some(identity),
+            ..Tls::default()
+        };
+        Settings {
+            tls: Some(tls),
+            sasl: Some(sasl),
+            ..Settings::plaintext("a:9092,b:9092")
+        }
     }
 
     #[test]
     fn debug_output_hides_secrets() {
         let shown = format!("{:?}", secured());
-        assert!(!shown.contains("secret") && !shown.contains("private") && shown.contains("redrive"), "{shown}");
+        assert!(
+            !shown.contains("secret") && !shown.contains("private") && shown.contains("redrive"),
+            "{shown}"
+        );
     }
 }

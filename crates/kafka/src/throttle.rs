@@ -1,5 +1,5 @@
-//! Quota throttling (KIP-219). A broker responds immediately with a throttle time, then ignores the connection for that
-//! long.
+//! Quota throttling (KIP-219). A broker responds immediately with a throttle time, then ignores the
+//! connection for that long.
 
 use kafka_protocol::messages::ApiKey;
 use parking_lot::Mutex;
@@ -22,22 +22,28 @@ impl Throttle {
     }
 
     pub fn remaining(&self) -> Duration {
-        self.0.lock().map_or(Duration::ZERO, |until| until.saturating_duration_since(Instant::now()))
+        self.0.lock().map_or(Duration::ZERO, |until| {
+            until.saturating_duration_since(Instant::now())
+        })
     }
 
     /// Whether the throttle is active or ended within the grace period.
     pub fn is_recent(&self) -> bool {
-        self.0.lock().is_some_and(|until| Instant::now() < until + GRACE_PERIOD)
+        self.0
+            .lock()
+            .is_some_and(|until| Instant::now() < until + GRACE_PERIOD)
     }
 
     /// Extends a response deadline past the throttle time.
     pub(crate) fn extend(&self, deadline: Instant) -> Instant {
-        self.0.lock().map_or(deadline, |until| deadline.max(until + GRACE_PERIOD))
+        self.0
+            .lock()
+            .map_or(deadline, |until| deadline.max(until + GRACE_PERIOD))
     }
 }
 
-/// The throttles of all connections that share settings, by request type. Brokers do not report which quota was
-/// exceeded.
+/// The throttles of all connections that share settings, by request type. Brokers do not report
+/// which quota was exceeded.
 #[derive(Debug, Default)]
 pub struct Throttles {
     pub produce: Throttle,
@@ -59,5 +65,8 @@ impl Throttles {
 
 /// Whether `controller_mutation_rate` applies to this API (KIP-599).
 pub(crate) fn is_mutation(api: ApiKey) -> bool {
-    matches!(api, ApiKey::CreateTopics | ApiKey::CreatePartitions | ApiKey::DeleteTopics)
+    matches!(
+        api,
+        ApiKey::CreateTopics | ApiKey::CreatePartitions | ApiKey::DeleteTopics
+    )
 }

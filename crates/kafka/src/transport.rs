@@ -30,7 +30,10 @@ pub struct Address {
 
 impl Address {
     pub fn new(host: impl Into<String>, port: u16) -> Self {
-        Self { host: host.into(), port }
+        Self {
+            host: host.into(),
+            port,
+        }
     }
 }
 
@@ -54,23 +57,30 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
 pub static NETWORK: std::sync::OnceLock<fn(u16) -> Box<dyn Transport>> = std::sync::OnceLock::new();
 
 /// Opens the stream and performs the TLS handshake. SASL follows later, after version negotiation.
-pub async fn open(address: &Address, tls_settings: Option<&Tls>) -> Result<Box<dyn Transport>, OpenError> {
+pub async fn open(
+    address: &Address,
+    tls_settings: Option<&Tls>,
+) -> Result<Box<dyn Transport>, OpenError> {
     #[cfg(feature = "simulation")]
     if let Some(connect) = NETWORK.get() {
         return Ok(connect(address.port));
     }
     let stream = connect(address).await?;
     stream.set_nodelay(true)?;
-    let Some(tls_settings) = tls_settings else { return Ok(Box::new(stream)) };
+    let Some(tls_settings) = tls_settings else {
+        return Ok(Box::new(stream));
+    };
     let config = tls::client_config(tls_settings).map_err(OpenError::Untrusted)?;
-    let name = ServerName::try_from(address.host.clone()).map_err(|error| OpenError::Untrusted(error.to_string()))?;
+    let name = ServerName::try_from(address.host.clone())
+        .map_err(|error| OpenError::Untrusted(error.to_string()))?;
     match TlsConnector::from(config).connect(name, stream).await {
         Ok(stream) => Ok(Box::new(stream)),
         Err(error) => Err(tls::classify_error(error)),
     }
 }
 
-/// Races the host's IP addresses with staggered starts, because the first one may not respond (RFC 8305).
+/// Races the host's IP addresses with staggered starts, because the first one may not respond (RFC
+/// 8305).
 async fn connect(address: &Address) -> io::Result<TcpStream> {
     let mut resolved = lookup_host((address.host.as_str(), address.port)).await?;
     let mut attempts = FuturesUnordered::new();

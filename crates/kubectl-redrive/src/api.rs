@@ -1,4 +1,5 @@
-//! All calls to Kubernetes, shared by the commands and the dashboard. Nothing here prints or renders.
+//! All calls to Kubernetes, shared by the commands and the dashboard. Nothing here prints or
+//! renders.
 
 mod addresses;
 mod approval;

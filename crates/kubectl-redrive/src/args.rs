@@ -16,7 +16,9 @@ pub mod unmask;
 mod values;
 mod why;
 
-pub use address::{Address, OffsetRange, by_partition, comma_separated, offset_ranges, resolve_dead_letter_topic};
+pub use address::{
+    Address, OffsetRange, by_partition, comma_separated, offset_ranges, resolve_dead_letter_topic,
+};
 pub use columns::ColumnsFlag;
 pub use connection::{ConnectionFlags, invalid_kubeconfig};
 pub use create::{CreateArgs, KafkaFlags, Retention, is_topic_name};
@@ -28,7 +30,9 @@ pub use replay::{Overrides, StepFlags, TargetFlags};
 pub use values::distinct;
 pub use why::{TypedFilters, WhyArgs, flag_with_value};
 
-use clap::{Arg, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum, value_parser};
+use clap::{
+    Arg, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum, value_parser,
+};
 use name::replay_name;
 use redrive_api::dlq_query::Unmask;
 use std::path::PathBuf;
@@ -63,7 +67,13 @@ pub struct Cli {
     #[arg(short = 'A', long, global = true)]
     pub all_namespaces: bool,
     /// Output format: json, yaml, wide or name; for export, jsonl or csv
-    #[arg(short, long, global = true, value_name = "FORMAT", hide_possible_values = true)]
+    #[arg(
+        short,
+        long,
+        global = true,
+        value_name = "FORMAT",
+        hide_possible_values = true
+    )]
     pub output: Option<Output>,
     /// Print only the rows of a list to stdout (queues, messages, find and log only)
     #[arg(long, global = true, hide_short_help = true)]
@@ -76,7 +86,8 @@ pub struct Cli {
 }
 
 impl Cli {
-    /// Returns the parser. kubectl's `--token` cannot be a global flag, because `start` has a flag of that name.
+    /// Returns the parser. kubectl's `--token` cannot be a global flag, because `start` has a flag
+    /// of that name.
     pub fn parser() -> clap::Command {
         let token = Arg::new(BEARER_TOKEN)
             .long("token")
@@ -85,10 +96,18 @@ impl Cli {
             .help_heading(connection::HEADING)
             .hide_short_help(true);
         let with_token = |command: clap::Command| {
-            let is_taken = command.get_arguments().any(|argument| argument.get_long() == Some("token"));
-            if is_taken { command } else { command.arg(&token) }
+            let is_taken = command
+                .get_arguments()
+                .any(|argument| argument.get_long() == Some("token"));
+            if is_taken {
+                command
+            } else {
+                command.arg(&token)
+            }
         };
-        with_token(Self::command().mut_subcommands(|command| with_token(unmask::add_flags(command))))
+        with_token(
+            Self::command().mut_subcommands(|command| with_token(unmask::add_flags(command))),
+        )
     }
 
     pub fn from_command_line() -> Result<Self, clap::Error> {
@@ -96,8 +115,13 @@ impl Cli {
         let parser = help::apply(Self::parser(), words.iter().any(|word| word == "-h"));
         let matches = parser.try_get_matches_from(words)?;
         let mut cli = Self::from_arg_matches(&matches)?;
-        let mut levels = matches.subcommand().map(|(_, matches)| matches).into_iter().chain([&matches]);
-        cli.connection.token = levels.find_map(|level| level.try_get_one(BEARER_TOKEN).ok()?.cloned());
+        let mut levels = matches
+            .subcommand()
+            .map(|(_, matches)| matches)
+            .into_iter()
+            .chain([&matches]);
+        cli.connection.token =
+            levels.find_map(|level| level.try_get_one(BEARER_TOKEN).ok()?.cloned());
         cli.unmask = unmask::from_matches(&matches)?;
         Ok(cli)
     }
@@ -149,7 +173,10 @@ pub enum Command {
     /// Review a replay that another user has started, and let it run or decline it
     Approve(ApproveArgs),
     /// Replay what a finished replay did not send, and what failed again
-    #[command(after_help = "The edit, rate, step and tolerance flags default to the values of the finished replay.")]
+    #[command(
+        after_help = "The edit, rate, step and tolerance flags default to the values of the \
+                      finished replay."
+    )]
     Rest(RestArgs),
     /// Replace one message's value in $KUBE_EDITOR or $EDITOR, and send it
     #[command(after_help = "To change many messages by one rule, use replay --edit.")]
@@ -360,7 +387,8 @@ pub struct ReopenArgs {
     #[command(flatten)]
     pub queue: QueueArg,
 
-    /// Name of the dismissal to undo, as in the log [default: every dismissed message that matches the filters]
+    /// Name of the dismissal to undo, as in the log [default: every dismissed message that matches
+    /// the filters]
     #[arg(value_parser = replay_name, conflicts_with = "dismissed_by")]
     pub dismissal: Option<String>,
 

@@ -1,8 +1,9 @@
-//! The dashboard: server-rendered pages, built with the viewing user's own permissions. Its only state is a short-lived
-//! cache for each login.
+//! The dashboard: server-rendered pages, built with the viewing user's own permissions. Its only
+//! state is a short-lived cache for each login.
 //!
-//! A page uses only Kubernetes objects, so it loads immediately. Content that needs a query to the operator is a
-//! fragment with its own URL. `assets/live.js` refetches both when `events` reports a change.
+//! A page uses only Kubernetes objects, so it loads immediately. Content that needs a query to the
+//! operator is a fragment with its own URL. `assets/live.js` refetches both when `events` reports a
+//! change.
 
 mod actions;
 mod activity;
@@ -53,22 +54,40 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::{io, sync::Arc};
 use tokio::net::TcpListener;
 
-pub async fn run(connection: &ConnectionFlags, mut options: DashboardOptions) -> Result<(), Failure> {
+pub async fn run(
+    connection: &ConnectionFlags,
+    mut options: DashboardOptions,
+) -> Result<(), Failure> {
     options.context_name = connect::context_name(connection).await;
     let server = if options.shared {
         Server::shared(connection).await?
     } else {
         options.flags = connection.flags();
-        // Pinning the context makes a new login reach the same cluster, even if the user switches contexts meanwhile.
-        Server::Local(ConnectionFlags { context: options.context_name.clone(), ..connection.clone() }.into())
+        // Pinning the context makes a new login reach the same cluster, even if the user switches
+        // contexts meanwhile.
+        Server::Local(
+            ConnectionFlags {
+                context: options.context_name.clone(),
+                ..connection.clone()
+            }
+            .into(),
+        )
     };
     let port = options.port;
-    let bind_failure =
-        |error| Failure::new(format!("Could not listen on port {port}: {error}. Choose another with --port."));
+    let bind_failure = |error| {
+        Failure::new(format!(
+            "Could not listen on port {port}: {error}. Choose another with --port."
+        ))
+    };
     let listener = listen(&options).await.map_err(bind_failure)?;
-    let auth = Arc::new(Auth::new(server, options, listener.local_addr().map_err(bind_failure)?.port()));
+    let auth = Arc::new(Auth::new(
+        server,
+        options,
+        listener.local_addr().map_err(bind_failure)?.port(),
+    ));
     auth.announce().await?;
-    // There is no graceful shutdown, because event streams never end. Replays keep running in the operator.
+    // There is no graceful shutdown, because event streams never end. Replays keep running in the
+    // operator.
     let ended = tokio::select! {
         served = axum::serve(listener, routes::router(auth)).into_future() => served,
         // As PID 1 in a container, the process would ignore SIGTERM without a handler.
@@ -84,6 +103,9 @@ async fn listen(options: &DashboardOptions) -> io::Result<TcpListener> {
         (None, true) => vec![Ipv6Addr::UNSPECIFIED.into(), Ipv4Addr::UNSPECIFIED.into()],
         (None, false) => vec![Ipv4Addr::LOCALHOST.into()],
     };
-    let sockets: Vec<std::net::SocketAddr> = addresses.into_iter().map(|ip| (ip, options.port).into()).collect();
+    let sockets: Vec<std::net::SocketAddr> = addresses
+        .into_iter()
+        .map(|ip| (ip, options.port).into())
+        .collect();
     TcpListener::bind(sockets.as_slice()).await
 }

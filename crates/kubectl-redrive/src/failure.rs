@@ -30,7 +30,10 @@ pub enum FailureKind {
 
 impl FailureKind {
     pub fn with_message(self, message: impl Into<String>) -> Failure {
-        Failure { kind: self, message: message.into() }
+        Failure {
+            kind: self,
+            message: message.into(),
+        }
     }
 }
 
@@ -41,17 +44,22 @@ impl Failure {
 
     /// Whether the object does not exist as far as this user can see.
     pub fn is_invisible(&self) -> bool {
-        matches!(self.kind, FailureKind::NotFound | FailureKind::NotInstalled | FailureKind::Forbidden)
+        matches!(
+            self.kind,
+            FailureKind::NotFound | FailureKind::NotInstalled | FailureKind::Forbidden
+        )
     }
 
     pub fn outdated_crds() -> Self {
         Self::new("The installed Redrive is too old for one of these options. Upgrade its CRDs.")
     }
 
-    /// Whether the installed Redrive is too old for a type of query. An older CRD drops the type and then rejects the query for
-    /// having none.
+    /// Whether the installed Redrive is too old for a type of query. An older CRD drops the type
+    /// and then rejects the query for having none.
     pub fn is_unknown_query(&self) -> bool {
-        ["set exactly one of messages", "unknown query type"].iter().any(|text| self.message.contains(text))
+        ["set exactly one of messages", "unknown query type"]
+            .iter()
+            .any(|text| self.message.contains(text))
     }
 
     pub fn outdated_operator() -> Self {
@@ -60,17 +68,28 @@ impl Failure {
 
     pub fn cannot_edit() -> Self {
         Self::new(
-            "The installed Redrive is too old to edit messages, so nothing was sent. Upgrade its CRDs and operator.",
+            "The installed Redrive is too old to edit messages, so nothing was sent. Upgrade its \
+             CRDs and operator.",
         )
     }
 
     /// `operation` completes the sentence "Could not ...", as in "replay payments".
     pub fn from_kube(operation: &str, error: &kube::Error) -> Self {
-        // Renewing the credentials, or starting kubectl, fails inside a request. Clients are nested, and so are their errors.
+        // Renewing the credentials, or starting kubectl, fails inside a request. Clients are
+        // nested, and so are their errors.
         if let kube::Error::Service(inner) = error {
-            let nested = || inner.downcast_ref().map(|error| Self::from_kube(operation, error));
+            let nested = || {
+                inner
+                    .downcast_ref()
+                    .map(|error| Self::from_kube(operation, error))
+            };
             let from_auth = || inner.downcast_ref().map(Self::from_auth);
-            if let Some(failure) = inner.downcast_ref().cloned().or_else(from_auth).or_else(nested) {
+            if let Some(failure) = inner
+                .downcast_ref()
+                .cloned()
+                .or_else(from_auth)
+                .or_else(nested)
+            {
                 return failure;
             }
         }
@@ -78,12 +97,16 @@ impl Failure {
             kube::Error::Api(status) => Self::from_status(operation, status.code, &status.message),
             kube::Error::Auth(error) => Self::from_auth(error),
             kube::Error::SerdeError(error) => Self::new(format!(
-                "Could not {operation}: invalid response ({error}). Use the plugin version that matches the operator."
+                "Could not {operation}: invalid response ({error}). Use the plugin version that \
+                 matches the operator."
             )),
             // No request was sent, because a name that the user typed is not valid in a URL.
-            kube::Error::BuildRequest(error) => Self::new(format!("Could not {operation}: {error}")),
+            kube::Error::BuildRequest(error) => {
+                Self::new(format!("Could not {operation}: {error}"))
+            }
             _ => FailureKind::Unavailable.with_message(format!(
-                "The cluster is not responding: {}. Check your network and your kubeconfig's server.",
+                "The cluster is not responding: {}. Check your network and your kubeconfig's \
+                 server.",
                 root_cause(error)
             )),
         }
@@ -106,22 +129,28 @@ impl Failure {
 
     fn from_status(operation: &str, code: u16, message: &str) -> Self {
         let cause = without_preamble(message);
-        let is_unknown_kind = message.contains("the requested resource") || message.contains("page not found");
+        let is_unknown_kind =
+            message.contains("the requested resource") || message.contains("page not found");
         match code {
-            401 => FailureKind::Unauthenticated.with_message("The cluster rejected your credentials. Log in again."),
-            403 => FailureKind::Forbidden.with_message(format!("You are not allowed to {operation}: {cause}")),
+            401 => FailureKind::Unauthenticated
+                .with_message("The cluster rejected your credentials. Log in again."),
+            403 => FailureKind::Forbidden
+                .with_message(format!("You are not allowed to {operation}: {cause}")),
             404 if is_unknown_kind => FailureKind::NotInstalled.with_message(format!(
-                "Could not {operation}: Redrive is not installed in this cluster, or is older than this plugin. \
-                 Install it, or check that this is the right cluster."
+                "Could not {operation}: Redrive is not installed in this cluster, or is older \
+                 than this plugin. Install it, or check that this is the right cluster."
             )),
             404 => FailureKind::NotFound.with_message(format!("Could not {operation}: {cause}")),
-            429 | 500.. => FailureKind::Unavailable.with_message(format!("Could not {operation}: {cause}")),
+            429 | 500.. => {
+                FailureKind::Unavailable.with_message(format!("Could not {operation}: {cause}"))
+            }
             _ => Self::new(format!("Could not {operation}: {cause}")),
         }
     }
 }
 
-/// Returns the innermost error, because the HTTP client's outer errors say little more than "client error".
+/// Returns the innermost error, because the HTTP client's outer errors say little more than "client
+/// error".
 fn root_cause(error: &dyn Error) -> String {
     error.source().map_or_else(|| error.to_string(), root_cause)
 }
@@ -129,7 +158,10 @@ fn root_cause(error: &dyn Error) -> String {
 /// Strips the object and policy names from the start of an API server message.
 fn without_preamble(message: &str) -> &str {
     let after = |marker| message.split_once(marker).map(|(_, rest)| rest);
-    ["denied request: ", "is forbidden: ", "is invalid: "].into_iter().find_map(after).unwrap_or(message)
+    ["denied request: ", "is forbidden: ", "is invalid: "]
+        .into_iter()
+        .find_map(after)
+        .unwrap_or(message)
 }
 
 pub fn unless_forbidden<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {

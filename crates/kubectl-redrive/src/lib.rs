@@ -1,15 +1,18 @@
-//! `kubectl redrive`: an ordinary Kubernetes client that runs with the user's own permissions. All state lives in
-//! Kubernetes objects, so it is safe to close the terminal or to run several commands at once.
+//! `kubectl redrive`: an ordinary Kubernetes client that runs with the user's own permissions. All
+//! state lives in Kubernetes objects, so it is safe to close the terminal or to run several
+//! commands at once.
 //!
 //! A screen passes through these modules:
 //!
 //! 1. `args` parses the command line. The dashboard parses its URL parameters with the same types.
 //! 2. `api` calls Kubernetes. It reaches Kafka only by asking the operator, through a DLQQuery.
-//! 3. `views` turns the answers into one plain struct for each screen, which decides what is shown, in which order and in
-//!    which words. It does no I/O.
-//! 4. `terminal` renders that struct as text with commands, and `dashboard` as HTML with links and buttons.
+//! 3. `views` turns the answers into one plain struct for each screen, which decides what is shown,
+//!    in which order and in which words. It does no I/O.
+//! 4. `terminal` renders that struct as text with commands, and `dashboard` as HTML with links and
+//!    buttons.
 //!
-//! So `kubectl redrive why orders` and the findings on the page of `orders` are one `WhyReport`, and cannot disagree.
+//! So `kubectl redrive why orders` and the findings on the page of `orders` are one `WhyReport`,
+//! and cannot disagree.
 
 mod api;
 mod args;
@@ -43,9 +46,16 @@ pub async fn run() -> ExitCode {
 
 /// clap exits with 2 on a usage error, but here 2 means that messages returned.
 fn report_usage(error: &clap::Error) -> Result<Exit, Failure> {
-    let words: Vec<_> = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
+    let words: Vec<_> = std::env::args_os()
+        .skip(1)
+        .map(|word| word.to_string_lossy().into_owned())
+        .collect();
     if let Some(message) = args::mistakes::explain(error, &words) {
         return Err(Failure::new(message));
     }
-    Ok(if error.print().is_err() || error.use_stderr() { Exit::Error } else { Exit::Success })
+    Ok(if error.print().is_err() || error.use_stderr() {
+        Exit::Error
+    } else {
+        Exit::Success
+    })
 }

@@ -1,4 +1,5 @@
-//! Listens for Ctrl-C and SIGTERM. Once a handler is installed, its signal no longer ends the process.
+//! Listens for Ctrl-C and SIGTERM. Once a handler is installed, its signal no longer ends the
+//! process.
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, pending};
@@ -14,7 +15,8 @@ impl Interrupt {
         Self::new(ctrl_c())
     }
 
-    /// Also listens for SIGTERM, for a command that must clean up when a script or a CI job stops it.
+    /// Also listens for SIGTERM, for a command that must clean up when a script or a CI job stops
+    /// it.
     pub fn listen_with_sigterm() -> Self {
         Self::new(ctrl_c_or_sigterm())
     }

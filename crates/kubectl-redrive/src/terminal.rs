@@ -1,4 +1,5 @@
-//! The commands. Each calls the [`Cluster`] and prints the result as a [`Page`] or as structured data.
+//! The commands. Each calls the [`Cluster`] and prints the result as a [`Page`] or as structured
+//! data.
 
 mod approve;
 mod causes;
@@ -73,7 +74,11 @@ impl Exit {
             _ if status::is_finished(replay) => Self::Incomplete,
             _ if status::awaited_approval(replay).is_some() => Self::NeedsUser,
             // Right after a start, the status still describes the preview.
-            Some(Stage::Resting) if status::is_observed(replay) && !is_resuming_or_canceling(replay) => Self::NeedsUser,
+            Some(Stage::Resting)
+                if status::is_observed(replay) && !is_resuming_or_canceling(replay) =>
+            {
+                Self::NeedsUser
+            }
             _ => Self::StillRunning,
         }
     }
@@ -93,11 +98,22 @@ struct Session {
 }
 
 pub async fn run(cli: Cli) -> Result<Exit, Failure> {
-    let Cli { connection, all_namespaces, output, no_headers, command, unmask } = cli;
+    let Cli {
+        connection,
+        all_namespaces,
+        output,
+        no_headers,
+        command,
+        unmask,
+    } = cli;
     let command = command.unwrap_or(Command::Queues);
     let printer = Printer { output, no_headers };
     validate_global_flags(&command, all_namespaces, printer)?;
-    let scope = if all_namespaces { Scope::AllNamespaces } else { Scope::Namespace };
+    let scope = if all_namespaces {
+        Scope::AllNamespaces
+    } else {
+        Scope::Namespace
+    };
     // The future is lazy, so commands that do not await it never connect.
     let session = Session::open(&connection, scope, printer, unmask);
     match command {
@@ -118,41 +134,68 @@ pub async fn run(cli: Cli) -> Result<Exit, Failure> {
         Command::Dismiss(args) => replay::dismiss(&session.await?, &args).await,
         Command::Reopen(args) => replay::reopen(&session.await?, &args).await,
         Command::Status(args) => follow::status(&session.await?, &args).await,
-        Command::Pause(replay) => control::control(&session.await?, &replay.name, Control::Pause).await,
-        Command::Resume(replay) => control::control(&session.await?, &replay.name, Control::Resume).await,
+        Command::Pause(replay) => {
+            control::control(&session.await?, &replay.name, Control::Pause).await
+        }
+        Command::Resume(replay) => {
+            control::control(&session.await?, &replay.name, Control::Resume).await
+        }
         Command::Rate { replay, per_second } => {
             control::control(&session.await?, &replay.name, Control::Rate(per_second)).await
         }
-        Command::Cancel(replay) => control::control(&session.await?, &replay.name, Control::Cancel).await,
+        Command::Cancel(replay) => {
+            control::control(&session.await?, &replay.name, Control::Cancel).await
+        }
         Command::Log { queue, limit } => log::log(&session.await?, queue.as_ref(), limit).await,
         Command::Check { queue } => check::check(&session.await?, queue.as_ref()).await,
         Command::Report { file } => check::report(&session.await?, file).await,
-        Command::Version { client } => check::version(printer, (!client).then_some(&connection)).await,
+        Command::Version { client } => {
+            check::version(printer, (!client).then_some(&connection)).await
+        }
         Command::Completion => complete::script(),
-        Command::Dashboard(options) => dashboard::run(&connection, options).await.map(|()| Exit::Success),
+        Command::Dashboard(options) => dashboard::run(&connection, options)
+            .await
+            .map(|()| Exit::Success),
     }
 }
 
-fn validate_global_flags(command: &Command, all_namespaces: bool, printer: Printer) -> Result<(), Failure> {
+fn validate_global_flags(
+    command: &Command,
+    all_namespaces: bool,
+    printer: Printer,
+) -> Result<(), Failure> {
     use Command::*;
     let Printer { output, no_headers } = printer;
     if no_headers && !matches!(command, Queues | Messages(_) | Find(_) | Log { .. }) {
-        return Err(Failure::new("Only the commands queues, messages, find and log support --no-headers."));
+        return Err(Failure::new(
+            "Only the commands queues, messages, find and log support --no-headers.",
+        ));
     }
-    if all_namespaces && !matches!(command, Queues | Find(_) | Log { queue: None, .. } | Report { .. } | Dashboard(_)) {
-        return Err(Failure::new("This command does not support -A. Specify the namespace with -n."));
+    if all_namespaces
+        && !matches!(
+            command,
+            Queues | Find(_) | Log { queue: None, .. } | Report { .. } | Dashboard(_)
+        )
+    {
+        return Err(Failure::new(
+            "This command does not support -A. Specify the namespace with -n.",
+        ));
     }
-    if output == Some(Output::Name) && matches!(command, Why(_) | Find(_) | Check { .. } | Version { .. }) {
-        return Err(Failure::new("This command does not support -o name. Use -o json or -o yaml."));
+    if output == Some(Output::Name)
+        && matches!(command, Why(_) | Find(_) | Check { .. } | Version { .. })
+    {
+        return Err(Failure::new(
+            "This command does not support -o name. Use -o json or -o yaml.",
+        ));
     }
     match (command, output) {
-        (Export(_), Some(Output::Yaml | Output::Wide | Output::Name)) => {
-            Err(Failure::new("An export is JSON Lines or CSV. Use -o jsonl or -o csv."))
-        }
+        (Export(_), Some(Output::Yaml | Output::Wide | Output::Name)) => Err(Failure::new(
+            "An export is JSON Lines or CSV. Use -o jsonl or -o csv.",
+        )),
         (Export(_), _) => Ok(()),
-        (_, Some(Output::Jsonl | Output::Csv)) => {
-            Err(Failure::new("Only the export command supports -o jsonl and -o csv. Use it, or -o json."))
-        }
+        (_, Some(Output::Jsonl | Output::Csv)) => Err(Failure::new(
+            "Only the export command supports -o jsonl and -o csv. Use it, or -o json.",
+        )),
         _ => Ok(()),
     }
 }
@@ -164,15 +207,30 @@ impl Session {
         printer: Printer,
         unmask: Option<Unmask>,
     ) -> Result<Self, Failure> {
-        // Pinning the context makes a reconnect reach the same cluster, even if the user switches contexts meanwhile.
-        let pinned = ConnectionFlags { context: connect::context_name(connection).await, ..connection.clone() };
+        // Pinning the context makes a reconnect reach the same cluster, even if the user switches
+        // contexts meanwhile.
+        let pinned = ConnectionFlags {
+            context: connect::context_name(connection).await,
+            ..connection.clone()
+        };
         let mut cluster = Cluster::connect(connection).await?;
         cluster.unmask = unmask;
-        Ok(Self { cluster, connection: pinned, scope, printer, last_liveness: Cell::new(None) })
+        Ok(Self {
+            cluster,
+            connection: pinned,
+            scope,
+            printer,
+            last_liveness: Cell::new(None),
+        })
     }
 
     /// Returns a warning if the replay has had no update for `idle` and the operator may be down.
-    async fn stale_warning(&self, cluster: &Cluster, replay: &DLQReplay, idle: Duration) -> Option<String> {
+    async fn stale_warning(
+        &self,
+        cluster: &Cluster,
+        replay: &DLQReplay,
+        idle: Duration,
+    ) -> Option<String> {
         if !stale::is_quiet(replay, idle) {
             return None;
         }
@@ -187,25 +245,45 @@ impl Session {
         stale::warning(cluster, replay, liveness)
     }
 
-    async fn warn_about_addresses(&self, queue: &QueueView, addresses: &[Address]) -> Result<(), Failure> {
+    async fn warn_about_addresses(
+        &self,
+        queue: &QueueView,
+        addresses: &[Address],
+    ) -> Result<(), Failure> {
         // The command's own request reports what is wrong with the queue.
-        let Ok(Some(warning)) = self.cluster.address_warning(queue, addresses).await else { return Ok(()) };
+        let Ok(Some(warning)) = self.cluster.address_warning(queue, addresses).await else {
+            return Ok(());
+        };
         Stream::Err.show(Page::new().colored(Tone::Warning, format!("Warning: {warning}")))
     }
 
-    /// Runs a query and returns its result and continuation cursor. Shows scan progress on a terminal.
-    async fn query<Q: Question>(&self, queue: &DlqRef, question: Q) -> Result<(Q::Answer, Option<String>), Failure> {
+    /// Runs a query and returns its result and continuation cursor. Shows scan progress on a
+    /// terminal.
+    async fn query<Q: Question>(
+        &self,
+        queue: &DlqRef,
+        question: Q,
+    ) -> Result<(Q::Answer, Option<String>), Failure> {
         let mut pager = QueryPager::new(queue.clone(), question);
         let mut live = LiveView::on(Stream::Err);
         // The result is still useful if stderr cannot be written.
         let mut note = |text: &str| drop(live.show(Page::new().text(sentence(text))));
         while self.cluster.query_page(&mut pager, &mut note).await? {
             if Stream::Err.can_redraw() && pager.remaining > 0 {
-                note(&format!("Scanned {} of {}.", number(pager.scanned), number(pager.scanned + pager.remaining)));
+                note(&format!(
+                    "Scanned {} of {}.",
+                    number(pager.scanned),
+                    number(pager.scanned + pager.remaining)
+                ));
             }
         }
         live.clear()?;
-        Ok((pager.answer.ok_or_else(|| self.cluster.operator_timeout())?, pager.cursor))
+        Ok((
+            pager
+                .answer
+                .ok_or_else(|| self.cluster.operator_timeout())?,
+            pager.cursor,
+        ))
     }
 }
 

@@ -1,5 +1,5 @@
-//! One view model for each screen. It decides what is shown, in which order and in which words, and the terminal and the
-//! dashboard only lay it out and add their own commands or links. No I/O.
+//! One view model for each screen. It decides what is shown, in which order and in which words, and
+//! the terminal and the dashboard only lay it out and add their own commands or links. No I/O.
 
 pub mod activity;
 pub mod application;
@@ -32,7 +32,8 @@ pub mod yaml;
 
 use redrive_api::outcome::{Reason, Stage};
 
-/// Scripts may match the states in `--no-headers` rows, so those keep the names that they were released with.
+/// Scripts may match the states in `--no-headers` rows, so those keep the names that they were
+/// released with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Words {
     Screen,
@@ -41,15 +42,27 @@ pub enum Words {
 
 impl Words {
     pub fn failed_again(self) -> &'static str {
-        if self == Self::Screen { "failed again" } else { "returned" }
+        if self == Self::Screen {
+            "failed again"
+        } else {
+            "returned"
+        }
     }
 
     pub fn sent(self) -> &'static str {
-        if self == Self::Screen { "sent" } else { "replayed" }
+        if self == Self::Screen {
+            "sent"
+        } else {
+            "replayed"
+        }
     }
 
     pub fn processed(self) -> &'static str {
-        if self == Self::Screen { "processed" } else { "settled" }
+        if self == Self::Screen {
+            "processed"
+        } else {
+            "settled"
+        }
     }
 }
 

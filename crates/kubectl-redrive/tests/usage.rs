@@ -3,7 +3,10 @@
 use std::process::Command;
 
 fn run(args: &[&str]) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_kubectl-redrive")).args(args).output().expect("the plugin runs");
+    let output = Command::new(env!("CARGO_BIN_EXE_kubectl-redrive"))
+        .args(args)
+        .output()
+        .expect("the plugin runs");
     assert!(output.status.success(), "{args:?}: {output:?}");
     String::from_utf8(output.stdout).expect("UTF-8 output")
 }
@@ -12,7 +15,10 @@ fn run(args: &[&str]) -> String {
 fn every_command_has_help() {
     let commands = run(&["__complete", ""]);
     assert!(commands.contains("replay\n"), "{commands}");
-    for command in commands.lines().filter(|word| !["help", ":4"].contains(word)) {
+    for command in commands
+        .lines()
+        .filter(|word| !["help", ":4"].contains(word))
+    {
         assert!(run(&[command, "--help"]).contains(&format!("Usage: kubectl redrive {command}")));
     }
 }

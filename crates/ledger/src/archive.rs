@@ -1,7 +1,8 @@
 //! Stores finished replays in compressed blocks.
 //!
-//! Few replays are ever looked up again, and those of one queue are so alike that they compress to a small fraction of their
-//! decoded size. An evicted block keeps only a summary and the positions of its entries, from which it can be loaded again.
+//! Few replays are ever looked up again, and those of one queue are so alike that they compress to
+//! a small fraction of their decoded size. An evicted block keeps only a summary and the positions
+//! of its entries, from which it can be loaded again.
 
 mod block;
 mod block_cache;
@@ -28,7 +29,8 @@ pub struct Archive {
     keys: BTreeSet<(u32, BlockId)>,
 }
 
-/// Identifies the contents of the full blocks, also in an archive that was built again from the ledger.
+/// Identifies the contents of the full blocks, also in an archive that was built again from the
+/// ledger.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Checkpoint(Vec<u64>);
 
@@ -41,14 +43,17 @@ impl Archive {
         let block = (self.blocks.len() - 1) as BlockId;
         self.block_mut(block).add(replay);
         let start = replay.start();
-        self.keys.extend([&start.uid, &start.name].map(|key| (key_hash(key), block)));
+        self.keys
+            .extend([&start.uid, &start.name].map(|key| (key_hash(key), block)));
         block
     }
 
     /// Removes a replay from its block, which must be loaded.
     pub fn remove(&mut self, uid: &str) -> Option<ReplayHistory> {
         let blocks: Vec<_> = self.blocks_with(uid).collect();
-        blocks.into_iter().find_map(|block| self.block_mut(block).remove(uid))
+        blocks
+            .into_iter()
+            .find_map(|block| self.block_mut(block).remove(uid))
     }
 
     /// Compresses the last block, which stays plain text while replays are added to it.
@@ -77,7 +82,9 @@ impl Archive {
     /// Returns the blocks that may hold a replay with this UID or name.
     pub fn blocks_with(&self, key: &str) -> impl Iterator<Item = BlockId> + use<'_> {
         let hash = key_hash(key);
-        self.keys.range((hash, 0)..=(hash, BlockId::MAX)).map(|(_, block)| *block)
+        self.keys
+            .range((hash, 0)..=(hash, BlockId::MAX))
+            .map(|(_, block)| *block)
     }
 
     pub fn checkpoint(&self) -> Checkpoint {
@@ -87,7 +94,9 @@ impl Archive {
 
     /// Returns the blocks that the checkpoint does not cover, or that have changed since.
     pub fn blocks_since(&self, checkpoint: &Checkpoint) -> Vec<BlockId> {
-        self.blocks().filter(|id| checkpoint.0.get(*id as usize) != Some(&self.block(*id).checksum())).collect()
+        self.blocks()
+            .filter(|id| checkpoint.0.get(*id as usize) != Some(&self.block(*id).checksum()))
+            .collect()
     }
 }
 

@@ -1,5 +1,5 @@
-//! Encodes and decodes ledger records, as described in `docs/design/ledger.md`. A change that an older operator would misread needs
-//! a new [`VERSION`].
+//! Encodes and decodes ledger records, as described in `docs/design/ledger.md`. A change that an
+//! older operator would misread needs a new [`VERSION`].
 
 use super::entry::{LedgerEntry, Loss};
 use super::moves::Move;
@@ -7,7 +7,8 @@ use redrive_kafka::TopicId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// The newest format. Each entry is written in the oldest format that holds it, so that a rollback stays possible for longer.
+/// The newest format. Each entry is written in the oldest format that holds it, so that a rollback
+/// stays possible for longer.
 pub const VERSION: u32 = 4;
 
 /// Why a ledger record can't be decoded.
@@ -17,7 +18,10 @@ pub enum DecodeError {
     InvalidKey(String),
     #[error("it has no value, so it deletes an entry")]
     MissingValue,
-    #[error("it has format version {found}, and this operator reads up to {VERSION}: upgrade the operator")]
+    #[error(
+        "it has format version {found}, and this operator reads up to {VERSION}: upgrade the \
+         operator"
+    )]
     UnsupportedVersion { found: u32 },
     #[error("it has the kind \"{0}\", which this operator does not know: upgrade the operator")]
     UnknownKind(String),
@@ -73,8 +77,8 @@ pub fn encode(entry: &LedgerEntry) -> Vec<u8> {
     }
 }
 
-/// A reader of format 1 would pair reordered dead letters with the wrong records, count a tolerated return as settled, and
-/// resume an edited replay without its edit.
+/// A reader of format 1 would pair reordered dead letters with the wrong records, count a tolerated
+/// return as settled, and resume an edited replay without its edit.
 fn version_of(entry: &LedgerEntry) -> u32 {
     if needs_format_4(entry) {
         return 4;
@@ -86,7 +90,10 @@ fn version_of(entry: &LedgerEntry) -> u32 {
     let needs_format_2 = match entry {
         LedgerEntry::Outcome(outcome) => is_reordered(&outcome.moves),
         LedgerEntry::Uncertain(uncertain) => is_reordered(&uncertain.moves),
-        LedgerEntry::Intent(intent) => intent.settled.as_ref().is_some_and(|settled| !settled.returned.is_empty()),
+        LedgerEntry::Intent(intent) => intent
+            .settled
+            .as_ref()
+            .is_some_and(|settled| !settled.returned.is_empty()),
         LedgerEntry::Start(start) => start.edit.is_some(),
         LedgerEntry::Unconfirmed(_) => true,
         _ => false,
@@ -94,16 +101,22 @@ fn version_of(entry: &LedgerEntry) -> u32 {
     if needs_format_2 { 2 } else { 1 }
 }
 
-/// A reader of format 3 would send messages that the group has already received, or copies in place of their originals.
+/// A reader of format 3 would send messages that the group has already received, or copies in place
+/// of their originals.
 fn needs_format_4(entry: &LedgerEntry) -> bool {
     match entry {
         LedgerEntry::Start(start) => !start.originals.is_empty(),
-        LedgerEntry::Evidence(_) | LedgerEntry::Loss(Loss { accept_with: Some(_), .. }) => true,
+        LedgerEntry::Evidence(_)
+        | LedgerEntry::Loss(Loss {
+            accept_with: Some(_),
+            ..
+        }) => true,
         _ => false,
     }
 }
 
-/// A reader of format 2 would miss that a message is open again, or that its group got it through another topic.
+/// A reader of format 2 would miss that a message is open again, or that its group got it through
+/// another topic.
 fn needs_format_3(entry: &LedgerEntry) -> bool {
     match entry {
         LedgerEntry::Start(start) => {
@@ -135,13 +148,19 @@ pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<LedgerEntry, DecodeErr
     if key == expected.as_bytes() {
         Ok(entry)
     } else {
-        Err(DecodeError::KeyMismatch { key: key_text(), value: expected })
+        Err(DecodeError::KeyMismatch {
+            key: key_text(),
+            value: expected,
+        })
     }
 }
 
-/// Reads the kind from a value that starts exactly as [`encode`] writes it, which saves parsing the JSON twice.
+/// Reads the kind from a value that starts exactly as [`encode`] writes it, which saves parsing the
+/// JSON twice.
 fn peek_kind(value: &[u8]) -> Option<&str> {
-    let rest = value.strip_prefix(br#"{"v":1,"kind":""#).or_else(|| value.strip_prefix(br#"{"v":2,"kind":""#))?;
+    let rest = value
+        .strip_prefix(br#"{"v":1,"kind":""#)
+        .or_else(|| value.strip_prefix(br#"{"v":2,"kind":""#))?;
     let (kind, rest) = rest.split_at(rest.iter().position(|byte| !byte.is_ascii_lowercase())?);
     if !rest.starts_with(b"\"") {
         return None;

@@ -7,7 +7,8 @@ use redrive_kafka::{Coordinates, Span, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Beyond this many for one dead-letter topic, unreadable entries can no longer be repaired one by one.
+/// Beyond this many for one dead-letter topic, unreadable entries can no longer be repaired one by
+/// one.
 const MAX_UNREADABLE: usize = 100;
 
 /// Clones share the histories.
@@ -25,7 +26,8 @@ pub struct Contents {
     /// Every topic that has served as a replay topic.
     pub replay_topics: BTreeSet<String>,
     pub has_evicted: bool,
-    /// The dead-letter topics that had entries when the follower saw the ledger lose some, until a later entry records that.
+    /// The dead-letter topics that had entries when the follower saw the ledger lose some, until a
+    /// later entry records that.
     pub unrecorded_losses: BTreeSet<TopicId>,
     /// The ledger's end offsets at that time.
     ends_at_loss: BTreeMap<i32, i64>,
@@ -33,7 +35,8 @@ pub struct Contents {
     unreadable: BTreeMap<TopicId, BTreeMap<Vec<u8>, UnreadableEntry>>,
 }
 
-/// Changes whenever the ledger has lost entries. Within one generation, a later snapshot only has more of them.
+/// Changes whenever the ledger has lost entries. Within one generation, a later snapshot only has
+/// more of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Generation {
     pub(crate) id: TopicId,
@@ -51,7 +54,10 @@ pub struct Writer {
 
 impl Writer {
     pub fn new(group: &str, uses_replay_topic: bool, sent: &Move) -> Self {
-        Self { group: group.into(), is_to_source: sent.is_to(None) || uses_replay_topic }
+        Self {
+            group: group.into(),
+            is_to_source: sent.is_to(None) || uses_replay_topic,
+        }
     }
 }
 
@@ -67,25 +73,47 @@ pub struct UnreadableEntry {
 impl UnreadableEntry {
     pub(crate) fn new(at: Coordinates, key: &[u8], error: DecodeError) -> Self {
         const MAX_KEY_BYTES: usize = 200;
-        Self { at, key: key[..key.len().min(MAX_KEY_BYTES)].escape_ascii().to_string(), error: error.into() }
+        Self {
+            at,
+            key: key[..key.len().min(MAX_KEY_BYTES)]
+                .escape_ascii()
+                .to_string(),
+            error: error.into(),
+        }
     }
 }
 
 impl From<&UnreadableEntry> for LedgerError {
     fn from(entry: &UnreadableEntry) -> Self {
-        Self::DecodeFailed { at: entry.at.clone(), source: entry.error.clone() }
+        Self::DecodeFailed {
+            at: entry.at.clone(),
+            source: entry.error.clone(),
+        }
     }
 }
 
 impl Contents {
     pub fn new(connection: Connection, generation: Generation) -> Self {
-        Self { connection: Some(Arc::new(connection)), generation: Some(generation), ..Self::default() }
+        Self {
+            connection: Some(Arc::new(connection)),
+            generation: Some(generation),
+            ..Self::default()
+        }
     }
 
-    /// Notes that the ledger, which now has these `spans`, no longer holds everything that `earlier` was read from.
+    /// Notes that the ledger, which now has these `spans`, no longer holds everything that
+    /// `earlier` was read from.
     pub fn note_loss(&mut self, earlier: &Self, spans: &[Span]) {
-        self.unrecorded_losses = earlier.histories.keys().chain(&earlier.unrecorded_losses).copied().collect();
-        self.ends_at_loss = spans.iter().map(|span| (span.partition, span.until)).collect();
+        self.unrecorded_losses = earlier
+            .histories
+            .keys()
+            .chain(&earlier.unrecorded_losses)
+            .copied()
+            .collect();
+        self.ends_at_loss = spans
+            .iter()
+            .map(|span| (span.partition, span.until))
+            .collect();
     }
 
     /// `at` is the partition and offset of the entry's record.
@@ -95,27 +123,45 @@ impl Contents {
         match &entry {
             // Most queues of a large installation have only this entry, and need no history.
             LedgerEntry::Owned(_) => return,
-            LedgerEntry::Start(start) => self.replay_topics.extend(start.destination.replay_topics.values().cloned()),
+            LedgerEntry::Start(start) => self
+                .replay_topics
+                .extend(start.destination.replay_topics.values().cloned()),
             LedgerEntry::Loss(_) if Some(&offset) >= self.ends_at_loss.get(&partition) => {
                 self.unrecorded_losses.remove(&dlq);
             }
             _ => self.count_moves(dlq, &entry),
         }
-        let history = self.histories.entry(dlq).or_insert_with(|| Arc::new(History::new(self.connection.clone())));
+        let history = self
+            .histories
+            .entry(dlq)
+            .or_insert_with(|| Arc::new(History::new(self.connection.clone())));
         Arc::make_mut(history).add_at(entry, partition, offset);
     }
 
     fn count_moves(&mut self, dlq: TopicId, entry: &LedgerEntry) {
-        let replay = self.histories.get(&dlq).zip(entry.uid()).and_then(|(history, uid)| history.recent.get(uid));
+        let replay = self
+            .histories
+            .get(&dlq)
+            .zip(entry.uid())
+            .and_then(|(history, uid)| history.recent.get(uid));
         let start = replay.and_then(|replay| replay.start.as_ref());
         for sent in entry.moves() {
             self.moves += 1;
-            let writers = self.writers.entry(sent.target.topic.clone()).or_default().entry(dlq).or_default();
+            let writers = self
+                .writers
+                .entry(sent.target.topic.clone())
+                .or_default()
+                .entry(dlq)
+                .or_default();
             if matches!(entry, LedgerEntry::Outcome(_)) {
-                // Compaction can put a rewritten start after its outcomes. The writer then counts as another group.
-                let (group, uses_replay_topic) =
-                    start.map_or(("", false), |start| (&start.group, !start.destination.replay_topics.is_empty()));
-                *writers.entry(Writer::new(group, uses_replay_topic, sent)).or_default() += 1;
+                // Compaction can put a rewritten start after its outcomes. The writer then counts
+                // as another group.
+                let (group, uses_replay_topic) = start.map_or(("", false), |start| {
+                    (&start.group, !start.destination.replay_topics.is_empty())
+                });
+                *writers
+                    .entry(Writer::new(group, uses_replay_topic, sent))
+                    .or_default() += 1;
             }
         }
     }
@@ -124,14 +170,20 @@ impl Contents {
         self.summary.note_change(dlq, entry.at.offset);
         let entries = self.unreadable.entry(dlq).or_default();
         // The rest share one key for each kind of error, which no readable entry has.
-        let key = if entries.len() < MAX_UNREADABLE { key.into() } else { vec![u8::from(entry.error.needs_upgrade())] };
+        let key = if entries.len() < MAX_UNREADABLE {
+            key.into()
+        } else {
+            vec![u8::from(entry.error.needs_upgrade())]
+        };
         entries.insert(key, entry);
     }
 
-    /// A readable entry replaces an unreadable one with its key, as it will when the ledger is compacted. A user can also accept
-    /// the loss of damaged entries.
+    /// A readable entry replaces an unreadable one with its key, as it will when the ledger is
+    /// compacted. A user can also accept the loss of damaged entries.
     fn repair(&mut self, dlq: TopicId, entry: &LedgerEntry) {
-        let Some(entries) = self.unreadable.get_mut(&dlq) else { return };
+        let Some(entries) = self.unreadable.get_mut(&dlq) else {
+            return;
+        };
         entries.remove(entry.key(dlq).as_bytes());
         if matches!(entry, LedgerEntry::Loss(_)) {
             entries.retain(|_, entry| entry.error.needs_upgrade());
@@ -140,13 +192,18 @@ impl Contents {
 
     /// Returns the latest unreadable entry, or one of a newer format if there is any.
     pub fn unreadable(&self, dlq: TopicId) -> Option<&UnreadableEntry> {
-        self.unreadable.get(&dlq)?.values().max_by_key(|entry| (entry.error.needs_upgrade(), entry.at.offset))
+        self.unreadable
+            .get(&dlq)?
+            .values()
+            .max_by_key(|entry| (entry.error.needs_upgrade(), entry.at.offset))
     }
 }
 
 impl std::fmt::Debug for Contents {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Contents").field("histories", &self.histories).finish_non_exhaustive()
+        f.debug_struct("Contents")
+            .field("histories", &self.histories)
+            .finish_non_exhaustive()
     }
 }
 
@@ -157,20 +214,38 @@ mod tests {
     #[test]
     fn unreadable_entries_past_the_limit_block_until_their_loss_is_accepted() {
         let dlq = TopicId::from_u128(1);
-        let entries =
-            (0..=MAX_UNREADABLE).map(|index| LedgerEntry::Release(crate::Release { uid: index.to_string(), at: 0 }));
+        let entries = (0..=MAX_UNREADABLE).map(|index| {
+            LedgerEntry::Release(crate::Release {
+                uid: index.to_string(),
+                at: 0,
+            })
+        });
         let mut contents = Contents::default();
         for key in entries.clone().map(|entry| entry.key(dlq).into_bytes()) {
             contents.add_unreadable(
                 dlq,
                 &key,
-                UnreadableEntry::new(Coordinates::new("ledger", 0, 0), &key, DecodeError::MissingValue),
+                UnreadableEntry::new(
+                    Coordinates::new("ledger", 0, 0),
+                    &key,
+                    DecodeError::MissingValue,
+                ),
             );
         }
 
-        (1..).zip(entries.take(MAX_UNREADABLE)).for_each(|(offset, entry)| contents.add(dlq, entry, (0, offset)));
+        (1..)
+            .zip(entries.take(MAX_UNREADABLE))
+            .for_each(|(offset, entry)| contents.add(dlq, entry, (0, offset)));
         assert!(contents.unreadable(dlq).is_some());
-        contents.add(dlq, LedgerEntry::Loss(crate::Loss { ends: BTreeMap::new(), accept_with: None, at: 0 }), (0, 999));
+        contents.add(
+            dlq,
+            LedgerEntry::Loss(crate::Loss {
+                ends: BTreeMap::new(),
+                accept_with: None,
+                at: 0,
+            }),
+            (0, 999),
+        );
         assert!(contents.unreadable(dlq).is_none());
     }
 }

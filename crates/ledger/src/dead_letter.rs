@@ -16,19 +16,23 @@ pub struct DeadLetter {
     pub source: Source,
     /// The original record's timestamp, if the writer of the dead letter recorded it.
     pub original_timestamp: Option<i64>,
-    /// A hash of the original's key, if the copy is not exact but its key is text that serializing again leaves as it is.
+    /// A hash of the original's key, if the copy is not exact but its key is text that serializing
+    /// again leaves as it is.
     pub text_key: Option<u64>,
     /// A hash of the key of an application's dead letter, unless that is null.
     pub key_hash: Option<u64>,
     pub cause: Cause,
-    /// The broker's error message, truncated, or the class of the application's exception. It holds no payload data. Empty if there is none.
+    /// The broker's error message, truncated, or the class of the application's exception. It holds
+    /// no payload data. Empty if there is none.
     pub message: Cow<'static, str>,
     /// The delivery count, if the broker reported it.
     pub deliveries: Option<i32>,
-    /// Whether the dead letter embeds a key or a value. The broker omits both when copying is off, and also, without saying so, for
-    /// records that are too large or already deleted. Such a dead letter looks the same as one for a record with a null key and value.
+    /// Whether the dead letter embeds a key or a value. The broker omits both when copying is off,
+    /// and also, without saying so, for records that are too large or already deleted. Such a dead
+    /// letter looks the same as one for a record with a null key and value.
     pub has_payload: bool,
-    /// Whether that key and value are the original's byte for byte. Some applications serialize them again.
+    /// Whether that key and value are the original's byte for byte. Some applications serialize
+    /// them again.
     pub is_exact: bool,
     /// Whether at least the value is.
     pub has_exact_value: bool,
@@ -53,7 +57,10 @@ impl DeadLetterId {
 
 impl DeadLetter {
     pub fn id(&self) -> DeadLetterId {
-        DeadLetterId { partition: self.partition, offset: self.offset }
+        DeadLetterId {
+            partition: self.partition,
+            offset: self.offset,
+        }
     }
 
     /// Whether the message can be sent unchanged without its original record.
@@ -73,8 +80,12 @@ pub enum Source {
         /// The source topic, if the dead letter names that much.
         topic: Option<Box<str>>,
     },
-    /// The dead letter names none, and a search has found the original. The dead letter still identifies the message.
-    Found { dead_letter: Coordinates, original: Box<Coordinates> },
+    /// The dead letter names none, and a search has found the original. The dead letter still
+    /// identifies the message.
+    Found {
+        dead_letter: Coordinates,
+        original: Box<Coordinates>,
+    },
 }
 
 impl Source {
@@ -85,7 +96,14 @@ impl Source {
 
     /// The inverse of [`Self::record`].
     pub fn from_record(record: Coordinates, dead_letter: &Coordinates) -> Self {
-        if record == *dead_letter { Self::Unknown { dead_letter: record, topic: None } } else { Self::Known(record) }
+        if record == *dead_letter {
+            Self::Unknown {
+                dead_letter: record,
+                topic: None,
+            }
+        } else {
+            Self::Known(record)
+        }
     }
 
     /// The position in a topic that the group reads.
@@ -117,7 +135,10 @@ impl Source {
     /// Gives a dead letter without a position that of its original.
     pub fn set_original(&mut self, original: Coordinates) {
         if let Self::Unknown { dead_letter, .. } = self {
-            *self = Self::Found { dead_letter: dead_letter.clone(), original: original.into() };
+            *self = Self::Found {
+                dead_letter: dead_letter.clone(),
+                original: original.into(),
+            };
         }
     }
 

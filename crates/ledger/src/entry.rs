@@ -8,9 +8,13 @@ use redrive_kafka::{TopicId, TopicPartition};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One entry about one dead-letter topic. Later entries with the same [key](LedgerEntry::key) replace earlier ones.
+/// One entry about one dead-letter topic. Later entries with the same [key](LedgerEntry::key)
+/// replace earlier ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(clippy::large_enum_variant, reason = "entries are held only until they are written or applied")]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "entries are held only until they are written or applied"
+)]
 pub enum LedgerEntry {
     Claim(Claim),
     Start(Start),
@@ -81,7 +85,8 @@ pub struct Start {
     /// Selected dead letters that can't be sent.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub skipped: PartitionSets,
-    /// Dead letters that may not come from the current source topic. Another message may be at their source offsets.
+    /// Dead letters that may not come from the current source topic. Another message may be at
+    /// their source offsets.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub replaced: PartitionSets,
     /// Duplicates and malformed records, which no replay will ever select. They are not open.
@@ -99,15 +104,18 @@ pub struct Start {
     pub edit: Option<Edit>,
     /// The group whose progress settles a message. Empty if settlement is not checked.
     pub settling_group: String,
-    /// The end offsets of the dead-letter topic before the first send. Returned messages appear after them.
+    /// The end offsets of the dead-letter topic before the first send. Returned messages appear
+    /// after them.
     pub dead_letter_ends: BTreeMap<i32, i64>,
-    /// Every dead-letter topic that the settling group has used since the first send. Older versions write only `dead_letter_ends`.
+    /// Every dead-letter topic that the settling group has used since the first send. Older
+    /// versions write only `dead_letter_ends`.
     #[serde(rename = "tails", default, skip_serializing_if = "Vec::is_empty")]
     pub watch_starts: Vec<WatchStart>,
     /// The other topics in which a failure of the settling group could land, as of the first send.
     #[serde(rename = "other_tails", default, skip_serializing_if = "Vec::is_empty")]
     pub other_watch_starts: Vec<WatchStart>,
-    /// Whether the ledger records which of the sent messages have a verdict. Older versions did not.
+    /// Whether the ledger records which of the sent messages have a verdict. Older versions did
+    /// not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tracks_settlement: bool,
     /// The UID of the queue. While a queue is being recreated, nothing watches its messages.
@@ -125,12 +133,18 @@ pub struct Start {
 impl Start {
     /// Whether both DLQReplays have the same name and spec, as after GitOps has recreated one.
     pub fn has_manifest_of(&self, other: &Self) -> bool {
-        self.namespace == other.namespace && self.name == other.name && self.spec_digest == other.spec_digest
+        self.namespace == other.namespace
+            && self.name == other.name
+            && self.spec_digest == other.spec_digest
     }
 
     /// Whether a search has found the original of every message to send.
     pub fn has_found_all(&self) -> bool {
-        let found = self.originals.iter().filter(|(id, _)| !id.is_in(&self.skipped)).count() as u64;
+        let found = self
+            .originals
+            .iter()
+            .filter(|(id, _)| !id.is_in(&self.skipped))
+            .count() as u64;
         found > 0 && found + self.skipped.count() == self.selected.count()
     }
 
@@ -138,20 +152,25 @@ impl Start {
     pub fn targets(&self) -> BTreeSet<String> {
         match &self.destination.topic {
             Some(target) => BTreeSet::from([target.clone()]),
-            None if self.destination.replay_topics.is_empty() => self.topics.keys().cloned().collect(),
+            None if self.destination.replay_topics.is_empty() => {
+                self.topics.keys().cloned().collect()
+            }
             None => self.destination.replay_topics.values().cloned().collect(),
         }
     }
 
-    /// Whether the queue's own group settles the messages, so that sending closes them whatever the target.
+    /// Whether the queue's own group settles the messages, so that sending closes them whatever the
+    /// target.
     pub fn is_settled_by_own_group(&self) -> bool {
         self.tracks_settlement && self.settling_group == self.group
     }
 
-    /// Whether every send counts as one to the source topic, even if it went to another topic than the one that it failed in.
-    /// Older versions omit the destination, but do not track settlement either.
+    /// Whether every send counts as one to the source topic, even if it went to another topic than
+    /// the one that it failed in. Older versions omit the destination, but do not track settlement
+    /// either.
     pub fn stands_for_source(&self) -> bool {
-        self.is_settled_by_own_group() || (self.tracks_settlement && self.destination.topic.is_none())
+        self.is_settled_by_own_group()
+            || (self.tracks_settlement && self.destination.topic.is_none())
     }
 
     /// Whether the replay closes messages, as opposed to copying them to a topic for another group.
@@ -169,7 +188,8 @@ pub struct Declined {
     pub messages: u64,
 }
 
-/// The edit that a replay applies. Its constants are payload data, so the ledger has only their digest.
+/// The edit that a replay applies. Its constants are payload data, so the ledger has only their
+/// digest.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Edit {
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -187,7 +207,8 @@ pub struct Edit {
     pub rules: Vec<String>,
 }
 
-/// Where a replay sends its messages. This is stored because it comes from the previewed DLQReplay, which may have been deleted.
+/// Where a replay sends its messages. This is stored because it comes from the previewed DLQReplay,
+/// which may have been deleted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Destination {
     /// Without this or `replay_topics`, each message goes back to its source topic.
@@ -229,7 +250,8 @@ pub struct WatchStart {
     pub ends: BTreeMap<i32, i64>,
 }
 
-/// Written before a step is sent. Any of its messages without an outcome may be on the target, after the recorded end offsets.
+/// Written before a step is sent. Any of its messages without an outcome may be on the target,
+/// after the recorded end offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Intent {
     pub uid: String,
@@ -247,7 +269,8 @@ pub struct Intent {
     pub at: i64,
 }
 
-/// Records that settlement can no longer be verified for the messages that were unsettled at the time, up to and including `step`.
+/// Records that settlement can no longer be verified for the messages that were unsettled at the
+/// time, up to and including `step`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invalidation {
     pub step: u32,
@@ -255,7 +278,8 @@ pub struct Invalidation {
     pub cause: String,
 }
 
-/// A checkpoint up to which every sent message had settled or returned. Retention may have deleted the evidence since.
+/// A checkpoint up to which every sent message had settled or returned. Retention may have deleted
+/// the evidence since.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settled {
     /// The checkpoint covers the batches below this number.
@@ -278,7 +302,8 @@ pub struct IntentTarget {
     pub end_offset: i64,
 }
 
-/// One batch of a step was sent. The entry is in the same transaction as the batch, so either both exist or neither does.
+/// One batch of a step was sent. The entry is in the same transaction as the batch, so either both
+/// exist or neither does.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
     pub uid: String,
@@ -307,35 +332,40 @@ impl Outcome {
     }
 }
 
-/// Messages in a batch whose transaction was interrupted. Consumers with `read_uncommitted` may have seen them.
+/// Messages in a batch whose transaction was interrupted. Consumers with `read_uncommitted` may
+/// have seen them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Uncertain {
     pub uid: String,
     pub step: u32,
     /// Counts this replay's interruptions from 0, because a step can be interrupted more than once.
     pub number: u32,
-    /// Records found on the target in an aborted transaction. `target_offsets` is empty if the log was already deleted.
+    /// Records found on the target in an aborted transaction. `target_offsets` is empty if the log
+    /// was already deleted.
     pub moves: Vec<Move>,
     /// Dead letters whose records could not be located.
     pub unlocated: PartitionSets,
     pub at: i64,
 }
 
-/// Committed messages that are open again, and the verdicts that came after their replay had stopped. The entry may be written
-/// after the replay has ended, and replaces the replay's previous one.
+/// Committed messages that are open again, and the verdicts that came after their replay had
+/// stopped. The entry may be written after the replay has ended, and replaces the replay's previous
+/// one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unconfirmed {
     pub uid: String,
     /// Dead letters whose replayed records were deleted before the group processed them.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub expired: PartitionSets,
-    /// Dead letters whose replayed records the group's offsets passed without showing that a consumer received them.
+    /// Dead letters whose replayed records the group's offsets passed without showing that a
+    /// consumer received them.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub skipped: PartitionSets,
     /// Those of `skipped` that a new dead letter may or may not stand for.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub ambiguous: PartitionSets,
-    /// Dead letters whose messages failed again where no queue shows them. They stand for those messages again.
+    /// Dead letters whose messages failed again where no queue shows them. They stand for those
+    /// messages again.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub taken_back: PartitionSets,
     /// Dead letters whose messages settled or returned after the replay had stopped.
@@ -365,7 +395,9 @@ impl Dismissed {
     pub fn dlq_offsets(&self) -> PartitionSets {
         let mut offsets = self.gone.clone();
         for dismissal in &self.dismissals {
-            offsets.partition_mut(dismissal.dlq_partition).union_with(&dismissal.dlq_offsets);
+            offsets
+                .partition_mut(dismissal.dlq_partition)
+                .union_with(&dismissal.dlq_offsets);
         }
         offsets
     }
@@ -388,11 +420,16 @@ pub struct Dismissal {
 
 impl Dismissal {
     pub fn source_partition(&self) -> Partition<'_> {
-        Partition { topic: &self.source.topic, id: self.source_id, partition: self.source.partition }
+        Partition {
+            topic: &self.source.topic,
+            id: self.source_id,
+            partition: self.source.partition,
+        }
     }
 }
 
-/// The owner stopped gracefully between two batches, so the next owner can continue without recovery.
+/// The owner stopped gracefully between two batches, so the next owner can continue without
+/// recovery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Release {
     pub uid: String,
@@ -406,23 +443,26 @@ pub struct End {
     pub reason: String,
     pub message: String,
     pub counts: BTreeMap<String, u64>,
-    /// The dead letters whose messages had returned by then. Older versions neither write nor need this.
+    /// The dead letters whose messages had returned by then. Older versions neither write nor need
+    /// this.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub returned: PartitionSets,
     /// The dead letters whose messages had neither settled nor returned by then.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub unsettled: PartitionSets,
-    /// The settling group's epoch, if messages were unsettled and it had members. It is 0 for a consumer group.
+    /// The settling group's epoch, if messages were unsettled and it had members. It is 0 for a
+    /// consumer group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub active_epoch: Option<i32>,
-    /// Whether every failure would have been seen, so that the messages that had settled by then were processed.
+    /// Whether every failure would have been seen, so that the messages that had settled by then
+    /// were processed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub saw_all_failures: bool,
     pub at: i64,
 }
 
-/// Redrive manages this dead-letter topic, because it created or adopted it for a ShareGroupDLQ. The entry outlives that object, so
-/// that its successor manages the topic too.
+/// Redrive manages this dead-letter topic, because it created or adopted it for a ShareGroupDLQ.
+/// The entry outlives that object, so that its successor manages the topic too.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Owned {
     pub topic: String,
@@ -432,18 +472,21 @@ pub struct Owned {
     pub at: i64,
 }
 
-/// An earlier ledger or some entries were lost, so the dead letters below these offsets may have been replayed or dismissed.
+/// An earlier ledger or some entries were lost, so the dead letters below these offsets may have
+/// been replayed or dismissed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Loss {
     pub ends: BTreeMap<i32, i64>,
-    /// Set if the loss was recorded before a user accepted it. Replays wait until the queue's annotation has this value.
+    /// Set if the loss was recorded before a user accepted it. Replays wait until the queue's
+    /// annotation has this value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_with: Option<String>,
     pub at: i64,
 }
 
 impl LedgerEntry {
-    /// Returns the record key: `<dead-letter topic ID>/<kind>`, followed by whatever distinguishes entries of that kind.
+    /// Returns the record key: `<dead-letter topic ID>/<kind>`, followed by whatever distinguishes
+    /// entries of that kind.
     pub fn key(&self, dlq: TopicId) -> String {
         let kind = self.kind();
         match self {
@@ -455,9 +498,17 @@ impl LedgerEntry {
             | Self::Unconfirmed(Unconfirmed { uid, .. })
             | Self::Release(Release { uid, .. })
             | Self::End(End { uid, .. }) => format!("{dlq}/{kind}/{uid}"),
-            Self::Outcome(Outcome { uid, step, batch: number, .. })
-            | Self::Uncertain(Uncertain { uid, step, number, .. }) => format!("{dlq}/{kind}/{uid}/{step}/{number}"),
-            Self::Dismissed(Dismissed { uid, number, .. }) | Self::Reopened(Dismissed { uid, number, .. }) => {
+            Self::Outcome(Outcome {
+                uid,
+                step,
+                batch: number,
+                ..
+            })
+            | Self::Uncertain(Uncertain {
+                uid, step, number, ..
+            }) => format!("{dlq}/{kind}/{uid}/{step}/{number}"),
+            Self::Dismissed(Dismissed { uid, number, .. })
+            | Self::Reopened(Dismissed { uid, number, .. }) => {
                 format!("{dlq}/{kind}/{uid}/{number}")
             }
         }
@@ -466,7 +517,11 @@ impl LedgerEntry {
     /// Returns the UID of the entry's replay, or `None` for an entry about the topic itself.
     pub fn uid(&self) -> Option<&str> {
         match self {
-            Self::Claim(_) | Self::Owned(_) | Self::Rewinds(_) | Self::Evidence(_) | Self::Loss(_) => None,
+            Self::Claim(_)
+            | Self::Owned(_)
+            | Self::Rewinds(_)
+            | Self::Evidence(_)
+            | Self::Loss(_) => None,
             Self::Start(Start { uid, .. })
             | Self::Intent(Intent { uid, .. })
             | Self::Outcome(Outcome { uid, .. })
@@ -482,7 +537,9 @@ impl LedgerEntry {
     /// Returns the records that the entry says were written, whether or not they were committed.
     pub fn moves(&self) -> &[Move] {
         match self {
-            Self::Outcome(Outcome { moves, .. }) | Self::Uncertain(Uncertain { moves, .. }) => moves,
+            Self::Outcome(Outcome { moves, .. }) | Self::Uncertain(Uncertain { moves, .. }) => {
+                moves
+            }
             _ => &[],
         }
     }

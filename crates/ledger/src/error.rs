@@ -13,7 +13,8 @@ pub enum LedgerError {
     #[error("could not look up the ledger topic {topic}: {source}")]
     LookupFailed { topic: String, source: AdminError },
     #[error(
-        "the operator may not describe the ledger topic {topic}. Grant it Describe, DescribeConfigs, Read and Write on that topic"
+        "the operator may not describe the ledger topic {topic}. Grant it Describe, \
+         DescribeConfigs, Read and Write on that topic"
     )]
     NotAuthorized { topic: String },
     #[error("{topic} is not a valid name for the ledger topic")]
@@ -27,19 +28,29 @@ pub enum LedgerError {
     #[error("the ledger topic {topic} can't be relied on: {problem}")]
     UnsafeSettings { topic: String, problem: String },
     #[error(
-        "the ledger topic {topic} was deleted or recreated since it was last used, so the record of what was sent is lost"
+        "the ledger topic {topic} was deleted or recreated since it was last used, so the record \
+         of what was sent is lost"
     )]
     Recreated { topic: String },
     #[error("could not list the offsets of {at}: {broker_error}")]
-    OffsetsRejected { at: TopicPartition, broker_error: BrokerError },
+    OffsetsRejected {
+        at: TopicPartition,
+        broker_error: BrokerError,
+    },
     #[error("could not list the offsets of the ledger topic {topic}: {source}")]
     ListOffsetsFailed { topic: String, source: AdminError },
     #[error("could not write to the ledger topic {topic}: {source}")]
     WriteFailed { topic: String, source: AdminError },
     #[error("could not read the ledger: {0}")]
     ReadFailed(#[from] ReadError),
-    #[error("the ledger's record at {at} can't be read: {source}. The queue's Replayable condition has the remedy")]
-    DecodeFailed { at: Coordinates, source: Arc<DecodeError> },
+    #[error(
+        "the ledger's record at {at} can't be read: {source}. The queue's Replayable condition \
+         has the remedy"
+    )]
+    DecodeFailed {
+        at: Coordinates,
+        source: Arc<DecodeError>,
+    },
 }
 
 impl LedgerError {
@@ -51,7 +62,10 @@ impl LedgerError {
             | Self::ListOffsetsFailed { source, .. } => source.is_unreachable(),
             // A leader error may still be transient even though the retries ran out.
             Self::WriteFailed { source, .. } => {
-                source.is_unreachable() || source.broker_error().is_some_and(BrokerError::is_retriable_at_leader)
+                source.is_unreachable()
+                    || source
+                        .broker_error()
+                        .is_some_and(BrokerError::is_retriable_at_leader)
             }
             Self::ReadFailed(error) => error.is_unreachable(),
             Self::NoLeader { .. } | Self::OffsetsRejected { .. } => true,

@@ -1,6 +1,8 @@
-//! Evidence that Kafka would forget: a rewind leaves no trace, and retention deletes the dead letter of a copy.
+//! Evidence that Kafka would forget: a rewind leaves no trace, and retention deletes the dead
+//! letter of a copy.
 //!
-//! Each entry has its own key and readers take the union, so neither the order of writes nor compaction changes the result.
+//! Each entry has its own key and readers take the union, so neither the order of writes nor
+//! compaction changes the result.
 
 use crate::{LedgerEntry, Rewind};
 use redrive_kafka::offset_set::PartitionSets;
@@ -18,7 +20,8 @@ pub struct Evidence {
     pub at: i64,
 }
 
-/// The dead letters whose messages a script has resent, and that failed again under another position.
+/// The dead letters whose messages a script has resent, and that failed again under another
+/// position.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Copied {
     /// The copy may be a correction, or a replay was about to send it.
@@ -31,15 +34,27 @@ pub struct Copied {
 
 impl Evidence {
     pub fn of_rewind(group: &str, rewind: Rewind, at: i64) -> LedgerEntry {
-        LedgerEntry::Evidence(Self { rewind: Some(rewind), ..Self::new(group, at) })
+        LedgerEntry::Evidence(Self {
+            rewind: Some(rewind),
+            ..Self::new(group, at)
+        })
     }
 
     pub fn of_copies(group: &str, copied: Copied, at: i64) -> LedgerEntry {
-        LedgerEntry::Evidence(Self { copied, ..Self::new(group, at) })
+        LedgerEntry::Evidence(Self {
+            copied,
+            ..Self::new(group, at)
+        })
     }
 
     fn new(group: &str, at: i64) -> Self {
-        Self { id: Uuid::new_v4(), group: group.into(), rewind: None, copied: Copied::default(), at }
+        Self {
+            id: Uuid::new_v4(),
+            group: group.into(),
+            rewind: None,
+            copied: Copied::default(),
+            at,
+        }
     }
 }
 

@@ -1,6 +1,8 @@
-//! Reads the ledger once, and from then on only its new entries. One follower serves all queues of a connection.
+//! Reads the ledger once, and from then on only its new entries. One follower serves all queues of
+//! a connection.
 //!
-//! It reads only up to the first open transaction, so no caller holds up another by waiting for one.
+//! It reads only up to the first open transaction, so no caller holds up another by waiting for
+//! one.
 
 mod entry_reader;
 mod retention;
@@ -24,14 +26,16 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
-/// The coordinator aborts a dead owner's transaction on its first check after the timeout, which runs every 10 s by default. Until
-/// then, committed entries after that transaction can't be read.
+/// The coordinator aborts a dead owner's transaction on its first check after the timeout, which
+/// runs every 10 s by default. Until then, committed entries after that transaction can't be read.
 const OPEN_TRANSACTION_TIMEOUT: Duration = Duration::from_secs(45);
-/// Most transactions end within milliseconds, so the delay between two checks starts small and doubles.
+/// Most transactions end within milliseconds, so the delay between two checks starts small and
+/// doubles.
 const FIRST_DELAY: Duration = Duration::from_millis(10);
 const MAX_DELAY: Duration = Duration::from_millis(250);
 
-/// Follows the ledger with one set of credentials, so that a principal never gets what only another may read.
+/// Follows the ledger with one set of credentials, so that a principal never gets what only another
+/// may read.
 pub struct Follower {
     admin: Admin,
     settings: Settings,
@@ -48,23 +52,42 @@ struct State {
 
 impl Follower {
     pub fn new(settings: &Settings, admin: &Admin) -> Self {
-        Self { admin: admin.clone(), settings: settings.clone(), state: Mutex::default() }
+        Self {
+            admin: admin.clone(),
+            settings: settings.clone(),
+            state: Mutex::default(),
+        }
     }
 
-    /// Returns everything that is committed up to the ledger's current end, and waits for open transactions before that. If the
-    /// call is canceled, the next one continues from where it stopped.
+    /// Returns everything that is committed up to the ledger's current end, and waits for open
+    /// transactions before that. If the call is canceled, the next one continues from where it
+    /// stopped.
     ///
-    /// An owner calls this after taking over the transactional ID, so that no other owner can add entries afterward.
+    /// An owner calls this after taking over the transactional ID, so that no other owner can add
+    /// entries afterward.
     pub async fn read(&self, ledger: &Ledger) -> Result<LedgerSnapshot, LedgerError> {
         let snapshot = self.read_within(ledger, OPEN_TRANSACTION_TIMEOUT).await?;
-        let Some(at) = snapshot.held_back_at else { return Ok(snapshot) };
+        let Some(at) = snapshot.held_back_at else {
+            return Ok(snapshot);
+        };
         let cause = Some("a transaction is still open".into());
-        Err(ReadError::TimedOut { at, waited: OPEN_TRANSACTION_TIMEOUT, cause }.into())
+        Err(ReadError::TimedOut {
+            at,
+            waited: OPEN_TRANSACTION_TIMEOUT,
+            cause,
+        }
+        .into())
     }
 
-    /// Like [`Self::read`], but returns a [provisional](LedgerSnapshot::is_provisional) snapshot if a transaction stays open for `wait`.
-    pub async fn read_within(&self, ledger: &Ledger, wait: Duration) -> Result<LedgerSnapshot, LedgerError> {
-        // This comes before the lock, so that callers don't each wait in turn while Kafka is unreachable.
+    /// Like [`Self::read`], but returns a [provisional](LedgerSnapshot::is_provisional) snapshot if
+    /// a transaction stays open for `wait`.
+    pub async fn read_within(
+        &self,
+        ledger: &Ledger,
+        wait: Duration,
+    ) -> Result<LedgerSnapshot, LedgerError> {
+        // This comes before the lock, so that callers don't each wait in turn while Kafka is
+        // unreachable.
         let spans = ledger.spans(&self.admin).await?;
         let deadline = Instant::now() + wait;
         let mut delay = FIRST_DELAY;
@@ -85,10 +108,18 @@ impl Follower {
         let ends = ledger.stable_ends(&self.admin).await?;
         {
             let mut state = self.state.lock().await;
-            let is_read =
-                |(partition, end): (&i32, &i64)| state.read.get(partition).is_some_and(|read| read.until == *end);
+            let is_read = |(partition, end): (&i32, &i64)| {
+                state
+                    .read
+                    .get(partition)
+                    .is_some_and(|read| read.until == *end)
+            };
             if state.is_of(ledger) && ends.iter().all(is_read) {
-                let State { contents, retention, .. } = &mut *state;
+                let State {
+                    contents,
+                    retention,
+                    ..
+                } = &mut *state;
                 retention.evict_if_due(contents, &self.admin).await;
                 return Ok(());
             }
@@ -99,11 +130,22 @@ impl Follower {
     /// Returns what has been read so far, without a request.
     pub async fn latest(&self, ledger: &Ledger) -> LedgerSnapshot {
         let state = self.state.lock().await;
-        let contents = if state.is_of(ledger) { state.contents.clone() } else { Arc::default() };
-        LedgerSnapshot { contents, held_back_at: None }
+        let contents = if state.is_of(ledger) {
+            state.contents.clone()
+        } else {
+            Arc::default()
+        };
+        LedgerSnapshot {
+            contents,
+            held_back_at: None,
+        }
     }
 
-    async fn catch_up(&self, ledger: &Ledger, wanted: &[Span]) -> Result<LedgerSnapshot, LedgerError> {
+    async fn catch_up(
+        &self,
+        ledger: &Ledger,
+        wanted: &[Span],
+    ) -> Result<LedgerSnapshot, LedgerError> {
         let mut state = self.state.lock().await;
         let mut spans = wanted.to_vec();
         if !state.is_prefix_of(ledger, &spans) {
@@ -114,84 +156,157 @@ impl Follower {
             let generation = Generation {
                 id: ledger.id,
                 deleted: spans.iter().map(|span| span.from).sum(),
-                restarts: state.contents.generation.map_or(0, |earlier| earlier.restarts + 1),
+                restarts: state
+                    .contents
+                    .generation
+                    .map_or(0, |earlier| earlier.restarts + 1),
             };
-            let connection =
-                Connection { ledger: ledger.clone(), admin: self.admin.clone(), settings: self.settings.clone() };
+            let connection = Connection {
+                ledger: ledger.clone(),
+                admin: self.admin.clone(),
+                settings: self.settings.clone(),
+            };
             let mut contents = Contents::new(connection, generation);
             if state.is_of(ledger) {
-                tracing::warn!(ledger.topic, "the ledger no longer holds all entries that were read from it");
+                tracing::warn!(
+                    ledger.topic,
+                    "the ledger no longer holds all entries that were read from it"
+                );
                 contents.note_loss(&state.contents, &spans);
             }
-            *state = State { contents: contents.into(), ..State::default() };
+            *state = State {
+                contents: contents.into(),
+                ..State::default()
+            };
         }
         for span in &spans {
-            state.read.entry(span.partition).or_insert(Span { until: span.from, ..*span });
+            state.read.entry(span.partition).or_insert(Span {
+                until: span.from,
+                ..*span
+            });
         }
         if state.first_unread(&spans).is_some() {
             self.read_stable(&mut state, ledger, &spans).await?;
         }
         // The log may have been cut short since the caller asked for its end.
-        let wanted: Vec<_> =
-            wanted.iter().zip(&spans).map(|(old, new)| Span { until: old.until.min(new.until), ..*new }).collect();
-        let held_back_at =
-            state.first_unread(&wanted).map(|(partition, offset)| Coordinates::new(&ledger.topic, partition, offset));
-        Ok(LedgerSnapshot { contents: state.contents.clone(), held_back_at })
+        let wanted: Vec<_> = wanted
+            .iter()
+            .zip(&spans)
+            .map(|(old, new)| Span {
+                until: old.until.min(new.until),
+                ..*new
+            })
+            .collect();
+        let held_back_at = state
+            .first_unread(&wanted)
+            .map(|(partition, offset)| Coordinates::new(&ledger.topic, partition, offset));
+        Ok(LedgerSnapshot {
+            contents: state.contents.clone(),
+            held_back_at,
+        })
     }
 
-    async fn read_stable(&self, state: &mut State, ledger: &Ledger, spans: &[Span]) -> Result<(), LedgerError> {
+    async fn read_stable(
+        &self,
+        state: &mut State,
+        ledger: &Ledger,
+        spans: &[Span],
+    ) -> Result<(), LedgerError> {
         let ends = ledger.stable_ends(&self.admin).await?;
         let mut unread = Vec::new();
         for span in spans {
             let from = state.read[&span.partition].until;
-            let until = ends.get(&span.partition).map_or(from, |end| span.until.min(*end));
-            unread.extend((from < until).then_some(Span { from, until, ..*span }));
+            let until = ends
+                .get(&span.partition)
+                .map_or(from, |end| span.until.min(*end));
+            unread.extend((from < until).then_some(Span {
+                from,
+                until,
+                ..*span
+            }));
         }
-        // Added partitions move a topic's entries to another one, so only their times give the order.
-        let reader =
-            Reader::open(&self.settings, &ledger.topic, unread.clone(), Isolation::ReadCommitted, Order::ByTime);
+        // Added partitions move a topic's entries to another one, so only their times give the
+        // order.
+        let reader = Reader::open(
+            &self.settings,
+            &ledger.topic,
+            unread.clone(),
+            Isolation::ReadCommitted,
+            Order::ByTime,
+        );
         let mut entries = EntryReader::new(reader);
         while let Some(batch) = entries.next_batch().await? {
             for (record, entry) in batch {
                 state.add(&ledger.topic, &record, entry).await?;
-                state.read.entry(record.partition).and_modify(|read| read.until = record.offset + 1);
+                state
+                    .read
+                    .entry(record.partition)
+                    .and_modify(|read| read.until = record.offset + 1);
             }
-            state.retention.evict_while_reading(&mut state.contents, &self.admin).await;
+            state
+                .retention
+                .evict_while_reading(&mut state.contents, &self.admin)
+                .await;
             tokio::task::yield_now().await;
         }
         for span in unread {
-            state.read.entry(span.partition).and_modify(|read| read.until = span.until);
+            state
+                .read
+                .entry(span.partition)
+                .and_modify(|read| read.until = span.until);
         }
         state.retention.compress(&mut state.contents);
-        state.retention.evict_if_due(&mut state.contents, &self.admin).await;
+        state
+            .retention
+            .evict_if_due(&mut state.contents, &self.admin)
+            .await;
         Ok(())
     }
 }
 
 impl State {
     fn is_of(&self, ledger: &Ledger) -> bool {
-        self.contents.generation.is_some_and(|generation| generation.id == ledger.id)
+        self.contents
+            .generation
+            .is_some_and(|generation| generation.id == ledger.id)
     }
 
-    /// Returns whether the ledger still holds everything that was read. Compaction moves neither end of a log.
+    /// Returns whether the ledger still holds everything that was read. Compaction moves neither
+    /// end of a log.
     fn is_prefix_of(&self, ledger: &Ledger, spans: &[Span]) -> bool {
         let fits = |read: &Span, span: &Span| read.from == span.from && read.until <= span.until;
         self.is_of(ledger)
-            && spans.iter().all(|span| self.read.get(&span.partition).is_none_or(|read| fits(read, span)))
+            && spans.iter().all(|span| {
+                self.read
+                    .get(&span.partition)
+                    .is_none_or(|read| fits(read, span))
+            })
     }
 
     fn first_unread(&self, spans: &[Span]) -> Option<(i32, i64)> {
         spans.iter().find_map(|span| {
-            let read = self.read.get(&span.partition).map_or(span.from, |read| read.until);
+            let read = self
+                .read
+                .get(&span.partition)
+                .map_or(span.from, |read| read.until);
             (read < span.until).then_some((span.partition, read))
         })
     }
 
-    async fn add(&mut self, topic: &str, record: &Record, entry: Decoded) -> Result<(), LedgerError> {
+    async fn add(
+        &mut self,
+        topic: &str,
+        record: &Record,
+        entry: Decoded,
+    ) -> Result<(), LedgerError> {
         let key = record.key.as_deref().unwrap_or_default();
         let Some(dlq) = codec::topic_of(key) else {
             // It cannot have replaced an entry, because every entry has another key.
-            tracing::warn!(record.partition, record.offset, "ignoring a record in the ledger that is not an entry");
+            tracing::warn!(
+                record.partition,
+                record.offset,
+                "ignoring a record in the ledger that is not an entry"
+            );
             return Ok(());
         };
         let entry = match entry {
@@ -199,7 +314,11 @@ impl State {
             Err(error) => {
                 tracing::warn!(record.partition, record.offset, %error, "cannot decode a ledger entry");
                 let at = Coordinates::new(topic, record.partition, record.offset);
-                Arc::make_mut(&mut self.contents).add_unreadable(dlq, key, UnreadableEntry::new(at, key, error));
+                Arc::make_mut(&mut self.contents).add_unreadable(
+                    dlq,
+                    key,
+                    UnreadableEntry::new(at, key, error),
+                );
                 return Ok(());
             }
         };

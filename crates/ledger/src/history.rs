@@ -17,8 +17,8 @@ use std::sync::Arc;
 
 /// All entries of one dead-letter topic. Each replay is either in `recent` or in `finished`.
 ///
-/// Replays whose dead letters Kafka has deleted may be evicted. A lookup by name needs [`Self::load_named`] first, and one by
-/// message needs [`crate::ReplayIndex::load`].
+/// Replays whose dead letters Kafka has deleted may be evicted. A lookup by name needs
+/// [`Self::load_named`] first, and one by message needs [`crate::ReplayIndex::load`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
     /// The latest claim. Within one installation, the claim with the highest term wins.
@@ -30,9 +30,11 @@ pub struct History {
     /// By group.
     pub rewinds: BTreeMap<String, Arc<RewindSet>>,
     pub copied: Arc<Copied>,
-    /// The position of the latest claim among the entries. Its owner has recovered every send that began before it.
+    /// The position of the latest claim among the entries. Its owner has recovered every send that
+    /// began before it.
     claim_position: usize,
-    /// Keyed by the DLQReplay's UID. A new entry clones the history while a reader holds it, so clones share the other replays.
+    /// Keyed by the DLQReplay's UID. A new entry clones the history while a reader holds it, so
+    /// clones share the other replays.
     pub(super) recent: BTreeMap<String, Arc<ReplayHistory>>,
     pub(super) finished: Arc<FinishedReplays>,
     /// The records that the replays in both have written.
@@ -55,12 +57,15 @@ impl History {
 
     pub(super) fn add_at(&mut self, entry: LedgerEntry, partition: i32, offset: i64) {
         let Some(position) = self.finished.locator.position(partition, offset) else {
-            Arc::make_mut(&mut self.finished).locator.switch_to(partition);
+            Arc::make_mut(&mut self.finished)
+                .locator
+                .switch_to(partition);
             return self.add_at(entry, partition, offset);
         };
         self.entries += 1;
         for sent in entry.moves() {
-            Arc::make_mut(self.targets.get_or_default(sent.target_partition())).add_unarchived(&sent.target_offsets);
+            Arc::make_mut(self.targets.get_or_default(sent.target_partition()))
+                .add_unarchived(&sent.target_offsets);
         }
         if let LedgerEntry::Start(start) = &entry
             && !start.dead_letter_topic.is_empty()
@@ -98,17 +103,25 @@ impl History {
         }
         // This check avoids cloning an archive that a reader holds.
         self.finished.archive.blocks_with(uid).next()?;
-        Arc::make_mut(&mut self.finished).archive.remove(uid).map(Arc::new)
+        Arc::make_mut(&mut self.finished)
+            .archive
+            .remove(uid)
+            .map(Arc::new)
     }
 
-    /// Returns whether the replay was archived. One with an interrupted batch is not, because the state of its messages depends on
-    /// earlier replays, and each block is indexed on its own. Neither is one with unsettled messages.
+    /// Returns whether the replay was archived. One with an interrupted batch is not, because the
+    /// state of its messages depends on earlier replays, and each block is indexed on its own.
+    /// Neither is one with unsettled messages.
     fn archive(&mut self, replay: &Arc<ReplayHistory>) -> bool {
-        let is_final = replay.end.is_some() && replay.uncertain.is_empty() && replay.unsettled().is_empty();
-        let Some(replay) = StartedReplay::new(replay.clone()).filter(|_| is_final) else { return false };
+        let is_final =
+            replay.end.is_some() && replay.uncertain.is_empty() && replay.unsettled().is_empty();
+        let Some(replay) = StartedReplay::new(replay.clone()).filter(|_| is_final) else {
+            return false;
+        };
         let block = Arc::make_mut(&mut self.finished).add(&replay);
         for (sent, ..) in replay.sent_moves() {
-            Arc::make_mut(self.targets.get_or_default(sent.target_partition())).add(block, &sent.target_offsets);
+            Arc::make_mut(self.targets.get_or_default(sent.target_partition()))
+                .add(block, &sent.target_offsets);
         }
         true
     }
@@ -131,7 +144,8 @@ impl History {
         StartedReplay::new(self.replay(uid)?)
     }
 
-    /// Returns the started replays that are not evicted, in no particular order. This decodes every block, so prefer other lookups.
+    /// Returns the started replays that are not evicted, in no particular order. This decodes every
+    /// block, so prefer other lookups.
     pub fn replays(&self) -> impl Iterator<Item = StartedReplay> {
         self.recent_and(self.loaded(self.finished.archive.blocks()))
     }
@@ -144,16 +158,27 @@ impl History {
 
     /// Finds a replay of `group` by UID, or the latest one with that name.
     pub fn find(&self, group: &str, name: &str) -> Option<StartedReplay> {
-        self.named(name).filter(|replay| replay.is_for_group(group)).max_by_key(|replay| replay.start().at)
+        self.named(name)
+            .filter(|replay| replay.is_for_group(group))
+            .max_by_key(|replay| replay.start().at)
     }
 
-    /// Returns every replay that selected or handled any of these dead letters, unless Kafka has deleted them, and possibly others.
-    pub fn candidates_for(&self, dead_letters: &PartitionSets) -> impl Iterator<Item = StartedReplay> + use<'_> {
+    /// Returns every replay that selected or handled any of these dead letters, unless Kafka has
+    /// deleted them, and possibly others.
+    pub fn candidates_for(
+        &self,
+        dead_letters: &PartitionSets,
+    ) -> impl Iterator<Item = StartedReplay> + use<'_> {
         self.recent_and(self.finished.blocks_at_any(dead_letters).into_iter())
     }
 
-    /// Returns every replay that handled these dead letters or the message with this origin, and possibly others, oldest first.
-    pub fn candidates_for_message(&self, dead_letters: &PartitionSets, origin: Position<'_>) -> Vec<StartedReplay> {
+    /// Returns every replay that handled these dead letters or the message with this origin, and
+    /// possibly others, oldest first.
+    pub fn candidates_for_message(
+        &self,
+        dead_letters: &PartitionSets,
+        origin: Position<'_>,
+    ) -> Vec<StartedReplay> {
         let mut blocks = self.finished.blocks_at_any(dead_letters);
         if let Some(map) = self.finished.messages.get(origin.partition()) {
             blocks.extend(map.blocks_at(origin.offset));
@@ -167,24 +192,46 @@ impl History {
         self.finished.archive.checkpoint()
     }
 
-    /// Returns every replay that has changed since the checkpoint, and possibly others. Returns `None` if some are evicted.
-    pub fn candidates_since(&self, checkpoint: &Checkpoint) -> Option<impl Iterator<Item = StartedReplay> + use<'_>> {
+    /// Returns every replay that has changed since the checkpoint, and possibly others. Returns
+    /// `None` if some are evicted.
+    pub fn candidates_since(
+        &self,
+        checkpoint: &Checkpoint,
+    ) -> Option<impl Iterator<Item = StartedReplay> + use<'_>> {
         let blocks = self.finished.archive.blocks_since(checkpoint);
-        blocks.iter().all(|block| self.finished.is_loaded(*block)).then(|| self.recent_and(blocks.into_iter()))
+        blocks
+            .iter()
+            .all(|block| self.finished.is_loaded(*block))
+            .then(|| self.recent_and(blocks.into_iter()))
     }
 
     /// Returns the replays without an end, by UID.
     pub fn unfinished(&self) -> impl Iterator<Item = (&str, &ReplayHistory)> {
-        let replays = self.recent.iter().map(|(uid, replay)| (uid.as_str(), replay.as_ref()));
+        let replays = self
+            .recent
+            .iter()
+            .map(|(uid, replay)| (uid.as_str(), replay.as_ref()));
         replays.filter(|(_, replay)| replay.end.is_none())
     }
 
-    fn recent_and(&self, blocks: impl Iterator<Item = BlockId>) -> impl Iterator<Item = StartedReplay> {
-        self.recent.values().cloned().chain(self.archived(blocks)).filter_map(StartedReplay::new)
+    fn recent_and(
+        &self,
+        blocks: impl Iterator<Item = BlockId>,
+    ) -> impl Iterator<Item = StartedReplay> {
+        self.recent
+            .values()
+            .cloned()
+            .chain(self.archived(blocks))
+            .filter_map(StartedReplay::new)
     }
 
-    fn archived(&self, blocks: impl Iterator<Item = BlockId>) -> impl Iterator<Item = Arc<ReplayHistory>> {
-        blocks.flat_map(|block| self.finished.archive.block(block).read()).map(Arc::new)
+    fn archived(
+        &self,
+        blocks: impl Iterator<Item = BlockId>,
+    ) -> impl Iterator<Item = Arc<ReplayHistory>> {
+        blocks
+            .flat_map(|block| self.finished.archive.block(block).read())
+            .map(Arc::new)
     }
 
     fn loaded(&self, blocks: impl Iterator<Item = BlockId>) -> impl Iterator<Item = BlockId> {
@@ -196,18 +243,20 @@ impl History {
         replay.end.is_none() && !replay.released && replay.intent_position > self.claim_position
     }
 
-    /// Returns the dead letters that replays of `group` began to send, and whose outcome no owner has determined yet.
+    /// Returns the dead letters that replays of `group` began to send, and whose outcome no owner
+    /// has determined yet.
     pub fn in_doubt(&self, group: &str) -> PartitionSets {
         self.unresolved(group, |replay| self.needs_recovery(replay))
     }
 
-    /// Returns the dead letters that unfinished replays of `group` intended to send, and are not known to have sent.
+    /// Returns the dead letters that unfinished replays of `group` intended to send, and are not
+    /// known to have sent.
     pub fn unsent(&self, group: &str) -> PartitionSets {
         self.unresolved(group, |_| true)
     }
 
-    /// Returns the dead letters that replays of `group` closed by sending them, and that have no verdict yet. A message that a user
-    /// has dismissed since needs none.
+    /// Returns the dead letters that replays of `group` closed by sending them, and that have no
+    /// verdict yet. A message that a user has dismissed since needs none.
     pub fn unsettled(&self, group: &str) -> PartitionSets {
         let mut all = PartitionSets::new();
         for replay in self.unsettled_replays(group) {
@@ -222,10 +271,15 @@ impl History {
         all
     }
 
-    /// Returns the dismissals of these dead letters, oldest first, each with those of them that were not reopened since.
+    /// Returns the dismissals of these dead letters, oldest first, each with those of them that
+    /// were not reopened since.
     pub fn dismissals(&self, dead_letters: &PartitionSets) -> Vec<(StartedReplay, PartitionSets)> {
-        let is_relevant = |replay: &StartedReplay| !replay.dismissed.is_empty() || !replay.reopened.is_empty();
-        let mut replays: Vec<_> = self.candidates_for(dead_letters).filter(is_relevant).collect();
+        let is_relevant =
+            |replay: &StartedReplay| !replay.dismissed.is_empty() || !replay.reopened.is_empty();
+        let mut replays: Vec<_> = self
+            .candidates_for(dead_letters)
+            .filter(is_relevant)
+            .collect();
         replays.sort_by_key(|replay| replay.start_position);
         let mut dismissals: Vec<(StartedReplay, PartitionSets)> = Vec::new();
         for replay in replays {
@@ -253,30 +307,45 @@ impl History {
     }
 
     fn unresolved(&self, group: &str, include: impl Fn(&ReplayHistory) -> bool) -> PartitionSets {
-        let replays = self.unfinished().filter(|(_, replay)| replay.is_for_group(group) && include(replay));
+        let replays = self
+            .unfinished()
+            .filter(|(_, replay)| replay.is_for_group(group) && include(replay));
         let unresolved: Vec<_> = replays.map(|(_, replay)| replay.unresolved()).collect();
         merged(unresolved.iter())
     }
 
     /// Returns the source and target topics of all replays.
     pub fn topics(&self) -> BTreeSet<String> {
-        self.topic_ids().map(|(topic, ..)| topic.to_owned()).collect()
+        self.topic_ids()
+            .map(|(topic, ..)| topic.to_owned())
+            .collect()
     }
 
-    /// Returns times at which a replay saw a topic with an ID. They include the first and the last time for each ID.
+    /// Returns times at which a replay saw a topic with an ID. They include the first and the last
+    /// time for each ID.
     pub fn topic_ids(&self) -> impl Iterator<Item = (&str, TopicId, i64)> {
-        let starts = self.recent.values().filter_map(|replay| replay.start.as_ref());
-        let recent = starts.flat_map(|start| start.topics.iter().map(|(topic, id)| (topic.as_str(), *id, start.at)));
+        let starts = self
+            .recent
+            .values()
+            .filter_map(|replay| replay.start.as_ref());
+        let recent = starts.flat_map(|start| {
+            start
+                .topics
+                .iter()
+                .map(|(topic, id)| (topic.as_str(), *id, start.at))
+        });
         let finished = self.finished.topics.iter();
-        recent.chain(
-            finished.flat_map(|((topic, id), (first, last))| [*first, *last].map(|at| (topic.as_str(), *id, at))),
-        )
+        recent.chain(finished.flat_map(|((topic, id), (first, last))| {
+            [*first, *last].map(|at| (topic.as_str(), *id, at))
+        }))
     }
 }
 
 fn winning_claim(current: Option<Claim>, new: Claim) -> Claim {
     match current {
-        Some(current) if current.installation == new.installation && current.term > new.term => current,
+        Some(current) if current.installation == new.installation && current.term > new.term => {
+            current
+        }
         _ => new,
     }
 }

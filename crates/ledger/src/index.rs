@@ -30,9 +30,11 @@ pub enum ActionKind {
     Skipped,
     /// A new dead letter may or may not be that of the replayed record.
     Ambiguous,
-    /// The replayed record failed where no queue shows it, so the dead letter that was sent is open again.
+    /// The replayed record failed where no queue shows it, so the dead letter that was sent is open
+    /// again.
     TakenBack,
-    /// A user undid the dismissal before it. Lookups apply that, and return what is in effect instead.
+    /// A user undid the dismissal before it. Lookups apply that, and return what is in effect
+    /// instead.
     Reopened,
 }
 
@@ -45,15 +47,16 @@ pub struct Action {
     pub at: i64,
     /// The replay's position in the ledger, then the action's position within the replay.
     pub order: (usize, u8),
-    /// The attempt that was taken back, was interrupted or expired. It is 0 for other actions, and if it is unknown.
+    /// The attempt that was taken back, was interrupted or expired. It is 0 for other actions, and
+    /// if it is unknown.
     pub attempt: u32,
 }
 
-/// What one group's replays dismissed, or sent to one target. Sending messages to another topic doesn't count as replaying them
-/// to their source, unless the group itself settles them there.
+/// What one group's replays dismissed, or sent to one target. Sending messages to another topic
+/// doesn't count as replaying them to their source, unless the group itself settles them there.
 ///
-/// Archived replays are indexed one block at a time, when a lookup needs them. Lookups by record are on the result of
-/// [`Self::load`].
+/// Archived replays are indexed one block at a time, when a lookup needs them. Lookups by record
+/// are on the result of [`Self::load`].
 #[derive(Debug, Default)]
 pub struct ReplayIndex {
     scope: Scope,
@@ -86,7 +89,11 @@ impl ReplayIndex {
     /// Indexes the replays of `group` to `target`, where `None` means the source topics.
     pub fn new(history: &History, dlq: TopicId, group: &str, target: Option<&str>) -> Self {
         let mut index = Self {
-            scope: Scope { dlq, group: group.into(), target: target.map(str::to_owned) },
+            scope: Scope {
+                dlq,
+                group: group.into(),
+                target: target.map(str::to_owned),
+            },
             finished: history.finished.clone(),
             in_doubt: history.in_doubt(group),
             ..Self::default()
@@ -100,7 +107,11 @@ impl ReplayIndex {
     pub async fn load(&self, records: &[Position<'_>]) -> Result<MessageActions<'_>, LedgerError> {
         let mut blocks = BTreeSet::new();
         for record in records.iter().filter(|_| self.finished.has_evicted) {
-            blocks.extend(self.finished.blocks_at_message(record.topic, record.partition, record.offset));
+            blocks.extend(self.finished.blocks_at_message(
+                record.topic,
+                record.partition,
+                record.offset,
+            ));
         }
         self.finished.load(blocks).await?;
         Ok(MessageActions(self))
@@ -117,59 +128,96 @@ impl ReplayIndex {
     }
 
     /// Returns what is in effect for the message that has this dead letter and these records.
-    pub(crate) fn of_message(&self, dead_letter: (i32, i64), records: &[Position<'_>]) -> MessageStatus {
+    pub(crate) fn of_message(
+        &self,
+        dead_letter: (i32, i64),
+        records: &[Position<'_>],
+    ) -> MessageStatus {
         let mut latest: Option<Action> = None;
         self.visit(Some(dead_letter), records, 1, |action| {
-            if latest.as_ref().is_none_or(|latest| action.order >= latest.order) {
+            if latest
+                .as_ref()
+                .is_none_or(|latest| action.order >= latest.order)
+            {
                 latest = Some(action.clone());
             }
         });
         // Every dead letter of a scan comes through here, and few have been reopened.
-        if latest.as_ref().is_some_and(|action| action.kind == ActionKind::Reopened) {
-            return MessageStatus { action: self.trail(Some(dead_letter), records).into_latest(), is_reopened: true };
+        if latest
+            .as_ref()
+            .is_some_and(|action| action.kind == ActionKind::Reopened)
+        {
+            return MessageStatus {
+                action: self.trail(Some(dead_letter), records).into_latest(),
+                is_reopened: true,
+            };
         }
-        MessageStatus { action: latest, is_reopened: false }
+        MessageStatus {
+            action: latest,
+            is_reopened: false,
+        }
     }
 
     /// Like [`Self::of_message`], as it would be after a reopening.
-    pub(crate) fn after_reopening(&self, dead_letter: (i32, i64), records: &[Position<'_>]) -> MessageStatus {
+    pub(crate) fn after_reopening(
+        &self,
+        dead_letter: (i32, i64),
+        records: &[Position<'_>],
+    ) -> MessageStatus {
         let mut trail = self.trail(Some(dead_letter), records);
         trail.reopen();
-        MessageStatus { action: trail.into_latest(), is_reopened: true }
+        MessageStatus {
+            action: trail.into_latest(),
+            is_reopened: true,
+        }
     }
 
-    /// Returns how often the message of this dead letter has returned if it was taken back, and otherwise 0.
+    /// Returns how often the message of this dead letter has returned if it was taken back, and
+    /// otherwise 0.
     pub fn returns_of_taken_back(&self, partition: i32, offset: i64) -> u32 {
         let action = self.of_dead_letter(partition, offset);
-        action.filter(|action| action.kind == ActionKind::TakenBack).map_or(0, |action| action.attempt)
+        action
+            .filter(|action| action.kind == ActionKind::TakenBack)
+            .map_or(0, |action| action.attempt)
     }
 
-    /// Returns the latest action on the message of this record. Without a topic ID, a position identifies no message.
+    /// Returns the latest action on the message of this record. Without a topic ID, a position
+    /// identifies no message.
     #[cfg(test)]
     pub(crate) fn of_record(&self, record: Position<'_>) -> Option<Action> {
         self.trail(None, &[record]).into_latest()
     }
 
-    /// Returns the actions on messages at these coordinates, in every topic that has had the name, each with that topic's ID.
+    /// Returns the actions on messages at these coordinates, in every topic that has had the name,
+    /// each with that topic's ID.
     pub(crate) fn of_any_id(&self, at: &Coordinates) -> Vec<(TopicId, Action)> {
         let mut by_id = BTreeMap::<TopicId, Vec<Action>>::new();
         let mut add = |table: &ActionTable| {
-            table.of_any_id(at).for_each(|(id, action)| by_id.entry(id).or_default().push(action.clone()))
+            table
+                .of_any_id(at)
+                .for_each(|(id, action)| by_id.entry(id).or_default().push(action.clone()))
         };
         add(&self.recent);
         for (_, map) in self.finished.messages.of_any_id(&at.topic, at.partition) {
-            map.blocks_at(at.offset).for_each(|block| add(&self.table(block)));
+            map.blocks_at(at.offset)
+                .for_each(|block| add(&self.table(block)));
         }
         let mut in_effect = Vec::new();
         for (id, actions) in by_id {
-            in_effect.extend(Trail::new(actions).into_actions().into_iter().map(|action| (id, action)));
+            in_effect.extend(
+                Trail::new(actions)
+                    .into_actions()
+                    .into_iter()
+                    .map(|action| (id, action)),
+            );
         }
         in_effect
     }
 
     /// Returns whether the replay with this UID is the action's own replay or a later one.
     pub fn is_at_or_after(&self, uid: &str, action: &Action) -> bool {
-        self.replay(uid).is_some_and(|replay| replay.start_position >= action.order.0)
+        self.replay(uid)
+            .is_some_and(|replay| replay.start_position >= action.order.0)
     }
 
     /// Returns whether the action's replay selected this dead letter.
@@ -191,7 +239,11 @@ impl ReplayIndex {
     /// Returns the replay with this UID, from a block that is probably decoded already.
     pub fn replay(&self, uid: &str) -> Option<StartedReplay> {
         let find = |table: &ActionTable| table.replays.get(uid).cloned();
-        let mut blocks = self.finished.archive.blocks_with(uid).filter(|block| self.finished.is_loaded(*block));
+        let mut blocks = self
+            .finished
+            .archive
+            .blocks_with(uid)
+            .filter(|block| self.finished.is_loaded(*block));
         find(&self.recent).or_else(|| blocks.find_map(|block| find(&self.table(block))))
     }
 
@@ -205,11 +257,14 @@ impl ReplayIndex {
 
     fn trail(&self, dead_letter: Option<(i32, i64)>, records: &[Position<'_>]) -> Trail {
         let mut actions = Vec::new();
-        self.visit(dead_letter, records, usize::MAX, |action| actions.push(action.clone()));
+        self.visit(dead_letter, records, usize::MAX, |action| {
+            actions.push(action.clone())
+        });
         Trail::new(actions)
     }
 
-    /// Visits the latest `count` actions that each table has on the dead letter, and on the message of each record.
+    /// Visits the latest `count` actions that each table has on the dead letter, and on the message
+    /// of each record.
     fn visit(
         &self,
         dead_letter: Option<(i32, i64)>,
@@ -218,29 +273,55 @@ impl ReplayIndex {
         mut visit: impl FnMut(&Action),
     ) {
         if let Some((partition, offset)) = dead_letter {
-            self.recent.of_dead_letter(partition, offset).take(count).for_each(&mut visit);
+            self.recent
+                .of_dead_letter(partition, offset)
+                .take(count)
+                .for_each(&mut visit);
             for table in self.tables_at(partition, offset) {
-                table.of_dead_letter(partition, offset).take(count).for_each(&mut visit);
+                table
+                    .of_dead_letter(partition, offset)
+                    .take(count)
+                    .for_each(&mut visit);
             }
         }
         for record in records.iter().filter(|record| !record.id.is_nil()) {
-            self.recent.of_record(*record).take(count).for_each(&mut visit);
-            let Some(map) = self.finished.messages.get(record.partition()) else { continue };
+            self.recent
+                .of_record(*record)
+                .take(count)
+                .for_each(&mut visit);
+            let Some(map) = self.finished.messages.get(record.partition()) else {
+                continue;
+            };
             for block in map.blocks_at(record.offset) {
-                self.table(block).of_record(*record).take(count).for_each(&mut visit);
+                self.table(block)
+                    .of_record(*record)
+                    .take(count)
+                    .for_each(&mut visit);
             }
         }
     }
 
     fn tables_at(&self, partition: i32, offset: i64) -> impl Iterator<Item = Arc<ActionTable>> {
-        let blocks = self.finished.dead_letters.get(&partition).into_iter().flat_map(move |map| map.blocks_at(offset));
+        let blocks = self
+            .finished
+            .dead_letters
+            .get(&partition)
+            .into_iter()
+            .flat_map(move |map| map.blocks_at(offset));
         blocks.map(|block| self.table(block))
     }
 
     fn table(&self, block: BlockId) -> Arc<ActionTable> {
         self.blocks.get(block, || {
-            let replays = self.finished.archive.block(block).read().into_iter().map(Arc::new);
-            // Only a replay with an interrupted batch looks at other replays, and none of those is archived.
+            let replays = self
+                .finished
+                .archive
+                .block(block)
+                .read()
+                .into_iter()
+                .map(Arc::new);
+            // Only a replay with an interrupted batch looks at other replays, and none of those is
+            // archived.
             ActionTable::new(replays, &self.scope, &|_, _| Vec::new())
         })
     }

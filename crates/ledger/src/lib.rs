@@ -1,12 +1,12 @@
-//! The ledger is the source of truth for what was sent. It is a compacted topic in the same Kafka cluster, written in the same
-//! transactions as the replayed records.
+//! The ledger is the source of truth for what was sent. It is a compacted topic in the same Kafka
+//! cluster, written in the same transactions as the replayed records.
 //!
-//! Each record is one entry about one dead-letter topic. The key identifies the topic and the entry, and the value is JSON with a
-//! format version. `docs/design/ledger.md` describes both.
+//! Each record is one entry about one dead-letter topic. The key identifies the topic and the
+//! entry, and the value is JSON with a format version. `docs/design/ledger.md` describes both.
 //!
-//! A replay writes a [`Start`] with its selection, an [`Intent`] before it sends, an [`Outcome`] with each batch, and an [`End`].
-//! An outcome commits together with its records, so the ledger never lists a send that did not happen. One [`Follower`] for
-//! each connection folds the entries:
+//! A replay writes a [`Start`] with its selection, an [`Intent`] before it sends, an [`Outcome`]
+//! with each batch, and an [`End`]. An outcome commits together with its records, so the ledger
+//! never lists a send that did not happen. One [`Follower`] for each connection folds the entries:
 //!
 //! - A [`History`] holds the replays of one dead-letter topic.
 //! - A [`ReplayIndex`] says what one group's replays last did with a dead letter or a message.
@@ -53,8 +53,9 @@ pub use archive::Checkpoint;
 pub use codec::{DecodeError, VERSION};
 pub use contents::{Generation, UnreadableEntry};
 pub use entry::{
-    Claim, Declined, Destination, Dismissal, Dismissed, Edit, End, Intent, IntentTarget, Invalidation, LedgerEntry,
-    Loss, Outcome, Owned, Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
+    Claim, Declined, Destination, Dismissal, Dismissed, Edit, End, Intent, IntentTarget,
+    Invalidation, LedgerEntry, Loss, Outcome, Owned, Release, Settled, Start, Uncertain,
+    Unconfirmed, WatchStart,
 };
 pub use error::LedgerError;
 pub use evidence::{Copied, Evidence};
@@ -70,7 +71,8 @@ pub use replay_ref::ReplayRef;
 pub use rewinds::{Rewind, RewindSet, Rewinds};
 pub use summary::LedgerSummary;
 pub use topic::{
-    CONFIG_REMEDY, Completeness, DEFAULT_TRANSACTIONAL_ID_PREFIX, Ledger, LedgerProblem, LedgerSpec, MAX_ENTRY_BYTES,
+    CONFIG_REMEDY, Completeness, DEFAULT_TRANSACTIONAL_ID_PREFIX, Ledger, LedgerProblem,
+    LedgerSpec, MAX_ENTRY_BYTES,
 };
 pub use verdict::Verdict;
 
@@ -102,10 +104,19 @@ impl LedgerEntry {
 
 impl Ledger {
     /// Writes an entry about the dead-letter topic `dlq` outside any transaction.
-    pub async fn append(&self, admin: &Admin, dlq: TopicId, entry: &LedgerEntry, now: i64) -> Result<(), LedgerError> {
+    pub async fn append(
+        &self,
+        admin: &Admin,
+        dlq: TopicId,
+        entry: &LedgerEntry,
+        now: i64,
+    ) -> Result<(), LedgerError> {
         match admin.append(entry.append(self, dlq, now)).await {
             Ok(_) => Ok(()),
-            Err(source) => Err(LedgerError::WriteFailed { topic: self.topic.clone(), source }),
+            Err(source) => Err(LedgerError::WriteFailed {
+                topic: self.topic.clone(),
+                source,
+            }),
         }
     }
 }

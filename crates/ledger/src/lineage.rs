@@ -1,6 +1,7 @@
 //! Traces replayed records back to their messages, whichever queue's replay wrote them.
 //!
-//! Anyone can write a `redrive.origin` header, so only the ledger decides that a record is a replayed one.
+//! Anyone can write a `redrive.origin` header, so only the ledger decides that a record is a
+//! replayed one.
 
 mod writes;
 
@@ -35,7 +36,8 @@ pub struct Recipient<'a> {
     pub topics: BTreeSet<&'a str>,
 }
 
-/// Records that reached a group through another queue's replay, or through a replay to another topic.
+/// Records that reached a group through another queue's replay, or through a replay to another
+/// topic.
 #[derive(Clone, Debug)]
 pub struct Delivery {
     pub replay: Arc<ReplayRef>,
@@ -61,19 +63,29 @@ impl Link {
 
     /// Whether the record failed, and the queue that replayed it has taken the message back.
     pub fn is_taken_back(&self) -> bool {
-        let Some(taken_back) = &self.write.taken_back else { return false };
-        self.dead_letter().is_some_and(|(_, offset)| taken_back.contains(offset))
+        let Some(taken_back) = &self.write.taken_back else {
+            return false;
+        };
+        self.dead_letter()
+            .is_some_and(|(_, offset)| taken_back.contains(offset))
     }
 
     /// `None` if an older version sent the record. Its dead letter then names the previous record.
     pub fn origin(&self) -> Option<Position<'_>> {
         let origins = self.sent().origins.as_ref()?;
-        Some(origins.partition().at(origins.offsets.nth(self.sent().target_offsets.rank_of(self.offset)?)?))
+        Some(
+            origins.partition().at(origins
+                .offsets
+                .nth(self.sent().target_offsets.rank_of(self.offset)?)?),
+        )
     }
 
     /// The partition and offset of the dead letter that the record was sent for.
     pub fn dead_letter(&self) -> Option<(i32, i64)> {
-        Some((self.sent().dlq_partition, self.sent().dead_letter_sent_to(self.offset)?))
+        Some((
+            self.sent().dlq_partition,
+            self.sent().dead_letter_sent_to(self.offset)?,
+        ))
     }
 }
 
@@ -90,10 +102,13 @@ impl Links<'_> {
         self.0.links_of_any_id(at)
     }
 
-    /// Returns the topic of a record or, if a replay wrote it to a replay topic, the topic of its origin.
+    /// Returns the topic of a record or, if a replay wrote it to a replay topic, the topic of its
+    /// origin.
     pub fn main_topic<'a>(self, record: &'a Coordinates) -> Cow<'a, str> {
         if self.0.contents.replay_topics.contains(&record.topic)
-            && let Some(link) = self.of_any_id(record).max_by_key(|link| link.replay.started_at)
+            && let Some(link) = self
+                .of_any_id(record)
+                .max_by_key(|link| link.replay.started_at)
             && let Some(origin) = link.origin().filter(|_| link.replay.uses_replay_topic)
         {
             return origin.topic.to_owned().into();
@@ -103,7 +118,8 @@ impl Links<'_> {
 }
 
 impl Recipient<'_> {
-    /// Whether this is the queue's own replay to the source or its replay topic, which its history already accounts for.
+    /// Whether this is the queue's own replay to the source or its replay topic, which its history
+    /// already accounts for.
     fn is_own(&self, dlq_id: TopicId, writer: &Writer) -> bool {
         writer.is_to_source && dlq_id == self.dlq_id && writer.group == self.group
     }
@@ -111,13 +127,20 @@ impl Recipient<'_> {
 
 impl Lineage {
     pub(super) fn new(contents: Arc<Contents>) -> Self {
-        Self { contents, tables: BlockCache::default() }
+        Self {
+            contents,
+            tables: BlockCache::default(),
+        }
     }
 
     /// Adds an entry that was not read from Kafka.
     pub fn add(&mut self, dlq: TopicId, entry: &LedgerEntry) {
         self.tables = BlockCache::default();
-        let offset = self.contents.histories.get(&dlq).map_or(0, |history| history.entries);
+        let offset = self
+            .contents
+            .histories
+            .get(&dlq)
+            .map_or(0, |history| history.entries);
         Arc::make_mut(&mut self.contents).add(dlq, entry.clone(), (0, offset as i64));
     }
 
@@ -132,7 +155,10 @@ impl Lineage {
         for record in records.iter().filter(|_| self.has_evicted()) {
             for (dlq, history) in self.writers_of(record.topic) {
                 let maps = history.targets.of_any_id(record.topic, record.partition);
-                blocks.entry(dlq).or_default().extend(maps.flat_map(|(_, map)| map.blocks_at(record.offset)));
+                blocks
+                    .entry(dlq)
+                    .or_default()
+                    .extend(maps.flat_map(|(_, map)| map.blocks_at(record.offset)));
             }
         }
         for (dlq, blocks) in blocks {
@@ -146,36 +172,52 @@ impl Lineage {
         self.contents.has_evicted
     }
 
-    /// Returns `None` unless a replay wrote the record. Records of aborted transactions count, because they can fail too.
+    /// Returns `None` unless a replay wrote the record. Records of aborted transactions count,
+    /// because they can fail too.
     pub(crate) fn link(&self, record: Position<'_>) -> Option<Link> {
         let mut latest: Option<Link> = None;
         for (dlq, history) in self.writers_of(record.topic) {
             let target = history.targets.get(record.partition());
-            let Some(target) = target.filter(|target| target.may_contain(record.offset)) else { continue };
+            let Some(target) = target.filter(|target| target.may_contain(record.offset)) else {
+                continue;
+            };
             let recent = (!history.recent.is_empty()).then_some(None);
             let links = target.blocks_at(record.offset).map(Some).chain(recent);
             let links = links.filter_map(|block| self.table(dlq, block).link(record));
-            latest = latest.into_iter().chain(links).max_by_key(|link| link.replay.started_at);
+            latest = latest
+                .into_iter()
+                .chain(links)
+                .max_by_key(|link| link.replay.started_at);
         }
         latest
     }
 
     /// Returns the replayed records at these coordinates, in every topic that has had the name.
     pub(crate) fn links_of_any_id(&self, at: &Coordinates) -> impl Iterator<Item = Link> {
-        let targets = self.targets(&at.topic, at.partition).filter(|(_, target)| target.may_contain(at.offset));
+        let targets = self
+            .targets(&at.topic, at.partition)
+            .filter(|(_, target)| target.may_contain(at.offset));
         let ids: BTreeSet<_> = targets.map(|(id, _)| id).collect();
-        ids.into_iter().filter_map(|id| self.link(Position::new(at, id)))
+        ids.into_iter()
+            .filter_map(|id| self.link(Position::new(at, id)))
     }
 
-    /// Whether a replay wrote a record at these coordinates, or may have if it is an old one. This needs nothing loaded.
+    /// Whether a replay wrote a record at these coordinates, or may have if it is an old one. This
+    /// needs nothing loaded.
     pub fn may_have_written(&self, at: &Coordinates) -> bool {
-        self.targets(&at.topic, at.partition).any(|(_, target)| target.may_contain(at.offset))
+        self.targets(&at.topic, at.partition)
+            .any(|(_, target)| target.may_contain(at.offset))
     }
 
-    /// Returns the offsets that replays wrote to this partition, in every topic that has had the name. It omits those that are older
-    /// than the dead letters that Kafka still holds.
-    pub fn offsets_of_any_id<'a>(&'a self, topic: &'a str, partition: i32) -> impl Iterator<Item = &'a OffsetSet> {
-        self.targets(topic, partition).map(|(_, target)| target.offsets())
+    /// Returns the offsets that replays wrote to this partition, in every topic that has had the
+    /// name. It omits those that are older than the dead letters that Kafka still holds.
+    pub fn offsets_of_any_id<'a>(
+        &'a self,
+        topic: &'a str,
+        partition: i32,
+    ) -> impl Iterator<Item = &'a OffsetSet> {
+        self.targets(topic, partition)
+            .map(|(_, target)| target.offsets())
     }
 
     /// Returns whether a recent replay wrote any of these records.
@@ -191,7 +233,8 @@ impl Lineage {
         self.deliverers(recipient).values().sum()
     }
 
-    /// Loads the replays that may have delivered the message of a record in `failed`. Such a replay mentions that record or a later one.
+    /// Loads the replays that may have delivered the message of a record in `failed`. Such a replay
+    /// mentions that record or a later one.
     pub async fn load_deliveries(
         &self,
         recipient: &Recipient<'_>,
@@ -201,9 +244,20 @@ impl Lineage {
             let history = &self.contents.histories[&dlq];
             let mut blocks = BTreeSet::new();
             for (at, offsets) in failed.iter() {
-                let messages = history.finished.messages.of_any_id(at.topic, at.partition).map(|(_, map)| map);
-                let targets = history.targets.of_any_id(at.topic, at.partition).map(|(_, map)| map.as_ref());
-                blocks.extend(messages.chain(targets).flat_map(|map| map.blocks_from(offsets.first().unwrap_or(0))));
+                let messages = history
+                    .finished
+                    .messages
+                    .of_any_id(at.topic, at.partition)
+                    .map(|(_, map)| map);
+                let targets = history
+                    .targets
+                    .of_any_id(at.topic, at.partition)
+                    .map(|(_, map)| map.as_ref());
+                blocks.extend(
+                    messages
+                        .chain(targets)
+                        .flat_map(|map| map.blocks_from(offsets.first().unwrap_or(0))),
+                );
             }
             history.finished.load(blocks).await?;
         }
@@ -215,11 +269,22 @@ impl Lineage {
         let mut deliveries = Vec::new();
         for dlq in self.deliverers(recipient).into_keys() {
             let finished = &self.contents.histories[&dlq].finished;
-            for block in finished.archive.blocks().filter(|block| finished.is_loaded(*block)).map(Some).chain([None]) {
+            for block in finished
+                .archive
+                .blocks()
+                .filter(|block| finished.is_loaded(*block))
+                .map(Some)
+                .chain([None])
+            {
                 for Write { replay, sent, .. } in self.table(dlq, block).committed() {
                     let writer = Writer::new(&replay.group, replay.uses_replay_topic, sent);
-                    if recipient.topics.contains(sent.target.topic.as_str()) && !recipient.is_own(dlq, &writer) {
-                        deliveries.push(Delivery { replay: replay.clone(), sent: sent.clone() });
+                    if recipient.topics.contains(sent.target.topic.as_str())
+                        && !recipient.is_own(dlq, &writer)
+                    {
+                        deliveries.push(Delivery {
+                            replay: replay.clone(),
+                            sent: sent.clone(),
+                        });
                     }
                 }
             }
@@ -231,8 +296,16 @@ impl Lineage {
     /// Counts the deliveries by the dead-letter topic of their replay.
     fn deliverers(&self, recipient: &Recipient<'_>) -> BTreeMap<TopicId, u64> {
         let mut counts = BTreeMap::new();
-        for (dlq, writers) in recipient.topics.iter().filter_map(|topic| self.contents.writers.get(*topic)).flatten() {
-            for (_, moves) in writers.iter().filter(|(writer, _)| !recipient.is_own(*dlq, writer)) {
+        for (dlq, writers) in recipient
+            .topics
+            .iter()
+            .filter_map(|topic| self.contents.writers.get(*topic))
+            .flatten()
+        {
+            for (_, moves) in writers
+                .iter()
+                .filter(|(writer, _)| !recipient.is_own(*dlq, writer))
+            {
                 *counts.entry(*dlq).or_default() += moves;
             }
         }
@@ -241,19 +314,33 @@ impl Lineage {
 
     /// Returns the histories whose replays have written to a topic.
     fn writers_of(&self, topic: &str) -> impl Iterator<Item = (TopicId, &History)> + use<'_> {
-        let dlqs = self.contents.writers.get(topic).into_iter().flat_map(BTreeMap::keys);
+        let dlqs = self
+            .contents
+            .writers
+            .get(topic)
+            .into_iter()
+            .flat_map(BTreeMap::keys);
         dlqs.map(|dlq| (*dlq, self.contents.histories[dlq].as_ref()))
     }
 
-    fn targets<'a>(&'a self, topic: &'a str, partition: i32) -> impl Iterator<Item = (TopicId, &'a BlockMap)> {
-        let maps = self.writers_of(topic).flat_map(move |(_, history)| history.targets.of_any_id(topic, partition));
+    fn targets<'a>(
+        &'a self,
+        topic: &'a str,
+        partition: i32,
+    ) -> impl Iterator<Item = (TopicId, &'a BlockMap)> {
+        let maps = self
+            .writers_of(topic)
+            .flat_map(move |(_, history)| history.targets.of_any_id(topic, partition));
         maps.map(|(id, map)| (id, map.as_ref()))
     }
 
     fn table(&self, dlq: TopicId, block: Option<BlockId>) -> Arc<WriteTable> {
         let history = &self.contents.histories[&dlq];
         self.tables.get((dlq, block), || match block {
-            Some(block) => WriteTable::new(dlq, history.finished.archive.block(block).read().into_iter()),
+            Some(block) => WriteTable::new(
+                dlq,
+                history.finished.archive.block(block).read().into_iter(),
+            ),
             None => WriteTable::new(dlq, history.recent.values().cloned()),
         })
     }

@@ -1,21 +1,25 @@
-//! The ledger's record of which dead letter was sent to which offset, and which message it stands for.
+//! The ledger's record of which dead letter was sent to which offset, and which message it stands
+//! for.
 
 use super::position::{Partition, Position};
 use redrive_kafka::offset_set::OffsetSet;
 use redrive_kafka::{TopicId, TopicPartition};
 use serde::{Deserialize, Serialize};
 
-/// Sent messages that share a dead-letter partition, a source partition, an origin partition and a target partition.
+/// Sent messages that share a dead-letter partition, a source partition, an origin partition and a
+/// target partition.
 ///
-/// A message's *rank* is its index in the order of sending. Target offsets and origin offsets both ascend with it. Dead-letter
-/// offsets do too, unless `dlq_order` says otherwise. The source offsets are only a set.
+/// A message's *rank* is its index in the order of sending. Target offsets and origin offsets both
+/// ascend with it. Dead-letter offsets do too, unless `dlq_order` says otherwise. The source
+/// offsets are only a set.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
     #[serde(rename = "letter_partition")]
     pub dlq_partition: i32,
     #[serde(rename = "letters")]
     pub dlq_offsets: OffsetSet,
-    /// For each rank, the index of its dead letter in `dlq_offsets`. Empty if the messages failed in origin order.
+    /// For each rank, the index of its dead letter in `dlq_offsets`. Empty if the messages failed
+    /// in origin order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dlq_order: Vec<u32>,
     pub source: TopicPartition,
@@ -27,7 +31,8 @@ pub struct Move {
     pub target: TopicPartition,
     pub target_id: TopicId,
     pub target_offsets: OffsetSet,
-    /// 1 for the first replay of a message, 2 if that replayed record was dead-lettered and sent again, and so on.
+    /// 1 for the first replay of a message, 2 if that replayed record was dead-lettered and sent
+    /// again, and so on.
     pub attempt: u32,
 }
 
@@ -42,21 +47,38 @@ pub struct Origins {
 
 impl Origins {
     pub fn new(at: Partition<'_>) -> Self {
-        Self { topic: at.topic.to_owned(), id: at.id, partition: at.partition, offsets: OffsetSet::new() }
+        Self {
+            topic: at.topic.to_owned(),
+            id: at.id,
+            partition: at.partition,
+            offsets: OffsetSet::new(),
+        }
     }
 
     pub fn partition(&self) -> Partition<'_> {
-        Partition { topic: &self.topic, id: self.id, partition: self.partition }
+        Partition {
+            topic: &self.topic,
+            id: self.id,
+            partition: self.partition,
+        }
     }
 }
 
 impl Move {
     pub fn source_partition(&self) -> Partition<'_> {
-        Partition { topic: &self.source.topic, id: self.source_id, partition: self.source.partition }
+        Partition {
+            topic: &self.source.topic,
+            id: self.source_id,
+            partition: self.source.partition,
+        }
     }
 
     pub fn target_partition(&self) -> Partition<'_> {
-        Partition { topic: &self.target.topic, id: self.target_id, partition: self.target.partition }
+        Partition {
+            topic: &self.target.topic,
+            id: self.target_id,
+            partition: self.target.partition,
+        }
     }
 
     /// Returns the origins, or the records that failed if an older version sent the messages.
@@ -90,7 +112,8 @@ impl Move {
         if self.dlq_order.is_empty() {
             return self.dlq_offsets.nth(rank);
         }
-        self.dlq_offsets.nth((*self.dlq_order.get(rank as usize)?).into())
+        self.dlq_offsets
+            .nth((*self.dlq_order.get(rank as usize)?).into())
     }
 
     /// Returns the target offset that the dead letter was sent to.
@@ -99,14 +122,23 @@ impl Move {
         if self.dlq_order.is_empty() {
             return self.target_offsets.nth(index);
         }
-        let rank = self.dlq_order.iter().position(|other| u64::from(*other) == index)?;
+        let rank = self
+            .dlq_order
+            .iter()
+            .position(|other| u64::from(*other) == index)?;
         self.target_offsets.nth(rank as u64)
     }
 
     /// Returns the offset of the dead letter that was sent for the message with this origin.
     pub fn dead_letter_of(&self, origin: Position<'_>) -> Option<i64> {
-        let origins = self.origins.as_ref().filter(|origins| origins.partition() == origin.partition())?;
-        self.dead_letter_sent_to(self.target_offsets.nth(origins.offsets.rank_of(origin.offset)?)?)
+        let origins = self
+            .origins
+            .as_ref()
+            .filter(|origins| origins.partition() == origin.partition())?;
+        self.dead_letter_sent_to(
+            self.target_offsets
+                .nth(origins.offsets.rank_of(origin.offset)?)?,
+        )
     }
 
     /// Pairs each dead-letter offset with its target offset, in the order of sending.
@@ -114,15 +146,26 @@ impl Move {
         let mut ascending = self.dlq_offsets.iter();
         let mut order = self.dlq_order.iter();
         let dlq_offsets = std::iter::from_fn(move || {
-            if self.dlq_order.is_empty() { ascending.next() } else { self.dlq_offsets.nth((*order.next()?).into()) }
+            if self.dlq_order.is_empty() {
+                ascending.next()
+            } else {
+                self.dlq_offsets.nth((*order.next()?).into())
+            }
         });
         dlq_offsets.zip(self.target_offsets.iter())
     }
 
-    /// Appends `later` to the last of `moves` along the same route, so that memory does not grow with the number of batches.
-    /// Returns false and changes nothing if there is none, or if the ranks would no longer pair up.
-    pub fn merge_into<'m>(moves: impl DoubleEndedIterator<Item = &'m mut Self>, later: &Self) -> bool {
-        moves.rev().find(|earlier| earlier.has_route_of(later)).is_some_and(|earlier| earlier.append(later))
+    /// Appends `later` to the last of `moves` along the same route, so that memory does not grow
+    /// with the number of batches. Returns false and changes nothing if there is none, or if the
+    /// ranks would no longer pair up.
+    pub fn merge_into<'m>(
+        moves: impl DoubleEndedIterator<Item = &'m mut Self>,
+        later: &Self,
+    ) -> bool {
+        moves
+            .rev()
+            .find(|earlier| earlier.has_route_of(later))
+            .is_some_and(|earlier| earlier.append(later))
     }
 
     fn has_route_of(&self, other: &Self) -> bool {
@@ -130,7 +173,8 @@ impl Move {
             && self.attempt == other.attempt
             && self.source_partition() == other.source_partition()
             && self.target_partition() == other.target_partition()
-            && self.origins.as_ref().map(Origins::partition) == other.origins.as_ref().map(Origins::partition)
+            && self.origins.as_ref().map(Origins::partition)
+                == other.origins.as_ref().map(Origins::partition)
     }
 
     fn append(&mut self, later: &Self) -> bool {
@@ -140,7 +184,9 @@ impl Move {
             && later.dlq_order.is_empty()
             && ascends(&self.dlq_offsets, &later.dlq_offsets)
             && ascends(&self.target_offsets, &later.target_offsets)
-            && origins.as_ref().is_none_or(|(first, second)| ascends(&first.offsets, &second.offsets));
+            && origins
+                .as_ref()
+                .is_none_or(|(first, second)| ascends(&first.offsets, &second.offsets));
         if can_append {
             extend(&mut self.dlq_offsets, &later.dlq_offsets);
             extend(&mut self.source_offsets, &later.source_offsets);

@@ -37,7 +37,9 @@ impl FoundOriginals {
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (DeadLetterId, &FoundOriginal)> {
-        self.0.iter().map(|(dead_letter, original)| (*dead_letter, original))
+        self.0
+            .iter()
+            .map(|(dead_letter, original)| (*dead_letter, original))
     }
 
     pub fn count(&self) -> u64 {
@@ -52,10 +54,18 @@ impl FoundOriginals {
 impl From<Vec<Group>> for FoundOriginals {
     fn from(groups: Vec<Group>) -> Self {
         let mut originals = Self::default();
-        for Group { source, returns, letters } in groups {
+        for Group {
+            source,
+            returns,
+            letters,
+        } in groups
+        {
             for (partition, offset, original) in letters {
                 let at = Coordinates::new(&source.topic, source.partition, original);
-                originals.insert(DeadLetterId { partition, offset }, FoundOriginal { at, returns });
+                originals.insert(
+                    DeadLetterId { partition, offset },
+                    FoundOriginal { at, returns },
+                );
             }
         }
         originals
@@ -66,9 +76,19 @@ impl From<FoundOriginals> for Vec<Group> {
     fn from(originals: FoundOriginals) -> Self {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         for (id, FoundOriginal { at, returns }) in originals.iter() {
-            groups.entry((at.topic_partition(), *returns)).or_default().push((id.partition, id.offset, at.offset));
+            groups
+                .entry((at.topic_partition(), *returns))
+                .or_default()
+                .push((id.partition, id.offset, at.offset));
         }
-        groups.into_iter().map(|((source, returns), letters)| Group { source, returns, letters }).collect()
+        groups
+            .into_iter()
+            .map(|((source, returns), letters)| Group {
+                source,
+                returns,
+                letters,
+            })
+            .collect()
     }
 }
 
@@ -81,11 +101,26 @@ mod tests {
     fn stored_form_is_stable_and_needs_format_4() {
         let json = r#"[{"source":{"topic":"orders","partition":2},"returns":1,"letters":[[0,3,81],[1,0,7]]}]"#;
         let originals: FoundOriginals = serde_json::from_str(json).unwrap();
-        let expected = FoundOriginal { at: Coordinates::new("orders", 2, 7), returns: 1 };
-        assert_eq!(originals.get(DeadLetterId { partition: 1, offset: 0 }), Some(&expected));
+        let expected = FoundOriginal {
+            at: Coordinates::new("orders", 2, 7),
+            returns: 1,
+        };
+        assert_eq!(
+            originals.get(DeadLetterId {
+                partition: 1,
+                offset: 0
+            }),
+            Some(&expected)
+        );
 
-        let entry =
-            String::from_utf8(codec::encode(&LedgerEntry::Start(Start { originals, ..Start::default() }))).unwrap();
-        assert!(entry.starts_with(r#"{"v":4,"#) && entry.contains(json), "{entry}");
+        let entry = String::from_utf8(codec::encode(&LedgerEntry::Start(Start {
+            originals,
+            ..Start::default()
+        })))
+        .unwrap();
+        assert!(
+            entry.starts_with(r#"{"v":4,"#) && entry.contains(json),
+            "{entry}"
+        );
     }
 }

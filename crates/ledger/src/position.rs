@@ -1,4 +1,5 @@
-//! Positions that include the topic ID. A recreated topic restarts at offset 0, so a name and an offset identify nothing.
+//! Positions that include the topic ID. A recreated topic restarts at offset 0, so a name and an
+//! offset identify nothing.
 
 use redrive_kafka::offset_set::OffsetSet;
 use redrive_kafka::{Coordinates, TopicId, parse_topic_id, topic_id_text};
@@ -8,7 +9,8 @@ use std::fmt;
 /// Added to the offsets of a known topic, to sort them after those of an unknown one.
 const KNOWN_TOPIC: i64 = 1 << 62;
 
-/// The position of a record. The ID is nil if it is unknown which topic of that name held the record.
+/// The position of a record. The ID is nil if it is unknown which topic of that name held the
+/// record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position<'a> {
     pub topic: &'a str,
@@ -19,18 +21,31 @@ pub struct Position<'a> {
 
 impl<'a> Position<'a> {
     pub fn new(at: &'a Coordinates, id: TopicId) -> Self {
-        Self { topic: &at.topic, id, partition: at.partition, offset: at.offset }
+        Self {
+            topic: &at.topic,
+            id,
+            partition: at.partition,
+            offset: at.offset,
+        }
     }
 
     pub fn partition(&self) -> Partition<'a> {
-        Partition { topic: self.topic, id: self.id, partition: self.partition }
+        Partition {
+            topic: self.topic,
+            id: self.id,
+            partition: self.partition,
+        }
     }
 
-    /// Orders the records of one partition. Those of an unknown topic come first, because they are older than any record that
-    /// the current topic still holds.
+    /// Orders the records of one partition. Those of an unknown topic come first, because they are
+    /// older than any record that the current topic still holds.
     pub fn sequence(&self) -> i64 {
         let offset = self.offset.min(KNOWN_TOPIC - 1);
-        if self.id.is_nil() { offset } else { KNOWN_TOPIC + offset }
+        if self.id.is_nil() {
+            offset
+        } else {
+            KNOWN_TOPIC + offset
+        }
     }
 
     pub fn offset_of_sequence(sequence: i64) -> i64 {
@@ -47,11 +62,17 @@ pub struct Partition<'a> {
 
 impl<'a> Partition<'a> {
     pub fn at(&self, offset: i64) -> Position<'a> {
-        Position { topic: self.topic, id: self.id, partition: self.partition, offset }
+        Position {
+            topic: self.topic,
+            id: self.id,
+            partition: self.partition,
+            offset,
+        }
     }
 }
 
-/// The position of the record that a producer first wrote. It identifies a message, however often that is replayed.
+/// The position of the record that a producer first wrote. It identifies a message, however often
+/// that is replayed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin {
     pub at: Coordinates,
@@ -66,15 +87,24 @@ impl Origin {
     /// Parses the `Display` form of a [`Position`].
     pub fn parse(text: &str) -> Option<Self> {
         let Some((at, id)) = text.split_once('/') else {
-            return Some(Self { at: Coordinates::parse(text)?, id: TopicId::nil() });
+            return Some(Self {
+                at: Coordinates::parse(text)?,
+                id: TopicId::nil(),
+            });
         };
-        Some(Self { at: Coordinates::parse(at)?, id: parse_topic_id(id)? })
+        Some(Self {
+            at: Coordinates::parse(at)?,
+            id: parse_topic_id(id)?,
+        })
     }
 }
 
 impl From<Position<'_>> for Origin {
     fn from(position: Position<'_>) -> Self {
-        Self { at: Coordinates::new(position.topic, position.partition, position.offset), id: position.id }
+        Self {
+            at: Coordinates::new(position.topic, position.partition, position.offset),
+            id: position.id,
+        }
     }
 }
 
@@ -82,7 +112,11 @@ impl From<Position<'_>> for Origin {
 impl fmt::Display for Position<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}-{}@{}", self.topic, self.partition, self.offset)?;
-        if self.id.is_nil() { Ok(()) } else { write!(f, "/{}", topic_id_text(self.id)) }
+        if self.id.is_nil() {
+            Ok(())
+        } else {
+            write!(f, "/{}", topic_id_text(self.id))
+        }
     }
 }
 
@@ -106,10 +140,17 @@ impl<T> PartitionMap<T> {
     }
 
     /// Returns the values of this partition number in every topic that has had the name.
-    pub fn of_any_id(&self, topic: &str, partition: i32) -> impl Iterator<Item = (TopicId, &T)> + use<'_, T> {
+    pub fn of_any_id(
+        &self,
+        topic: &str,
+        partition: i32,
+    ) -> impl Iterator<Item = (TopicId, &T)> + use<'_, T> {
         let ids = (partition, TopicId::nil())..=(partition, TopicId::max());
         let partitions = self.0.get(topic).map(|partitions| partitions.range(ids));
-        partitions.into_iter().flatten().map(|((_, id), value)| (*id, value))
+        partitions
+            .into_iter()
+            .flatten()
+            .map(|((_, id), value)| (*id, value))
     }
 
     pub fn get_or_default(&mut self, at: Partition<'_>) -> &mut T
@@ -119,7 +160,10 @@ impl<T> PartitionMap<T> {
         if !self.0.contains_key(at.topic) {
             self.0.insert(at.topic.to_owned(), BTreeMap::new());
         }
-        let partitions = self.0.get_mut(at.topic).expect("the topic was just inserted");
+        let partitions = self
+            .0
+            .get_mut(at.topic)
+            .expect("the topic was just inserted");
         partitions.entry((at.partition, at.id)).or_default()
     }
 
@@ -129,7 +173,16 @@ impl<T> PartitionMap<T> {
 
     pub fn iter(&self) -> impl Iterator<Item = (Partition<'_>, &T)> {
         self.0.iter().flat_map(|(topic, partitions)| {
-            partitions.iter().map(|(&(partition, id), value)| (Partition { topic, id, partition }, value))
+            partitions.iter().map(|(&(partition, id), value)| {
+                (
+                    Partition {
+                        topic,
+                        id,
+                        partition,
+                    },
+                    value,
+                )
+            })
         })
     }
 }
@@ -143,7 +196,8 @@ impl PositionSet {
     }
 
     pub fn contains(&self, at: Position<'_>) -> bool {
-        self.get(at.partition()).is_some_and(|offsets| offsets.contains(at.offset))
+        self.get(at.partition())
+            .is_some_and(|offsets| offsets.contains(at.offset))
     }
 
     pub fn add(&mut self, partition: Partition<'_>, offsets: &OffsetSet) {
@@ -170,13 +224,17 @@ impl PositionSet {
     /// Estimates the memory in bytes.
     pub fn size(&self) -> usize {
         const PARTITION_BYTES: usize = 256;
-        self.iter().map(|(_, offsets)| PARTITION_BYTES + offsets.size()).sum()
+        self.iter()
+            .map(|(_, offsets)| PARTITION_BYTES + offsets.size())
+            .sum()
     }
 
     /// Whether the sets share a topic name, partition and offset, regardless of topic IDs.
     pub fn may_overlap(&self, other: &Self) -> bool {
         self.iter().any(|(at, offsets)| {
-            other.of_any_id(at.topic, at.partition).any(|(_, others)| !others.is_disjoint(offsets))
+            other
+                .of_any_id(at.topic, at.partition)
+                .any(|(_, others)| !others.is_disjoint(offsets))
         })
     }
 }

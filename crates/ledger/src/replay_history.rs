@@ -46,7 +46,10 @@ impl StartedReplay {
     }
 
     pub fn start(&self) -> &Start {
-        self.0.start.as_ref().expect("the constructor checks for the start")
+        self.0
+            .start
+            .as_ref()
+            .expect("the constructor checks for the start")
     }
 }
 
@@ -61,11 +64,14 @@ impl Deref for StartedReplay {
 impl ReplayHistory {
     /// Returns whether this replays dead letters of `group`.
     pub fn is_for_group(&self, group: &str) -> bool {
-        self.start.as_ref().is_some_and(|start| start.group == group)
+        self.start
+            .as_ref()
+            .is_some_and(|start| start.group == group)
     }
 
     pub(super) fn add(&mut self, entry: LedgerEntry, position: usize) {
-        // Compaction can put a rewritten start after other entries, and even after those of later replays.
+        // Compaction can put a rewritten start after other entries, and even after those of later
+        // replays.
         if self.entries.is_empty() {
             self.start_position = position;
         }
@@ -98,12 +104,14 @@ impl ReplayHistory {
     }
 
     fn add_outcome(&mut self, outcome: Outcome, position: usize) {
-        // The end has merged the outcomes, so one that a user restores must not replace the one with its number.
+        // The end has merged the outcomes, so one that a user restores must not replace the one
+        // with its number.
         if self.end.is_some() && self.has_merged(&outcome) {
             return;
         }
         self.note_action(position);
-        let compare = |other: &Outcome| (other.step, other.batch).cmp(&(outcome.step, outcome.batch));
+        let compare =
+            |other: &Outcome| (other.step, other.batch).cmp(&(outcome.step, outcome.batch));
         match self.outcomes.binary_search_by(compare) {
             Ok(index) => self.outcomes[index] = outcome,
             Err(index) => self.outcomes.insert(index, outcome),
@@ -113,7 +121,10 @@ impl ReplayHistory {
     /// No dead letter is in two batches.
     fn has_merged(&self, outcome: &Outcome) -> bool {
         let mut new = outcome.skipped.clone();
-        outcome.moves.iter().for_each(|sent_move| add_move(&mut new, sent_move));
+        outcome
+            .moves
+            .iter()
+            .for_each(|sent_move| add_move(&mut new, sent_move));
         new.subtract(&self.sent());
         new.subtract(&self.skipped());
         new.count() == 0
@@ -145,18 +156,27 @@ impl ReplayHistory {
         self.last_action_position > other.start_position
     }
 
-    /// Returns when this replay last sent, dismissed or reopened anything, or learned that a send was interrupted.
+    /// Returns when this replay last sent, dismissed or reopened anything, or learned that a send
+    /// was interrupted.
     pub fn last_action_time(&self) -> Option<i64> {
         let sent = self.outcomes.last().map(|outcome| outcome.at);
         let uncertain = self.uncertain.last().map(|entry| entry.at);
-        sent.max(uncertain).max(self.dismissed.last().or(self.reopened.last()).map(|entry| entry.at))
+        sent.max(uncertain).max(
+            self.dismissed
+                .last()
+                .or(self.reopened.last())
+                .map(|entry| entry.at),
+        )
     }
 
-    /// Merges the outcomes, because nothing needs the batches of a finished replay and one outcome takes far less memory.
+    /// Merges the outcomes, because nothing needs the batches of a finished replay and one outcome
+    /// takes far less memory.
     fn add_end(&mut self, end: End) {
         self.end = Some(end);
         let mut outcomes = std::mem::take(&mut self.outcomes).into_iter();
-        let Some(mut merged_outcome) = outcomes.next() else { return };
+        let Some(mut merged_outcome) = outcomes.next() else {
+            return;
+        };
         for outcome in outcomes {
             merged_outcome.extend(outcome);
         }
@@ -166,27 +186,40 @@ impl ReplayHistory {
 
     /// Returns the committed moves, each with its step and time.
     pub fn sent_moves(&self) -> impl Iterator<Item = (&Move, u32, i64)> {
-        self.outcomes
-            .iter()
-            .flat_map(|outcome| outcome.moves.iter().map(|sent_move| (sent_move, outcome.step, outcome.at)))
+        self.outcomes.iter().flat_map(|outcome| {
+            outcome
+                .moves
+                .iter()
+                .map(|sent_move| (sent_move, outcome.step, outcome.at))
+        })
     }
 
     /// Returns the moves that were found in an aborted transaction, each with its step and time.
     pub fn uncertain_moves(&self) -> impl Iterator<Item = (&Move, u32, i64)> {
-        self.uncertain.iter().flat_map(|entry| entry.moves.iter().map(|sent_move| (sent_move, entry.step, entry.at)))
+        self.uncertain.iter().flat_map(|entry| {
+            entry
+                .moves
+                .iter()
+                .map(|sent_move| (sent_move, entry.step, entry.at))
+        })
     }
 
     /// Returns the dead letters whose records were committed.
     pub fn sent(&self) -> PartitionSets {
         let mut sent = PartitionSets::new();
-        self.sent_moves().for_each(|(sent_move, ..)| add_move(&mut sent, sent_move));
+        self.sent_moves()
+            .for_each(|(sent_move, ..)| add_move(&mut sent, sent_move));
         sent
     }
 
-    /// Returns the dead letters that the replay closed by sending them, and that have no verdict yet. While it runs, the ledger
-    /// learns of verdicts once for each step.
+    /// Returns the dead letters that the replay closed by sending them, and that have no verdict
+    /// yet. While it runs, the ledger learns of verdicts once for each step.
     pub fn unsettled(&self) -> PartitionSets {
-        if !self.start.as_ref().is_some_and(|start| start.tracks_settlement && start.closes_messages()) {
+        if !self
+            .start
+            .as_ref()
+            .is_some_and(|start| start.tracks_settlement && start.closes_messages())
+        {
             return PartitionSets::new();
         }
         let mut unsettled = match &self.end {
@@ -194,7 +227,12 @@ impl ReplayHistory {
             None => self.sent_since_checkpoint(),
         };
         if let Some(entry) = &self.unconfirmed {
-            for judged in [&entry.expired, &entry.skipped, &entry.taken_back, &entry.resolved] {
+            for judged in [
+                &entry.expired,
+                &entry.skipped,
+                &entry.taken_back,
+                &entry.resolved,
+            ] {
                 unsettled.subtract(judged);
             }
         }
@@ -202,33 +240,50 @@ impl ReplayHistory {
     }
 
     fn sent_since_checkpoint(&self) -> PartitionSets {
-        let checkpoint = self.intent.as_ref().and_then(|intent| intent.settled.as_ref());
+        let checkpoint = self
+            .intent
+            .as_ref()
+            .and_then(|intent| intent.settled.as_ref());
         let first_batch = checkpoint.map_or(0, |settled| settled.batches);
         let mut sent = PartitionSets::new();
-        for outcome in self.outcomes.iter().filter(|outcome| outcome.batch >= first_batch) {
-            outcome.moves.iter().for_each(|sent_move| add_move(&mut sent, sent_move));
+        for outcome in self
+            .outcomes
+            .iter()
+            .filter(|outcome| outcome.batch >= first_batch)
+        {
+            outcome
+                .moves
+                .iter()
+                .for_each(|sent_move| add_move(&mut sent, sent_move));
         }
         sent
     }
 
-    /// Returns whether a move counts as a replay to `topic`. `None` means its source topic, which any topic of the group stands for.
+    /// Returns whether a move counts as a replay to `topic`. `None` means its source topic, which
+    /// any topic of the group stands for.
     pub(super) fn counts_for(&self, sent: &Move, topic: Option<&str>) -> bool {
         let is_source = topic.is_none_or(|topic| topic == sent.source.topic);
-        sent.is_to(topic) || (is_source && self.start.as_ref().is_some_and(Start::stands_for_source))
+        sent.is_to(topic)
+            || (is_source && self.start.as_ref().is_some_and(Start::stands_for_source))
     }
 
     /// Returns the dead letters whose records only `read_uncommitted` consumers may have seen.
     pub fn uncertain_offsets(&self) -> PartitionSets {
         let mut uncertain = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
-        self.uncertain_moves().for_each(|(sent_move, ..)| add_move(&mut uncertain, sent_move));
+        self.uncertain_moves()
+            .for_each(|(sent_move, ..)| add_move(&mut uncertain, sent_move));
         uncertain
     }
 
-    /// Returns the dead letters that were sent to `topic` or are uncertain there, and were not taken back.
-    /// `None` means their source topics.
+    /// Returns the dead letters that were sent to `topic` or are uncertain there, and were not
+    /// taken back. `None` means their source topics.
     pub fn sent_or_uncertain_to(&self, topic: Option<&str>) -> PartitionSets {
         let mut handled = PartitionSets::new();
-        if self.start.as_ref().is_none_or(|start| may_have_sent_to(start, topic)) {
+        if self
+            .start
+            .as_ref()
+            .is_none_or(|start| may_have_sent_to(start, topic))
+        {
             handled = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
         }
         for (sent_move, ..) in self.sent_moves().chain(self.uncertain_moves()) {
@@ -251,32 +306,57 @@ impl ReplayHistory {
     /// Returns the dead letters that were dismissed.
     pub fn dismissed(&self) -> PartitionSets {
         let mut dismissed = PartitionSets::new();
-        self.dismissed.iter().for_each(|entry| dismissed.add(&entry.dlq_offsets()));
+        self.dismissed
+            .iter()
+            .for_each(|entry| dismissed.add(&entry.dlq_offsets()));
         dismissed
     }
 
     /// Returns the dead letters whose latest dismissal this one undid.
     pub fn reopened(&self) -> PartitionSets {
         let mut reopened = PartitionSets::new();
-        self.reopened.iter().for_each(|entry| reopened.add(&entry.dlq_offsets()));
+        self.reopened
+            .iter()
+            .for_each(|entry| reopened.add(&entry.dlq_offsets()));
         reopened
     }
 
-    /// Returns the source and origin positions of the messages that were sent, are uncertain, or were dismissed or reopened.
+    /// Returns the source and origin positions of the messages that were sent, are uncertain, or
+    /// were dismissed or reopened.
     pub fn messages(&self) -> impl Iterator<Item = (Partition<'_>, &OffsetSet)> {
         let moves = self.sent_moves().chain(self.uncertain_moves());
-        let moves = moves.map(|(sent, ..)| (sent.source_partition(), &sent.source_offsets, &sent.origins));
-        let dismissals = self.dismissed.iter().chain(&self.reopened).flat_map(|entry| &entry.dismissals);
-        let dismissals = dismissals.map(|entry| (entry.source_partition(), &entry.source_offsets, &entry.origins));
-        moves.chain(dismissals).flat_map(|(source, offsets, origins)| {
-            let origins = origins.iter().map(|origins| (origins.partition(), &origins.offsets));
-            origins.chain([(source, offsets)])
-        })
+        let moves =
+            moves.map(|(sent, ..)| (sent.source_partition(), &sent.source_offsets, &sent.origins));
+        let dismissals = self
+            .dismissed
+            .iter()
+            .chain(&self.reopened)
+            .flat_map(|entry| &entry.dismissals);
+        let dismissals = dismissals.map(|entry| {
+            (
+                entry.source_partition(),
+                &entry.source_offsets,
+                &entry.origins,
+            )
+        });
+        moves
+            .chain(dismissals)
+            .flat_map(|(source, offsets, origins)| {
+                let origins = origins
+                    .iter()
+                    .map(|origins| (origins.partition(), &origins.offsets));
+                origins.chain([(source, offsets)])
+            })
     }
 
-    /// Returns the dead letters of the last intent that have no outcome. A new owner searches the targets for them.
+    /// Returns the dead letters of the last intent that have no outcome. A new owner searches the
+    /// targets for them.
     pub fn unresolved(&self) -> PartitionSets {
-        let mut unresolved = self.intent.as_ref().map(|intent| intent.dlq_offsets.clone()).unwrap_or_default();
+        let mut unresolved = self
+            .intent
+            .as_ref()
+            .map(|intent| intent.dlq_offsets.clone())
+            .unwrap_or_default();
         for resolved in [self.sent(), self.uncertain_offsets(), self.skipped()] {
             unresolved.subtract(&resolved);
         }
@@ -298,10 +378,12 @@ pub(super) fn merged<'s>(sets: impl Iterator<Item = &'s PartitionSets>) -> Parti
 }
 
 fn add_move(sets: &mut PartitionSets, sent_move: &Move) {
-    sets.partition_mut(sent_move.dlq_partition).union_with(&sent_move.dlq_offsets);
+    sets.partition_mut(sent_move.dlq_partition)
+        .union_with(&sent_move.dlq_offsets);
 }
 
-/// Returns whether a replay's unlocated records may have gone to `topic`. `None` means their source topics.
+/// Returns whether a replay's unlocated records may have gone to `topic`. `None` means their source
+/// topics.
 pub(super) fn may_have_sent_to(start: &Start, topic: Option<&str>) -> bool {
     match (start.destination.topic.as_deref(), topic) {
         (Some(destination), Some(topic)) => destination == topic,

@@ -13,7 +13,8 @@ pub struct ReplayRef {
     /// Empty in entries from older versions.
     pub dlq_topic: String,
     pub dlq_id: TopicId,
-    /// The end offsets of the dead-letter topic before the first send, if the replay watched that topic.
+    /// The end offsets of the dead-letter topic before the first send, if the replay watched that
+    /// topic.
     pub dlq_ends: BTreeMap<i32, i64>,
     /// Set if the replay had an edit.
     pub edit_digest: Option<String>,

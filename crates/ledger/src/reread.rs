@@ -20,7 +20,8 @@ pub struct Connection {
     pub settings: Settings,
 }
 
-/// Positions start at 1 and rise in the order of reading, even if added partitions move a topic's entries to another one.
+/// Positions start at 1 and rise in the order of reading, even if added partitions move a topic's
+/// entries to another one.
 #[derive(Clone, Default)]
 pub struct EntryLocator {
     /// `None` for a history that was not read from Kafka, which is never evicted.
@@ -40,23 +41,46 @@ impl EntryLocator {
         self.partitions.push(partition);
     }
 
-    /// Folds the entries at these positions into their replays. An entry that compaction has removed had a successor among them.
+    /// Folds the entries at these positions into their replays. An entry that compaction has
+    /// removed had a successor among them.
     pub async fn read(&self, positions: &OffsetSet) -> Result<Vec<ReplayHistory>, LedgerError> {
-        let Some(Connection { ledger, admin, settings }) = self.connection.as_deref() else { return Ok(Vec::new()) };
+        let Some(Connection {
+            ledger,
+            admin,
+            settings,
+        }) = self.connection.as_deref()
+        else {
+            return Ok(Vec::new());
+        };
         let mut wanted = Vec::new();
         for position in positions.iter() {
             let partition = self.partitions[(position >> OFFSET_BITS) as usize];
-            wanted.push(Coordinates::new(&ledger.topic, partition, position % (1 << OFFSET_BITS) - 1));
+            wanted.push(Coordinates::new(
+                &ledger.topic,
+                partition,
+                position % (1 << OFFSET_BITS) - 1,
+            ));
         }
         let mut records = Fetcher::new(settings).fetch(&wanted).await?;
         ledger.check_not_recreated(admin).await?;
         let mut replays = BTreeMap::<String, ReplayHistory>::new();
         for (position, at) in positions.iter().zip(wanted) {
-            let Some(record) = records.take(&at) else { continue };
-            let entry = codec::decode(record.key.as_deref().unwrap_or_default(), record.value.as_deref());
-            let entry = entry.map_err(|source| LedgerError::DecodeFailed { at, source: source.into() })?;
+            let Some(record) = records.take(&at) else {
+                continue;
+            };
+            let entry = codec::decode(
+                record.key.as_deref().unwrap_or_default(),
+                record.value.as_deref(),
+            );
+            let entry = entry.map_err(|source| LedgerError::DecodeFailed {
+                at,
+                source: source.into(),
+            })?;
             if let Some(uid) = entry.uid() {
-                replays.entry(uid.into()).or_default().add(entry, position as usize);
+                replays
+                    .entry(uid.into())
+                    .or_default()
+                    .add(entry, position as usize);
             }
         }
         Ok(replays.into_values().collect())
@@ -73,6 +97,8 @@ impl Eq for EntryLocator {}
 
 impl fmt::Debug for EntryLocator {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("EntryLocator").field("partitions", &self.partitions).finish_non_exhaustive()
+        f.debug_struct("EntryLocator")
+            .field("partitions", &self.partitions)
+            .finish_non_exhaustive()
     }
 }

@@ -1,4 +1,5 @@
-//! Which dead letters a group's rewinds cover. A set of rewinds covers exactly those that one of its members covers.
+//! Which dead letters a group's rewinds cover. A set of rewinds covers exactly those that one of
+//! its members covers.
 
 use crate::Position;
 use crate::dead_letter::DeadLetterId;
@@ -18,11 +19,12 @@ pub struct Rewinds {
     pub at: i64,
 }
 
-/// The group's offsets moved back, or a consumer restarted below a record that had failed. It covers the dead letters below
-/// `dead_letter_ends` whose records are at or above `offsets`.
+/// The group's offsets moved back, or a consumer restarted below a record that had failed. It
+/// covers the dead letters below `dead_letter_ends` whose records are at or above `offsets`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rewind {
-    /// The end offsets of the dead-letter topic before the rewind. A record that fails again appears after them.
+    /// The end offsets of the dead-letter topic before the rewind. A record that fails again
+    /// appears after them.
     pub dead_letter_ends: Ends,
     /// The first offset that the group may receive again, by topic ID and partition.
     pub offsets: BTreeMap<TopicId, BTreeMap<i32, i64>>,
@@ -30,14 +32,24 @@ pub struct Rewind {
 
 impl Rewind {
     pub fn insert(&mut self, id: TopicId, partition: i32, offset: i64) {
-        let lowest = self.offsets.entry(id).or_default().entry(partition).or_insert(offset);
+        let lowest = self
+            .offsets
+            .entry(id)
+            .or_default()
+            .entry(partition)
+            .or_insert(offset);
         *lowest = offset.min(*lowest);
     }
 
     /// Returns the first offset that the group may receive again. A nil ID stands for any topic.
     pub fn first_offset(&self, id: TopicId, partition: i32) -> Option<i64> {
-        let topics = self.offsets.iter().filter(|(other, _)| id.is_nil() || id == **other);
-        topics.filter_map(|(_, offsets)| offsets.get(&partition).copied()).min()
+        let topics = self
+            .offsets
+            .iter()
+            .filter(|(other, _)| id.is_nil() || id == **other);
+        topics
+            .filter_map(|(_, offsets)| offsets.get(&partition).copied())
+            .min()
     }
 }
 
@@ -45,7 +57,8 @@ impl Rewind {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RewindSet(BTreeMap<i32, BTreeMap<TopicId, Steps>>);
 
-/// From each source offset up to the next, the ends below which dead letters are covered. They rise with the offset.
+/// From each source offset up to the next, the ends below which dead letters are covered. They rise
+/// with the offset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Steps(BTreeMap<i64, Arc<Ends>>);
 
@@ -58,19 +71,33 @@ impl RewindSet {
         let ends = Arc::new(rewind.dead_letter_ends.clone());
         for (id, offsets) in &rewind.offsets {
             for (partition, first) in offsets {
-                self.0.entry(*partition).or_default().entry(*id).or_default().add(*first, &ends);
+                self.0
+                    .entry(*partition)
+                    .or_default()
+                    .entry(*id)
+                    .or_default()
+                    .add(*first, &ends);
             }
         }
     }
 
-    /// Whether the group went back over the record after this dead letter was written. A nil ID stands for any topic.
+    /// Whether the group went back over the record after this dead letter was written. A nil ID
+    /// stands for any topic.
     pub fn covers(&self, record: Position<'_>, dead_letter: DeadLetterId) -> bool {
-        self.reaching(record).any(|(_, ends)| is_below(dead_letter, ends))
+        self.reaching(record)
+            .any(|(_, ends)| is_below(dead_letter, ends))
     }
 
-    /// Returns the topics in which the group went back over the record, but only before this dead letter was written.
-    pub fn preceding(&self, record: Position<'_>, dead_letter: DeadLetterId) -> impl Iterator<Item = TopicId> {
-        self.reaching(record).filter(move |(_, ends)| !is_below(dead_letter, ends)).map(|(id, _)| id)
+    /// Returns the topics in which the group went back over the record, but only before this dead
+    /// letter was written.
+    pub fn preceding(
+        &self,
+        record: Position<'_>,
+        dead_letter: DeadLetterId,
+    ) -> impl Iterator<Item = TopicId> {
+        self.reaching(record)
+            .filter(move |(_, ends)| !is_below(dead_letter, ends))
+            .map(|(id, _)| id)
     }
 
     /// Returns the rewinds that `other` needs in order to cover everything that this set does.
@@ -80,13 +107,25 @@ impl RewindSet {
             for (id, steps) in topics {
                 let known = other.0.get(partition).and_then(|topics| topics.get(id));
                 for (first, ends) in &steps.0 {
-                    if !known.and_then(|known| known.at(*first)).is_some_and(|known| includes(known, ends)) {
-                        by_ends.entry(ends).or_default().insert(*id, *partition, *first);
+                    if !known
+                        .and_then(|known| known.at(*first))
+                        .is_some_and(|known| includes(known, ends))
+                    {
+                        by_ends
+                            .entry(ends)
+                            .or_default()
+                            .insert(*id, *partition, *first);
                     }
                 }
             }
         }
-        by_ends.into_iter().map(|(ends, rewind)| Rewind { dead_letter_ends: ends.clone(), ..rewind }).collect()
+        by_ends
+            .into_iter()
+            .map(|(ends, rewind)| Rewind {
+                dead_letter_ends: ends.clone(),
+                ..rewind
+            })
+            .collect()
     }
 
     /// Frees the rewinds that cover only deleted dead letters.
@@ -111,7 +150,9 @@ impl Steps {
     fn add(&mut self, first: i64, ends: &Arc<Ends>) {
         let later = self.0.split_off(&first);
         self.push(first, ends);
-        later.iter().for_each(|(offset, ends)| self.push(*offset, ends));
+        later
+            .iter()
+            .for_each(|(offset, ends)| self.push(*offset, ends));
     }
 
     /// No step may lie above `offset`.
@@ -121,7 +162,10 @@ impl Steps {
             if includes(previous, ends) {
                 return;
             }
-            for (partition, end) in previous.iter().filter(|(partition, end)| ends.get(partition) < Some(end)) {
+            for (partition, end) in previous
+                .iter()
+                .filter(|(partition, end)| ends.get(partition) < Some(end))
+            {
                 Arc::make_mut(&mut highest).insert(*partition, *end);
             }
         }
@@ -130,11 +174,14 @@ impl Steps {
 }
 
 fn is_below(dead_letter: DeadLetterId, ends: &Ends) -> bool {
-    ends.get(&dead_letter.partition).is_some_and(|end| dead_letter.offset < *end)
+    ends.get(&dead_letter.partition)
+        .is_some_and(|end| dead_letter.offset < *end)
 }
 
 fn includes(ends: &Ends, others: &Ends) -> bool {
-    others.iter().all(|(partition, end)| ends.get(partition) >= Some(end))
+    others
+        .iter()
+        .all(|(partition, end)| ends.get(partition) >= Some(end))
 }
 
 #[cfg(test)]
@@ -146,7 +193,10 @@ mod tests {
     const ID: TopicId = TopicId::from_u128(1);
 
     fn rewind(first: i64, ends: [i64; 2]) -> Rewind {
-        Rewind { dead_letter_ends: (0..).zip(ends).collect(), offsets: [(ID, [(0, first)].into())].into() }
+        Rewind {
+            dead_letter_ends: (0..).zip(ends).collect(),
+            offsets: [(ID, [(0, first)].into())].into(),
+        }
     }
 
     fn set_of<'a>(rewinds: impl IntoIterator<Item = &'a Rewind>) -> RewindSet {
@@ -158,7 +208,10 @@ mod tests {
     #[test]
     fn crash_loop_leaves_one_rewind() {
         let rewinds: Vec<_> = (1..100).map(|end| rewind(7, [end, 0])).collect();
-        assert_eq!(set_of(&rewinds).missing_from(&RewindSet::default()), [rewind(7, [99, 0])]);
+        assert_eq!(
+            set_of(&rewinds).missing_from(&RewindSet::default()),
+            [rewind(7, [99, 0])]
+        );
     }
 
     #[test]
@@ -170,10 +223,14 @@ mod tests {
 
     #[test]
     fn entry_has_format_4_and_its_own_key() {
-        let [entry, other] = [0, 0].map(|at| Evidence::of_rewind("shop/billing", rewind(7, [1, 2]), at));
+        let [entry, other] =
+            [0, 0].map(|at| Evidence::of_rewind("shop/billing", rewind(7, [1, 2]), at));
         let value = codec::encode(&entry);
         assert!(value.starts_with(br#"{"v":4,"#));
-        assert_eq!(codec::decode(entry.key(ID).as_bytes(), Some(&value)).unwrap(), entry);
+        assert_eq!(
+            codec::decode(entry.key(ID).as_bytes(), Some(&value)).unwrap(),
+            entry
+        );
         assert_ne!(entry.key(ID), other.key(ID));
     }
 

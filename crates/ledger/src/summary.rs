@@ -34,15 +34,24 @@ impl LedgerSummary {
         self.revisions.insert(dlq, offset + 1);
     }
 
-    /// Returns a number that rises with each entry that can close or reopen a message of this dead-letter topic. It is the ledger
-    /// offset after the last such entry, so all summaries of one ledger agree on it.
+    /// Returns a number that rises with each entry that can close or reopen a message of this
+    /// dead-letter topic. It is the ledger offset after the last such entry, so all summaries of
+    /// one ledger agree on it.
     pub fn revision(&self, dlq: TopicId) -> i64 {
         self.revisions.get(&dlq).copied().unwrap_or(0)
     }
 
-    /// Like [`Self::revision`], but it also rises when any queue's replay writes to one of the `sources`, which reaches the group.
-    pub fn revision_with<'s>(&self, dlq: TopicId, sources: impl Iterator<Item = &'s String>) -> i64 {
-        self.revision(dlq) + sources.filter_map(|topic| self.writes.get(topic)).sum::<i64>()
+    /// Like [`Self::revision`], but it also rises when any queue's replay writes to one of the
+    /// `sources`, which reaches the group.
+    pub fn revision_with<'s>(
+        &self,
+        dlq: TopicId,
+        sources: impl Iterator<Item = &'s String>,
+    ) -> i64 {
+        self.revision(dlq)
+            + sources
+                .filter_map(|topic| self.writes.get(topic))
+                .sum::<i64>()
     }
 
     /// Returns the ownership entry if Redrive manages this dead-letter topic.

@@ -42,7 +42,14 @@ fn start(uid: &str, group: &str) -> Start {
 
 fn intent(uid: &str, step: u32, dlq_offsets: &str) -> Intent {
     let dlq_offsets = sets(0, dlq_offsets);
-    Intent { uid: uid.into(), step, size: dlq_offsets[&0].len(), dlq_offsets, at: 1, ..Intent::default() }
+    Intent {
+        uid: uid.into(),
+        step,
+        size: dlq_offsets[&0].len(),
+        dlq_offsets,
+        at: 1,
+        ..Intent::default()
+    }
 }
 
 /// Builds a move from dead-letter partition 0 and source `orders-3` back to `orders-3`.
@@ -63,18 +70,36 @@ fn sent(dlq_offsets: &str, sources: &str, targets: &str, attempt: u32) -> Move {
 }
 
 fn at(offset: i64) -> Position<'static> {
-    Position { topic: "orders", id: TopicId::from_u128(1), partition: 3, offset }
+    Position {
+        topic: "orders",
+        id: TopicId::from_u128(1),
+        partition: 3,
+        offset,
+    }
 }
 
 /// Builds a move of these dead letters, in this order, with the given origins.
 fn ordered(dlq_offsets: &[i64], origins: &str, targets: &str) -> Move {
     let mut sent = sent("", origins, targets, 1);
     sent.set_dlq_offsets(dlq_offsets);
-    Move { origins: Some(Origins { offsets: offsets(origins), ..Origins::new(at(0).partition()) }), ..sent }
+    Move {
+        origins: Some(Origins {
+            offsets: offsets(origins),
+            ..Origins::new(at(0).partition())
+        }),
+        ..sent
+    }
 }
 
 fn outcome(uid: &str, step: u32, batch: u32, moves: Vec<Move>) -> Outcome {
-    Outcome { uid: uid.into(), step, batch, moves, at: i64::from(100 * step + batch), ..Outcome::default() }
+    Outcome {
+        uid: uid.into(),
+        step,
+        batch,
+        moves,
+        at: i64::from(100 * step + batch),
+        ..Outcome::default()
+    }
 }
 
 fn dismissed(uid: &str, number: u32, dlq_offsets: &str, sources: &str) -> LedgerEntry {
@@ -112,7 +137,11 @@ fn claim(operator: &str, term: u64) -> LedgerEntry {
 }
 
 fn owned() -> LedgerEntry {
-    LedgerEntry::Owned(Owned { topic: "dlq.orders".into(), adopted: false, at: 0 })
+    LedgerEntry::Owned(Owned {
+        topic: "dlq.orders".into(),
+        adopted: false,
+        at: 0,
+    })
 }
 
 #[test]
@@ -121,9 +150,23 @@ fn ownership_entry_is_not_a_send() {
     let decoded = codec::decode(owned().key(DLQ).as_bytes(), Some(&codec::encode(&owned())));
     assert_eq!(decoded.unwrap(), owned());
     let mut summary = LedgerSummary::default();
-    summary.add(DLQ, &LedgerEntry::Owned(Owned { topic: "dlq.orders".into(), adopted: false, at: 0 }), 0);
-    assert_eq!(summary.owned(DLQ).map(|owned| owned.topic.as_str()), Some("dlq.orders"));
-    assert_eq!((summary.owned(TopicId::from_u128(8)), summary.revision(DLQ)), (None, 0));
+    summary.add(
+        DLQ,
+        &LedgerEntry::Owned(Owned {
+            topic: "dlq.orders".into(),
+            adopted: false,
+            at: 0,
+        }),
+        0,
+    );
+    assert_eq!(
+        summary.owned(DLQ).map(|owned| owned.topic.as_str()),
+        Some("dlq.orders")
+    );
+    assert_eq!(
+        (summary.owned(TopicId::from_u128(8)), summary.revision(DLQ)),
+        (None, 0)
+    );
 }
 
 #[test]
@@ -132,33 +175,67 @@ fn keys_identify_topic_kind_and_entry() {
     assert_eq!(key(claim("a", 1)), "ID/claim");
     assert_eq!(key(LedgerEntry::Start(start("u", "g"))), "ID/start/u");
     assert_eq!(key(LedgerEntry::Intent(intent("u", 3, "1"))), "ID/intent/u");
-    assert_eq!(key(LedgerEntry::Outcome(outcome("u", 3, 8, vec![]))), "ID/outcome/u/3/8");
-    let uncertain = Uncertain { uid: "u".into(), step: 3, number: 1, moves: vec![], unlocated: sets(0, "1"), at: 0 };
+    assert_eq!(
+        key(LedgerEntry::Outcome(outcome("u", 3, 8, vec![]))),
+        "ID/outcome/u/3/8"
+    );
+    let uncertain = Uncertain {
+        uid: "u".into(),
+        step: 3,
+        number: 1,
+        moves: vec![],
+        unlocated: sets(0, "1"),
+        at: 0,
+    };
     assert_eq!(key(LedgerEntry::Uncertain(uncertain)), "ID/uncertain/u/3/1");
     assert_eq!(key(dismissed("u", 4, "1", "1")), "ID/dismissed/u/4");
     assert_eq!(key(owned()), "ID/owned");
-    assert_eq!(key(LedgerEntry::Release(Release { uid: "u".into(), at: 0 })), "ID/release/u");
+    assert_eq!(
+        key(LedgerEntry::Release(Release {
+            uid: "u".into(),
+            at: 0
+        })),
+        "ID/release/u"
+    );
 }
 
 #[test]
 fn value_matches_the_documented_format() {
     let text = String::from_utf8(codec::encode(&claim("pod-1", 4))).unwrap();
-    let expected = r#"{"v":1,"kind":"claim","entry":{"operator":"pod-1","installation":"i","term":4,"at":0}}"#;
+    let expected =
+        r#"{"v":1,"kind":"claim","entry":{"operator":"pod-1","installation":"i","term":4,"at":0}}"#;
     assert_eq!(text, expected);
 }
 
 #[test]
 fn default_fields_are_omitted() {
     let (plain, intent) = (start("u", "g"), intent("u", 1, "1"));
-    for entry in [LedgerEntry::Start(plain.clone()), LedgerEntry::Intent(intent)] {
+    for entry in [
+        LedgerEntry::Start(plain.clone()),
+        LedgerEntry::Intent(intent),
+    ] {
         let text = String::from_utf8(codec::encode(&entry)).unwrap();
-        assert!(!text.contains("destination") && !text.contains("settled\""), "{text}");
+        assert!(
+            !text.contains("destination") && !text.contains("settled\""),
+            "{text}"
+        );
         let decoded = codec::decode(entry.key(DLQ).as_bytes(), Some(text.as_bytes())).unwrap();
         assert_eq!(decoded, entry);
     }
-    let destination = Destination { topic: Some("scratch".into()), error_headers: true, ..Destination::default() };
-    let text = String::from_utf8(codec::encode(&LedgerEntry::Start(Start { destination, ..plain }))).unwrap();
-    assert!(text.contains(r#""destination":{"topic":"scratch","error_headers":true}"#), "{text}");
+    let destination = Destination {
+        topic: Some("scratch".into()),
+        error_headers: true,
+        ..Destination::default()
+    };
+    let text = String::from_utf8(codec::encode(&LedgerEntry::Start(Start {
+        destination,
+        ..plain
+    })))
+    .unwrap();
+    assert!(
+        text.contains(r#""destination":{"topic":"scratch","error_headers":true}"#),
+        "{text}"
+    );
 }
 
 #[test]
@@ -168,21 +245,44 @@ fn invalid_record_names_the_cause() {
     let valid = String::from_utf8(codec::encode(&claim("a", 1))).unwrap();
     assert!(decode(&key, &valid).is_ok());
 
-    assert!(matches!(decode("claim", &valid), Err(DecodeError::InvalidKey(_))));
-    assert!(matches!(codec::decode(key.as_bytes(), None), Err(DecodeError::MissingValue)));
-    assert!(matches!(decode(&format!("{DLQ}/start/u"), &valid), Err(DecodeError::KeyMismatch { .. })));
+    assert!(matches!(
+        decode("claim", &valid),
+        Err(DecodeError::InvalidKey(_))
+    ));
+    assert!(matches!(
+        codec::decode(key.as_bytes(), None),
+        Err(DecodeError::MissingValue)
+    ));
+    assert!(matches!(
+        decode(&format!("{DLQ}/start/u"), &valid),
+        Err(DecodeError::KeyMismatch { .. })
+    ));
     let newer = valid.replace("\"v\":1", "\"v\":5");
-    assert!(matches!(decode(&key, &newer), Err(DecodeError::UnsupportedVersion { found: 5 })));
+    assert!(matches!(
+        decode(&key, &newer),
+        Err(DecodeError::UnsupportedVersion { found: 5 })
+    ));
     let other = valid.replace("\"claim\",", "\"future\",");
-    assert!(matches!(decode(&key, &other), Err(DecodeError::UnknownKind(kind)) if kind == "future"));
-    assert!(matches!(decode(&key, "{\"v\":1,\"kind\":\"claim\",\"entry\":{}}"), Err(DecodeError::InvalidValue(_))));
-    assert!(matches!(decode(&key, ""), Err(DecodeError::InvalidValue(_))));
+    assert!(
+        matches!(decode(&key, &other), Err(DecodeError::UnknownKind(kind)) if kind == "future")
+    );
+    assert!(matches!(
+        decode(&key, "{\"v\":1,\"kind\":\"claim\",\"entry\":{}}"),
+        Err(DecodeError::InvalidValue(_))
+    ));
+    assert!(matches!(
+        decode(&key, ""),
+        Err(DecodeError::InvalidValue(_))
+    ));
 }
 
 #[test]
 fn highest_term_wins_then_latest_claim() {
     let winner = |claims: [(&str, u64); 3]| {
-        history(claims.map(|(operator, term)| claim(operator, term)).into()).claim.unwrap().operator
+        history(claims.map(|(operator, term)| claim(operator, term)).into())
+            .claim
+            .unwrap()
+            .operator
     };
     assert_eq!(winner([("a", 1), ("b", 3), ("late", 2)]), "b");
     assert_eq!(winner([("a", 1), ("b", 3), ("again", 3)]), "again");
@@ -190,8 +290,13 @@ fn highest_term_wins_then_latest_claim() {
 
 #[test]
 fn terms_of_different_installations_are_not_compared() {
-    let foreign =
-        Claim { operator: "c".into(), installation: "elsewhere".into(), term: 1, at: 0, transactional_id_prefix: None };
+    let foreign = Claim {
+        operator: "c".into(),
+        installation: "elsewhere".into(),
+        term: 1,
+        at: 0,
+        transactional_id_prefix: None,
+    };
     let history = history(vec![claim("a", 9), LedgerEntry::Claim(foreign.clone())]);
     assert_eq!(history.claim, Some(foreign));
 }
@@ -200,11 +305,25 @@ fn terms_of_different_installations_are_not_compared() {
 fn step_can_be_interrupted_twice() {
     let uncertain = |number, offsets: &str| {
         let unlocated = sets(0, offsets);
-        LedgerEntry::Uncertain(Uncertain { uid: "u".into(), step: 1, number, moves: vec![], unlocated, at: 0 })
+        LedgerEntry::Uncertain(Uncertain {
+            uid: "u".into(),
+            step: 1,
+            number,
+            moves: vec![],
+            unlocated,
+            at: 0,
+        })
     };
-    let history =
-        history(vec![LedgerEntry::Start(start("u", "g")), uncertain(1, "5"), uncertain(0, "2-3"), uncertain(1, "6")]);
-    assert_eq!(history.replay("u").unwrap().uncertain_offsets(), sets(0, "2-3,6"));
+    let history = history(vec![
+        LedgerEntry::Start(start("u", "g")),
+        uncertain(1, "5"),
+        uncertain(0, "2-3"),
+        uncertain(1, "6"),
+    ]);
+    assert_eq!(
+        history.replay("u").unwrap().uncertain_offsets(),
+        sets(0, "2-3,6")
+    );
 }
 
 #[test]
@@ -215,12 +334,30 @@ fn intent_is_unresolved_until_sent_or_uncertain() {
         LedgerEntry::Outcome(outcome("u", 1, 0, vec![sent("0-9", "0-9", "100-109", 1)])),
         LedgerEntry::Intent(intent("u", 2, "10-29")),
     ];
-    assert_eq!(history(entries.clone()).replay("u").unwrap().unresolved(), sets(0, "10-29"));
-    entries.push(LedgerEntry::Outcome(outcome("u", 2, 0, vec![sent("10-14", "10-14", "111-115", 1)])));
-    assert_eq!(history(entries.clone()).replay("u").unwrap().unresolved(), sets(0, "15-29"));
+    assert_eq!(
+        history(entries.clone()).replay("u").unwrap().unresolved(),
+        sets(0, "10-29")
+    );
+    entries.push(LedgerEntry::Outcome(outcome(
+        "u",
+        2,
+        0,
+        vec![sent("10-14", "10-14", "111-115", 1)],
+    )));
+    assert_eq!(
+        history(entries.clone()).replay("u").unwrap().unresolved(),
+        sets(0, "15-29")
+    );
     let moves = vec![sent("15-16", "15-16", "117-118", 1)];
     let unlocated = sets(0, "20");
-    entries.push(LedgerEntry::Uncertain(Uncertain { uid: "u".into(), step: 2, number: 0, moves, unlocated, at: 5 }));
+    entries.push(LedgerEntry::Uncertain(Uncertain {
+        uid: "u".into(),
+        step: 2,
+        number: 0,
+        moves,
+        unlocated,
+        at: 5,
+    }));
     let replay = history(entries).replay("u").unwrap();
     assert_eq!(replay.unresolved(), sets(0, "17-19,21-29"));
     assert_eq!(replay.sent(), sets(0, "0-14"));
@@ -229,15 +366,40 @@ fn intent_is_unresolved_until_sent_or_uncertain() {
 
 #[test]
 fn unlocated_records_count_for_every_possible_target() {
-    let uncertain = Uncertain { uid: "u".into(), step: 1, number: 0, moves: vec![], unlocated: sets(0, "5"), at: 0 };
+    let uncertain = Uncertain {
+        uid: "u".into(),
+        step: 1,
+        number: 0,
+        moves: vec![],
+        unlocated: sets(0, "5"),
+        at: 0,
+    };
     let to = |topic: Option<&str>, is_elsewhere| {
-        let destination = Destination { topic: topic.map(str::to_owned), is_elsewhere, ..Destination::default() };
-        let start = Start { destination, ..start("u", "g") };
-        let history = history(vec![LedgerEntry::Start(start), LedgerEntry::Uncertain(uncertain.clone())]);
+        let destination = Destination {
+            topic: topic.map(str::to_owned),
+            is_elsewhere,
+            ..Destination::default()
+        };
+        let start = Start {
+            destination,
+            ..start("u", "g")
+        };
+        let history = history(vec![
+            LedgerEntry::Start(start),
+            LedgerEntry::Uncertain(uncertain.clone()),
+        ]);
         [None, Some("scratch"), Some("other")].map(|topic| {
             let index = ReplayIndex::new(&history, DLQ, "g", topic);
-            let is_handled = !history.replay("u").unwrap().sent_or_uncertain_to(topic).is_empty();
-            assert_eq!(is_handled, index.of_dead_letter(0, 5).is_some(), "the preview and the start see the same");
+            let is_handled = !history
+                .replay("u")
+                .unwrap()
+                .sent_or_uncertain_to(topic)
+                .is_empty();
+            assert_eq!(
+                is_handled,
+                index.of_dead_letter(0, 5).is_some(),
+                "the preview and the start see the same"
+            );
             is_handled
         })
     };
@@ -248,20 +410,35 @@ fn unlocated_records_count_for_every_possible_target() {
 
 #[test]
 fn skipped_dead_letters_are_resolved_but_not_sent() {
-    let with_skips = Outcome { skipped: sets(0, "3-4"), ..outcome("u", 1, 0, vec![sent("0-2", "0-2", "100-102", 1)]) };
+    let with_skips = Outcome {
+        skipped: sets(0, "3-4"),
+        ..outcome("u", 1, 0, vec![sent("0-2", "0-2", "100-102", 1)])
+    };
     let entries = vec![
-        LedgerEntry::Start(Start { skipped: sets(0, "50"), ..start("u", "g") }),
+        LedgerEntry::Start(Start {
+            skipped: sets(0, "50"),
+            ..start("u", "g")
+        }),
         LedgerEntry::Intent(intent("u", 1, "0-9")),
         LedgerEntry::Outcome(with_skips),
     ];
     let replay = history(entries).replay("u").unwrap();
-    assert_eq!((replay.sent(), replay.skipped()), (sets(0, "0-2"), sets(0, "3-4,50")));
+    assert_eq!(
+        (replay.sent(), replay.skipped()),
+        (sets(0, "0-2"), sets(0, "3-4,50"))
+    );
     assert_eq!(replay.unresolved(), sets(0, "5-9"));
 }
 
 #[test]
 fn dismissals_are_indexed_by_source() {
-    let gone = Dismissed { uid: "u".into(), number: 2, dismissals: vec![], gone: sets(1, "7"), at: 5 };
+    let gone = Dismissed {
+        uid: "u".into(),
+        number: 2,
+        dismissals: vec![],
+        gone: sets(1, "7"),
+        at: 5,
+    };
     let entries = vec![
         LedgerEntry::Start(start("u", "g")),
         dismissed("u", 0, "0-1", "10,12"),
@@ -272,17 +449,35 @@ fn dismissals_are_indexed_by_source() {
     let both = PartitionSets::from([(0, offsets("0-1")), (1, offsets("7"))]);
     assert_eq!(history.replay("u").unwrap().dismissed(), both);
     let index = ReplayIndex::new(&history, DLQ, "g", None);
-    let by = |offset| index.of_record(at(offset)).map(|action| (action.kind, action.replay.name.clone()));
-    assert_eq!((by(12), by(11)), (Some((ActionKind::Dismissed, "shop/replay-u".into())), None));
-    assert!(ReplayIndex::new(&history, DLQ, "h", None).of_record(at(12)).is_none());
+    let by = |offset| {
+        index
+            .of_record(at(offset))
+            .map(|action| (action.kind, action.replay.name.clone()))
+    };
+    assert_eq!(
+        (by(12), by(11)),
+        (Some((ActionKind::Dismissed, "shop/replay-u".into())), None)
+    );
+    assert!(
+        ReplayIndex::new(&history, DLQ, "h", None)
+            .of_record(at(12))
+            .is_none()
+    );
 }
 
 #[test]
 fn older_entries_decode() {
-    let (key, text) =
-        (LedgerEntry::Start(start("u", "g")).key(DLQ), codec::encode(&LedgerEntry::Start(start("u", "g"))));
+    let (key, text) = (
+        LedgerEntry::Start(start("u", "g")).key(DLQ),
+        codec::encode(&LedgerEntry::Start(start("u", "g"))),
+    );
     let text = String::from_utf8(text).unwrap();
-    assert!(!["dismisses", "skipped", "tails", "dead_letter_topic"].iter().any(|field| text.contains(field)), "{text}");
+    assert!(
+        !["dismisses", "skipped", "tails", "dead_letter_topic"]
+            .iter()
+            .any(|field| text.contains(field)),
+        "{text}"
+    );
     let decoded = codec::decode(key.as_bytes(), Some(text.as_bytes())).unwrap();
     assert_eq!(decoded, LedgerEntry::Start(start("u", "g")));
 }
@@ -290,20 +485,38 @@ fn older_entries_decode() {
 #[test]
 fn release_lasts_until_the_next_send() {
     let released = |entries: Vec<LedgerEntry>| history(entries).replay("u").unwrap().released;
-    let release = LedgerEntry::Release(Release { uid: "u".into(), at: 9 });
+    let release = LedgerEntry::Release(Release {
+        uid: "u".into(),
+        at: 9,
+    });
     let entries = vec![LedgerEntry::Start(start("u", "g")), release];
     assert!(released(entries.clone()));
-    assert!(!released([entries, vec![LedgerEntry::Intent(intent("u", 1, "0"))]].concat()));
+    assert!(!released(
+        [entries, vec![LedgerEntry::Intent(intent("u", 1, "0"))]].concat()
+    ));
 }
 
 #[test]
 fn finished_replay_merges_its_outcomes() {
-    let end = End { uid: "u".into(), reason: "AllSettled".into(), at: 9, ..End::default() };
-    let other_partition = Move { dlq_partition: 1, ..sent("5", "50", "104", 1) };
+    let end = End {
+        uid: "u".into(),
+        reason: "AllSettled".into(),
+        at: 9,
+        ..End::default()
+    };
+    let other_partition = Move {
+        dlq_partition: 1,
+        ..sent("5", "50", "104", 1)
+    };
     let mut entries = vec![
         LedgerEntry::Start(start("u", "g")),
         LedgerEntry::Outcome(outcome("u", 1, 0, vec![sent("1,3", "60-61", "100,102", 1)])),
-        LedgerEntry::Outcome(outcome("u", 2, 1, vec![sent("4", "58", "107", 1), other_partition.clone()])),
+        LedgerEntry::Outcome(outcome(
+            "u",
+            2,
+            1,
+            vec![sent("4", "58", "107", 1), other_partition.clone()],
+        )),
         // It would not pair up by rank.
         LedgerEntry::Outcome(outcome("u", 2, 2, vec![sent("2", "59", "108", 1)])),
     ];
@@ -311,9 +524,21 @@ fn finished_replay_merges_its_outcomes() {
     entries.push(LedgerEntry::End(end));
     let finished = history(entries);
     let outcomes = finished.replay("u").unwrap().outcomes.clone();
-    let [merged] = outcomes.as_slice() else { panic!("{outcomes:?}") };
-    assert_eq!(merged.moves, [sent("1,3-4", "58,60-61", "100,102,107", 1), other_partition, sent("2", "59", "108", 1)]);
-    assert_eq!(finished.replay("u").unwrap().sent(), running.replay("u").unwrap().sent());
+    let [merged] = outcomes.as_slice() else {
+        panic!("{outcomes:?}")
+    };
+    assert_eq!(
+        merged.moves,
+        [
+            sent("1,3-4", "58,60-61", "100,102,107", 1),
+            other_partition,
+            sent("2", "59", "108", 1)
+        ]
+    );
+    assert_eq!(
+        finished.replay("u").unwrap().sent(),
+        running.replay("u").unwrap().sent()
+    );
 }
 
 #[test]
@@ -329,68 +554,160 @@ fn index_reports_the_latest_action() {
     let moves = vec![ordered(&[1, 4], "12,14", "201-202")];
     let history = history(vec![
         LedgerEntry::Start(start("z", "g")),
-        LedgerEntry::Outcome(outcome("z", 1, 0, vec![ordered(&[2, 0, 1, 3], "10-13", "100-103")])),
+        LedgerEntry::Outcome(outcome(
+            "z",
+            1,
+            0,
+            vec![ordered(&[2, 0, 1, 3], "10-13", "100-103")],
+        )),
         LedgerEntry::Start(start("a", "g")),
         LedgerEntry::Outcome(outcome("a", 1, 0, vec![ordered(&[3], "13", "200")])),
-        LedgerEntry::Uncertain(Uncertain { uid: "a".into(), step: 1, number: 0, moves, unlocated: sets(0, ""), at: 3 }),
-        // The first replay's watch reports after the second replay has sent one of the messages again.
+        LedgerEntry::Uncertain(Uncertain {
+            uid: "a".into(),
+            step: 1,
+            number: 0,
+            moves,
+            unlocated: sets(0, ""),
+            at: 3,
+        }),
+        // The first replay's watch reports after the second replay has sent one of the messages
+        // again.
         LedgerEntry::Unconfirmed(unconfirmed),
     ]);
     let index = ReplayIndex::new(&history, DLQ, "g", None);
-    let kinds = [10, 11, 12, 13, 14].map(|offset| index.of_record(at(offset)).map(|action| action.kind));
+    let kinds =
+        [10, 11, 12, 13, 14].map(|offset| index.of_record(at(offset)).map(|action| action.kind));
     assert_eq!(kinds, [Expired, Skipped, Sent, Sent, Interrupted].map(Some));
-    assert!(index.of_record(Position { id: TopicId::from_u128(2), ..at(10) }).is_none());
-    assert!(ReplayIndex::new(&history, DLQ, "g", Some("scratch")).of_record(at(10)).is_none());
+    assert!(
+        index
+            .of_record(Position {
+                id: TopicId::from_u128(2),
+                ..at(10)
+            })
+            .is_none()
+    );
+    assert!(
+        ReplayIndex::new(&history, DLQ, "g", Some("scratch"))
+            .of_record(at(10))
+            .is_none()
+    );
 }
 
 #[test]
 fn lineage_pairs_records_with_origins_and_dead_letters() {
     let mut lineage = Lineage::default();
-    let moves = vec![ordered(&[2, 0, 1], "10-11,15", "100,102-103"), sent("7-8", "20-21", "104-105", 1)];
+    let moves = vec![
+        ordered(&[2, 0, 1], "10-11,15", "100,102-103"),
+        sent("7-8", "20-21", "104-105", 1),
+    ];
     // Compaction can leave a rewritten start after the outcomes.
     lineage.add(DLQ, &LedgerEntry::Outcome(outcome("u", 1, 0, moves)));
     lineage.add(DLQ, &LedgerEntry::Start(start("u", "g")));
     let trace = |offset| {
         let link = lineage.link(at(offset))?;
-        Some((link.origin().map(|origin| origin.offset), link.dead_letter()?.1))
+        Some((
+            link.origin().map(|origin| origin.offset),
+            link.dead_letter()?.1,
+        ))
     };
-    assert_eq!([100, 101, 103, 105].map(trace), [Some((Some(10), 2)), None, Some((Some(15), 1)), Some((None, 8))]);
-    assert!(lineage.link(Position { id: TopicId::from_u128(2), ..at(100) }).is_none());
+    assert_eq!(
+        [100, 101, 103, 105].map(trace),
+        [
+            Some((Some(10), 2)),
+            None,
+            Some((Some(15), 1)),
+            Some((None, 8))
+        ]
+    );
+    assert!(
+        lineage
+            .link(Position {
+                id: TopicId::from_u128(2),
+                ..at(100)
+            })
+            .is_none()
+    );
 }
 
 #[test]
 fn format_2_is_written_only_where_format_1_would_mislead() {
-    let version = |entry| serde_json::from_slice::<serde_json::Value>(&codec::encode(&entry)).unwrap()["v"].as_u64();
-    let sent = |dlq_offsets| LedgerEntry::Outcome(outcome("u", 1, 0, vec![ordered(dlq_offsets, "10-11", "100-101")]));
-    let checkpoint = |returned| {
-        LedgerEntry::Intent(Intent { settled: Some(Settled { returned, ..Settled::default() }), ..intent("u", 1, "1") })
+    let version = |entry| {
+        serde_json::from_slice::<serde_json::Value>(&codec::encode(&entry)).unwrap()["v"].as_u64()
     };
-    assert_eq!([sent(&[0, 1]), checkpoint(PartitionSets::new())].map(version), [Some(1); 2]);
-    let newer = [sent(&[1, 0]), checkpoint(sets(0, "1")), LedgerEntry::Unconfirmed(Unconfirmed::default())];
+    let sent = |dlq_offsets| {
+        LedgerEntry::Outcome(outcome(
+            "u",
+            1,
+            0,
+            vec![ordered(dlq_offsets, "10-11", "100-101")],
+        ))
+    };
+    let checkpoint = |returned| {
+        LedgerEntry::Intent(Intent {
+            settled: Some(Settled {
+                returned,
+                ..Settled::default()
+            }),
+            ..intent("u", 1, "1")
+        })
+    };
+    assert_eq!(
+        [sent(&[0, 1]), checkpoint(PartitionSets::new())].map(version),
+        [Some(1); 2]
+    );
+    let newer = [
+        sent(&[1, 0]),
+        checkpoint(sets(0, "1")),
+        LedgerEntry::Unconfirmed(Unconfirmed::default()),
+    ];
     assert_eq!(newer.map(version), [Some(2); 3]);
 }
 
 #[test]
 fn origin_header_round_trips() {
-    for position in [at(81), Position { id: TopicId::nil(), topic: "a-1.b", ..at(0) }] {
+    for position in [
+        at(81),
+        Position {
+            id: TopicId::nil(),
+            topic: "a-1.b",
+            ..at(0)
+        },
+    ] {
         assert_eq!(Origin::parse(&position.to_string()), Some(position.into()));
     }
-    assert_eq!(["", "orders-1@2/", "orders@2"].map(Origin::parse), [None, None, None]);
+    assert_eq!(
+        ["", "orders-1@2/", "orders@2"].map(Origin::parse),
+        [None, None, None]
+    );
 }
 
 fn any_sets() -> impl Strategy<Value = PartitionSets> {
-    btree_map(0..20i32, vec(0..500i64, 0..30).prop_map(OffsetSet::from_iter), 0..4).prop_map(PartitionSets::from_iter)
+    btree_map(
+        0..20i32,
+        vec(0..500i64, 0..30).prop_map(OffsetSet::from_iter),
+        0..4,
+    )
+    .prop_map(PartitionSets::from_iter)
 }
 
 fn any_move() -> impl Strategy<Value = Move> {
-    (0..9i32, vec(0..500i64, 0..20), ".{0,9}", any::<u128>(), 1..4u32).prop_map(
-        |(partition, offsets, topic, id, attempt)| {
+    (
+        0..9i32,
+        vec(0..500i64, 0..20),
+        ".{0,9}",
+        any::<u128>(),
+        1..4u32,
+    )
+        .prop_map(|(partition, offsets, topic, id, attempt)| {
             let set = OffsetSet::from_iter(offsets);
             Move {
                 dlq_partition: partition,
                 dlq_offsets: set.clone(),
                 dlq_order: (0..attempt - 1).rev().collect(),
-                origins: (partition > 3).then(|| Origins { offsets: set.clone(), ..Origins::new(at(0).partition()) }),
+                origins: (partition > 3).then(|| Origins {
+                    offsets: set.clone(),
+                    ..Origins::new(at(0).partition())
+                }),
                 source: TopicPartition::new(&topic, partition),
                 source_id: TopicId::from_u128(id),
                 source_offsets: set.clone(),
@@ -399,20 +716,32 @@ fn any_move() -> impl Strategy<Value = Move> {
                 target_offsets: set,
                 attempt,
             }
-        },
-    )
+        })
 }
 
 fn any_entry() -> impl Strategy<Value = LedgerEntry> {
     let text = || ".{0,12}";
-    let claim = (text(), text(), any::<u64>(), any::<i64>()).prop_map(|(operator, installation, term, at)| {
-        LedgerEntry::Claim(Claim { operator, installation, term, at, transactional_id_prefix: None })
-    });
-    let start =
-        (text(), text(), option::of(text()), any_sets(), any::<i64>()).prop_map(|(uid, name, reason, selected, at)| {
+    let claim = (text(), text(), any::<u64>(), any::<i64>()).prop_map(
+        |(operator, installation, term, at)| {
+            LedgerEntry::Claim(Claim {
+                operator,
+                installation,
+                term,
+                at,
+                transactional_id_prefix: None,
+            })
+        },
+    );
+    let start = (text(), text(), option::of(text()), any_sets(), any::<i64>()).prop_map(
+        |(uid, name, reason, selected, at)| {
             let ends = BTreeMap::from([(3, at)]);
-            let watch_starts = vec![WatchStart { topic: name.clone(), id: TopicId::from_u128(3), ends }];
-            let (skipped, dead_letter_topic, dismisses) = (selected.clone(), name.clone(), at % 2 == 0);
+            let watch_starts = vec![WatchStart {
+                topic: name.clone(),
+                id: TopicId::from_u128(3),
+                ends,
+            }];
+            let (skipped, dead_letter_topic, dismisses) =
+                (selected.clone(), name.clone(), at % 2 == 0);
             let destination = Destination {
                 topic: reason.clone(),
                 by_key: dismisses,
@@ -420,55 +749,142 @@ fn any_entry() -> impl Strategy<Value = LedgerEntry> {
                 is_elsewhere: at % 5 == 0,
                 ..Destination::default()
             };
-            let start = Start { skipped, dead_letter_topic, dismisses, destination, watch_starts, ..start(&uid, "g") };
-            LedgerEntry::Start(Start { name, requested_by: reason.clone(), reason, selected, at, ..start })
-        });
-    let target = (text(), any::<u128>(), 0..9i32, any::<i64>()).prop_map(|(topic, id, partition, end_offset)| {
-        IntentTarget { topic, id: TopicId::from_u128(id), partition, end_offset }
-    });
-    let intent = (text(), any::<u32>(), any_sets(), vec(target, 0..3)).prop_map(|(uid, step, dlq_offsets, targets)| {
-        let settled = (step % 2 == 0).then(|| Settled {
-            returned: PartitionSets::new(),
-            batches: step,
-            watch_starts: vec![WatchStart::default()],
-        });
-        let invalidation = (step % 3 == 0).then(|| Invalidation { step, cause: "something changed".into() });
-        LedgerEntry::Intent(Intent { uid, step, size: 9, dlq_offsets, targets, settled, invalidation, at: 3 })
-    });
-    let outcome = (text(), any::<u32>(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(
-        |(uid, step, batch, moves, skipped)| LedgerEntry::Outcome(Outcome { uid, step, batch, moves, skipped, at: 3 }),
-    );
-    let dismissed = (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(|(uid, number, moves, gone)| {
-        let dismissal = |sent_move: Move| Dismissal {
-            dlq_partition: sent_move.dlq_partition,
-            dlq_offsets: sent_move.dlq_offsets,
-            source: sent_move.source,
-            source_id: sent_move.source_id,
-            source_offsets: sent_move.source_offsets,
-            origins: sent_move.origins,
-        };
-        LedgerEntry::Dismissed(Dismissed {
-            uid,
-            number,
-            dismissals: moves.into_iter().map(dismissal).collect(),
-            gone,
-            at: 3,
-        })
-    });
-    let uncertain =
-        (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(|(uid, step, moves, unlocated)| {
-            LedgerEntry::Uncertain(Uncertain { uid, step, number: 2, moves, unlocated, at: 3 })
-        });
-    let release = (text(), any::<i64>()).prop_map(|(uid, at)| LedgerEntry::Release(Release { uid, at }));
-    let end = (text(), text(), text(), btree_map(text(), any::<u64>(), 0..3), any::<i64>()).prop_map(
-        |(uid, reason, message, counts, at)| {
-            LedgerEntry::End(End { uid, reason, message, counts, at, ..End::default() })
+            let start = Start {
+                skipped,
+                dead_letter_topic,
+                dismisses,
+                destination,
+                watch_starts,
+                ..start(&uid, "g")
+            };
+            LedgerEntry::Start(Start {
+                name,
+                requested_by: reason.clone(),
+                reason,
+                selected,
+                at,
+                ..start
+            })
         },
     );
+    let target = (text(), any::<u128>(), 0..9i32, any::<i64>()).prop_map(
+        |(topic, id, partition, end_offset)| IntentTarget {
+            topic,
+            id: TopicId::from_u128(id),
+            partition,
+            end_offset,
+        },
+    );
+    let intent = (text(), any::<u32>(), any_sets(), vec(target, 0..3)).prop_map(
+        |(uid, step, dlq_offsets, targets)| {
+            let settled = (step % 2 == 0).then(|| Settled {
+                returned: PartitionSets::new(),
+                batches: step,
+                watch_starts: vec![WatchStart::default()],
+            });
+            let invalidation = (step % 3 == 0).then(|| Invalidation {
+                step,
+                cause: "something changed".into(),
+            });
+            LedgerEntry::Intent(Intent {
+                uid,
+                step,
+                size: 9,
+                dlq_offsets,
+                targets,
+                settled,
+                invalidation,
+                at: 3,
+            })
+        },
+    );
+    let outcome = (
+        text(),
+        any::<u32>(),
+        any::<u32>(),
+        vec(any_move(), 0..3),
+        any_sets(),
+    )
+        .prop_map(|(uid, step, batch, moves, skipped)| {
+            LedgerEntry::Outcome(Outcome {
+                uid,
+                step,
+                batch,
+                moves,
+                skipped,
+                at: 3,
+            })
+        });
+    let dismissed = (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(
+        |(uid, number, moves, gone)| {
+            let dismissal = |sent_move: Move| Dismissal {
+                dlq_partition: sent_move.dlq_partition,
+                dlq_offsets: sent_move.dlq_offsets,
+                source: sent_move.source,
+                source_id: sent_move.source_id,
+                source_offsets: sent_move.source_offsets,
+                origins: sent_move.origins,
+            };
+            LedgerEntry::Dismissed(Dismissed {
+                uid,
+                number,
+                dismissals: moves.into_iter().map(dismissal).collect(),
+                gone,
+                at: 3,
+            })
+        },
+    );
+    let uncertain = (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(
+        |(uid, step, moves, unlocated)| {
+            LedgerEntry::Uncertain(Uncertain {
+                uid,
+                step,
+                number: 2,
+                moves,
+                unlocated,
+                at: 3,
+            })
+        },
+    );
+    let release =
+        (text(), any::<i64>()).prop_map(|(uid, at)| LedgerEntry::Release(Release { uid, at }));
+    let end = (
+        text(),
+        text(),
+        text(),
+        btree_map(text(), any::<u64>(), 0..3),
+        any::<i64>(),
+    )
+        .prop_map(|(uid, reason, message, counts, at)| {
+            LedgerEntry::End(End {
+                uid,
+                reason,
+                message,
+                counts,
+                at,
+                ..End::default()
+            })
+        });
     let unconfirmed = (text(), any_sets(), any_sets()).prop_map(|(uid, expired, skipped)| {
-        LedgerEntry::Unconfirmed(Unconfirmed { uid, expired, skipped, at: 3, ..Unconfirmed::default() })
+        LedgerEntry::Unconfirmed(Unconfirmed {
+            uid,
+            expired,
+            skipped,
+            at: 3,
+            ..Unconfirmed::default()
+        })
     });
-    prop_oneof![claim, start, intent, outcome, uncertain, unconfirmed, dismissed, release, end]
+    prop_oneof![
+        claim,
+        start,
+        intent,
+        outcome,
+        uncertain,
+        unconfirmed,
+        dismissed,
+        release,
+        end
+    ]
 }
 
 proptest! {
@@ -479,7 +895,8 @@ proptest! {
         prop_assert_eq!(codec::decode(key.as_bytes(), Some(&value)).unwrap(), entry);
     }
 
-    /// However the dead letters are ordered and split into batches, merged moves pair each with the record that it was sent to.
+    /// However the dead letters are ordered and split into batches, merged moves pair each with the
+    /// record that it was sent to.
     #[test]
     fn merging_keeps_the_pairing(order in Just(Vec::from_iter(0..40i64)).prop_shuffle(), size in 1..9usize) {
         let mut moves: Vec<Move> = Vec::new();
@@ -525,10 +942,21 @@ fn new_entry_copies_only_its_own_replay() {
     history.add(LedgerEntry::Start(start("new", "billing")));
     let held = history.clone();
 
-    history.add(LedgerEntry::Outcome(outcome("new", 1, 0, vec![sent("0-9", "0-9", "100-109", 1)])));
-    assert!(std::sync::Arc::ptr_eq(&history.replay("old").unwrap(), &held.replay("old").unwrap()));
+    history.add(LedgerEntry::Outcome(outcome(
+        "new",
+        1,
+        0,
+        vec![sent("0-9", "0-9", "100-109", 1)],
+    )));
+    assert!(std::sync::Arc::ptr_eq(
+        &history.replay("old").unwrap(),
+        &held.replay("old").unwrap()
+    ));
     assert_eq!(
-        (history.replay("new").unwrap().sent(), held.replay("new").unwrap().sent()),
+        (
+            history.replay("new").unwrap().sent(),
+            held.replay("new").unwrap().sent()
+        ),
         (sets(0, "0-9"), PartitionSets::new())
     );
 }
@@ -538,16 +966,28 @@ fn restoring_any_entry_changes_nothing() {
     let replay = |uid: &str, batches: &[&str]| {
         let mut entries = vec![LedgerEntry::Start(start(uid, "billing"))];
         for (batch, range) in (0..).zip(batches) {
-            entries.push(LedgerEntry::Outcome(outcome(uid, batch + 1, batch, vec![sent(range, range, range, 1)])));
+            entries.push(LedgerEntry::Outcome(outcome(
+                uid,
+                batch + 1,
+                batch,
+                vec![sent(range, range, range, 1)],
+            )));
         }
-        entries.push(LedgerEntry::End(End { uid: uid.into(), ..End::default() }));
+        entries.push(LedgerEntry::End(End {
+            uid: uid.into(),
+            ..End::default()
+        }));
         entries
     };
     let entries = [replay("a", &["0-1", "2-3", "4-5"]), replay("b", &["5-6"])].concat();
     let senders = |entries| {
         let history = history(entries);
         let index = ReplayIndex::new(&history, DLQ, "billing", None);
-        Vec::from_iter((0..7).map(|offset| index.of_dead_letter(0, offset).map(|action| action.replay.uid.clone())))
+        Vec::from_iter((0..7).map(|offset| {
+            index
+                .of_dead_letter(0, offset)
+                .map(|action| action.replay.uid.clone())
+        }))
     };
     let expected = senders(entries.clone());
     assert!(expected.iter().all(Option::is_some));
@@ -556,6 +996,10 @@ fn restoring_any_entry_changes_nothing() {
         rewritten.push(restored.clone());
         assert_eq!(senders(rewritten.clone()), expected, "{restored:?}");
         rewritten.remove(index);
-        assert_eq!(senders(rewritten), expected, "after compaction: {restored:?}");
+        assert_eq!(
+            senders(rewritten),
+            expected,
+            "after compaction: {restored:?}"
+        );
     }
 }

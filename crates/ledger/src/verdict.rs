@@ -5,7 +5,8 @@ use redrive_kafka::offset_set::PartitionSets;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It settled in the queue's own group while every failure would have been seen. The time is when that was recorded.
+    /// It settled in the queue's own group while every failure would have been seen. The time is
+    /// when that was recorded.
     Processed {
         at: i64,
     },
@@ -17,7 +18,8 @@ pub enum Verdict {
     Unconfirmed,
     /// It has neither settled nor returned yet.
     Unsettled,
-    /// An older version sent it, it went to another group, or the ledger does not say whether it settled or returned.
+    /// An older version sent it, it went to another group, or the ledger does not say whether it
+    /// settled or returned.
     Unknown,
 }
 
@@ -25,7 +27,10 @@ impl StartedReplay {
     /// Returns the verdict on a dead letter that this replay sent or tried to send.
     pub fn verdict(&self, partition: i32, offset: i64) -> Verdict {
         let has = |dead_letters: &PartitionSets| dead_letters.contains(partition, offset);
-        let checkpoint = self.intent.as_ref().and_then(|intent| intent.settled.as_ref());
+        let checkpoint = self
+            .intent
+            .as_ref()
+            .and_then(|intent| intent.settled.as_ref());
         let late = self.unconfirmed.as_ref();
         if self.end.as_ref().is_some_and(|end| has(&end.returned))
             || checkpoint.is_some_and(|settled| has(&settled.returned))

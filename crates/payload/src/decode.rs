@@ -40,7 +40,8 @@ pub enum Part {
     Value,
 }
 
-/// What the number in a record's prefix means. The bytes don't say, and Apicurio has two ranges of IDs.
+/// What the number in a record's prefix means. The bytes don't say, and Apicurio has two ranges of
+/// IDs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum IdType {
     #[default]
@@ -64,16 +65,30 @@ pub struct Decoder {
 
 impl Decoder {
     pub fn new(settings: Settings, schemas: impl Into<Arc<Schemas>>) -> Self {
-        Self { settings, schemas: schemas.into() }
+        Self {
+            settings,
+            schemas: schemas.into(),
+        }
     }
 
-    /// Returns the registry schema that [`Self::decode`] uses for this payload, whether or not it has been loaded.
-    pub fn needed_schema(&self, topic: &str, part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Option<SchemaId> {
+    /// Returns the registry schema that [`Self::decode`] uses for this payload, whether or not it
+    /// has been loaded.
+    pub fn needed_schema(
+        &self,
+        topic: &str,
+        part: Part,
+        bytes: &[u8],
+        headers: &[Header<'_>],
+    ) -> Option<SchemaId> {
         self.settings.registry?;
         let unpacked = unpack(part, bytes, headers).transpose().ok()?;
         let bytes = unpacked.as_deref().unwrap_or(bytes);
         let frame = self.frame(part, bytes, headers)?;
-        if bytes.len() > MAX_BYTES || self.decode_local(topic, part, bytes, Some(&frame)).is_some() {
+        if bytes.len() > MAX_BYTES
+            || self
+                .decode_local(topic, part, bytes, Some(&frame))
+                .is_some()
+        {
             return None;
         }
         Some(frame.id)
@@ -89,37 +104,56 @@ impl Decoder {
         decoded
     }
 
-    fn decode_unpacked(&self, topic: &str, part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Decoded {
+    fn decode_unpacked(
+        &self,
+        topic: &str,
+        part: Part,
+        bytes: &[u8],
+        headers: &[Header<'_>],
+    ) -> Decoded {
         let frame = self.frame(part, bytes, headers);
         if bytes.len() > MAX_BYTES {
             let schema_id = frame.map(|frame| frame.id);
-            return Decoded { schema_id, ..Decoded::binary(DecodeError::Limit(Limit::Bytes)) };
+            return Decoded {
+                schema_id,
+                ..Decoded::binary(DecodeError::Limit(Limit::Bytes))
+            };
         }
         if let Some(decoded) = self.decode_local(topic, part, bytes, frame.as_ref()) {
             return decoded;
         }
-        let Some(frame) = frame else { return decode_unframed(part, bytes, headers) };
+        let Some(frame) = frame else {
+            return decode_unframed(part, bytes, headers);
+        };
         let decoded = match self.registry_schema(topic, frame.id) {
             Ok(_) if framing::is_avro_json(part, headers) => decode_json(bytes, frame.body_start),
             Ok(schema) => decode_framed(schema, bytes, &frame),
-            Err(error) => decode_json_body(bytes, frame.body_start).unwrap_or_else(|| Decoded::binary(error)),
+            Err(error) => {
+                decode_json_body(bytes, frame.body_start).unwrap_or_else(|| Decoded::binary(error))
+            }
         };
         // A key that is a plain 64-bit integer starts with a zero byte too.
-        let may_be_integer = part == Part::Key && bytes.len() == size_of::<u64>() && frame.body_start > 0;
+        let may_be_integer =
+            part == Part::Key && bytes.len() == size_of::<u64>() && frame.body_start > 0;
         if may_be_integer && !is_exact(&decoded) {
             return Decoded::binary(DecodeError::Binary);
         }
-        Decoded { schema_id: Some(frame.id), ..decoded }
+        Decoded {
+            schema_id: Some(frame.id),
+            ..decoded
+        }
     }
 
     /// Returns the schema of a value that was decoded with one.
     fn value_schema(&self, topic: &str, id: Option<SchemaId>) -> Option<&Schema> {
-        id.and_then(|id| self.registry_schema(topic, id).ok()).or_else(|| self.schemas.local(topic, Part::Value))
+        id.and_then(|id| self.registry_schema(topic, id).ok())
+            .or_else(|| self.schemas.local(topic, Part::Value))
     }
 
     fn frame<'a>(&self, part: Part, bytes: &[u8], headers: &[Header<'a>]) -> Option<Frame<'a>> {
         let id_type = self.settings.registry.unwrap_or_default();
-        framing::from_headers(part, headers, id_type).or_else(|| framing::from_prefix(bytes, id_type))
+        framing::from_headers(part, headers, id_type)
+            .or_else(|| framing::from_prefix(bytes, id_type))
     }
 
     fn registry_schema(&self, topic: &str, id: SchemaId) -> Result<&Schema, DecodeError> {
@@ -132,11 +166,19 @@ impl Decoder {
         }
     }
 
-    /// Decodes with the topic's local schema. Returns `None` if there is none, or if the record names a schema that
-    /// the registry should provide.
-    fn decode_local(&self, topic: &str, part: Part, bytes: &[u8], frame: Option<&Frame<'_>>) -> Option<Decoded> {
+    /// Decodes with the topic's local schema. Returns `None` if there is none, or if the record
+    /// names a schema that the registry should provide.
+    fn decode_local(
+        &self,
+        topic: &str,
+        part: Part,
+        bytes: &[u8],
+        frame: Option<&Frame<'_>>,
+    ) -> Option<Decoded> {
         let schema = self.schemas.local(topic, part)?;
-        let Some(frame) = frame else { return Some(decode_bare_or_json(schema, bytes)) };
+        let Some(frame) = frame else {
+            return Some(decode_bare_or_json(schema, bytes));
+        };
         // Bare Avro can start with a zero byte, so what looks like a prefix may be data.
         if frame.body_start > 0 {
             let bare = decode_bare(schema, bytes, 0);
@@ -148,18 +190,34 @@ impl Decoder {
             return None;
         }
         let decoded = decode_framed(schema, bytes, frame);
-        // The record may have been written with another version of the schema, so a mismatch does not make it malformed.
-        is_exact(&decoded).then_some(Decoded { schema_id: Some(frame.id), ..decoded })
+        // The record may have been written with another version of the schema, so a mismatch does
+        // not make it malformed.
+        is_exact(&decoded).then_some(Decoded {
+            schema_id: Some(frame.id),
+            ..decoded
+        })
     }
 }
 
-fn unpack(part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Option<Result<Vec<u8>, DecodeError>> {
-    if part == Part::Value { content::unpack(bytes, headers) } else { None }
+fn unpack(
+    part: Part,
+    bytes: &[u8],
+    headers: &[Header<'_>],
+) -> Option<Result<Vec<u8>, DecodeError>> {
+    if part == Part::Value {
+        content::unpack(bytes, headers)
+    } else {
+        None
+    }
 }
 
 /// Whether the payload decoded and nothing was left over.
 fn is_exact(decoded: &Decoded) -> bool {
-    decoded.value.is_ok() && !decoded.notes.iter().any(|note| matches!(note, Note::TrailingBytes(_)))
+    decoded.value.is_ok()
+        && !decoded
+            .notes
+            .iter()
+            .any(|note| matches!(note, Note::TrailingBytes(_)))
 }
 
 fn decode_framed(schema: &Schema, bytes: &[u8], frame: &Frame<'_>) -> Decoded {
@@ -174,29 +232,37 @@ fn decode_framed(schema: &Schema, bytes: &[u8], frame: &Frame<'_>) -> Decoded {
 fn decode_bare(schema: &Schema, bytes: &[u8], start: usize) -> Decoded {
     match &schema.0 {
         Compiled::Avro(schema) => avro::decode_bare(schema, bytes, start),
-        Compiled::Protobuf(schema) => protobuf::decode(schema, schema.default_message, bytes, start),
+        Compiled::Protobuf(schema) => {
+            protobuf::decode(schema, schema.default_message, bytes, start)
+        }
         Compiled::Json(_) => decode_json(bytes, start),
     }
 }
 
-/// Falls back to JSON, which is what a misconfigured producer usually writes to a topic that has a schema.
+/// Falls back to JSON, which is what a misconfigured producer usually writes to a topic that has a
+/// schema.
 fn decode_bare_or_json(schema: &Schema, bytes: &[u8]) -> Decoded {
     let decoded = decode_bare(schema, bytes, 0);
     if decoded.value.is_ok() || decoded.format == Format::Json {
         return decoded;
     }
-    if let Some(start) = framing::single_object_body_start(bytes).or_else(|| framing::glue_body_start(bytes))
+    if let Some(start) =
+        framing::single_object_body_start(bytes).or_else(|| framing::glue_body_start(bytes))
         && decoded.format == Format::Avro
     {
         return decode_bare(schema, bytes, start);
     }
-    let Some(mut json) = decode_json_body(bytes, 0) else { return decoded };
+    let Some(mut json) = decode_json_body(bytes, 0) else {
+        return decoded;
+    };
     json.notes.push(Note::JsonInsteadOf(decoded.format));
     json
 }
 
 fn decode_unframed(part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Decoded {
-    if let Some(decoded) = framing::glue_body_start(bytes).and_then(|start| decode_json_body(bytes, start)) {
+    if let Some(decoded) =
+        framing::glue_body_start(bytes).and_then(|start| decode_json_body(bytes, start))
+    {
         return decoded;
     }
     let policy = match part {
@@ -225,8 +291,9 @@ fn decode_json(bytes: &[u8], start: usize) -> Decoded {
     text::decode(&bytes[start..], JsonPolicy::Always).offset_by(start)
 }
 
-/// Decodes the body behind a prefix if it is JSON, which needs no schema. Avro can start with a brace or a bracket by
-/// chance, so a body that does not parse counts as JSON only if it starts with a quoted field name.
+/// Decodes the body behind a prefix if it is JSON, which needs no schema. Avro can start with a
+/// brace or a bracket by chance, so a body that does not parse counts as JSON only if it starts
+/// with a quoted field name.
 fn decode_json_body(bytes: &[u8], start: usize) -> Option<Decoded> {
     let body = &bytes[start..];
     let decoded = text::decode(body, JsonPolicy::IfStructured);
@@ -234,5 +301,8 @@ fn decode_json_body(bytes: &[u8], start: usize) -> Option<Decoded> {
         return Some(decoded.offset_by(start));
     }
     let fields = body.trim_ascii_start().strip_prefix(b"{")?;
-    fields.trim_ascii_start().starts_with(b"\"").then(|| decode_json(bytes, start))
+    fields
+        .trim_ascii_start()
+        .starts_with(b"\"")
+        .then(|| decode_json(bytes, start))
 }

@@ -1,7 +1,8 @@
 //! Edits a record's value, by rules or by replacing it.
 //!
-//! Both ways turn the decoded value into a [`Draft`], which knows which parts are still the original's. The format's
-//! writer copies the bytes of those parts and encodes the rest. The result is then decoded again and compared.
+//! Both ways turn the decoded value into a [`Draft`], which knows which parts are still the
+//! original's. The format's writer copies the bytes of those parts and encodes the rest. The result
+//! is then decoded again and compared.
 
 mod apply;
 mod avro;
@@ -42,7 +43,8 @@ use draft::Draft;
 pub const MAX_RULES: usize = 32;
 /// How much larger than the original the rules may make a value.
 pub const MAX_GROWTH_BYTES: usize = 1 << 20;
-/// Each assigned or deleted path may visit every item of a message, so their number bounds the time.
+/// Each assigned or deleted path may visit every item of a message, so their number bounds the
+/// time.
 const MAX_CHANGES: usize = 100;
 
 /// Rules in a subset of jq, applied in order. It is cheap to clone.
@@ -59,9 +61,13 @@ pub struct EditError {
 }
 
 impl EditError {
-    /// Drops the suggestion, which repeats the rule's literals and so does not belong in a status or an Event.
+    /// Drops the suggestion, which repeats the rule's literals and so does not belong in a status
+    /// or an Event.
     pub fn redacted(self) -> Self {
-        Self { error: self.error.redacted(), ..self }
+        Self {
+            error: self.error.redacted(),
+            ..self
+        }
     }
 }
 
@@ -88,11 +94,19 @@ impl Edit {
     pub fn parse(rules: &[impl AsRef<str>]) -> Result<Self, EditError> {
         let mut operations = Vec::new();
         for (index, text) in rules.iter().enumerate() {
-            let parsed = with_suggestion(text.as_ref(), |text| rule::parse(text, rules.len().min(MAX_RULES)));
+            let parsed = with_suggestion(text.as_ref(), |text| {
+                rule::parse(text, rules.len().min(MAX_RULES))
+            });
             operations.push(parsed.map_err(|error| EditError { rule: index, error })?);
-            if index >= MAX_RULES || operations.iter().map(Expr::change_count).sum::<usize>() > MAX_CHANGES {
-                let cause = format!("an edit has at most {MAX_RULES} rules, with at most {MAX_CHANGES} changes in all");
-                let error = FilterError::new(cause, "use [] for every item, or assign a whole object");
+            if index >= MAX_RULES
+                || operations.iter().map(Expr::change_count).sum::<usize>() > MAX_CHANGES
+            {
+                let cause = format!(
+                    "an edit has at most {MAX_RULES} rules, with at most {MAX_CHANGES} changes in \
+                     all"
+                );
+                let error =
+                    FilterError::new(cause, "use [] for every item, or assign a whole object");
                 return Err(EditError { rule: index, error });
             }
         }
@@ -121,25 +135,44 @@ impl Edit {
         Ok(self.draft(message)?.to_value())
     }
 
-    /// The first masked value that a rule changes, or of which it asks more than whether it is missing, null or of some type.
+    /// The first masked value that a rule changes, or of which it asks more than whether it is
+    /// missing, null or of some type.
     pub fn masked_path(&self, masks: &Masks) -> Option<Path> {
-        let Usage { inspected, written, copied, .. } = Usage::of_rules(&self.0);
-        // Rules that fill a masked field from another one may only move a hidden value, which each message has to show.
+        let Usage {
+            inspected,
+            written,
+            copied,
+            ..
+        } = Usage::of_rules(&self.0);
+        // Rules that fill a masked field from another one may only move a hidden value, which each
+        // message has to show.
         if !copied.is_empty() && written.iter().any(|path| masks.covers(path)) {
             return None;
         }
-        written.into_iter().chain(inspected).find(|path| masks.covers(path))
+        written
+            .into_iter()
+            .chain(inspected)
+            .find(|path| masks.covers(path))
     }
 
     fn draft<'a>(&self, message: &'a DecodedMessage<'_>) -> Result<Draft<'a>, Failure> {
         editable_bytes(message)?;
-        apply::run(&self.0, message.value().value.as_ref().map_err(Clone::clone)?, message)
+        apply::run(
+            &self.0,
+            message.value().value.as_ref().map_err(Clone::clone)?,
+            message,
+        )
     }
 }
 
-/// Returns the rules as one text that does not depend on their spacing, or on how they are split into several.
+/// Returns the rules as one text that does not depend on their spacing, or on how they are split
+/// into several.
 pub fn normalize(rules: &[impl AsRef<str>]) -> String {
-    rules.iter().map(|text| rule::normalize(text.as_ref())).collect::<Vec<_>>().join(" | ")
+    rules
+        .iter()
+        .map(|text| rule::normalize(text.as_ref()))
+        .collect::<Vec<_>>()
+        .join(" | ")
 }
 
 fn max_bytes(message: &DecodedMessage<'_>) -> usize {
@@ -148,13 +181,25 @@ fn max_bytes(message: &DecodedMessage<'_>) -> usize {
 
 fn editable_bytes<'a>(message: &DecodedMessage<'a>) -> Result<&'a [u8], Cause> {
     let bytes = message.raw_value().ok_or(Cause::Tombstone)?;
-    if message.value().notes.contains(&Note::Gzip) { Err(Cause::Compressed) } else { Ok(bytes) }
+    if message.value().notes.contains(&Note::Gzip) {
+        Err(Cause::Compressed)
+    } else {
+        Ok(bytes)
+    }
 }
 
 /// Writes the draft in the message's format, and verifies the result.
-fn encode(message: &DecodedMessage<'_>, draft: &Draft<'_>, max_bytes: usize) -> Result<Outcome, Failure> {
+fn encode(
+    message: &DecodedMessage<'_>,
+    draft: &Draft<'_>,
+    max_bytes: usize,
+) -> Result<Outcome, Failure> {
     let decoded = message.value();
-    if decoded.value.as_ref().is_ok_and(|original| draft.is_identical_to(original)) {
+    if decoded
+        .value
+        .as_ref()
+        .is_ok_and(|original| draft.is_identical_to(original))
+    {
         return Ok(Outcome::Unchanged);
     }
     let payload = editable_bytes(message)?;
@@ -164,10 +209,20 @@ fn encode(message: &DecodedMessage<'_>, draft: &Draft<'_>, max_bytes: usize) -> 
     if matches!(decoded.format, Format::Json | Format::Text) {
         text::write(decoded, body, draft, &mut bytes)?;
     } else {
-        match (message.value_schema().map(|schema| &schema.0), decoded.body.message) {
-            (Some(Compiled::Avro(schema)), _) => avro::write(schema, decoded, body, draft, &mut bytes)?,
+        match (
+            message.value_schema().map(|schema| &schema.0),
+            decoded.body.message,
+        ) {
+            (Some(Compiled::Avro(schema)), _) => {
+                avro::write(schema, decoded, body, draft, &mut bytes)?
+            }
             (Some(Compiled::Protobuf(schema)), Some(id)) => {
-                bytes.extend(protobuf::write(schema, id, decoded.value.is_ok().then_some(body), draft)?);
+                bytes.extend(protobuf::write(
+                    schema,
+                    id,
+                    decoded.value.is_ok().then_some(body),
+                    draft,
+                )?);
             }
             _ => return Err(Failure::undecodable(decoded)),
         }
@@ -176,11 +231,17 @@ fn encode(message: &DecodedMessage<'_>, draft: &Draft<'_>, max_bytes: usize) -> 
         return Err(Cause::TooLarge.into());
     }
     verify::read_back(message, &bytes, draft)?;
-    let erases = decoded.value.as_ref().is_ok_and(|original| draft.erases(original));
+    let erases = decoded
+        .value
+        .as_ref()
+        .is_ok_and(|original| draft.erases(original));
     if bytes == payload {
         return Ok(Outcome::Unchanged);
     }
-    Ok(Outcome::Changed(Edited { erases, ..changes::check(message, draft, bytes)? }))
+    Ok(Outcome::Changed(Edited {
+        erases,
+        ..changes::check(message, draft, bytes)?
+    }))
 }
 
 /// Hides the rules, because their constants can be payload data.

@@ -1,12 +1,15 @@
 //! Finds what failed messages have in common, by comparing them with neighbors that did not fail.
 //!
-//! - `fields` lists the paths of the messages, and `conditions` and `thresholds` propose conditions on each.
-//! - `columns` holds the values that `relations` compares between fields, and `duplicates` between messages.
+//! - `fields` lists the paths of the messages, and `conditions` and `thresholds` propose conditions
+//!   on each.
+//! - `columns` holds the values that `relations` compares between fields, and `duplicates` between
+//!   messages.
 //! - `runs` groups consecutive failures, and recognizes outages.
 //! - `rules` combines conditions, and keeps those that `statistics` shows to be more than chance.
 //! - `coincidences` chooses among conditions that select the same messages.
 //! - `hints` describes failures that are too few for statistics.
-//! - `patterns` runs those searches, and `causes` does so for each error and gives every message one cause.
+//! - `patterns` runs those searches, and `causes` does so for each error and gives every message
+//!   one cause.
 //! - `recovery` judges from later traffic whether a cause is fixed.
 //!
 //! Messages are numbered as `rows`: first the failed ones, then the others.
@@ -59,12 +62,13 @@ pub struct Failed<'a> {
     pub position: Position,
     /// When it was dead-lettered, in milliseconds since the epoch.
     pub time: i64,
-    /// Whether the records around it could be read. If not, it counts toward findings but is no evidence for them,
-    /// because it would be compared with records from another time.
+    /// Whether the records around it could be read. If not, it counts toward findings but is no
+    /// evidence for them, because it would be compared with records from another time.
     pub has_neighbors: bool,
     /// Any number that identifies the application's error, if it reported one.
     pub error: Option<usize>,
-    /// Whether it failed again after a replay. `position` is then that of its first failure, and `time` that of its last.
+    /// Whether it failed again after a replay. `position` is then that of its first failure, and
+    /// `time` that of its last.
     pub has_returned: bool,
 }
 
@@ -77,32 +81,36 @@ pub struct Neighbor<'a> {
 pub struct Sample<'a> {
     pub failed: Vec<Failed<'a>>,
     pub others: Vec<Neighbor<'a>>,
-    /// The nearest offsets on both sides of each failed message that did not fail, whether or not they are in `others`.
-    /// Offsets without a record, such as transaction markers, are left out, because they do not interrupt an outage.
+    /// The nearest offsets on both sides of each failed message that did not fail, whether or not
+    /// they are in `others`. Offsets without a record, such as transaction markers, are left out,
+    /// because they do not interrupt an outage.
     pub passed: BTreeSet<Position>,
     /// Counts all failures in a range of a partition, including those outside the sample.
     pub count_failures: &'a dyn Fn(usize, Range<i64>) -> u64,
-    /// The number of further partitions in which the group processed records at the time of the failures, and none
-    /// failed. Zero if that is unknown.
+    /// The number of further partitions in which the group processed records at the time of the
+    /// failures, and none failed. Zero if that is unknown.
     pub healthy_partitions: usize,
 }
 
 /// It has no `Debug`, because expressions contain payload data.
 pub struct Explanation {
-    /// Largest first. A failed message has at most one. The other fields disregard the application's errors.
+    /// Largest first. A failed message has at most one. The other fields disregard the
+    /// application's errors.
     pub causes: Vec<Cause>,
     /// Largest first.
     pub findings: Vec<Finding>,
     /// Largest first.
     pub outages: Vec<Outage>,
-    /// Set if all failures that findings and duplicates leave are in a few partitions, while others succeed. The keys of
-    /// its `last_offsets` are those partitions. `outages` and `unexplained` are then empty.
+    /// Set if all failures that findings and duplicates leave are in a few partitions, while others
+    /// succeed. The keys of its `last_offsets` are those partitions. `outages` and `unexplained`
+    /// are then empty.
     pub failing_partitions: Option<Outage>,
     pub duplicates: Option<Duplicates>,
-    /// What is unusual about the failed messages, if there are fewer than [`MIN_SUPPORT`]. No other message matches a
-    /// hint, but that may be chance, so the messages stay unexplained.
+    /// What is unusual about the failed messages, if there are fewer than [`MIN_SUPPORT`]. No other
+    /// message matches a hint, but that may be chance, so the messages stay unexplained.
     pub hints: Vec<Finding>,
-    /// The indexes of the failed messages that no finding, outage, failing partition or duplicate accounts for.
+    /// The indexes of the failed messages that no finding, outage, failing partition or duplicate
+    /// accounts for.
     pub unexplained: Vec<usize>,
     /// Why most of the unexplained values, or of those in outages, cannot be decoded.
     pub undecodable: Option<String>,
@@ -118,7 +126,8 @@ pub struct Finding {
     pub note: Option<String>,
 }
 
-/// Failed messages that repeat the ID of an earlier success. A filter sees one message at a time, so none selects them.
+/// Failed messages that repeat the ID of an earlier success. A filter sees one message at a time,
+/// so none selects them.
 #[derive(Clone)]
 pub struct Duplicates {
     /// The field that is otherwise unique, as a jq path.
@@ -138,8 +147,8 @@ pub struct Outage {
     pub hints: Vec<Finding>,
 }
 
-/// How many neighbors to take before and after each run of consecutive failures. The fewer runs there are, the more
-/// neighbors it takes to show that something is unusual.
+/// How many neighbors to take before and after each run of consecutive failures. The fewer runs
+/// there are, the more neighbors it takes to show that something is unusual.
 pub fn neighbors_per_side(runs: usize) -> usize {
     250usize.div_ceil(runs.max(1)).min(50)
 }
@@ -147,11 +156,23 @@ pub fn neighbors_per_side(runs: usize) -> usize {
 /// The result depends only on the sample.
 pub fn explain(sample: &Sample<'_>) -> Explanation {
     let failed = sample.failed.iter().map(|failed| &failed.message);
-    let messages: Vec<_> = failed.chain(sample.others.iter().map(|other| &other.message)).collect();
-    let table = Table { failed: Rows::new(messages.len(), 0..sample.failed.len()), messages };
+    let messages: Vec<_> = failed
+        .chain(sample.others.iter().map(|other| &other.message))
+        .collect();
+    let table = Table {
+        failed: Rows::new(messages.len(), 0..sample.failed.len()),
+        messages,
+    };
     let runs = Runs::new(sample);
     let conditions = Conditions::new(&table);
-    let search = PatternSearch { sample, table: &table, rules: RuleSearch { conditions: &conditions, runs: &runs } };
+    let search = PatternSearch {
+        sample,
+        table: &table,
+        rules: RuleSearch {
+            conditions: &conditions,
+            runs: &runs,
+        },
+    };
     let patterns = search.run(&table.failed);
 
     let mut hints = Vec::new();
@@ -165,7 +186,11 @@ pub fn explain(sample: &Sample<'_>) -> Explanation {
     let mut outages = Vec::from_iter(patterns.outages.into_iter().map(|(outage, _)| outage));
     Explanation {
         causes,
-        findings: patterns.findings.into_iter().map(|(finding, _)| finding).collect(),
+        findings: patterns
+            .findings
+            .into_iter()
+            .map(|(finding, _)| finding)
+            .collect(),
         failing_partitions: outages.pop_if(|_| patterns.is_confined),
         outages,
         duplicates: patterns.duplicates,
@@ -183,7 +208,10 @@ struct Table<'a> {
 
 impl Table<'_> {
     fn select(&self, is_selected: impl Fn(usize) -> bool) -> Rows {
-        Rows::new(self.messages.len(), (0..self.messages.len()).filter(|row| is_selected(*row)))
+        Rows::new(
+            self.messages.len(),
+            (0..self.messages.len()).filter(|row| is_selected(*row)),
+        )
     }
 
     fn others(&self) -> Rows {
@@ -192,7 +220,11 @@ impl Table<'_> {
 
     /// The fewest failed messages that a condition must hold for. One is enough for a hint.
     fn min_support(&self) -> usize {
-        if self.failed.count() < MIN_SUPPORT { 1 } else { MIN_SUPPORT }
+        if self.failed.count() < MIN_SUPPORT {
+            1
+        } else {
+            MIN_SUPPORT
+        }
     }
 
     fn evaluate_all(&self, conditions: Vec<Condition>) -> Vec<Finding> {
@@ -202,17 +234,27 @@ impl Table<'_> {
             .collect()
     }
 
-    /// Counts with the real filter, so that the counts are those that the user gets. Returns `None` if the expression
-    /// exceeds a filter's limits.
+    /// Counts with the real filter, so that the counts are those that the user gets. Returns `None`
+    /// if the expression exceeds a filter's limits.
     fn evaluate(&self, expression: String, note: Option<String>) -> Option<(Finding, Rows)> {
         let filter = Filter::parse(&expression).ok()?;
         let rows = self.select(|row| filter.matches(self.messages[row]));
         let failed = rows.count_in(&self.failed);
-        Some((Finding { expression, failed, others: rows.count() - failed, note }, rows))
+        Some((
+            Finding {
+                expression,
+                failed,
+                others: rows.count() - failed,
+                note,
+            },
+            rows,
+        ))
     }
 
     fn errors(&self, rows: &Rows) -> Vec<&DecodeError> {
-        rows.iter().filter_map(|row| self.messages[row].value().value.as_ref().err()).collect()
+        rows.iter()
+            .filter_map(|row| self.messages[row].value().value.as_ref().err())
+            .collect()
     }
 }
 

@@ -1,4 +1,5 @@
-//! Filters, columns and the expressions in rules: a subset of jq that runs in bounded time and memory.
+//! Filters, columns and the expressions in rules: a subset of jq that runs in bounded time and
+//! memory.
 
 mod arithmetic;
 pub(crate) mod budget;
@@ -96,9 +97,14 @@ impl Filter {
         &self.0.usage.read
     }
 
-    /// The first masked value of which the filter asks more than whether it is missing, null or of some type.
+    /// The first masked value of which the filter asks more than whether it is missing, null or of
+    /// some type.
     pub fn masked_path(&self, masks: &Masks) -> Option<&Path> {
-        self.0.usage.inspected.iter().find(|path| masks.covers(path))
+        self.0
+            .usage
+            .inspected
+            .iter()
+            .find(|path| masks.covers(path))
     }
 
     pub fn reads(&self) -> Reads {
@@ -130,13 +136,25 @@ impl Program {
         let usage = Usage::of_filter(&expr);
         if usage.read.is_empty() {
             let remedy = "start with a field, as in .total.currency";
-            return Err(FilterError::new("the expression reads nothing of the message", remedy));
+            return Err(FilterError::new(
+                "the expression reads nothing of the message",
+                remedy,
+            ));
         }
-        Ok(Self { text: text.trim().to_owned(), expr, usage })
+        Ok(Self {
+            text: text.trim().to_owned(),
+            expr,
+            usage,
+        })
     }
 
     fn reads(&self) -> Reads {
-        let reads_any = |roots: &[Root]| self.usage.read.iter().any(|path| roots.contains(&path.root));
+        let reads_any = |roots: &[Root]| {
+            self.usage
+                .read
+                .iter()
+                .any(|path| roots.contains(&path.root))
+        };
         Reads {
             key: reads_any(&[Root::Key]),
             value: reads_any(&[Root::Value, Root::SchemaId, Root::Malformed]),
@@ -148,12 +166,20 @@ impl Program {
 /// Hides the text, except in this crate's tests, because its constants can be payload data.
 impl fmt::Debug for Program {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(if cfg!(test) { &self.text } else { "<expression>" })
+        formatter.write_str(if cfg!(test) {
+            &self.text
+        } else {
+            "<expression>"
+        })
     }
 }
 
-/// Parses the text. If that fails, and correcting its mistakes one by one leads to a valid expression, the error suggests it.
-pub(crate) fn with_suggestion<T>(text: &str, parse: impl Fn(&str) -> Result<T, FilterError>) -> Result<T, FilterError> {
+/// Parses the text. If that fails, and correcting its mistakes one by one leads to a valid
+/// expression, the error suggests it.
+pub(crate) fn with_suggestion<T>(
+    text: &str,
+    parse: impl Fn(&str) -> Result<T, FilterError>,
+) -> Result<T, FilterError> {
     parse(text).map_err(|mut error| {
         let mut corrected = text.to_owned();
         let mut next_fix = error.fix.take();

@@ -1,8 +1,10 @@
-//! Decodes, filters, compares and edits message payloads. Everything here is pure: the operator fetches records and schemas.
+//! Decodes, filters, compares and edits message payloads. Everything here is pure: the operator
+//! fetches records and schemas.
 //!
-//! A [`Decoder`] turns a record's bytes into a [`DecodedMessage`]. Its key and value are each a JSON-like [`Value`], whether they
-//! were JSON, Avro or Protobuf. A [`Filter`] or a [`Search`] selects messages, [`explain`] finds what sets the failed ones apart,
-//! and [`edit`] changes a value and encodes it in its original format. [`Masks`] decide what all of those may see.
+//! A [`Decoder`] turns a record's bytes into a [`DecodedMessage`]. Its key and value are each a
+//! JSON-like [`Value`], whether they were JSON, Avro or Protobuf. A [`Filter`] or a [`Search`]
+//! selects messages, [`explain`] finds what sets the failed ones apart, and [`edit`] changes a
+//! value and encodes it in its original format. [`Masks`] decide what all of those may see.
 //!
 //! ```
 //! # use redrive_payload::{Decoder, Filter, FilterError, Outcome};
@@ -22,8 +24,8 @@ mod search;
 mod value;
 
 pub use decode::{
-    DecodeError, Decoded, DecodedMessage, Decoder, Defect, Encoding, Format, Header, IdType, Limit, MAX_BYTES,
-    MAX_DEPTH, MAX_ITEMS, MAX_TEXT_BYTES, Note, Part, Settings, to_hex,
+    DecodeError, Decoded, DecodedMessage, Decoder, Defect, Encoding, Format, Header, IdType, Limit,
+    MAX_BYTES, MAX_DEPTH, MAX_ITEMS, MAX_TEXT_BYTES, Note, Part, Settings, to_hex,
 };
 pub use filter::{Column, EvalError, Filter, FilterError, Outcome, Reads};
 pub use mask::{HIDDEN, Mask, MaskedRecord, Masks, Pattern};

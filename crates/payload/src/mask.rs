@@ -1,8 +1,9 @@
 //! Hides the parts of a message that a queue's masks name.
 //!
-//! [`Masks::apply`] builds a [`MaskedRecord`], which holds nothing of what is hidden, not even its length. Filters, searches and
-//! rules read that record in place of the real one, so none of them can reveal more than it shows. To them a
-//! [`Hidden`] value is unknown, so whatever they do conclude is also true of the real record.
+//! [`Masks::apply`] builds a [`MaskedRecord`], which holds nothing of what is hidden, not even its
+//! length. Filters, searches and rules read that record in place of the real one, so none of them
+//! can reveal more than it shows. To them a [`Hidden`] value is unknown, so whatever they do
+//! conclude is also true of the real record.
 //!
 //! ```
 //! # use redrive_payload::{DecodedMessage, Mask, Masks};
@@ -58,17 +59,27 @@ pub struct Masks {
 }
 
 impl Mask {
-    /// Returns `None` unless the path is one such as `.items[].pan`, `$key` or `$headers["x-token"]`.
+    /// Returns `None` unless the path is one such as `.items[].pan`, `$key` or
+    /// `$headers["x-token"]`.
     pub fn path(path: &str, keep_last: usize) -> Option<Self> {
-        Some(Self { target: Target::Path(parse::path(path)?), keep_last })
+        Some(Self {
+            target: Target::Path(parse::path(path)?),
+            keep_last,
+        })
     }
 
     pub fn field(name: &str, keep_last: usize) -> Self {
-        Self { target: Target::Field(name.to_lowercase()), keep_last }
+        Self {
+            target: Target::Field(name.to_lowercase()),
+            keep_last,
+        }
     }
 
     pub fn pattern(pattern: Pattern, keep_last: usize) -> Self {
-        Self { target: Target::Pattern(pattern), keep_last }
+        Self {
+            target: Target::Pattern(pattern),
+            keep_last,
+        }
     }
 
     fn is_pattern(&self) -> bool {
@@ -77,42 +88,69 @@ impl Mask {
 
     fn covers(&self, path: &Path) -> bool {
         let names = |path: &Path| {
-            let names = path.steps.iter().map(|step| if let Step::Field(name) = step { Some(name) } else { None });
+            let names = path.steps.iter().map(|step| {
+                if let Step::Field(name) = step {
+                    Some(name)
+                } else {
+                    None
+                }
+            });
             Vec::from_iter(names.map(|name| name.map(|name| name.to_lowercase())))
         };
         match &self.target {
             Target::Field(name) => names(path).iter().flatten().any(|other| other == name),
-            Target::Path(masked) if masked.root == path.root => is_below(&names(path), &names(masked)),
+            Target::Path(masked) if masked.root == path.root => {
+                is_below(&names(path), &names(masked))
+            }
             Target::Path(_) | Target::Pattern(_) => false,
         }
     }
 }
 
-/// `None` stands for an item. A mask needs no `[]` to reach into an array, and its `[]` also stands for any name.
+/// `None` stands for an item. A mask needs no `[]` to reach into an array, and its `[]` also stands
+/// for any name.
 fn is_below(path: &[Option<String>], mask: &[Option<String>]) -> bool {
     match (path, mask) {
         (_, []) => true,
         ([], _) => false,
         ([None, rest @ ..], [Some(_), ..]) => is_below(rest, mask),
-        ([step, rest @ ..], [wanted, later @ ..]) => (wanted.is_none() || step == wanted) && is_below(rest, later),
+        ([step, rest @ ..], [wanted, later @ ..]) => {
+            (wanted.is_none() || step == wanted) && is_below(rest, later)
+        }
     }
 }
 
 impl Masks {
     pub fn new(masks: Vec<Mask>) -> Self {
-        Self { list: masks.into(), placeholder: Placeholder::Asterisks }
+        Self {
+            list: masks.into(),
+            placeholder: Placeholder::Asterisks,
+        }
     }
 
     /// Returns masks whose placeholders no search can find. Their records are not fit for display.
     pub fn for_matching(&self) -> Self {
-        Self { list: self.list.clone(), placeholder: Placeholder::Gap }
+        Self {
+            list: self.list.clone(),
+            placeholder: Placeholder::Gap,
+        }
     }
 
     /// Hides the value, the key and every header.
     pub fn all() -> Self {
-        let mask = |path| Mask { target: Target::Path(path), keep_last: 0 };
-        let headers = Path { root: Root::Headers, steps: vec![Step::Each] };
-        Self::new(vec![mask(Root::Value.into()), mask(Root::Key.into()), mask(headers)])
+        let mask = |path| Mask {
+            target: Target::Path(path),
+            keep_last: 0,
+        };
+        let headers = Path {
+            root: Root::Headers,
+            steps: vec![Step::Each],
+        };
+        Self::new(vec![
+            mask(Root::Value.into()),
+            mask(Root::Key.into()),
+            mask(headers),
+        ])
     }
 
     pub fn is_empty(&self) -> bool {
@@ -126,11 +164,17 @@ impl Masks {
 
     /// Whether the mask that has found a value would also find it at this path.
     pub(crate) fn would_hide(&self, hidden: &Hidden, path: &Path) -> bool {
-        hidden.mask().map(|index| &self.list[index]).is_some_and(|mask| mask.is_pattern() || mask.covers(path))
+        hidden
+            .mask()
+            .map(|index| &self.list[index])
+            .is_some_and(|mask| mask.is_pattern() || mask.covers(path))
     }
 
     pub fn covers_header(&self, name: &str) -> bool {
-        self.covers(&Path { root: Root::Headers, steps: vec![Step::Field(name.into())] })
+        self.covers(&Path {
+            root: Root::Headers,
+            steps: vec![Step::Field(name.into())],
+        })
     }
 
     /// Returns `None` if there are no masks. Otherwise it decodes the whole message.
@@ -139,7 +183,11 @@ impl Masks {
     }
 
     /// Calls `read` with what a user may see of the message.
-    pub fn read<T>(&self, message: &DecodedMessage<'_>, read: impl FnOnce(&DecodedMessage<'_>) -> T) -> T {
+    pub fn read<T>(
+        &self,
+        message: &DecodedMessage<'_>,
+        read: impl FnOnce(&DecodedMessage<'_>) -> T,
+    ) -> T {
         match self.apply(message) {
             Some(masked) => read(&masked.message()),
             None => read(message),

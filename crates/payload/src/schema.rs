@@ -23,7 +23,8 @@ const MAX_SCHEMA_BYTES: usize = 4 << 20;
 const MAX_SCHEMA_FILES: usize = 500;
 const MAX_ERROR_CHARS: usize = 300;
 
-/// How a record names its schema. Each variant is a separate range of IDs with its own registry endpoint.
+/// How a record names its schema. Each variant is a separate range of IDs with its own registry
+/// endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum SchemaId {
     /// Confluent's `/schemas/ids/{id}`.
@@ -69,7 +70,11 @@ impl SchemaKind {
     pub fn detect(text: &str) -> Self {
         let Ok(json) = avro::parse_json(text) else {
             let is_broken_json = text.trim_start().starts_with(['{', '[', '"']);
-            return if is_broken_json { Self::Avro } else { Self::Protobuf };
+            return if is_broken_json {
+                Self::Avro
+            } else {
+                Self::Protobuf
+            };
         };
         let has = |keyword| json.get(keyword).is_some();
         let is_avro = match (&json, json.get("type").and_then(Value::as_str)) {
@@ -78,7 +83,8 @@ impl SchemaKind {
             (_, None | Some("object" | "integer" | "number")) => false,
             // Both languages have arrays, but only Avro names the item type with a string.
             (_, Some("array")) => {
-                json.get("items").and_then(Value::as_str).is_some() || AvroSchema::compile(text, &[]).is_ok()
+                json.get("items").and_then(Value::as_str).is_some()
+                    || AvroSchema::compile(text, &[]).is_ok()
             }
             _ => true,
         };
@@ -95,7 +101,8 @@ pub struct SchemaFile {
     pub text: String,
 }
 
-/// Why a schema cannot be used. The message is one short line, and may name types and files of the schema.
+/// Why a schema cannot be used. The message is one short line, and may name types and files of the
+/// schema.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct SchemaError(String);
@@ -103,7 +110,13 @@ pub struct SchemaError(String);
 impl SchemaError {
     pub fn new(reason: impl fmt::Display) -> Self {
         let reason = reason.to_string();
-        Self(reason.chars().map(|c| if c.is_control() { ' ' } else { c }).take(MAX_ERROR_CHARS).collect())
+        Self(
+            reason
+                .chars()
+                .map(|c| if c.is_control() { ' ' } else { c })
+                .take(MAX_ERROR_CHARS)
+                .collect(),
+        )
     }
 }
 
@@ -120,33 +133,51 @@ pub(crate) enum Compiled {
 }
 
 impl Schema {
-    /// Compiles a registry's schema or an `.avsc` file. `references` holds all that it refers to, directly or not, in
-    /// any order.
-    pub fn compile(kind: SchemaKind, text: &str, references: &[SchemaFile]) -> Result<Self, SchemaError> {
+    /// Compiles a registry's schema or an `.avsc` file. `references` holds all that it refers to,
+    /// directly or not, in any order.
+    pub fn compile(
+        kind: SchemaKind,
+        text: &str,
+        references: &[SchemaFile],
+    ) -> Result<Self, SchemaError> {
         check_size(text.len(), references)?;
         match kind {
             SchemaKind::Avro => AvroSchema::compile(text, references).map(Self::avro),
             SchemaKind::Protobuf => ProtobufSchema::compile(text, references).map(Self::protobuf),
-            SchemaKind::Json => {
-                Ok(Self(Compiled::Json(JsonSchema::new(text, references).into()), EncryptedFields::None))
-            }
+            SchemaKind::Json => Ok(Self(
+                Compiled::Json(JsonSchema::new(text, references).into()),
+                EncryptedFields::None,
+            )),
         }
     }
 
-    /// Compiles `.proto` files. `message_type` may be left out if they define only one top-level message.
-    pub fn from_proto_files(files: &[SchemaFile], message_type: Option<&str>) -> Result<Self, SchemaError> {
+    /// Compiles `.proto` files. `message_type` may be left out if they define only one top-level
+    /// message.
+    pub fn from_proto_files(
+        files: &[SchemaFile],
+        message_type: Option<&str>,
+    ) -> Result<Self, SchemaError> {
         check_size(0, files)?;
         ProtobufSchema::from_files(files, message_type).map(Self::protobuf)
     }
 
-    /// Loads a binary `FileDescriptorSet`, as written by `protoc --descriptor_set_out` or `buf build`.
-    pub fn from_descriptor_set(bytes: &[u8], message_type: Option<&str>) -> Result<Self, SchemaError> {
+    /// Loads a binary `FileDescriptorSet`, as written by `protoc --descriptor_set_out` or
+    /// `buf build`.
+    pub fn from_descriptor_set(
+        bytes: &[u8],
+        message_type: Option<&str>,
+    ) -> Result<Self, SchemaError> {
         check_size(bytes.len(), &[])?;
         ProtobufSchema::from_descriptor_set(bytes, message_type).map(Self::protobuf)
     }
 
-    /// Keeps edits away from the fields that the registry's rules encrypt. `texts` holds the schema and its references.
-    pub fn with_encryption<'a>(self, encryption: &Encryption, texts: impl Iterator<Item = &'a str>) -> Self {
+    /// Keeps edits away from the fields that the registry's rules encrypt. `texts` holds the schema
+    /// and its references.
+    pub fn with_encryption<'a>(
+        self,
+        encryption: &Encryption,
+        texts: impl Iterator<Item = &'a str>,
+    ) -> Self {
         Self(self.0, encryption.fields(texts))
     }
 
@@ -169,14 +200,19 @@ impl Schema {
 
 fn check_size(bytes: usize, files: &[SchemaFile]) -> Result<(), SchemaError> {
     if bytes + files.iter().map(|file| file.text.len()).sum::<usize>() > MAX_SCHEMA_BYTES {
-        return Err(SchemaError::new(format!("the schema is larger than {} MiB", MAX_SCHEMA_BYTES >> 20)));
+        return Err(SchemaError::new(format!(
+            "the schema is larger than {} MiB",
+            MAX_SCHEMA_BYTES >> 20
+        )));
     }
     check_file_count(files.len())
 }
 
 fn check_file_count(count: usize) -> Result<(), SchemaError> {
     if count > MAX_SCHEMA_FILES {
-        return Err(SchemaError::new(format!("the schema has more than {MAX_SCHEMA_FILES} files")));
+        return Err(SchemaError::new(format!(
+            "the schema has more than {MAX_SCHEMA_FILES} files"
+        )));
     }
     Ok(())
 }
@@ -186,7 +222,8 @@ fn check_file_count(count: usize) -> Result<(), SchemaError> {
 pub struct Schemas {
     /// `None` means that the registry does not have the ID.
     by_id: HashMap<SchemaId, Option<Result<Schema, SchemaError>>>,
-    /// These take precedence. In a Confluent registry, one ID can mean another schema for each topic.
+    /// These take precedence. In a Confluent registry, one ID can mean another schema for each
+    /// topic.
     by_topic: HashMap<String, Schemas>,
     local: HashMap<String, [Option<Schema>; 2]>,
 }
@@ -207,8 +244,15 @@ impl Schemas {
         self.by_topic.entry(topic.into()).or_default()
     }
 
-    pub(crate) fn registered(&self, topic: &str, id: SchemaId) -> Option<&Option<Result<Schema, SchemaError>>> {
-        self.by_topic.get(topic).and_then(|own| own.by_id.get(&id)).or_else(|| self.by_id.get(&id))
+    pub(crate) fn registered(
+        &self,
+        topic: &str,
+        id: SchemaId,
+    ) -> Option<&Option<Result<Schema, SchemaError>>> {
+        self.by_topic
+            .get(topic)
+            .and_then(|own| own.by_id.get(&id))
+            .or_else(|| self.by_id.get(&id))
     }
 
     /// Sets the schema for a topic's keys or values that don't name one.

@@ -39,11 +39,13 @@ pub struct Search {
     raw: Option<RawSearch>,
     /// The bytes that the text stands for, if it is hex.
     bytes: Option<Vec<u8>>,
-    /// Whether the text is an ID or a word that the raw search finds in any verbatim value that displays it.
+    /// Whether the text is an ID or a word that the raw search finds in any verbatim value that
+    /// displays it.
     is_word: bool,
 }
 
-/// A match and its surroundings. `…` marks a cut, and a match outside the value starts with `key: ` or the header's name.
+/// A match and its surroundings. `…` marks a cut, and a match outside the value starts with `key: `
+/// or the header's name.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Excerpt {
     pub before: String,
@@ -61,10 +63,18 @@ impl Search {
             return Err(SearchError::TooLong);
         }
         // A list ends a cut value with an ellipsis, which is easily copied along.
-        let uncut = Some(text.trim_matches('…')).filter(|uncut| !uncut.is_empty()).unwrap_or(text);
-        let displayed = RegexBuilder::new(&pattern(uncut)).case_insensitive(true).build();
-        let raw = (length <= MAX_RAW_CHARS).then(|| RawSearch::new(text)).transpose();
-        let is_word = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte));
+        let uncut = Some(text.trim_matches('…'))
+            .filter(|uncut| !uncut.is_empty())
+            .unwrap_or(text);
+        let displayed = RegexBuilder::new(&pattern(uncut))
+            .case_insensitive(true)
+            .build();
+        let raw = (length <= MAX_RAW_CHARS)
+            .then(|| RawSearch::new(text))
+            .transpose();
+        let is_word = text
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte));
         Ok(Self {
             is_word: is_word && length <= MAX_RAW_CHARS,
             displayed: displayed.map_err(|_| SearchError::TooLong)?,
@@ -84,9 +94,11 @@ impl Search {
         self.find_displayed(message).is_some()
     }
 
-    /// Returns an empty match at the start of the value if the text occurs only in an encoded form, such as base64.
+    /// Returns an empty match at the start of the value if the text occurs only in an encoded form,
+    /// such as base64.
     pub fn find(&self, message: &DecodedMessage<'_>) -> Option<Excerpt> {
-        let start_of_value = || Excerpt::new("", &display(message.value(), message.raw_value()), 0..0);
+        let start_of_value =
+            || Excerpt::new("", &display(message.value(), message.raw_value()), 0..0);
         let in_value = self.find_in_part("", message.value(), message.raw_value());
         let found = in_value.into_iter().chain(self.find_outside_value(message));
         let best = found.min_by_key(|excerpt| self.find_whole(&excerpt.to_string()).is_none());
@@ -96,24 +108,36 @@ impl Search {
     fn is_in_raw_bytes(&self, message: &DecodedMessage<'_>) -> bool {
         let Some(raw) = &self.raw else { return false };
         let headers = producer_headers(message).map(|(_, value)| value);
-        [message.raw_value(), message.raw_key()].into_iter().chain(headers).flatten().any(|bytes| raw.is_match(bytes))
+        [message.raw_value(), message.raw_key()]
+            .into_iter()
+            .chain(headers)
+            .flatten()
+            .any(|bytes| raw.is_match(bytes))
     }
 
     fn find_displayed(&self, message: &DecodedMessage<'_>) -> Option<Excerpt> {
-        self.find_in_part("", message.value(), message.raw_value()).or_else(|| self.find_outside_value(message))
+        self.find_in_part("", message.value(), message.raw_value())
+            .or_else(|| self.find_outside_value(message))
     }
 
     fn find_outside_value(&self, message: &DecodedMessage<'_>) -> Option<Excerpt> {
         self.find_in_part("key: ", message.key(), message.raw_key())
-            .or_else(|| producer_headers(message).find_map(|(name, value)| self.find_in_header(name, value)))
+            .or_else(|| {
+                producer_headers(message).find_map(|(name, value)| self.find_in_header(name, value))
+            })
     }
 
-    fn find_in_part(&self, label: &str, decoded: &Decoded, bytes: Option<&[u8]>) -> Option<Excerpt> {
+    fn find_in_part(
+        &self,
+        label: &str,
+        decoded: &Decoded,
+        bytes: Option<&[u8]>,
+    ) -> Option<Excerpt> {
         let bytes = bytes?;
         let in_text = match &decoded.value {
-            Ok(Value::String(text)) => {
-                self.find_in_text(label, text).or_else(|| self.find_in_text(label, &visible(text)))
-            }
+            Ok(Value::String(text)) => self
+                .find_in_text(label, text)
+                .or_else(|| self.find_in_text(label, &visible(text))),
             _ => self.find_in_text(label, &display(decoded, Some(bytes))),
         };
         in_text.or_else(|| self.find_hex(label, bytes))
@@ -126,29 +150,47 @@ impl Search {
         let text = String::from_utf8_lossy(value);
         let in_line = |separator: &str| {
             let line = format!("{name}{separator}{text}");
-            // The separator alone is no match, or a search for a space or `=` would select every message with a header.
-            let is_in_data =
-                |found: &regex::Match<'_>| found.start() < name.len() || found.end() > name.len() + separator.len();
-            self.displayed.find_iter(&line).find(is_in_data).map(|found| Excerpt::new("", &line, found.range()))
+            // The separator alone is no match, or a search for a space or `=` would select every
+            // message with a header.
+            let is_in_data = |found: &regex::Match<'_>| {
+                found.start() < name.len() || found.end() > name.len() + separator.len()
+            };
+            self.displayed
+                .find_iter(&line)
+                .find(is_in_data)
+                .map(|found| Excerpt::new("", &line, found.range()))
         };
-        [": ", "=", " "].into_iter().find_map(in_line).or_else(|| self.find_hex(&format!("{name}: "), value))
+        [": ", "=", " "]
+            .into_iter()
+            .find_map(in_line)
+            .or_else(|| self.find_hex(&format!("{name}: "), value))
     }
 
     fn find_in_text(&self, label: &str, text: &str) -> Option<Excerpt> {
         let first = self.displayed.find(text)?.range();
-        Some(Excerpt::new(label, text, self.find_whole(text).unwrap_or(first)))
+        Some(Excerpt::new(
+            label,
+            text,
+            self.find_whole(text).unwrap_or(first),
+        ))
     }
 
     /// Returns the first match that is not part of a longer word or number.
     pub fn find_whole(&self, text: &str) -> Option<Range<usize>> {
         let mut matches = self.displayed.find_iter(text).map(|found| found.range());
-        matches.find(|found| !continues(text[..found.start].chars().rev()) && !continues(text[found.end..].chars()))
+        matches.find(|found| {
+            !continues(text[..found.start].chars().rev()) && !continues(text[found.end..].chars())
+        })
     }
 
     fn find_hex(&self, label: &str, bytes: &[u8]) -> Option<Excerpt> {
         let wanted = self.bytes.as_ref().filter(|_| !is_printable(bytes))?;
         let start = "0x".len() + 2 * memchr::memmem::find(bytes, wanted)?;
-        Some(Excerpt::new(label, &to_hex(bytes), start..start + 2 * wanted.len()))
+        Some(Excerpt::new(
+            label,
+            &to_hex(bytes),
+            start..start + 2 * wanted.len(),
+        ))
     }
 }
 
@@ -162,7 +204,11 @@ impl fmt::Debug for Search {
 impl Excerpt {
     fn new(label: &str, text: &str, found: Range<usize>) -> Self {
         let before = &text[..found.start];
-        let start = before.char_indices().rev().nth(CHARS_BEFORE - 1).map_or(0, |(index, _)| index);
+        let start = before
+            .char_indices()
+            .rev()
+            .nth(CHARS_BEFORE - 1)
+            .map_or(0, |(index, _)| index);
         let matched = first_chars(&text[found.clone()], MAX_MATCHED_CHARS);
         let rest = &text[found.start + matched.len()..];
         let after = first_chars(rest, CHARS_AFTER);
@@ -184,24 +230,31 @@ impl fmt::Display for Excerpt {
 /// Whether these characters, which lead away from a match, belong to its word or number.
 fn continues(mut characters: impl Iterator<Item = char>) -> bool {
     match characters.next() {
-        Some('.') => characters.next().is_some_and(|character| character.is_ascii_digit()),
+        Some('.') => characters
+            .next()
+            .is_some_and(|character| character.is_ascii_digit()),
         next => next.is_some_and(char::is_alphanumeric),
     }
 }
 
 /// Whether the bytes are plain UTF-8 text, which is never displayed as hex.
 fn is_printable(bytes: &[u8]) -> bool {
-    str::from_utf8(bytes).is_ok_and(|text| !text.contains(|c: char| c.is_control() && !c.is_ascii_whitespace()))
+    str::from_utf8(bytes)
+        .is_ok_and(|text| !text.contains(|c: char| c.is_control() && !c.is_ascii_whitespace()))
 }
 
 fn first_chars(text: &str, count: usize) -> &str {
-    text.char_indices().nth(count).map_or(text, |(index, _)| &text[..index])
+    text.char_indices()
+        .nth(count)
+        .map_or(text, |(index, _)| &text[..index])
 }
 
 fn display(decoded: &Decoded, bytes: Option<&[u8]>) -> String {
     match &decoded.value {
         Ok(Value::String(text)) => text.to_string(),
-        Ok(Value::Hidden(_)) | Err(_) => String::from_utf8_lossy(bytes.unwrap_or_default()).into_owned(),
+        Ok(Value::Hidden(_)) | Err(_) => {
+            String::from_utf8_lossy(bytes.unwrap_or_default()).into_owned()
+        }
         Ok(value) => value.to_json(),
     }
 }
@@ -211,8 +264,8 @@ fn producer_headers<'a>(message: &DecodedMessage<'a>) -> impl Iterator<Item = cr
     headers.filter(|(name, _)| !ADDED_HEADERS.iter().any(|prefix| name.starts_with(prefix)))
 }
 
-/// Whitespace between two words must be there, so that `no table` does not find `notable`. Next to JSON's punctuation it is
-/// optional, which makes compact and indented JSON equal.
+/// Whitespace between two words must be there, so that `no table` does not find `notable`. Next to
+/// JSON's punctuation it is optional, which makes compact and indented JSON equal.
 fn pattern(text: &str) -> String {
     if text.trim().is_empty() {
         return regex::escape(text);
@@ -227,8 +280,12 @@ fn pattern(text: &str) -> String {
             continue;
         }
         match previous {
-            None if follows_space && character.is_ascii_alphanumeric() => pattern.push_str(r"(?-u:\b)"),
-            Some(previous) if is_structural(previous) || is_structural(character) => pattern.extend([SPACE, "*"]),
+            None if follows_space && character.is_ascii_alphanumeric() => {
+                pattern.push_str(r"(?-u:\b)")
+            }
+            Some(previous) if is_structural(previous) || is_structural(character) => {
+                pattern.extend([SPACE, "*"])
+            }
             Some(_) if follows_space => pattern.extend([SPACE, "+"]),
             _ => {}
         }
@@ -249,9 +306,17 @@ fn pattern(text: &str) -> String {
 /// Reads `0x0001ff`, or bytes copied from a hex dump. A list may cut the last byte in half.
 fn parse_hex(text: &str) -> Option<Vec<u8>> {
     let text = text.replace(char::is_whitespace, "").to_lowercase();
-    let (digits, min_bytes) = text.strip_prefix("0x").map_or((text.as_str(), MIN_BARE_HEX_BYTES), |digits| (digits, 1));
-    let digits = digits.chars().map(|digit| digit.to_digit(16)).collect::<Option<Vec<_>>>()?;
-    let bytes: Vec<_> = digits.chunks_exact(2).map(|pair| (pair[0] * 16 + pair[1]) as u8).collect();
+    let (digits, min_bytes) = text
+        .strip_prefix("0x")
+        .map_or((text.as_str(), MIN_BARE_HEX_BYTES), |digits| (digits, 1));
+    let digits = digits
+        .chars()
+        .map(|digit| digit.to_digit(16))
+        .collect::<Option<Vec<_>>>()?;
+    let bytes: Vec<_> = digits
+        .chunks_exact(2)
+        .map(|pair| (pair[0] * 16 + pair[1]) as u8)
+        .collect();
     (bytes.len() >= min_bytes).then_some(bytes)
 }
 
@@ -268,7 +333,8 @@ mod tests {
 
     /// A message whose bytes contain nothing of what it displays, as with Avro.
     fn binary_message(value: Value) -> DecodedMessage<'static> {
-        DecodedMessage::new(None, Some(b"\x02"), []).with_decoded(Part::Value, Decoded::new(Format::Avro, Ok(value)))
+        DecodedMessage::new(None, Some(b"\x02"), [])
+            .with_decoded(Part::Value, Decoded::new(Format::Avro, Ok(value)))
     }
 
     proptest! {
@@ -285,7 +351,13 @@ mod tests {
     #[test]
     fn header_separator_is_not_part_of_the_message() {
         let message = DecodedMessage::new(None, Some(b"x"), [(&b"tenant"[..], Some(&b"acme"[..]))]);
-        for (text, is_found) in [(" ", false), ("=", false), (":", false), ("tenant=acme", true), ("tenant:", true)] {
+        for (text, is_found) in [
+            (" ", false),
+            ("=", false),
+            (":", false),
+            ("tenant=acme", true),
+            ("tenant:", true),
+        ] {
             assert_eq!(search(text).is_match(&message), is_found, "{text:?}");
         }
     }
@@ -306,19 +378,37 @@ mod tests {
             ("12.5", "12. 5", false),
         ] {
             let message = DecodedMessage::new(None, Some(value.as_bytes()), []);
-            assert_eq!(search(text).is_match(&message), is_found, "{text} in {value}");
-            assert_eq!(search(text).find(&message).is_some(), is_found, "{text} in {value}");
+            assert_eq!(
+                search(text).is_match(&message),
+                is_found,
+                "{text} in {value}"
+            );
+            assert_eq!(
+                search(text).find(&message).is_some(),
+                is_found,
+                "{text} in {value}"
+            );
         }
     }
 
     #[test]
     fn excerpt_names_the_part() {
-        let headers: [crate::Header<'_>; 3] =
-            [(b"tenant", Some(b"acme")), (b"trace", Some(b"\xff\x00\x10")), (b"redrive.replay", Some(b"first"))];
+        let headers: [crate::Header<'_>; 3] = [
+            (b"tenant", Some(b"acme")),
+            (b"trace", Some(b"\xff\x00\x10")),
+            (b"redrive.replay", Some(b"first")),
+        ];
         let value = format!(r#"{{"padding":"{}","iban":null}}"#, "x".repeat(30));
-        let message = DecodedMessage::new(Some(b"\0\0\0\0\0\0\x03\xe8"), Some(value.as_bytes()), headers);
+        let message = DecodedMessage::new(
+            Some(b"\0\0\0\0\0\0\x03\xe8"),
+            Some(value.as_bytes()),
+            headers,
+        );
         for (text, expected) in [
-            (r#""iban": null"#, Some(r#"…xxxxxxxxxxxxxxxxxx","iban":null}"#)),
+            (
+                r#""iban": null"#,
+                Some(r#"…xxxxxxxxxxxxxxxxxx","iban":null}"#),
+            ),
             ("0x00000000000003E8", Some("key: 0x00000000000003e8")),
             ("00 00 03 e8", Some("key: 0x00000000000003e8")),
             ("tenant: acme", Some("tenant: acme")),
@@ -326,7 +416,14 @@ mod tests {
             ("03e8", None),
             ("first", None),
         ] {
-            assert_eq!(search(text).find(&message).map(|excerpt| excerpt.to_string()).as_deref(), expected, "{text}");
+            assert_eq!(
+                search(text)
+                    .find(&message)
+                    .map(|excerpt| excerpt.to_string())
+                    .as_deref(),
+                expected,
+                "{text}"
+            );
         }
     }
 
@@ -339,11 +436,18 @@ mod tests {
 
     fn any_value() -> impl Strategy<Value = Value> {
         let text = "[aÜ1 ,:\"\\\\\n\u{feff}{]{0,5}";
-        let leaf = prop_oneof![Just(Value::Null), any::<i32>().prop_map(Value::from), text.prop_map(Value::from)];
+        let leaf = prop_oneof![
+            Just(Value::Null),
+            any::<i32>().prop_map(Value::from),
+            text.prop_map(Value::from)
+        ];
         leaf.prop_recursive(3, 8, 3, move |inner| {
             let object = prop::collection::vec((text, inner.clone()), 1..3);
             let object = object.prop_map(|fields| Value::Object(fields.into_iter().collect()));
-            prop_oneof![object, prop::collection::vec(inner, 0..3).prop_map(Value::Array)]
+            prop_oneof![
+                object,
+                prop::collection::vec(inner, 0..3).prop_map(Value::Array)
+            ]
         })
     }
 

@@ -19,10 +19,12 @@ pub use render::{quote, visible};
 
 use crate::decode::{self, DecodeError};
 
-/// An immutable string that dereferences to `str`. Short ones need no allocation, and cloning never copies.
+/// An immutable string that dereferences to `str`. Short ones need no allocation, and cloning never
+/// copies.
 pub type Text = smol_str::SmolStr;
 
-/// A decoded key or value. Equality is structural: numbers compare by value, and the order of fields matters.
+/// A decoded key or value. Equality is structural: numbers compare by value, and the order of
+/// fields matters.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub enum Value {
     #[default]
@@ -124,10 +126,15 @@ impl Value {
     }
 }
 
-/// Prints only the type, except in this crate's tests, so that payload data cannot reach a log by accident.
+/// Prints only the type, except in this crate's tests, so that payload data cannot reach a log by
+/// accident.
 impl fmt::Debug for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if cfg!(test) { f.write_str(&self.to_json()) } else { write!(f, "<{}>", self.type_name()) }
+        if cfg!(test) {
+            f.write_str(&self.to_json())
+        } else {
+            write!(f, "<{}>", self.type_name())
+        }
     }
 }
 
@@ -155,18 +162,25 @@ impl<N: Into<Number>> From<N> for Value {
     }
 }
 
-/// Fields in their original order. A duplicate key is kept, because it may be what broke the consumer.
+/// Fields in their original order. A duplicate key is kept, because it may be what broke the
+/// consumer.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Object(Vec<(Text, Value)>);
 
 impl Object {
     /// Returns the last field with this name, as jq and most JSON parsers do.
     pub fn get(&self, name: &str) -> Option<&Value> {
-        self.0.iter().rev().find(|(key, _)| key == name).map(|(_, value)| value)
+        self.0
+            .iter()
+            .rev()
+            .find(|(key, _)| key == name)
+            .map(|(_, value)| value)
     }
 
     /// Iterates over all fields, including duplicates.
-    pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&str, &Value)> + ExactSizeIterator + Clone {
+    pub fn iter(
+        &self,
+    ) -> impl DoubleEndedIterator<Item = (&str, &Value)> + ExactSizeIterator + Clone {
         self.0.iter().map(|(key, value)| (key.as_str(), value))
     }
 
@@ -174,7 +188,8 @@ impl Object {
         self.0.iter_mut()
     }
 
-    /// Returns the fields as jq sees them: a duplicate key has its first position and its last value.
+    /// Returns the fields as jq sees them: a duplicate key has its first position and its last
+    /// value.
     pub fn distinct(&self) -> Vec<(&str, &Value)> {
         let mut positions = HashMap::with_capacity(self.len());
         let mut fields = Vec::with_capacity(self.len());
@@ -217,6 +232,11 @@ impl IntoIterator for Object {
 
 impl<K: Into<Text>> FromIterator<(K, Value)> for Object {
     fn from_iter<I: IntoIterator<Item = (K, Value)>>(fields: I) -> Self {
-        Self(fields.into_iter().map(|(key, value)| (key.into(), value)).collect())
+        Self(
+            fields
+                .into_iter()
+                .map(|(key, value)| (key.into(), value))
+                .collect(),
+        )
     }
 }

@@ -18,24 +18,52 @@ impl ConnectionResolver {
         namespace: &str,
         registry: &SchemaRegistry,
     ) -> Result<RegistrySettings, ConnectError> {
-        let secrets = Secrets { api: Api::namespaced(client.clone(), namespace), namespace, cache: &self.secrets };
-        let endpoint = Endpoint::parse(&registry.url).ok_or_else(|| ConnectError::InvalidEndpoint {
-            field: "spec.payload.schemaRegistry.url",
-            endpoint: registry.url.clone(),
-        })?;
-        let mut settings = RegistrySettings { endpoint, tls: Tls::default(), authorization: None, tokens: None };
+        let secrets = Secrets {
+            api: Api::namespaced(client.clone(), namespace),
+            namespace,
+            cache: &self.secrets,
+        };
+        let endpoint =
+            Endpoint::parse(&registry.url).ok_or_else(|| ConnectError::InvalidEndpoint {
+                field: "spec.payload.schemaRegistry.url",
+                endpoint: registry.url.clone(),
+            })?;
+        let mut settings = RegistrySettings {
+            endpoint,
+            tls: Tls::default(),
+            authorization: None,
+            tokens: None,
+        };
         if settings.endpoint.is_secure() {
-            settings.tls.ca = secrets.ca("spec.payload.schemaRegistry.caSecret", registry.ca_secret.as_ref()).await?;
-            settings.tls.identity =
-                secrets.identity("spec.payload.schemaRegistry.clientSecret", registry.client_secret.as_ref()).await?;
+            settings.tls.ca = secrets
+                .ca(
+                    "spec.payload.schemaRegistry.caSecret",
+                    registry.ca_secret.as_ref(),
+                )
+                .await?;
+            settings.tls.identity = secrets
+                .identity(
+                    "spec.payload.schemaRegistry.clientSecret",
+                    registry.client_secret.as_ref(),
+                )
+                .await?;
         }
         if let Some(secret) = &registry.secret {
-            let values = secrets.get("spec.payload.schemaRegistry.secret", &secret.name).await?;
+            let values = secrets
+                .get("spec.payload.schemaRegistry.secret", &secret.name)
+                .await?;
             if let Some(oauth) = &registry.oauth {
-                let (client_id, proof) = client_secret(&values, oauth, [&secret.username_key, &secret.password_key])?;
-                let fields =
-                    ["spec.payload.schemaRegistry.oauth.tokenEndpoint", "spec.payload.schemaRegistry.oauth.caSecret"];
-                settings.tokens = Some(secrets.token_provider(oauth, fields, client_id, proof).await?);
+                let (client_id, proof) =
+                    client_secret(&values, oauth, [&secret.username_key, &secret.password_key])?;
+                let fields = [
+                    "spec.payload.schemaRegistry.oauth.tokenEndpoint",
+                    "spec.payload.schemaRegistry.oauth.caSecret",
+                ];
+                settings.tokens = Some(
+                    secrets
+                        .token_provider(oauth, fields, client_id, proof)
+                        .await?,
+                );
             } else {
                 settings.authorization = Some(Redacted::new(authorization(&values, secret)?));
             }
@@ -46,7 +74,11 @@ impl ConnectionResolver {
 
 fn authorization(values: &SecretValues, keys: &RegistrySecret) -> Result<String, ConnectError> {
     if values.has(&keys.password_key) {
-        let credentials = format!("{}:{}", values.username(&keys.username_key)?, values.line(&keys.password_key)?);
+        let credentials = format!(
+            "{}:{}",
+            values.username(&keys.username_key)?,
+            values.line(&keys.password_key)?
+        );
         return Ok(format!("Basic {}", BASE64_STANDARD.encode(credentials)));
     }
     if !values.has(&keys.token_key) {
@@ -56,7 +88,10 @@ fn authorization(values: &SecretValues, keys: &RegistrySecret) -> Result<String,
     // People often copy a token together with the scheme.
     let token = line.trim().trim_start_matches("Bearer ").trim_start();
     if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
-        return Err(values.invalid_value(&keys.token_key, "is not a bearer token, which is ASCII without spaces"));
+        return Err(values.invalid_value(
+            &keys.token_key,
+            "is not a bearer token, which is ASCII without spaces",
+        ));
     }
     Ok(format!("Bearer {token}"))
 }
@@ -68,23 +103,55 @@ mod tests {
     use k8s_openapi::api::core::v1::Secret;
 
     fn header(data: &[(&str, &str)]) -> Result<String, ConnectError> {
-        let data = data.iter().map(|(key, value)| (key.to_string(), ByteString(value.as_bytes().into()))).collect();
-        let contents = Secret { data: Some(data), ..Secret::default() }.into();
+        let data = data
+            .iter()
+            .map(|(key, value)| (key.to_string(), ByteString(value.as_bytes().into())))
+            .collect();
+        let contents = Secret {
+            data: Some(data),
+            ..Secret::default()
+        }
+        .into();
         let keys = serde_json::from_str(r#"{"name": "registry"}"#).unwrap();
-        authorization(&SecretValues { field: "secret", secret: "registry".into(), contents }, &keys)
+        authorization(
+            &SecretValues {
+                field: "secret",
+                secret: "registry".into(),
+                contents,
+            },
+            &keys,
+        )
     }
 
     #[test]
     fn secret_keys_choose_the_scheme() {
-        assert_eq!(header(&[("username", "a\n"), ("password", "b\n"), ("token", "t")]), Ok("Basic YTpi".into()));
+        assert_eq!(
+            header(&[("username", "a\n"), ("password", "b\n"), ("token", "t")]),
+            Ok("Basic YTpi".into())
+        );
         for token in ["t.1", "t.1\r\n", " Bearer t.1 ", "\u{feff}t.1"] {
-            assert_eq!(header(&[("token", token)]), Ok("Bearer t.1".into()), "{token:?}");
+            assert_eq!(
+                header(&[("token", token)]),
+                Ok("Bearer t.1".into()),
+                "{token:?}"
+            );
         }
         for token in ["a b", "a\nHost: b", "ä", " "] {
-            assert!(matches!(header(&[("token", token)]), Err(ConnectError::InvalidValue { .. })), "{token:?}");
+            assert!(
+                matches!(
+                    header(&[("token", token)]),
+                    Err(ConnectError::InvalidValue { .. })
+                ),
+                "{token:?}"
+            );
         }
-        for (data, missing) in [(("password", "b"), "username"), (("username", "a"), "password or token")] {
-            assert!(matches!(header(&[data]), Err(ConnectError::KeyNotFound { key, .. }) if key == missing));
+        for (data, missing) in [
+            (("password", "b"), "username"),
+            (("username", "a"), "password or token"),
+        ] {
+            assert!(
+                matches!(header(&[data]), Err(ConnectError::KeyNotFound { key, .. }) if key == missing)
+            );
         }
     }
 }

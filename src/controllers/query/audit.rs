@@ -31,14 +31,27 @@ pub struct Audit {
 }
 
 impl Audit {
-    pub async fn record(&self, context: &Context, Read { query, spec, dlq, contents }: Read<'_>) {
+    pub async fn record(
+        &self,
+        context: &Context,
+        Read {
+            query,
+            spec,
+            dlq,
+            contents,
+        }: Read<'_>,
+    ) {
         let messages = contents.messages;
         let unmask = spec.unmask.as_ref().filter(|_| !dlq.masks().is_empty());
         if messages == 0 && unmask.is_none() {
             return;
         }
-        let user = query.annotations.as_ref().and_then(|annotations| annotations.get(QUERIED_BY));
-        let verified = user.is_some() && (unmask.is_some() || self.are_names_verified(context, dlq).await);
+        let user = query
+            .annotations
+            .as_ref()
+            .and_then(|annotations| annotations.get(QUERIED_BY));
+        let verified =
+            user.is_some() && (unmask.is_some() || self.are_names_verified(context, dlq).await);
         let kind = spec.query_type();
         tracing::info!(
             target: AUDIT_TARGET,
@@ -57,7 +70,9 @@ impl Audit {
             reason = unmask.map(|unmask| unmask.reason.as_str()),
             "messages were read"
         );
-        context.metrics.messages_read(kind, unmask.is_some(), messages);
+        context
+            .metrics
+            .messages_read(kind, unmask.is_some(), messages);
         let who = match user {
             Some(user) if verified => user.clone(),
             Some(user) => format!("{user} (not verified)"),
@@ -68,9 +83,14 @@ impl Audit {
                 context,
                 dlq,
                 "Unmasked",
-                format!("{who} unmasked values in a query of type {kind}, with the reason: {}", unmask.reason),
+                format!(
+                    "{who} unmasked values in a query of type {kind}, with the reason: {}",
+                    unmask.reason
+                ),
             ),
-            None if spec.export.is_some() => self.publish(context, dlq, "Exported", format!("{who} exported messages")),
+            None if spec.export.is_some() => {
+                self.publish(context, dlq, "Exported", format!("{who} exported messages"))
+            }
             None => {}
         }
     }
@@ -78,27 +98,39 @@ impl Audit {
     fn publish(&self, context: &Context, dlq: &dyn QueueResource, reason: &str, note: String) {
         let mut events = self.events.lock();
         events.retain(|_, published_at| published_at.elapsed() < REPEAT_AFTER);
-        events.entry((dlq.object_meta().uid.clone(), note.clone())).or_insert_with(|| {
-            context.events.normal(&dlq.object_reference(), reason, "Read", note);
-            Instant::now()
-        });
+        events
+            .entry((dlq.object_meta().uid.clone(), note.clone()))
+            .or_insert_with(|| {
+                context
+                    .events
+                    .normal(&dlq.object_reference(), reason, "Read", note);
+                Instant::now()
+            });
     }
 
     async fn are_names_verified(&self, context: &Context, dlq: &dyn QueueResource) -> bool {
-        self.verified.lock().retain(|_, (checked_at, _)| checked_at.elapsed() < REPEAT_AFTER);
+        self.verified
+            .lock()
+            .retain(|_, (checked_at, _)| checked_at.elapsed() < REPEAT_AFTER);
         if let Some((_, verified)) = self.verified.lock().get(dlq.queue_namespace()) {
             return *verified;
         }
         let verified = policies::check(context, dlq).await.is_ok();
-        self.verified.lock().insert(dlq.queue_namespace().into(), (Instant::now(), verified));
+        self.verified
+            .lock()
+            .insert(dlq.queue_namespace().into(), (Instant::now(), verified));
         verified
     }
 }
 
-/// Names each dead letter on its own, because a search of the log would not find one inside a range.
+/// Names each dead letter on its own, because a search of the log would not find one inside a
+/// range.
 fn positions(contents: &Contents) -> String {
     let partitions = contents.dead_letters.iter();
-    let positions =
-        partitions.flat_map(|(partition, offsets)| offsets.iter().map(move |offset| format!("{partition}@{offset}")));
+    let positions = partitions.flat_map(|(partition, offsets)| {
+        offsets
+            .iter()
+            .map(move |offset| format!("{partition}@{offset}"))
+    });
     Vec::from_iter(positions).join(",")
 }

@@ -1,5 +1,5 @@
-//! Limits queries. Few run at once, to protect memory and the brokers. The size of results is rate limited too, because etcd
-//! keeps every revision until it is compacted.
+//! Limits queries. Few run at once, to protect memory and the brokers. The size of results is rate
+//! limited too, because etcd keeps every revision until it is compacted.
 
 use crate::api::dlq_query::ANSWER_BYTES_PER_MINUTE;
 use parking_lot::Mutex;
@@ -8,7 +8,8 @@ use std::sync::Arc;
 use tokio::sync::{AcquireError, Semaphore, SemaphorePermit};
 use tokio::time::{Duration, Instant, sleep};
 
-/// Concurrent queries, and result bytes per minute. A single queue can never use up either global limit.
+/// Concurrent queries, and result bytes per minute. A single queue can never use up either global
+/// limit.
 const GLOBAL_LIMIT: (usize, usize) = (8, 32 << 20);
 const PER_QUEUE_LIMIT: (usize, usize) = (3, ANSWER_BYTES_PER_MINUTE);
 const MINUTE: Duration = Duration::from_secs(60);
@@ -21,13 +22,20 @@ pub struct Limits {
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { global: Limit::new(GLOBAL_LIMIT), queues: IdleCache::default() }
+        Self {
+            global: Limit::new(GLOBAL_LIMIT),
+            queues: IdleCache::default(),
+        }
     }
 }
 
 impl Limits {
     pub fn for_queue(&self, uid: String) -> QueueLimits {
-        QueueLimits([self.queues.get_or_insert_with(uid, || Limit::new(PER_QUEUE_LIMIT)), self.global.clone()])
+        QueueLimits([
+            self.queues
+                .get_or_insert_with(uid, || Limit::new(PER_QUEUE_LIMIT)),
+            self.global.clone(),
+        ])
     }
 }
 
@@ -41,18 +49,23 @@ impl QueueLimits {
     }
 
     pub fn is_throttled(&self) -> bool {
-        self.0.iter().any(|limit| !limit.delay(Instant::now()).is_zero())
+        self.0
+            .iter()
+            .any(|limit| !limit.delay(Instant::now()).is_zero())
     }
 
     pub fn consume(&self, bytes: usize) {
-        self.0.iter().for_each(|limit| limit.consume(bytes, Instant::now()));
+        self.0
+            .iter()
+            .for_each(|limit| limit.consume(bytes, Instant::now()));
     }
 }
 
 struct Limit {
     permits: Semaphore,
     bytes_per_minute: usize,
-    /// When the budget will be fully replenished. Queries wait while this is more than a minute ahead.
+    /// When the budget will be fully replenished. Queries wait while this is more than a minute
+    /// ahead.
     replenished_at: Mutex<Instant>,
 }
 
@@ -72,12 +85,15 @@ impl Limit {
     }
 
     fn delay(&self, now: Instant) -> Duration {
-        self.replenished_at.lock().saturating_duration_since(now + MINUTE)
+        self.replenished_at
+            .lock()
+            .saturating_duration_since(now + MINUTE)
     }
 
     fn consume(&self, bytes: usize, now: Instant) {
         let mut replenished_at = self.replenished_at.lock();
-        *replenished_at = now.max(*replenished_at) + MINUTE.mul_f64(bytes as f64 / self.bytes_per_minute as f64);
+        *replenished_at =
+            now.max(*replenished_at) + MINUTE.mul_f64(bytes as f64 / self.bytes_per_minute as f64);
     }
 }
 
@@ -92,13 +108,19 @@ mod tests {
         limit.consume(100, now);
         assert_eq!(limit.delay(now), Duration::ZERO);
         limit.consume(50, now);
-        assert_eq!((limit.delay(now), limit.delay(now + MINUTE / 2)), (MINUTE / 2, Duration::ZERO));
+        assert_eq!(
+            (limit.delay(now), limit.delay(now + MINUTE / 2)),
+            (MINUTE / 2, Duration::ZERO)
+        );
     }
 
     #[test]
     fn one_queue_does_not_throttle_others() {
         let limits = Limits::default();
         limits.for_queue("a".into()).consume(GLOBAL_LIMIT.1);
-        assert!(limits.for_queue("a".into()).is_throttled() && !limits.for_queue("b".into()).is_throttled());
+        assert!(
+            limits.for_queue("a".into()).is_throttled()
+                && !limits.for_queue("b".into()).is_throttled()
+        );
     }
 }

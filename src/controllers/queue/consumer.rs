@@ -1,4 +1,5 @@
-//! The ConsumerGroupDLQ controller. The application owns the topic and the group, so there is nothing to apply:
+//! The ConsumerGroupDLQ controller. The application owns the topic and the group, so there is
+//! nothing to apply:
 //!
 //! 1. `observe` reads Kafka and makes no decisions.
 //! 2. `plan` holds all the rules and builds the status.

@@ -1,16 +1,22 @@
 //! Decides whether a replay has the approval that its queue requires. Pure.
 
 use crate::api::{
-    APPROVAL_ID, APPROVED_BY, Action, ApprovalStatus, DECLINE_REASON, DECLINED_BY, DLQReplay, Declined, EDITED_BY,
-    MAX_DECLINE_REASON_CHARS, Preview, QueueResource, REPLAY_REQUESTED_BY, VERIFY_NAMES, clip,
+    APPROVAL_ID, APPROVED_BY, Action, ApprovalStatus, DECLINE_REASON, DECLINED_BY, DLQReplay,
+    Declined, EDITED_BY, MAX_DECLINE_REASON_CHARS, Preview, QueueResource, REPLAY_REQUESTED_BY,
+    VERIFY_NAMES, clip,
 };
 use kube::ResourceExt;
 use redrive_core::preview::token;
 use serde_json::json;
 
-const WAITING: &str = "nothing is changed until a second person with the verb approve has approved this";
-const NAMES_UNVERIFIED: &str = "the queue requires an approval, but the API server has not verified who started this or wrote its edit, so nothing is changed. Argo CD's Start action cannot name a user. Start over with a current kubectl redrive, or state the names as docs/how-to/sensitive-data.md describes";
-const DIFF_UNLISTED: &str = "the queue requires an approval, but the preview cannot list every changed message for the approver, so nothing is sent. Take a new preview, of at most 5,000 messages";
+const WAITING: &str =
+    "nothing is changed until a second person with the verb approve has approved this";
+const NAMES_UNVERIFIED: &str = "the queue requires an approval, but the API server has not verified who started this or \
+     wrote its edit, so nothing is changed. Argo CD's Start action cannot name a user. Start over \
+     with a current kubectl redrive, or state the names as docs/how-to/sensitive-data.md describes";
+const DIFF_UNLISTED: &str = "the queue requires an approval, but the preview cannot list every \
+                             changed message for the approver, so nothing is sent. Take a new \
+                             preview, of at most 5,000 messages";
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Verdict {
@@ -24,33 +30,65 @@ pub enum Verdict {
 }
 
 pub fn is_required(object: &DLQReplay, dlq: &dyn QueueResource) -> bool {
-    dlq.approval().is_some_and(|approval| approval.covers(object.spec.action, object.spec.edit.is_some()))
+    dlq.approval()
+        .is_some_and(|approval| approval.covers(object.spec.action, object.spec.edit.is_some()))
 }
 
-/// Call it only while the admission policies are in effect, because anyone could write the labels and annotations otherwise.
+/// Call it only while the admission policies are in effect, because anyone could write the labels
+/// and annotations otherwise.
 pub fn judge(object: &DLQReplay, preview: &Preview) -> Verdict {
     if object.auto_replay_run().is_some() {
         return Verdict::Proceed(None);
     }
-    let annotation = |name| object.annotations().get(name).map(String::as_str).filter(|value| !value.is_empty());
+    let annotation = |name| {
+        object
+            .annotations()
+            .get(name)
+            .map(String::as_str)
+            .filter(|value| !value.is_empty())
+    };
     let (starter, editor) = (annotation(REPLAY_REQUESTED_BY), annotation(EDITED_BY));
-    if annotation(VERIFY_NAMES) != Some("true") || starter.is_none() || (object.spec.edit.is_some() && editor.is_none())
+    if annotation(VERIFY_NAMES) != Some("true")
+        || starter.is_none()
+        || (object.spec.edit.is_some() && editor.is_none())
     {
         return Verdict::Block(NAMES_UNVERIFIED);
     }
-    let edit = preview.edit.as_ref().filter(|_| object.spec.action == Action::Replay);
+    let edit = preview
+        .edit
+        .as_ref()
+        .filter(|_| object.spec.action == Action::Replay);
     if edit.is_some_and(|edit| edit.changed > 0 && edit.changed_offsets.is_empty()) {
         return Verdict::Block(DIFF_UNLISTED);
     }
     let id = id(object, preview);
     if let Some(by) = annotation(DECLINED_BY) {
-        let reason = clip(annotation(DECLINE_REASON).unwrap_or("no reason given"), MAX_DECLINE_REASON_CHARS);
-        return Verdict::Decline(id, Declined { by: by.into(), reason });
+        let reason = clip(
+            annotation(DECLINE_REASON).unwrap_or("no reason given"),
+            MAX_DECLINE_REASON_CHARS,
+        );
+        return Verdict::Decline(
+            id,
+            Declined {
+                by: by.into(),
+                reason,
+            },
+        );
     }
     let approver = annotation(APPROVED_BY).filter(|_| annotation(APPROVAL_ID) == Some(&id));
-    let approved_by = approver.filter(|name| ![starter, editor].contains(&Some(name))).map(Into::into);
-    let status = ApprovalStatus { id, approved_by, declined: None };
-    if status.approved_by.is_some() { Verdict::Proceed(Some(status)) } else { Verdict::Wait(status, WAITING) }
+    let approved_by = approver
+        .filter(|name| ![starter, editor].contains(&Some(name)))
+        .map(Into::into);
+    let status = ApprovalStatus {
+        id,
+        approved_by,
+        declined: None,
+    };
+    if status.approved_by.is_some() {
+        Verdict::Proceed(Some(status))
+    } else {
+        Verdict::Wait(status, WAITING)
+    }
 }
 
 /// The token covers the messages, the target and the edit.
@@ -63,5 +101,12 @@ fn id(object: &DLQReplay, preview: &Preview) -> String {
         spec.allow_uncommitted,
         spec.on_unsendable
     ]);
-    token::digest(&json!([object.uid(), spec.action, spec.reopen, preview.token, overrides]))[..32].to_owned()
+    token::digest(&json!([
+        object.uid(),
+        spec.action,
+        spec.reopen,
+        preview.token,
+        overrides
+    ]))[..32]
+        .to_owned()
 }

@@ -1,7 +1,8 @@
-//! Reconciles DLQReplays: takes previews, starts one replay at a time per dead-letter topic, forwards user requests to
-//! running replays, and cleans up.
+//! Reconciles DLQReplays: takes previews, starts one replay at a time per dead-letter topic,
+//! forwards user requests to running replays, and cleans up.
 //!
-//! Each replay runs in its own task (`engine`), so that a user request takes effect within a second even while it waits.
+//! Each replay runs in its own task (`engine`), so that a user request takes effect within a second
+//! even while it waits.
 
 mod cancel;
 mod cleanup;
@@ -21,8 +22,8 @@ use self::post_run::PostRunWatches;
 use self::runs::Runs;
 use super::reference::preview_of;
 use super::status::state::{
-    concerns_auto_replay, describe_readiness, has_started, has_unobserved_spec, is_from_newer_operator, is_in_doubt,
-    is_previewed, reason_of,
+    concerns_auto_replay, describe_readiness, has_started, has_unobserved_spec,
+    is_from_newer_operator, is_in_doubt, is_previewed, reason_of,
 };
 use super::status::writer::{self, emit_transition, is_transition};
 use super::status::{advice, report, watch};
@@ -30,8 +31,8 @@ use super::{CONTROLLER, Guarded};
 use crate::api::outcome::Reason;
 use crate::api::replay_status;
 use crate::api::{
-    Action as ReplayAction, ConsumerGroupDLQ, DLQReplay, DLQReplaySpec, DLQReplayStatus, DlqRef, QueueKind,
-    QueueResource, ShareGroupDLQ, conditions,
+    Action as ReplayAction, ConsumerGroupDLQ, DLQReplay, DLQReplaySpec, DLQReplayStatus, DlqRef,
+    QueueKind, QueueResource, ShareGroupDLQ, conditions,
 };
 use crate::controllers::context::Context;
 use crate::controllers::error::ReconcileError;
@@ -68,11 +69,15 @@ const MAX_CONCURRENT_DLQ_READS: usize = 32;
 const WAITING_REQUEUE: Duration = Duration::from_secs(2);
 /// The requeue delay when a change is imminent.
 pub(super) const SHORT_REQUEUE: Duration = Duration::from_millis(500);
-/// How often a running replay is reconciled, because its task may end without a successful status write.
+/// How often a running replay is reconciled, because its task may end without a successful status
+/// write.
 pub(super) const RUNNING_REQUEUE: Duration = Duration::from_secs(60);
-/// Multiplies the backoff after a rejected status write, because each retry may read the whole topic.
+/// Multiplies the backoff after a rejected status write, because each retry may read the whole
+/// topic.
 const REJECTED_STATUS_BACKOFF_FACTOR: u32 = 10;
-const DLQ_GONE: &str = "the queue, and with it the Kafka connection, was deleted while no operator was running this replay: nothing more is sent. status.sent is as last reported; the ledger has the complete record";
+const DLQ_GONE: &str = "the queue, and with it the Kafka connection, was deleted while no \
+                        operator was running this replay: nothing more is sent. status.sent is as \
+                        last reported; the ledger has the complete record";
 
 pub(super) struct Controller {
     pub context: Arc<Context>,
@@ -123,10 +128,13 @@ pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
 impl Supervised for Guarded {
     const CONTROLLER: &'static str = CONTROLLER;
 
-    /// Keeps the reason, which is the replay's state, and the message of a replay that has finished.
+    /// Keeps the reason, which is the replay's state, and the message of a replay that has
+    /// finished.
     async fn write_internal_error(&self, context: &Context) -> kube::Result<()> {
-        let replay =
-            context.namespaced::<DLQReplay>(&self.namespace().unwrap_or_default()).get(&self.name_any()).await?;
+        let replay = context
+            .namespaced::<DLQReplay>(&self.namespace().unwrap_or_default())
+            .get(&self.name_any())
+            .await?;
         let reason = reason_of(&replay).unwrap_or(Reason::Previewing);
         if reason.is_final() {
             return Ok(());
@@ -139,7 +147,9 @@ impl Supervised for Guarded {
             replay.metadata.generation,
             Timestamp::now(),
         );
-        writer::write(context, &replay, replay.resource_version(), &status).await.map(drop)
+        writer::write(context, &replay, replay.resource_version(), &status)
+            .await
+            .map(drop)
     }
 }
 
@@ -160,11 +170,19 @@ impl Reconciler for Controller {
         };
         let result = self.reconcile_replay(replay).await;
         // A reconcile counts once, however many statuses it writes.
-        let wrote_status = self.written.lock().remove(&replay.uid().unwrap_or_default());
+        let wrote_status = self
+            .written
+            .lock()
+            .remove(&replay.uid().unwrap_or_default());
         if result.is_ok() {
-            self.context
-                .metrics
-                .reconciled(CONTROLLER, if wrote_status { Outcome::Changed } else { Outcome::Unchanged });
+            self.context.metrics.reconciled(
+                CONTROLLER,
+                if wrote_status {
+                    Outcome::Changed
+                } else {
+                    Outcome::Unchanged
+                },
+            );
         }
         result
     }
@@ -177,17 +195,26 @@ impl Reconciler for Controller {
         };
         let namespace = replay.namespace().unwrap_or_default();
         let DlqRef { kind, name } = &replay.spec.dlq_ref;
-        if self.context.queues.auto_replay_state(*kind, &namespace, name).is_some() {
+        if self
+            .context
+            .queues
+            .auto_replay_state(*kind, &namespace, name)
+            .is_some()
+        {
             self.context.queues.enqueue(*kind, &namespace, name);
         }
     }
 
     fn forget(&self, namespace: &str, name: &str) {
-        self.replaced_versions.lock().remove(&(namespace.to_owned(), name.to_owned()));
+        self.replaced_versions
+            .lock()
+            .remove(&(namespace.to_owned(), name.to_owned()));
     }
 
     fn on_error(&self, object: &Guarded, error: &ReconcileError, backoff: Duration) -> Duration {
-        let ReconcileError::StatusRejected(cause) = error else { return backoff };
+        let ReconcileError::StatusRejected(cause) = error else {
+            return backoff;
+        };
         writer::report_rejected_status(&self.context, object, cause);
         REJECTED_STATUS_BACKOFF_FACTOR * backoff
     }
@@ -200,26 +227,48 @@ fn referring_to(
     predicate: impl Fn(&DLQReplay) -> bool,
 ) -> Vec<Arc<Guarded>> {
     let refers = |replay: &DLQReplay| replay.spec.dlq_ref == *dlq && predicate(replay);
-    store.state_filter(|replay| replay.namespace() == namespace && replay.0.as_ref().is_ok_and(refers))
+    store.state_filter(|replay| {
+        replay.namespace() == namespace && replay.0.as_ref().is_ok_and(refers)
+    })
 }
 
 impl Controller {
     /// Runs until it is dropped.
     async fn follow_all_queues(&self) {
-        let share_queues = self.context.watched::<PartialObjectMeta<ShareGroupDLQ>>().into_iter().enumerate();
-        let consumer_queues = self.context.watched::<PartialObjectMeta<ConsumerGroupDLQ>>().into_iter().enumerate();
+        let share_queues = self
+            .context
+            .watched::<PartialObjectMeta<ShareGroupDLQ>>()
+            .into_iter()
+            .enumerate();
+        let consumer_queues = self
+            .context
+            .watched::<PartialObjectMeta<ConsumerGroupDLQ>>()
+            .into_iter()
+            .enumerate();
         tokio::join!(
-            join_all(share_queues.map(|(watch, api)| self.follow_queues(watch, api, QueueKind::ShareGroupDLQ))),
-            join_all(consumer_queues.map(|(watch, api)| self.follow_queues(watch, api, QueueKind::ConsumerGroupDLQ))),
+            join_all(share_queues.map(|(watch, api)| self.follow_queues(
+                watch,
+                api,
+                QueueKind::ShareGroupDLQ
+            ))),
+            join_all(consumer_queues.map(|(watch, api)| self.follow_queues(
+                watch,
+                api,
+                QueueKind::ConsumerGroupDLQ
+            ))),
         );
     }
 
-    /// Reconciles the replays of each queue that changes. Only metadata is watched, and a reconcile fetches the queue itself.
+    /// Reconciles the replays of each queue that changes. Only metadata is watched, and a reconcile
+    /// fetches the queue itself.
     async fn follow_queues<Q>(&self, watch: usize, api: Api<Q>, kind: QueueKind)
     where
         Q: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
     {
-        let mut queues = watch_when_installed(api).default_backoff().touched_objects().boxed();
+        let mut queues = watch_when_installed(api)
+            .default_backoff()
+            .touched_objects()
+            .boxed();
         while let Some(changed) = queues.next().await {
             let queue = match changed {
                 Ok(queue) => queue,
@@ -228,11 +277,21 @@ impl Controller {
                     continue;
                 }
             };
-            let reference = DlqRef { kind, name: queue.name_any() };
-            // A later replay changes the queue's count, which is when an earlier one learns that it was continued.
-            let is_affected = |replay: &DLQReplay| self.needs_queue(replay) || may_be_continued(replay);
-            let mut replays = referring_to((queue.namespace(), &reference), &self.objects.stores[watch], is_affected);
-            // The store's order depends on memory addresses, which would make a simulation unrepeatable.
+            let reference = DlqRef {
+                kind,
+                name: queue.name_any(),
+            };
+            // A later replay changes the queue's count, which is when an earlier one learns that it
+            // was continued.
+            let is_affected =
+                |replay: &DLQReplay| self.needs_queue(replay) || may_be_continued(replay);
+            let mut replays = referring_to(
+                (queue.namespace(), &reference),
+                &self.objects.stores[watch],
+                is_affected,
+            );
+            // The store's order depends on memory addresses, which would make a simulation
+            // unrepeatable.
             replays.sort_by_cached_key(|replay| replay.name_any());
             for replay in replays {
                 self.objects.enqueue(watch, ObjectRef::from_obj(&*replay));
@@ -248,15 +307,16 @@ impl Controller {
             || self.runs.holds_slot(&object.uid().unwrap_or_default())
     }
 
-    /// A change to the queue requests a reconcile that can begin before the cache has the status that the last one wrote. That
-    /// would repeat its scan.
+    /// A change to the queue requests a reconcile that can begin before the cache has the status
+    /// that the last one wrote. That would repeat its scan.
     fn is_stale(&self, object: &DLQReplay) -> bool {
         let key = (object.namespace().unwrap_or_default(), object.name_any());
         let mut replaced = self.replaced_versions.lock();
-        if replaced
-            .get(&key)
-            .is_some_and(|versions| object.resource_version().is_some_and(|version| versions.contains(&version)))
-        {
+        if replaced.get(&key).is_some_and(|versions| {
+            object
+                .resource_version()
+                .is_some_and(|version| versions.contains(&version))
+        }) {
             return true;
         }
         replaced.remove(&key);
@@ -287,9 +347,14 @@ impl Controller {
             self.runs.update_connection(object, cluster, kafka);
         }
         if self.runs.set_dlq_state(object, requests::dlq_state(dlq)) {
-            // If the final status is written, the object can be cleaned up once its task ends, which may still wait for Kafka.
+            // If the final status is written, the object can be cleaned up once its task ends,
+            // which may still wait for Kafka.
             let backoff = || self.objects.backoff.next_delay(object);
-            return Ok(Action::requeue(if is_finished { backoff() } else { RUNNING_REQUEUE }));
+            return Ok(Action::requeue(if is_finished {
+                backoff()
+            } else {
+                RUNNING_REQUEUE
+            }));
         }
         // The TTL applies whatever the state of the queue.
         if ttl_remaining(object).is_some_and(|time_left| time_left.is_zero()) {
@@ -302,7 +367,13 @@ impl Controller {
             return self.finish(object, Reason::Blocked, &message).await;
         }
         if object.spec.cancel && !has_started(object) {
-            return self.finish(object, Reason::Cancelled, "cancelled before anything was sent").await;
+            return self
+                .finish(
+                    object,
+                    Reason::Cancelled,
+                    "cancelled before anything was sent",
+                )
+                .await;
         }
         if !object.spec.cancel
             && let Some(delay) = self.runs.restart_delay(object)
@@ -335,18 +406,30 @@ impl Controller {
             return self.continue_watch(&object, dlq).boxed().await;
         }
         match self.continuation(&object) {
-            Continuation::By(later) => self.clean_up(&self.record_continuation(&object, later).boxed().await?).await,
+            Continuation::By(later) => {
+                self.clean_up(&self.record_continuation(&object, later).boxed().await?)
+                    .await
+            }
             Continuation::Pending => Ok(Action::requeue(self.objects.backoff.next_delay(&object))),
             Continuation::None => self.clean_up(&object).await,
         }
     }
 
-    /// A finished replay ignores spec changes, but `kubectl wait` ignores conditions with a stale `observedGeneration`.
-    async fn acknowledge_generation(&self, object: &DLQReplay) -> Result<DLQReplay, ReconcileError> {
+    /// A finished replay ignores spec changes, but `kubectl wait` ignores conditions with a stale
+    /// `observedGeneration`.
+    async fn acknowledge_generation(
+        &self,
+        object: &DLQReplay,
+    ) -> Result<DLQReplay, ReconcileError> {
         match reason_of(object) {
             Some(reason) if has_unobserved_spec(object) => {
-                self.write(object, object.status.clone().unwrap_or_default(), reason, replay_status::cause(object))
-                    .await
+                self.write(
+                    object,
+                    object.status.clone().unwrap_or_default(),
+                    reason,
+                    replay_status::cause(object),
+                )
+                .await
             }
             _ => Ok(object.clone()),
         }
@@ -362,38 +445,61 @@ impl Controller {
         }
         let ledger = &self.context.config.ledger_topic;
         if plan::target_topic(spec) == Some(ledger) {
-            return Some(format!("the target topic {ledger} is the ledger; choose another topic"));
+            return Some(format!(
+                "the target topic {ledger} is the ledger; choose another topic"
+            ));
         }
         None
     }
 
-    /// Takes the preview and then starts the replay, as far as the spec requests and the queue allows.
-    async fn advance(&self, object: &DLQReplay, dlq: Option<&dyn QueueResource>) -> Result<Action, ReconcileError> {
+    /// Takes the preview and then starts the replay, as far as the spec requests and the queue
+    /// allows.
+    async fn advance(
+        &self,
+        object: &DLQReplay,
+        dlq: Option<&dyn QueueResource>,
+    ) -> Result<Action, ReconcileError> {
         let DlqRef { kind, name } = &object.spec.dlq_ref;
         let Some(dlq) = dlq else {
             if has_started(object) {
-                let reason = if object.spec.cancel { Reason::Cancelled } else { Reason::DLQGone };
+                let reason = if object.spec.cancel {
+                    Reason::Cancelled
+                } else {
+                    Reason::DLQGone
+                };
                 return self.finish(object, reason, DLQ_GONE).await;
             }
-            return self.wait(object, Reason::WaitingForDLQ, &self.explain_missing_queue(object).await).await;
+            return self
+                .wait(
+                    object,
+                    Reason::WaitingForDLQ,
+                    &self.explain_missing_queue(object).await,
+                )
+                .await;
         };
         let mut queue = self.queue(dlq);
-        // A replay that has started resumes or ends from the ledger, even if the dead-letter topic is gone.
+        // A replay that has started resumes or ends from the ledger, even if the dead-letter topic
+        // is gone.
         if queue.is_none() && has_started(object) {
             queue = self.queue_without_topic(dlq);
         }
         let Some(queue) = queue else {
-            // Just after the operator starts, a Ready queue has no connection until its first reconcile.
+            // Just after the operator starts, a Ready queue has no connection until its first
+            // reconcile.
             if conditions::is_true(dlq.conditions(), conditions::READY) {
                 return Ok(Action::requeue(self.objects.backoff.next_delay(object)));
             }
-            let message = format!("{kind} {name} is not usable yet: {}", describe_readiness(dlq));
+            let message = format!(
+                "{kind} {name} is not usable yet: {}",
+                describe_readiness(dlq)
+            );
             return self.wait(object, Reason::WaitingForDLQ, &message).await;
         };
         match preview_of(object) {
             None => self.take_preview(object, &queue, None).await,
             Some(preview) if object.spec.action == ReplayAction::Preview => {
-                // The spec has changed, for example its allowed readers, so the preview's problems may have changed too.
+                // The spec has changed, for example its allowed readers, so the preview's problems
+                // may have changed too.
                 if !is_previewed(object) {
                     return self.take_preview(object, &queue, Some(preview)).await;
                 }
@@ -405,16 +511,28 @@ impl Controller {
 
     async fn explain_missing_queue(&self, object: &DLQReplay) -> String {
         let DlqRef { kind, name } = &object.spec.dlq_ref;
-        let other = DlqRef { kind: QueueKind::ConsumerGroupDLQ, name: name.clone() };
+        let other = DlqRef {
+            kind: QueueKind::ConsumerGroupDLQ,
+            name: name.clone(),
+        };
         // The lookup only improves the hint, so a failure is ignored.
         if kind.is_default()
-            && matches!(self.context.get_queue(&object.namespace().unwrap_or_default(), &other).await, Ok(Some(_)))
+            && matches!(
+                self.context
+                    .get_queue(&object.namespace().unwrap_or_default(), &other)
+                    .await,
+                Ok(Some(_))
+            )
         {
             return format!(
-                "{name} is a ConsumerGroupDLQ; delete this DLQReplay, and create one with dlqRef.kind: ConsumerGroupDLQ"
+                "{name} is a ConsumerGroupDLQ; delete this DLQReplay, and create one with \
+                 dlqRef.kind: ConsumerGroupDLQ"
             );
         }
-        format!("{kind} {name} is not in this namespace; create it, or check dlqRef and delete this DLQReplay")
+        format!(
+            "{kind} {name} is not in this namespace; create it, or check dlqRef and delete this \
+             DLQReplay"
+        )
     }
 
     pub(super) fn queue(&self, dlq: &dyn QueueResource) -> Option<Queue> {
@@ -429,23 +547,41 @@ impl Controller {
     /// Returns `None` until the queue controller has resolved the connection and written a status.
     fn resolve_queue(&self, dlq: &dyn QueueResource, topic: String) -> Option<Queue> {
         let context = &self.context;
-        let settings = context.connections.last_resolved(dlq.queue_namespace(), dlq.kafka())?;
+        let settings = context
+            .connections
+            .last_resolved(dlq.queue_namespace(), dlq.kafka())?;
         let queue = Queue::resolve(dlq, topic, settings, context.services())?;
-        Some(Queue { expects_ledger_entries: self.has_sent_or_dismissed(dlq), ..queue })
+        Some(Queue {
+            expects_ledger_entries: self.has_sent_or_dismissed(dlq),
+            ..queue
+        })
     }
 
     /// Whether any DLQReplay of the queue reports sent or dismissed messages.
     fn has_sent_or_dismissed(&self, dlq: &dyn QueueResource) -> bool {
         let has_any = |store| {
-            !referring_to((dlq.object_meta().namespace.clone(), &dlq.dlq_ref()), store, start::has_sent_or_dismissed)
-                .is_empty()
+            !referring_to(
+                (dlq.object_meta().namespace.clone(), &dlq.dlq_ref()),
+                store,
+                start::has_sent_or_dismissed,
+            )
+            .is_empty()
         };
         self.objects.stores.iter().any(has_any)
     }
 
-    pub(super) async fn dlq_of(&self, object: &DLQReplay) -> Result<Option<Box<dyn QueueResource>>, ReconcileError> {
+    pub(super) async fn dlq_of(
+        &self,
+        object: &DLQReplay,
+    ) -> Result<Option<Box<dyn QueueResource>>, ReconcileError> {
         let _permit = self.dlq_reads.acquire().await;
-        Ok(self.context.get_queue(&object.namespace().unwrap_or_default(), &object.spec.dlq_ref).await?)
+        Ok(self
+            .context
+            .get_queue(
+                &object.namespace().unwrap_or_default(),
+                &object.spec.dlq_ref,
+            )
+            .await?)
     }
 
     pub(super) async fn wait(
@@ -458,15 +594,27 @@ impl Controller {
         Ok(match reason {
             Reason::Suspended => Action::await_change(),
             Reason::WaitingForReplay => Action::requeue(WAITING_REQUEUE),
-            // Changes to the queue trigger a reconcile, but its connection becoming known after a restart does not.
+            // Changes to the queue trigger a reconcile, but its connection becoming known after a
+            // restart does not.
             _ => Action::requeue(self.objects.backoff.next_delay(object)),
         })
     }
 
-    async fn report_wait(&self, object: &DLQReplay, reason: Reason, message: &str) -> Result<(), ReconcileError> {
+    async fn report_wait(
+        &self,
+        object: &DLQReplay,
+        reason: Reason,
+        message: &str,
+    ) -> Result<(), ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
         if status.preview.is_none() {
-            report::set_previewed(&mut status, false, Reason::DLQNotReady, message, object.metadata.generation);
+            report::set_previewed(
+                &mut status,
+                false,
+                Reason::DLQNotReady,
+                message,
+                object.metadata.generation,
+            );
         }
         self.write(object, status, reason, message).await.map(drop)
     }
@@ -491,22 +639,34 @@ impl Controller {
         reason: Reason,
         cause: &str,
     ) -> Result<DLQReplay, ReconcileError> {
-        let message =
-            advice::set_outcome(&mut status, object, (reason, cause), object.metadata.generation, Timestamp::now());
+        let message = advice::set_outcome(
+            &mut status,
+            object,
+            (reason, cause),
+            object.metadata.generation,
+            Timestamp::now(),
+        );
         if object.spec.action != ReplayAction::Preview || reason.is_final() {
             report::refresh_previewed(&mut status, object.metadata.generation);
         }
-        // The write fails if another owner has changed the object since it was read, because the decision is then stale.
+        // The write fails if another owner has changed the object since it was read, because the
+        // decision is then stale.
         let version = object.resource_version();
         let written = writer::write(&self.context, object, version, &status).await;
-        let Some(written) = written.map_err(ReconcileError::from_status_write)? else { return Ok(object.clone()) };
+        let Some(written) = written.map_err(ReconcileError::from_status_write)? else {
+            return Ok(object.clone());
+        };
         if is_transition(reason_of(object), reason) {
             emit_transition(&self.context, object, reason, &message);
         }
         self.written.lock().insert(object.uid().unwrap_or_default());
         if written.resource_version() != object.resource_version() {
             let key = (object.namespace().unwrap_or_default(), object.name_any());
-            self.replaced_versions.lock().entry(key).or_default().extend(object.resource_version());
+            self.replaced_versions
+                .lock()
+                .entry(key)
+                .or_default()
+                .extend(object.resource_version());
         }
         Ok(written)
     }

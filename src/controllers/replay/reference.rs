@@ -1,4 +1,5 @@
-//! Finds the preview that a DLQReplay runs: its own, or that of another object whose token it quotes.
+//! Finds the preview that a DLQReplay runs: its own, or that of another object whose token it
+//! quotes.
 
 use crate::api::{DLQReplay, DLQReplaySpec, Preview};
 use crate::controllers::replay::Guarded;
@@ -7,11 +8,14 @@ use kube::runtime::reflector::Store;
 pub use redrive_core::start::{ReferencedPreview, effective_spec};
 
 pub fn preview_of(object: &DLQReplay) -> Option<&Preview> {
-    object.status.as_ref().and_then(|status| status.preview.as_ref())
+    object
+        .status
+        .as_ref()
+        .and_then(|status| status.preview.as_ref())
 }
 
-/// The preview that this object runs. An error is a message for the user. Once the replay has `started`, the ledger
-/// holds the selection, so the quoted object may be gone.
+/// The preview that this object runs. An error is a message for the user. Once the replay has
+/// `started`, the ledger holds the selection, so the quoted object may be gone.
 pub fn preview_to_run(
     stores: &[Store<Guarded>],
     object: &DLQReplay,
@@ -22,7 +26,9 @@ pub fn preview_to_run(
         Err(message) if !started => return Err(message),
         _ => {}
     }
-    let preview = preview_of(object).cloned().ok_or("this DLQReplay has no preview yet")?;
+    let preview = preview_of(object)
+        .cloned()
+        .ok_or("this DLQReplay has no preview yet")?;
     Ok(ReferencedPreview {
         name: None,
         preview,
@@ -36,16 +42,20 @@ pub fn referenced_from_other(
     stores: &[Store<Guarded>],
     object: &DLQReplay,
 ) -> Result<Option<ReferencedPreview>, String> {
-    let Some(token) = &object.spec.preview_token else { return Ok(None) };
+    let Some(token) = &object.spec.preview_token else {
+        return Ok(None);
+    };
     let own = preview_of(object).filter(|own| &own.token == token);
-    // Another preview of the same messages has the same token, and this object must not depend on that one.
+    // Another preview of the same messages has the same token, and this object must not depend on
+    // that one.
     if own.is_some_and(|own| own.quotes.is_none()) {
         return Ok(None);
     }
     let Some((name, spec, preview)) = find_origin(stores, object, token) else {
         return match own.and_then(|own| own.quotes.as_ref()) {
             Some(deleted) => Err(format!(
-                "DLQReplay {deleted}, whose preview this one quotes, was deleted along with its selection before this replay started; nothing is sent. Create a new preview"
+                "DLQReplay {deleted}, whose preview this one quotes, was deleted along with its \
+                 selection before this replay started; nothing is sent. Create a new preview"
             )),
             None => Err(unknown_token(object, token)),
         };
@@ -58,28 +68,44 @@ pub fn referenced_from_other(
     }
     if object.spec.selection.is_some() || object.spec.target.is_some() {
         return Err(format!(
-            "spec.previewToken belongs to DLQReplay {name}, whose selection and target would apply, but this one sets its own; nothing is sent. Create a new DLQReplay, with its own token or without spec.selection and spec.target"
+            "spec.previewToken belongs to DLQReplay {name}, whose selection and target would \
+             apply, but this one sets its own; nothing is sent. Create a new DLQReplay, with its \
+             own token or without spec.selection and spec.target"
         ));
     }
     // Admission checks the edit of this object only, so an edit must never come from the other.
     if object.spec.edit != spec.edit {
         return Err(format!(
-            "spec.previewToken belongs to DLQReplay {name}, whose spec.edit differs from this one's; nothing is sent. An edit is never inherited: create a new DLQReplay with exactly the same spec.edit, or start {name} itself"
+            "spec.previewToken belongs to DLQReplay {name}, whose spec.edit differs from this \
+             one's; nothing is sent. An edit is never inherited: create a new DLQReplay with \
+             exactly the same spec.edit, or start {name} itself"
         ));
     }
-    Ok(Some(ReferencedPreview { name: Some(name), preview, selection: spec.selection, target: spec.target }))
+    Ok(Some(ReferencedPreview {
+        name: Some(name),
+        preview,
+        selection: spec.selection,
+        target: spec.target,
+    }))
 }
 
 fn unknown_token(object: &DLQReplay, token: &str) -> String {
-    let own = preview_of(object).map(|own| format!(" (this DLQReplay's token is now {})", own.token));
+    let own =
+        preview_of(object).map(|own| format!(" (this DLQReplay's token is now {})", own.token));
     format!(
-        "no DLQReplay in this namespace has a preview with the token {token}{}; nothing is sent. Create a new preview",
+        "no DLQReplay in this namespace has a preview with the token {token}{}; nothing is sent. \
+         Create a new preview",
         own.unwrap_or_default()
     )
 }
 
-/// Finds the object that took the preview with this token. Objects that only quote it lack its selection and target.
-fn find_origin(stores: &[Store<Guarded>], object: &DLQReplay, token: &str) -> Option<(String, DLQReplaySpec, Preview)> {
+/// Finds the object that took the preview with this token. Objects that only quote it lack its
+/// selection and target.
+fn find_origin(
+    stores: &[Store<Guarded>],
+    object: &DLQReplay,
+    token: &str,
+) -> Option<(String, DLQReplaySpec, Preview)> {
     for other in stores.iter().flat_map(|store| store.state()) {
         let Ok(other) = &other.0 else { continue };
         if other.namespace() != object.namespace() || other.uid() == object.uid() {

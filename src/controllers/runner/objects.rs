@@ -8,7 +8,8 @@ use kube::runtime::reflector::{ObjectRef, Store};
 use std::sync::Arc;
 use tokio::sync::mpsc::UnboundedSender;
 
-/// The cached objects of one kind. There is one watch for each watched namespace, or a single one for all.
+/// The cached objects of one kind. There is one watch for each watched namespace, or a single one
+/// for all.
 pub struct Objects<K: Supervised> {
     pub stores: Vec<Store<K>>,
     pub backoff: Backoff,
@@ -17,17 +18,26 @@ pub struct Objects<K: Supervised> {
 
 impl<K: Supervised> Default for Objects<K> {
     fn default() -> Self {
-        Self { stores: Vec::new(), backoff: Backoff::default(), triggers: Vec::new() }
+        Self {
+            stores: Vec::new(),
+            backoff: Backoff::default(),
+            triggers: Vec::new(),
+        }
     }
 }
 
 impl<K: Supervised + Clone> Objects<K> {
-    pub(super) fn add_watch(&mut self, store: Store<K>, trigger: UnboundedSender<ReconcileRequest<K>>) {
+    pub(super) fn add_watch(
+        &mut self,
+        store: Store<K>,
+        trigger: UnboundedSender<ReconcileRequest<K>>,
+    ) {
         self.stores.push(store);
         self.triggers.push(trigger);
     }
 
-    /// Returns a watch's objects sorted by namespace and name, because the store's order varies between processes.
+    /// Returns a watch's objects sorted by namespace and name, because the store's order varies
+    /// between processes.
     pub(super) fn list(&self, watch: usize) -> Vec<Arc<K>> {
         let mut objects = self.stores[watch].state();
         objects.sort_by_cached_key(|object| (object.namespace(), object.name_any()));
@@ -48,7 +58,11 @@ impl<K: Supervised + Clone> Objects<K> {
     /// Requests a reconcile if the object exists.
     pub fn enqueue_named(&self, namespace: &str, name: &str) {
         let object = ObjectRef::new(name).within(namespace);
-        if let Some(watch) = self.stores.iter().position(|store| store.get(&object).is_some()) {
+        if let Some(watch) = self
+            .stores
+            .iter()
+            .position(|store| store.get(&object).is_some())
+        {
             self.enqueue(watch, object);
         }
     }

@@ -1,4 +1,5 @@
-//! Validates `--namespaces`. A typo there would leave objects without a status and without an explanation.
+//! Validates `--namespaces`. A typo there would leave objects without a status and without an
+//! explanation.
 
 use super::Config;
 use crate::runtime::object::{self, GetError};
@@ -29,8 +30,8 @@ pub fn entry(text: &str) -> Result<String, String> {
 }
 
 impl Config {
-    /// Removes empty and duplicate namespaces. A list of only empty entries may come from an unset variable, so it is an error
-    /// rather than "all namespaces".
+    /// Removes empty and duplicate namespaces. A list of only empty entries may come from an unset
+    /// variable, so it is an error rather than "all namespaces".
     pub fn normalized(mut self) -> Result<Self, &'static str> {
         let is_limited = !self.namespaces.is_empty();
         self.namespaces.retain(|name| !name.is_empty());
@@ -38,7 +39,8 @@ impl Config {
         self.namespaces.dedup();
         if is_limited && self.namespaces.is_empty() {
             return Err(
-                "--namespaces (REDRIVE_NAMESPACES) is empty: list some namespaces, or omit it to watch all of them",
+                "--namespaces (REDRIVE_NAMESPACES) is empty: list some namespaces, or omit it to \
+                 watch all of them",
             );
         }
         Ok(self)
@@ -68,10 +70,17 @@ async fn namespace_problem(client: &Client, namespace: &str) -> Option<String> {
     }
 }
 
-/// The operator has no permission to read namespaces, but the API server checks the namespace first when it dry-runs an Event.
+/// The operator has no permission to read namespaces, but the API server checks the namespace first
+/// when it dry-runs an Event.
 async fn dry_run_event_status(client: &Client, namespace: &str) -> Option<u16> {
-    let dry_run = PostParams { dry_run: true, ..PostParams::default() };
-    match Api::<Event>::namespaced(client.clone(), namespace).create(&dry_run, &Event::default()).await {
+    let dry_run = PostParams {
+        dry_run: true,
+        ..PostParams::default()
+    };
+    match Api::<Event>::namespaced(client.clone(), namespace)
+        .create(&dry_run, &Event::default())
+        .await
+    {
         Err(kube::Error::Api(status)) => Some(status.code),
         _ => None,
     }

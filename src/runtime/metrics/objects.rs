@@ -1,8 +1,9 @@
-//! Per-object metrics. They are read from the statuses on each scrape, so that no series outlives its object.
+//! Per-object metrics. They are read from the statuses on each scrape, so that no series outlives
+//! its object.
 
 use crate::api::{
-    AutoReplayStatus, Backlog, ConsumerGroupDLQ, DLQReplay, DlqRef, QueueResource, ShareGroupDLQ, Time, conditions,
-    outcome,
+    AutoReplayStatus, Backlog, ConsumerGroupDLQ, DLQReplay, DlqRef, QueueResource, ShareGroupDLQ,
+    Time, conditions, outcome,
 };
 use kube::ResourceExt;
 use kube::core::DeserializeGuard;
@@ -21,61 +22,113 @@ type BacklogValue = fn(&Backlog) -> Option<i64>;
 type AutoReplayValue = fn(&AutoReplayStatus) -> Option<i64>;
 
 const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 12] = [
-    ("backlog_messages", "Dead letters in the topic of a queue.", |backlog| Some(backlog.messages)),
-    ("open_messages", "Messages that are neither replayed nor dismissed.", |backlog| backlog.not_replayed),
-    ("unconfirmed_messages", "Open messages that may or may not have been processed.", |backlog| {
-        backlog.not_replayed.map(|_| backlog.unconfirmed.unwrap_or(0))
-    }),
-    ("lost_messages", "Open messages whose original is gone and whose dead letter has no payload.", |backlog| {
-        backlog.not_replayed.map(|_| backlog.lost.unwrap_or(0))
-    }),
-    ("unsettled_messages", "Messages that were sent and have neither settled nor returned.", |backlog| {
-        backlog.not_replayed.map(|_| backlog.unsettled.unwrap_or(0))
-    }),
-    ("held_back_records", "Records that an open transaction hides from the open count.", |backlog| {
-        backlog.not_replayed.map(|_| backlog.held_back.unwrap_or(0))
-    }),
-    ("unowned_dead_letters", "Dead letters in the topic that no queue owns.", |backlog| {
-        backlog.not_replayed.map(|_| backlog.unowned.unwrap_or(0))
-    }),
-    ("expired_messages", "Messages that Kafka recently deleted while they were open.", |backlog| {
-        Some(backlog.expired.unwrap_or(0))
-    }),
-    ("last_expired_timestamp_seconds", "When open messages were last found deleted.", |backlog| {
-        backlog.last_expired_time.as_ref().map(seconds)
-    }),
-    ("open_count_provisional", "1 while the numbers of open messages may be out of date.", |backlog| {
-        Some(backlog.provisional.into())
-    }),
-    ("oldest_open_timestamp_seconds", "When the oldest open message first failed.", |backlog| {
-        backlog.oldest_open_time.as_ref().map(seconds)
-    }),
-    ("open_expiry_timestamp_seconds", "When retention may make an open message impossible to replay.", |backlog| {
-        backlog.expiry_time.as_ref().map(seconds)
-    }),
+    (
+        "backlog_messages",
+        "Dead letters in the topic of a queue.",
+        |backlog| Some(backlog.messages),
+    ),
+    (
+        "open_messages",
+        "Messages that are neither replayed nor dismissed.",
+        |backlog| backlog.not_replayed,
+    ),
+    (
+        "unconfirmed_messages",
+        "Open messages that may or may not have been processed.",
+        |backlog| {
+            backlog
+                .not_replayed
+                .map(|_| backlog.unconfirmed.unwrap_or(0))
+        },
+    ),
+    (
+        "lost_messages",
+        "Open messages whose original is gone and whose dead letter has no payload.",
+        |backlog| backlog.not_replayed.map(|_| backlog.lost.unwrap_or(0)),
+    ),
+    (
+        "unsettled_messages",
+        "Messages that were sent and have neither settled nor returned.",
+        |backlog| backlog.not_replayed.map(|_| backlog.unsettled.unwrap_or(0)),
+    ),
+    (
+        "held_back_records",
+        "Records that an open transaction hides from the open count.",
+        |backlog| backlog.not_replayed.map(|_| backlog.held_back.unwrap_or(0)),
+    ),
+    (
+        "unowned_dead_letters",
+        "Dead letters in the topic that no queue owns.",
+        |backlog| backlog.not_replayed.map(|_| backlog.unowned.unwrap_or(0)),
+    ),
+    (
+        "expired_messages",
+        "Messages that Kafka recently deleted while they were open.",
+        |backlog| Some(backlog.expired.unwrap_or(0)),
+    ),
+    (
+        "last_expired_timestamp_seconds",
+        "When open messages were last found deleted.",
+        |backlog| backlog.last_expired_time.as_ref().map(seconds),
+    ),
+    (
+        "open_count_provisional",
+        "1 while the numbers of open messages may be out of date.",
+        |backlog| Some(backlog.provisional.into()),
+    ),
+    (
+        "oldest_open_timestamp_seconds",
+        "When the oldest open message first failed.",
+        |backlog| backlog.oldest_open_time.as_ref().map(seconds),
+    ),
+    (
+        "open_expiry_timestamp_seconds",
+        "When retention may make an open message impossible to replay.",
+        |backlog| backlog.expiry_time.as_ref().map(seconds),
+    ),
 ];
 
 const AUTO_REPLAY_GAUGES: [(&str, &str, AutoReplayValue); 9] = [
-    ("parked_messages", "Open messages that automatic replay has left for a user.", |status| Some(status.parked)),
-    ("auto_replay_held_messages", "Parked messages that a preview problem holds.", |status| Some(status.held)),
-    ("auto_replay_overdue_timestamp_seconds", "When a message will have been due for maxDelay.", |status| {
-        status.overdue_time.as_ref().map(seconds)
-    }),
-    ("auto_replay_waiting_messages", "Open messages that are waiting for an automatic attempt.", |status| {
-        Some(status.waiting)
-    }),
-    ("auto_replay_unconfirmed_messages", "Unconfirmed messages that are waiting for an automatic attempt.", |status| {
-        Some(status.unconfirmed)
-    }),
-    ("auto_replay_unselected_messages", "Open messages outside the selection of automatic replay.", |status| {
-        Some(status.outside_selection)
-    }),
-    ("auto_replay_blocked", "1 while automatic replay cannot continue until a user acts.", |status| {
-        Some(status.is_blocked().into())
-    }),
-    ("auto_replay_next_run_timestamp_seconds", "When the next automatic replay starts.", |status| {
-        status.next_run_time.as_ref().map(seconds)
-    }),
+    (
+        "parked_messages",
+        "Open messages that automatic replay has left for a user.",
+        |status| Some(status.parked),
+    ),
+    (
+        "auto_replay_held_messages",
+        "Parked messages that a preview problem holds.",
+        |status| Some(status.held),
+    ),
+    (
+        "auto_replay_overdue_timestamp_seconds",
+        "When a message will have been due for maxDelay.",
+        |status| status.overdue_time.as_ref().map(seconds),
+    ),
+    (
+        "auto_replay_waiting_messages",
+        "Open messages that are waiting for an automatic attempt.",
+        |status| Some(status.waiting),
+    ),
+    (
+        "auto_replay_unconfirmed_messages",
+        "Unconfirmed messages that are waiting for an automatic attempt.",
+        |status| Some(status.unconfirmed),
+    ),
+    (
+        "auto_replay_unselected_messages",
+        "Open messages outside the selection of automatic replay.",
+        |status| Some(status.outside_selection),
+    ),
+    (
+        "auto_replay_blocked",
+        "1 while automatic replay cannot continue until a user acts.",
+        |status| Some(status.is_blocked().into()),
+    ),
+    (
+        "auto_replay_next_run_timestamp_seconds",
+        "When the next automatic replay starts.",
+        |status| status.next_run_time.as_ref().map(seconds),
+    ),
     (
         "oldest_manual_timestamp_seconds",
         "When the oldest message that automatic replay leaves open first failed.",
@@ -84,9 +137,21 @@ const AUTO_REPLAY_GAUGES: [(&str, &str, AutoReplayValue); 9] = [
 ];
 
 const CONDITION_GAUGES: [(&str, &str, &str); 3] = [
-    ("queue_ready", "1 while a queue is Ready, with the reason.", conditions::READY),
-    ("queue_degraded", "1 while a queue has warnings, with the most severe reason.", conditions::DEGRADED),
-    ("queue_suspended", "1 while a queue is suspended.", conditions::SUSPENDED),
+    (
+        "queue_ready",
+        "1 while a queue is Ready, with the reason.",
+        conditions::READY,
+    ),
+    (
+        "queue_degraded",
+        "1 while a queue has warnings, with the most severe reason.",
+        conditions::DEGRADED,
+    ),
+    (
+        "queue_suspended",
+        "1 while a queue is suspended.",
+        conditions::SUSPENDED,
+    ),
 ];
 
 /// The controllers' stores.
@@ -108,19 +173,45 @@ impl Objects {
 
 impl Collector for Objects {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
-        let queues: Vec<_> = self.watched().queues.iter().flat_map(Store::state).collect();
-        let replays: Vec<_> = self.watched().replays.iter().flat_map(Store::state).collect();
-        let consumer_queues: Vec<_> = self.watched().consumer_queues.iter().flat_map(Store::state).collect();
+        let queues: Vec<_> = self
+            .watched()
+            .queues
+            .iter()
+            .flat_map(Store::state)
+            .collect();
+        let replays: Vec<_> = self
+            .watched()
+            .replays
+            .iter()
+            .flat_map(Store::state)
+            .collect();
+        let consumer_queues: Vec<_> = self
+            .watched()
+            .consumer_queues
+            .iter()
+            .flat_map(Store::state)
+            .collect();
         let mut all_queues: Vec<&dyn QueueResource> = Vec::new();
-        all_queues.extend(valid_objects(&queues).into_iter().map(|queue| queue as &dyn QueueResource));
-        all_queues.extend(valid_objects(&consumer_queues).into_iter().map(|queue| queue as &dyn QueueResource));
+        all_queues.extend(
+            valid_objects(&queues)
+                .into_iter()
+                .map(|queue| queue as &dyn QueueResource),
+        );
+        all_queues.extend(
+            valid_objects(&consumer_queues)
+                .into_iter()
+                .map(|queue| queue as &dyn QueueResource),
+        );
         encode_queues(&mut encoder, &all_queues)?;
         encode_replays(&mut encoder, &valid_objects(&replays))
     }
 }
 
 fn valid_objects<K>(objects: &[Arc<DeserializeGuard<K>>]) -> Vec<&K> {
-    objects.iter().filter_map(|object| object.0.as_ref().ok()).collect()
+    objects
+        .iter()
+        .filter_map(|object| object.0.as_ref().ok())
+        .collect()
 }
 
 fn encode_queues(encoder: &mut DescriptorEncoder, queues: &[&dyn QueueResource]) -> fmt::Result {
@@ -129,26 +220,51 @@ fn encode_queues(encoder: &mut DescriptorEncoder, queues: &[&dyn QueueResource])
             encoder,
             name,
             help,
-            queues.iter().filter_map(|&queue| Some((queue_labels(queue), value(backlog(queue)?)?))),
+            queues
+                .iter()
+                .filter_map(|&queue| Some((queue_labels(queue), value(backlog(queue)?)?))),
         )?;
     }
     for (name, help, value) in AUTO_REPLAY_GAUGES {
-        let sample = |&queue: &&dyn QueueResource| value(auto_replay(queue)?).map(|value| (queue_labels(queue), value));
+        let sample = |&queue: &&dyn QueueResource| {
+            value(auto_replay(queue)?).map(|value| (queue_labels(queue), value))
+        };
         gauge(encoder, name, help, queues.iter().filter_map(sample))?;
     }
     let help = "Always 1. The topic is the one whose retention sets the expiry time.";
-    gauge(encoder, "open_expiry_info", help, queues.iter().filter_map(|&queue| expiry_topic(queue)))?;
+    gauge(
+        encoder,
+        "open_expiry_info",
+        help,
+        queues.iter().filter_map(|&queue| expiry_topic(queue)),
+    )?;
     let help = "Always 1. The group joins the queue to the metrics of brokers and consumers.";
-    gauge(encoder, "queue_info", help, queues.iter().map(|&queue| queue_info(queue)))?;
+    gauge(
+        encoder,
+        "queue_info",
+        help,
+        queues.iter().map(|&queue| queue_info(queue)),
+    )?;
     let help = "1 while Kafka permits replays and 0 while it does not, with the reason.";
-    gauge(encoder, "queue_replayable", help, queues.iter().filter_map(|&queue| replayable(queue)))?;
+    gauge(
+        encoder,
+        "queue_replayable",
+        help,
+        queues.iter().filter_map(|&queue| replayable(queue)),
+    )?;
     for (name, help, type_) in CONDITION_GAUGES {
-        gauge(encoder, name, help, queues.iter().filter_map(|&queue| condition(queue, type_)))?;
+        gauge(
+            encoder,
+            name,
+            help,
+            queues.iter().filter_map(|&queue| condition(queue, type_)),
+        )?;
     }
     Ok(())
 }
 
-/// While Kafka is unreachable, the status keeps stale counts, which must not be exported as current.
+/// While Kafka is unreachable, the status keeps stale counts, which must not be exported as
+/// current.
 fn backlog(queue: &dyn QueueResource) -> Option<&Backlog> {
     if !conditions::is_true(queue.conditions(), conditions::SUPPORTED) {
         return None;
@@ -166,7 +282,8 @@ fn expiry_topic(queue: &dyn QueueResource) -> Option<(Labels, i64)> {
     let topic = backlog(queue)?.expiry_topic.as_ref()?;
     let mut labels = queue_labels(queue);
     // The encoder does not escape label values.
-    let is_legal = |character: &char| character.is_ascii_alphanumeric() || "._-".contains(*character);
+    let is_legal =
+        |character: &char| character.is_ascii_alphanumeric() || "._-".contains(*character);
     labels.push(("topic", topic.chars().filter(is_legal).collect()));
     Some((labels, 1))
 }
@@ -174,7 +291,14 @@ fn expiry_topic(queue: &dyn QueueResource) -> Option<(Labels, i64)> {
 fn queue_info(queue: &dyn QueueResource) -> (Labels, i64) {
     let mut labels = queue_labels(queue);
     // The encoder does not escape label values.
-    labels.push(("group", queue.group_id().replace('\\', r"\\").replace('"', r#"\""#).replace('\n', r"\n")));
+    labels.push((
+        "group",
+        queue
+            .group_id()
+            .replace('\\', r"\\")
+            .replace('"', r#"\""#)
+            .replace('\n', r"\n"),
+    ));
     (labels, 1)
 }
 
@@ -182,7 +306,14 @@ fn condition(queue: &dyn QueueResource, type_: &str) -> Option<(Labels, i64)> {
     let condition = conditions::find(queue.conditions(), type_)?;
     let mut labels = queue_labels(queue);
     // The encoder does not escape label values, and another client could have written the status.
-    labels.push(("reason", condition.reason.chars().filter(char::is_ascii_alphanumeric).collect()));
+    labels.push((
+        "reason",
+        condition
+            .reason
+            .chars()
+            .filter(char::is_ascii_alphanumeric)
+            .collect(),
+    ));
     Some((labels, (condition.status == "True").into()))
 }
 
@@ -198,7 +329,8 @@ fn queue_labels(queue: &dyn QueueResource) -> Labels {
     reference_labels(queue.queue_namespace().into(), queue.dlq_ref())
 }
 
-/// A ShareGroupDLQ has no `kind` label, because another label would start new series and restart its alerts.
+/// A ShareGroupDLQ has no `kind` label, because another label would start new series and restart
+/// its alerts.
 fn reference_labels(namespace: String, queue: DlqRef) -> Labels {
     let mut labels = vec![("namespace", namespace), ("name", queue.name)];
     if !queue.kind.is_default() {
@@ -212,23 +344,49 @@ fn encode_replays(encoder: &mut DescriptorEncoder, replays: &[&DLQReplay]) -> fm
     for (labels, completion) in replays.iter().filter_map(|replay| state(replay)) {
         completions.entry(labels).or_default().push(completion);
     }
-    let counts = completions.iter().map(|(labels, times)| (labels.clone(), times.len() as i64));
-    gauge(encoder, "replays", "DLQReplays of a queue, by state and reason.", counts)?;
-    let last = completions.into_iter().filter_map(|(labels, times)| Some((labels, times.into_iter().flatten().max()?)));
-    gauge(encoder, "replay_end_timestamp_seconds", "When the latest DLQReplay with these labels finished.", last)
+    let counts = completions
+        .iter()
+        .map(|(labels, times)| (labels.clone(), times.len() as i64));
+    gauge(
+        encoder,
+        "replays",
+        "DLQReplays of a queue, by state and reason.",
+        counts,
+    )?;
+    let last = completions
+        .into_iter()
+        .filter_map(|(labels, times)| Some((labels, times.into_iter().flatten().max()?)));
+    gauge(
+        encoder,
+        "replay_end_timestamp_seconds",
+        "When the latest DLQReplay with these labels finished.",
+        last,
+    )
 }
 
-/// Returns a replay's labels and completion time. The labels name its queue, because replay names would create unbounded series.
+/// Returns a replay's labels and completion time. The labels name its queue, because replay names
+/// would create unbounded series.
 fn state(replay: &DLQReplay) -> Option<(Labels, Option<i64>)> {
     let status = replay.status.as_ref()?;
     let reason = outcome::reason_of(&status.conditions)?;
-    let mut labels = reference_labels(replay.namespace().unwrap_or_default(), replay.spec.dlq_ref.clone());
-    labels.extend([("state", format!("{:?}", reason.stage())), ("reason", reason.to_string())]);
-    // The next automatic run takes over from one that stopped, and the queue has an alert for whatever is left to a user.
+    let mut labels = reference_labels(
+        replay.namespace().unwrap_or_default(),
+        replay.spec.dlq_ref.clone(),
+    );
+    labels.extend([
+        ("state", format!("{:?}", reason.stage())),
+        ("reason", reason.to_string()),
+    ]);
+    // The next automatic run takes over from one that stopped, and the queue has an alert for
+    // whatever is left to a user.
     let is_expected = replay.auto_replay_run().is_some()
         && reason.stage() == outcome::Stage::Failed
         && reason != outcome::Reason::Failed;
-    let completion = if is_expected { None } else { status.completion_time.as_ref().map(seconds) };
+    let completion = if is_expected {
+        None
+    } else {
+        status.completion_time.as_ref().map(seconds)
+    };
     Some((labels, completion))
 }
 

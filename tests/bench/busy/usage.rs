@@ -22,7 +22,11 @@ struct Topic {
 
 impl Topic {
     async fn watch(kafka: &Kafka, name: String) -> Self {
-        Self { initial_bytes: kafka.topic_bytes(&name), fetched: kafka.meter(&name).await, name }
+        Self {
+            initial_bytes: kafka.topic_bytes(&name),
+            fetched: kafka.meter(&name).await,
+            name,
+        }
     }
 }
 
@@ -58,7 +62,10 @@ impl Usage {
     pub fn print(&self, scenario: &Scenario, gate: &ApiGate, elapsed: Duration) {
         let seconds = elapsed.as_secs_f64();
         println!("\nThe operator, over {seconds:.0} s");
-        println!("  CPU: {:.1}% of a core", 100.0 * (self.cpu - self.initial_cpu).div_duration_f64(elapsed));
+        println!(
+            "  CPU: {:.1}% of a core",
+            100.0 * (self.cpu - self.initial_cpu).div_duration_f64(elapsed)
+        );
         println!("  peak memory: {} MiB", self.peak_mib);
         print_api_requests(&gate.take_requests(), seconds);
 
@@ -67,16 +74,31 @@ impl Usage {
         println!("  Kafka requests: {rate:.1}/s; totals by API key: {requests:?}");
         self.print_bytes(scenario.kafka);
 
-        let growth = scenario.kafka.topic_bytes(&scenario.ledger()) as f64 - self.initial_ledger_bytes as f64;
-        println!("  ledger growth: {:.0} kB, or {:.1} MB a day", growth / 1e3, growth / 1e6 / seconds * 86_400.0);
+        let growth = scenario.kafka.topic_bytes(&scenario.ledger()) as f64
+            - self.initial_ledger_bytes as f64;
+        println!(
+            "  ledger growth: {:.0} kB, or {:.1} MB a day",
+            growth / 1e3,
+            growth / 1e6 / seconds * 86_400.0
+        );
     }
 
     fn print_bytes(&self, kafka: &Kafka) {
         let mut total = 0;
-        for (label, topics) in [("source topics", &self.sources), ("dead-letter topics", &self.dead_letters)] {
-            let produced: usize = topics.iter().map(|topic| kafka.topic_bytes(&topic.name) - topic.initial_bytes).sum();
+        for (label, topics) in [
+            ("source topics", &self.sources),
+            ("dead-letter topics", &self.dead_letters),
+        ] {
+            let produced: usize = topics
+                .iter()
+                .map(|topic| kafka.topic_bytes(&topic.name) - topic.initial_bytes)
+                .sum();
             let fetched: usize = topics.iter().map(|topic| topic.fetched.take()).sum();
-            println!("  {label}: {} kB read, {} kB produced", fetched / 1000, produced / 1000);
+            println!(
+                "  {label}: {} kB read, {} kB produced",
+                fetched / 1000,
+                produced / 1000
+            );
             total += produced;
         }
         let read = kafka.proxy.take_response_bytes();
@@ -89,11 +111,26 @@ impl Usage {
 }
 
 fn print_api_requests(requests: &[String], seconds: f64) {
-    let writes: Vec<_> = requests.iter().filter(|request| !request.starts_with("GET ")).collect();
-    println!("  API reads: {:.2}/s", (requests.len() - writes.len()) as f64 / seconds);
+    let writes: Vec<_> = requests
+        .iter()
+        .filter(|request| !request.starts_with("GET "))
+        .collect();
+    println!(
+        "  API reads: {:.2}/s",
+        (requests.len() - writes.len()) as f64 / seconds
+    );
     println!("  API writes: {:.2}/s", writes.len() as f64 / seconds);
-    for resource in ["sharegroupdlqs", "consumergroupdlqs", "dlqreplays", "events", "leases"] {
-        let count = writes.iter().filter(|request| request.contains(resource)).count();
+    for resource in [
+        "sharegroupdlqs",
+        "consumergroupdlqs",
+        "dlqreplays",
+        "events",
+        "leases",
+    ] {
+        let count = writes
+            .iter()
+            .filter(|request| request.contains(resource))
+            .count();
         println!("    {resource}: {:.2}/s", count as f64 / seconds);
     }
 }

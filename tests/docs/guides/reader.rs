@@ -12,8 +12,17 @@ pub struct Names(Vec<(String, String)>);
 impl Names {
     /// The tag replaces the end of each name, so that lines wrap as they do in the guide.
     pub fn tagged(tag: &str) -> Self {
-        let pair = |name: &str| (name.to_owned(), format!("{}{tag}", &name[..name.len() - tag.len()]));
-        Self(["shop", "orders", "billing", "mailer", "resender"].map(pair).into())
+        let pair = |name: &str| {
+            (
+                name.to_owned(),
+                format!("{}{tag}", &name[..name.len() - tag.len()]),
+            )
+        };
+        Self(
+            ["shop", "orders", "billing", "mailer", "resender"]
+                .map(pair)
+                .into(),
+        )
     }
 
     pub fn insert(&mut self, documented: &str, actual: &str) {
@@ -21,11 +30,19 @@ impl Names {
     }
 
     pub fn actual(&self, text: &str) -> String {
-        self.0.iter().fold(text.into(), |text, (documented, actual)| text.replace(documented, actual))
+        self.0
+            .iter()
+            .fold(text.into(), |text, (documented, actual)| {
+                text.replace(documented, actual)
+            })
     }
 
     fn documented(&self, text: &str) -> String {
-        self.0.iter().rfold(text.into(), |text, (documented, actual)| text.replace(actual, documented))
+        self.0
+            .iter()
+            .rfold(text.into(), |text, (documented, actual)| {
+                text.replace(actual, documented)
+            })
     }
 }
 
@@ -41,7 +58,10 @@ pub struct Reader {
 
 impl Reader {
     pub async fn open(guide: &str, names: &Names) -> Self {
-        Self { names: names.clone(), ..Self::open_as(guide, User::in_namespace(&names.actual("shop")).await) }
+        Self {
+            names: names.clone(),
+            ..Self::open_as(guide, User::in_namespace(&names.actual("shop")).await)
+        }
     }
 
     /// Keeps the guide's own names, for a user who shares no server with other tests.
@@ -59,14 +79,22 @@ impl Reader {
 
     /// Follows the guide up to this text, where something happens outside the terminal.
     pub async fn follow_until(&mut self, text: &str) {
-        let end = self.unread.find(text).unwrap_or_else(|| panic!("the rest of {} lacks {text:?}", self.path));
+        let end = self
+            .unread
+            .find(text)
+            .unwrap_or_else(|| panic!("the rest of {} lacks {text:?}", self.path));
         self.follow(end).await;
     }
 
     /// Follows the rest. The guide's commands must have succeeded, apart from these exit codes.
     pub async fn finish(mut self, failed_exit_codes: &[i32]) {
         self.follow(self.unread.len()).await;
-        assert!(self.outdated.is_empty(), "{} shows other output for {:#?}", self.path, self.outdated);
+        assert!(
+            self.outdated.is_empty(),
+            "{} shows other output for {:#?}",
+            self.path,
+            self.outdated
+        );
         assert_eq!(self.failed_exit_codes, failed_exit_codes);
     }
 
@@ -77,7 +105,10 @@ impl Reader {
                 for example in Example::parse_all(block) {
                     self.run(&example).await;
                 }
-            } else if let Some((file, text)) = block.strip_prefix("yaml\n# ").and_then(|rest| rest.split_once('\n')) {
+            } else if let Some((file, text)) = block
+                .strip_prefix("yaml\n# ")
+                .and_then(|rest| rest.split_once('\n'))
+            {
                 self.user.write(file, &self.names.actual(text));
             }
         }
@@ -87,11 +118,18 @@ impl Reader {
         let mut terminal = self.user.on_terminal(&self.names.actual(example.command));
         for (answered, answer) in example.answers().enumerate() {
             let transcript = async || terminal.transcript();
-            until("a prompt", transcript, |text| text.matches("[y/N").count() > answered).await;
+            until("a prompt", transcript, |text| {
+                text.matches("[y/N").count() > answered
+            })
+            .await;
             terminal.press(&format!("{answer}\n"));
         }
-        let code = terminal.exit_code().await.expect("no signal ends the command");
-        self.failed_exit_codes.extend(Some(code).filter(|code| *code != 0));
+        let code = terminal
+            .exit_code()
+            .await
+            .expect("no signal ends the command");
+        self.failed_exit_codes
+            .extend(Some(code).filter(|code| *code != 0));
 
         for pattern in [TOKEN, GENERATED_NAME] {
             self.note_copied(pattern, &terminal.transcript());

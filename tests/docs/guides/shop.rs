@@ -18,20 +18,38 @@ pub fn amount(id: usize) -> usize {
 }
 
 fn order(id: usize) -> String {
-    let amount = if MALFORMED.contains(&id) { r#""12,50""#.into() } else { format!("{}.5", amount(id)) };
-    let currency = if is_swiss(id) { "CHF" } else { ["EUR", "USD"][id % 2] };
+    let amount = if MALFORMED.contains(&id) {
+        r#""12,50""#.into()
+    } else {
+        format!("{}.5", amount(id))
+    };
+    let currency = if is_swiss(id) {
+        "CHF"
+    } else {
+        ["EUR", "USD"][id % 2]
+    };
     format!(r#"{{"id":{id},"amount":{amount},"currency":"{currency}"}}"#)
 }
 
 /// The Spring service fails on the Swiss ones until it is fixed.
 fn payment(id: usize) -> String {
-    let iban = if is_swiss(id) { "null" } else { r#""DE89370400440532013000""# };
-    format!(r#"{{"id":{id},"customer":"customer-{}","iban":{iban}}}"#, id % 37)
+    let iban = if is_swiss(id) {
+        "null"
+    } else {
+        r#""DE89370400440532013000""#
+    };
+    format!(
+        r#"{{"id":{id},"customer":"customer-{}","iban":{iban}}}"#,
+        id % 37
+    )
 }
 
 /// Returns consumer rules that give these orders the verdict, unless they are edited.
 pub fn failing(ids: impl IntoIterator<Item = usize>, verdict: &str) -> Value {
-    let rules = Vec::from_iter(ids.into_iter().map(|id| json!({"then": verdict, "value": base64(&order(id))})));
+    let rules = Vec::from_iter(
+        ids.into_iter()
+            .map(|id| json!({"then": verdict, "value": base64(&order(id))})),
+    );
     json!({"default": "ACCEPT", "rules": rules})
 }
 
@@ -56,7 +74,11 @@ impl Shop {
 
         let mut scenario = Scenario::start_with_topic(kafka, &names.actual("shop"), 1).await;
         scenario.name = names.actual(group);
-        Self { scenario, names, topic }
+        Self {
+            scenario,
+            names,
+            topic,
+        }
     }
 
     pub async fn with_share_group(tag: &str, group: &str) -> Self {
@@ -75,39 +97,84 @@ impl Shop {
         });
         self.scenario.apply_dlq(spec).await;
         self.scenario.until_dlq("Ready", "True").await;
-        clients.start_share_consumer(name, name, &self.topic, accept()).await;
+        clients
+            .start_share_consumer(name, name, &self.topic, accept())
+            .await;
     }
 
     pub async fn start_spring(&self) -> Application {
-        let Scenario { clients, kafka, name, .. } = &self.scenario;
-        clients.create_topic(&self.names.actual("orders-dlt"), 1, json!({})).await;
-        Application::deploy("spring", name, &[("bootstrap", &kafka.direct()), ("topic", &self.topic), ("group", name)])
+        let Scenario {
+            clients,
+            kafka,
+            name,
+            ..
+        } = &self.scenario;
+        clients
+            .create_topic(&self.names.actual("orders-dlt"), 1, json!({}))
+            .await;
+        Application::deploy(
+            "spring",
+            name,
+            &[
+                ("bootstrap", &kafka.direct()),
+                ("topic", &self.topic),
+                ("group", name),
+            ],
+        )
     }
 
     pub async fn deploy(&self, rules: Value) {
-        self.scenario.clients.change_rules(&self.scenario.name, rules).await;
+        self.scenario
+            .clients
+            .change_rules(&self.scenario.name, rules)
+            .await;
     }
 
     /// Produces orders, and waits until the share group has finished with them.
     pub async fn order(&self, ids: Range<usize>) {
         self.produce(ids, order).await;
-        let offsets = || self.scenario.clients.request("shareOffsets", json!({"group": self.scenario.name}));
-        until("the group to finish", offsets, |offsets| offsets[0]["lag"] == 0).await;
+        let offsets = || {
+            self.scenario
+                .clients
+                .request("shareOffsets", json!({"group": self.scenario.name}))
+        };
+        until("the group to finish", offsets, |offsets| {
+            offsets[0]["lag"] == 0
+        })
+        .await;
     }
 
     /// Produces payments, and waits until the Spring service has committed them.
     pub async fn pay(&self, ids: impl Iterator<Item = usize>) {
         let last = self.produce(ids, payment).await;
-        let offsets = || self.scenario.clients.request("consumerOffsets", json!({"group": self.scenario.name}));
-        until("the group to commit", offsets, |offsets| offsets[0]["offset"].as_i64() > Some(last)).await;
+        let offsets = || {
+            self.scenario
+                .clients
+                .request("consumerOffsets", json!({"group": self.scenario.name}))
+        };
+        until("the group to commit", offsets, |offsets| {
+            offsets[0]["offset"].as_i64() > Some(last)
+        })
+        .await;
     }
 
     /// Returns the last offset.
-    pub async fn produce(&self, ids: impl Iterator<Item = usize>, value: fn(usize) -> String) -> i64 {
-        let record = |id: usize| json!({"key": base64(&format!("order-{id}")), "value": base64(&value(id))});
+    pub async fn produce(
+        &self,
+        ids: impl Iterator<Item = usize>,
+        value: fn(usize) -> String,
+    ) -> i64 {
+        let record =
+            |id: usize| json!({"key": base64(&format!("order-{id}")), "value": base64(&value(id))});
         let records = Vec::from_iter(ids.map(record));
-        let sent = self.scenario.clients.request("produce", json!({"topic": self.topic, "records": records})).await;
-        sent[records.len() - 1]["offset"].as_i64().expect("an offset")
+        let sent = self
+            .scenario
+            .clients
+            .request("produce", json!({"topic": self.topic, "records": records}))
+            .await;
+        sent[records.len() - 1]["offset"]
+            .as_i64()
+            .expect("an offset")
     }
 
     /// Produces these orders while the consumer rejects the Swiss ones. No others may be open.
@@ -127,9 +194,16 @@ impl Shop {
         let expected = Vec::from_iter(ids.map(|id| Some(id as u64)));
         let consumer = self.names.actual(consumer);
         let accepted = || self.scenario.clients.accepted(&consumer);
-        let accepted = until("every order", accepted, |values| values.len() >= expected.len()).await;
+        let accepted = until("every order", accepted, |values| {
+            values.len() >= expected.len()
+        })
+        .await;
 
-        let mut actual = Vec::from_iter(accepted.iter().map(|value| value.parse::<Value>().ok()?["id"].as_u64()));
+        let mut actual = Vec::from_iter(
+            accepted
+                .iter()
+                .map(|value| value.parse::<Value>().ok()?["id"].as_u64()),
+        );
         actual.sort();
         assert_eq!(actual, expected, "{consumer}");
     }

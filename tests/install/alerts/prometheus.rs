@@ -29,11 +29,20 @@ impl Prometheus {
         let address = format!("127.0.0.1:{}", free_port());
         std::fs::write(&file, config.to_string()).expect("write the config");
         let mut command = Command::new(tool("prometheus"));
-        command.arg("--config.file").arg(file).args(["--web.listen-address", &address]);
-        command.arg("--storage.tsdb.path").arg(folder.path().join("data"));
+        command
+            .arg("--config.file")
+            .arg(file)
+            .args(["--web.listen-address", &address]);
+        command
+            .arg("--storage.tsdb.path")
+            .arg(folder.path().join("data"));
         Self {
             address: format!("http://{address}"),
-            _process: command.arg("--log.level=error").kill_on_drop(true).spawn().expect("Prometheus is installed"),
+            _process: command
+                .arg("--log.level=error")
+                .kill_on_drop(true)
+                .spawn()
+                .expect("Prometheus is installed"),
             folder,
         }
     }
@@ -44,20 +53,30 @@ impl Prometheus {
     }
 
     pub async fn query(&self, query: &str) -> Result<Vec<Value>, String> {
-        let output = promtool(self.folder.path(), &["query", "instant", "-o", "json", &self.address, query]).await?;
+        let output = promtool(
+            self.folder.path(),
+            &["query", "instant", "-o", "json", &self.address, query],
+        )
+        .await?;
         Ok(serde_json::from_str(&output).expect("a list of series"))
     }
 
     /// Waits until the query returns at least one series.
     pub async fn finds(&self, query: &str) {
         let poll = || self.query(query);
-        let result = until(query, poll, |result| result.as_ref().is_ok_and(|series| !series.is_empty())).await;
+        let result = until(query, poll, |result| {
+            result.as_ref().is_ok_and(|series| !series.is_empty())
+        })
+        .await;
         result.expect("a query result");
     }
 }
 
 fn write_targets(folder: &Path, ports: &[u16]) {
-    let targets: Vec<_> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
+    let targets: Vec<_> = ports
+        .iter()
+        .map(|port| format!("127.0.0.1:{port}"))
+        .collect();
     let partial = folder.join("targets.partial");
     std::fs::write(&partial, json!([{"targets": targets}]).to_string()).expect("write the targets");
     std::fs::rename(partial, folder.join("targets.json")).expect("replace the targets");
@@ -65,8 +84,16 @@ fn write_targets(folder: &Path, ports: &[u16]) {
 
 /// Runs promtool and returns its stdout, or stdout and stderr if it fails.
 pub async fn promtool(folder: &Path, arguments: &[&str]) -> Result<String, String> {
-    let output = Command::new(tool("promtool")).args(arguments).current_dir(folder).output().await;
+    let output = Command::new(tool("promtool"))
+        .args(arguments)
+        .current_dir(folder)
+        .output()
+        .await;
     let output = output.expect("promtool, which comes with Prometheus, is installed");
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
-    if output.status.success() { Ok(stdout) } else { Err(stdout + String::from_utf8_lossy(&output.stderr).as_ref()) }
+    if output.status.success() {
+        Ok(stdout)
+    } else {
+        Err(stdout + String::from_utf8_lossy(&output.stderr).as_ref())
+    }
 }

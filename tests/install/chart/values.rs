@@ -1,13 +1,23 @@
-//! The chart's values: each has an effect, an empty one falls back to its default, and an invalid one is rejected with a remedy.
+//! The chart's values: each has an effect, an empty one falls back to its default, and an invalid
+//! one is rejected with a remedy.
 
 use super::{IMAGE, chart, documents, render};
 use crate::support::Cluster;
 use serde_json::{Map, Value};
 
-/// A `--set` argument, a piece of the output, and whether the argument adds that piece (true) or removes it (false).
+/// A `--set` argument, a piece of the output, and whether the argument adds that piece (true) or
+/// removes it (false).
 const EFFECTS: &[(&str, &str, bool)] = &[
-    ("image.repository=registry.example/redrive", "image: \"registry.example/redrive:0.2.0\"", true),
-    ("image.repository=localhost:5000/redrive", "image: \"localhost:5000/redrive:0.2.0\"", true),
+    (
+        "image.repository=registry.example/redrive",
+        "image: \"registry.example/redrive:0.2.0\"",
+        true,
+    ),
+    (
+        "image.repository=localhost:5000/redrive",
+        "image: \"localhost:5000/redrive:0.2.0\"",
+        true,
+    ),
     ("image.tag=1.2.3", "image: \"redrive:1.2.3\"", true),
     (
         "image.digest=sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
@@ -21,82 +31,246 @@ const EFFECTS: &[(&str, &str, bool)] = &[
     ("watchNamespaces={a,b}", "--namespaces=a,b", true),
     ("watchNamespaces={a,b}", "kind: ClusterRole", false),
     ("watchNamespaces={no,de}", "namespace: \"no\"", true),
-    ("crds.install=false", "kind: CustomResourceDefinition", false),
-    ("operator.ledgerTopic=our.ledger", "--ledger-topic=our.ledger", true),
+    (
+        "crds.install=false",
+        "kind: CustomResourceDefinition",
+        false,
+    ),
+    (
+        "operator.ledgerTopic=our.ledger",
+        "--ledger-topic=our.ledger",
+        true,
+    ),
     ("operator.ledgerPartitions=3", "--ledger-partitions=3", true),
-    ("operator.ledgerReplicationFactor=3", "--ledger-replication-factor=3", true),
-    ("operator.requiredPrefix=dead.", "--required-prefix=dead.", true),
+    (
+        "operator.ledgerReplicationFactor=3",
+        "--ledger-replication-factor=3",
+        true,
+    ),
+    (
+        "operator.requiredPrefix=dead.",
+        "--required-prefix=dead.",
+        true,
+    ),
     ("operator.requiredPrefix=", "\"--required-prefix=\"", true),
     ("operator.resyncSeconds=30", "--resync-seconds=30", true),
     ("operator.leaseSeconds=10", "--lease-seconds=10", true),
     ("operator.logFormat=text", "--log-format=text", true),
-    ("operator.log=redrive=debug", "{name: RUST_LOG, value: \"redrive=debug\"}", true),
-    ("serviceAccount.name=other", "serviceAccountName: other", true),
+    (
+        "operator.log=redrive=debug",
+        "{name: RUST_LOG, value: \"redrive=debug\"}",
+        true,
+    ),
+    (
+        "serviceAccount.name=other",
+        "serviceAccountName: other",
+        true,
+    ),
     ("serviceAccount.annotations.team=shop", "team: shop", true),
     ("readSecrets=false", "[secrets]", false),
     ("readConfigMaps=false", "[configmaps]", false),
-    ("policies.enabled=false", "kind: ValidatingAdmissionPolicy", false),
-    ("policies.anyName=true", "system:serviceaccount:default:dead-redrive", false),
+    (
+        "policies.enabled=false",
+        "kind: ValidatingAdmissionPolicy",
+        false,
+    ),
+    (
+        "policies.anyName=true",
+        "system:serviceaccount:default:dead-redrive",
+        false,
+    ),
     ("resources.limits.memory=1Gi", "memory: 1Gi", true),
     ("podAnnotations.team=shop", "team: shop", true),
     ("podLabels.team=shop", "team: shop", true),
     ("nodeSelector.disk=ssd", "disk: ssd", true),
     ("tolerations[0].key=spot", "- key: spot", true),
     ("priorityClassName=high", "priorityClassName: high", true),
-    ("podDisruptionBudget.enabled=false", "unhealthyPodEvictionPolicy: AlwaysAllow", false),
+    (
+        "podDisruptionBudget.enabled=false",
+        "unhealthyPodEvictionPolicy: AlwaysAllow",
+        false,
+    ),
     ("networkPolicy.enabled=false", "kind: NetworkPolicy", false),
     ("affinity.podAntiAffinity.x=y", "podAntiAffinity", true),
     ("serviceMonitor.enabled=true", "kind: ServiceMonitor", true),
-    ("serviceMonitor.enabled=true", "matchLabels: {redrive.dev/release: \"dead\"}", true),
-    ("serviceMonitor.enabled=true,serviceMonitor.interval=7s", "interval: 7s", true),
-    ("serviceMonitor.enabled=true,serviceMonitor.labels.team=shop", "team: shop", true),
+    (
+        "serviceMonitor.enabled=true",
+        "matchLabels: {redrive.dev/release: \"dead\"}",
+        true,
+    ),
+    (
+        "serviceMonitor.enabled=true,serviceMonitor.interval=7s",
+        "interval: 7s",
+        true,
+    ),
+    (
+        "serviceMonitor.enabled=true,serviceMonitor.labels.team=shop",
+        "team: shop",
+        true,
+    ),
     ("nameOverride=letters", "name: dead-letters\n", true),
     ("fullnameOverride=ours", "--lease-name=ours\n", true),
     ("commonLabels.team=shop", "team: shop", true),
     ("commonAnnotations.team=shop", "team: shop", true),
-    ("extraArgs={--listen=0.0.0.0:8080}", "- \"--listen=0.0.0.0:8080\"", true),
-    ("extraEnv[0].name=SSL_CERT_DIR", "- name: SSL_CERT_DIR", true),
-    ("extraVolumes[0].name=roots", "volumes:\n      - name: roots", true),
-    ("extraVolumeMounts[0].name=a,extraVolumeMounts[0].mountPath=/a", "- mountPath: /a", true),
-    ("serviceAccount.create=false,serviceAccount.name=ours", "\nkind: ServiceAccount", false),
+    (
+        "extraArgs={--listen=0.0.0.0:8080}",
+        "- \"--listen=0.0.0.0:8080\"",
+        true,
+    ),
+    (
+        "extraEnv[0].name=SSL_CERT_DIR",
+        "- name: SSL_CERT_DIR",
+        true,
+    ),
+    (
+        "extraVolumes[0].name=roots",
+        "volumes:\n      - name: roots",
+        true,
+    ),
+    (
+        "extraVolumeMounts[0].name=a,extraVolumeMounts[0].mountPath=/a",
+        "- mountPath: /a",
+        true,
+    ),
+    (
+        "serviceAccount.create=false,serviceAccount.name=ours",
+        "\nkind: ServiceAccount",
+        false,
+    ),
     ("topicOperator.enabled=false", "[kafkatopics]", false),
     ("podSecurityContext.fsGroup=7", "fsGroup: 7", true),
-    ("podSecurityContext.seccompProfile=null", "seccompProfile", false),
-    ("securityContext.runAsUser=1000680000", "runAsUser: 1000680000", true),
+    (
+        "podSecurityContext.seccompProfile=null",
+        "seccompProfile",
+        false,
+    ),
+    (
+        "securityContext.runAsUser=1000680000",
+        "runAsUser: 1000680000",
+        true,
+    ),
     ("resources=null", "512Mi", false),
     ("podMonitor.enabled=true", "podMetricsEndpoints", true),
-    ("podMonitor.enabled=true,podMonitor.interval=7s", "interval: 7s", true),
-    ("podMonitor.enabled=true,podMonitor.labels.team=shop", "team: shop", true),
-    ("serviceMonitor.enabled=true,serviceMonitor.relabelings[0].action=drop", "relabelings:", true),
-    ("serviceMonitor.enabled=true,serviceMonitor.metricRelabelings[0].action=drop", "metricRelabelings:", true),
-    ("podMonitor.enabled=true,podMonitor.relabelings[0].action=drop", "relabelings:", true),
-    ("podMonitor.enabled=true,podMonitor.metricRelabelings[0].action=drop", "metricRelabelings:", true),
-    ("dashboard.enabled=true,dashboard.hosts={dead.example}", "dead.example", true),
-    ("dashboard.enabled=true,dashboard.tokenHeader=X-Token", "X-Token", true),
-    ("dashboard.enabled=true,dashboard.clusterName=staging", "staging", true),
-    ("dashboard.enabled=true,dashboard.replicas=4", "replicas: 4", true),
-    ("dashboard.enabled=true,dashboard.resources.limits.memory=1Gi", "1Gi", true),
-    ("prometheusRule.enabled=true,prometheusRule.labels.team=shop", "team: shop", true),
-    ("prometheusRule.enabled=true,prometheusRule.alertLabels.team=shop", "team: shop", true),
-    ("prometheusRule.enabled=true,prometheusRule.openForSeconds=1234567", "1234567", true),
-    ("prometheusRule.enabled=true,prometheusRule.expiresWithinSeconds=7654321", "7654321", true),
-    ("prometheusRule.enabled=true,prometheusRule.failureBurst=24680", "24680", true),
-    ("prometheusRule.enabled=true,brokerMetrics.enabled=true", "RedriveBrokerWritesFailing", true),
+    (
+        "podMonitor.enabled=true,podMonitor.interval=7s",
+        "interval: 7s",
+        true,
+    ),
+    (
+        "podMonitor.enabled=true,podMonitor.labels.team=shop",
+        "team: shop",
+        true,
+    ),
+    (
+        "serviceMonitor.enabled=true,serviceMonitor.relabelings[0].action=drop",
+        "relabelings:",
+        true,
+    ),
+    (
+        "serviceMonitor.enabled=true,serviceMonitor.metricRelabelings[0].action=drop",
+        "metricRelabelings:",
+        true,
+    ),
+    (
+        "podMonitor.enabled=true,podMonitor.relabelings[0].action=drop",
+        "relabelings:",
+        true,
+    ),
+    (
+        "podMonitor.enabled=true,podMonitor.metricRelabelings[0].action=drop",
+        "metricRelabelings:",
+        true,
+    ),
+    (
+        "dashboard.enabled=true,dashboard.hosts={dead.example}",
+        "dead.example",
+        true,
+    ),
+    (
+        "dashboard.enabled=true,dashboard.tokenHeader=X-Token",
+        "X-Token",
+        true,
+    ),
+    (
+        "dashboard.enabled=true,dashboard.clusterName=staging",
+        "staging",
+        true,
+    ),
+    (
+        "dashboard.enabled=true,dashboard.replicas=4",
+        "replicas: 4",
+        true,
+    ),
+    (
+        "dashboard.enabled=true,dashboard.resources.limits.memory=1Gi",
+        "1Gi",
+        true,
+    ),
+    (
+        "prometheusRule.enabled=true,prometheusRule.labels.team=shop",
+        "team: shop",
+        true,
+    ),
+    (
+        "prometheusRule.enabled=true,prometheusRule.alertLabels.team=shop",
+        "team: shop",
+        true,
+    ),
+    (
+        "prometheusRule.enabled=true,prometheusRule.openForSeconds=1234567",
+        "1234567",
+        true,
+    ),
+    (
+        "prometheusRule.enabled=true,prometheusRule.expiresWithinSeconds=7654321",
+        "7654321",
+        true,
+    ),
+    (
+        "prometheusRule.enabled=true,prometheusRule.failureBurst=24680",
+        "24680",
+        true,
+    ),
+    (
+        "prometheusRule.enabled=true,brokerMetrics.enabled=true",
+        "RedriveBrokerWritesFailing",
+        true,
+    ),
     (
         "grafanaDashboard.enabled=true,brokerMetrics.enabled=true,brokerMetrics.selector=job=\"a\"",
         r#"{job=\"a\"}"#,
         true,
     ),
-    ("prometheusRule.enabled=true,prometheusRule.runbookUrl=https://wiki.example/a", "https://wiki.example/a", true),
-    ("grafanaDashboard.enabled=true,grafanaDashboard.namespace=graphs", "graphs", true),
-    ("grafanaDashboard.enabled=true,grafanaDashboard.labels.team=shop", "team: shop", true),
-    ("grafanaDashboard.enabled=true,grafanaDashboard.annotations.team=shop", "team: shop", true),
-    ("prometheusRule.enabled=true,prometheusRule.disabled={RedriveNoLeader}", "RedriveNoLeader", false),
+    (
+        "prometheusRule.enabled=true,prometheusRule.runbookUrl=https://wiki.example/a",
+        "https://wiki.example/a",
+        true,
+    ),
+    (
+        "grafanaDashboard.enabled=true,grafanaDashboard.namespace=graphs",
+        "graphs",
+        true,
+    ),
+    (
+        "grafanaDashboard.enabled=true,grafanaDashboard.labels.team=shop",
+        "team: shop",
+        true,
+    ),
+    (
+        "grafanaDashboard.enabled=true,grafanaDashboard.annotations.team=shop",
+        "team: shop",
+        true,
+    ),
+    (
+        "prometheusRule.enabled=true,prometheusRule.disabled={RedriveNoLeader}",
+        "RedriveNoLeader",
+        false,
+    ),
 ];
 
 /// Enables the objects that are disabled by default.
-const ENABLE_OPTIONAL_OBJECTS: &str =
-    "serviceMonitor.enabled=true,dashboard.enabled=true,prometheusRule.enabled=true,grafanaDashboard.enabled=true";
+const ENABLE_OPTIONAL_OBJECTS: &str = "serviceMonitor.enabled=true,dashboard.enabled=true,\
+                                       prometheusRule.enabled=true,grafanaDashboard.enabled=true";
 
 fn defaults() -> Map<String, Value> {
     serde_saphyr::from_str(include_str!("../../../charts/redrive/values.yaml")).expect("YAML")
@@ -111,10 +285,15 @@ async fn every_value_changes_the_output() {
         "the ServiceMonitor selects the Service by this label"
     );
     for &(value, text, present) in EFFECTS {
-        let rendered = render(cluster, &[value]).await.unwrap_or_else(|error| panic!("{value}: {error}"));
+        let rendered = render(cluster, &[value])
+            .await
+            .unwrap_or_else(|error| panic!("{value}: {error}"));
         assert_eq!(rendered.contains(text), present, "{value}: {text}");
         // A value of an optional feature is compared with the output that only enables the feature.
-        let without = match value.split_once(',').filter(|(first, _)| first.ends_with(".enabled=true")) {
+        let without = match value
+            .split_once(',')
+            .filter(|(first, _)| first.ends_with(".enabled=true"))
+        {
             Some((switch, _)) => &render(cluster, &[switch]).await.expect("manifests"),
             None => &baseline,
         };
@@ -124,9 +303,13 @@ async fn every_value_changes_the_output() {
 
 #[tokio::test]
 async fn pod_values_apply_to_both_deployments() {
-    let values =
-        "dashboard.enabled=true,podAnnotations.a=b,podLabels.c=d,affinity.nodeAffinity.e=f,priorityClassName=high";
-    let rendered = documents(&render(Cluster::shared().await, &[values]).await.expect("manifests"));
+    let values = "dashboard.enabled=true,podAnnotations.a=b,podLabels.c=d,affinity.nodeAffinity.\
+                  e=f,priorityClassName=high";
+    let rendered = documents(
+        &render(Cluster::shared().await, &[values])
+            .await
+            .expect("manifests"),
+    );
     let pods: Vec<_> = rendered
         .iter()
         .filter(|object| object["kind"] == "Deployment")
@@ -147,8 +330,12 @@ async fn pod_values_apply_to_both_deployments() {
 
 #[test]
 fn effects_cover_every_value() {
-    let is_covered =
-        |name: &str| EFFECTS.iter().flat_map(|effect| effect.0.split(',')).any(|set| set.starts_with(name));
+    let is_covered = |name: &str| {
+        EFFECTS
+            .iter()
+            .flat_map(|effect| effect.0.split(','))
+            .any(|set| set.starts_with(name))
+    };
     for (name, default) in defaults() {
         assert!(is_covered(&name), "{name}");
         // The chart passes these through verbatim, so one case each is enough.
@@ -165,13 +352,25 @@ fn effects_cover_every_value() {
 async fn commented_out_section_keeps_its_defaults() {
     let cluster = Cluster::shared().await;
     let chart = chart();
-    let sections = defaults().into_iter().filter(|(name, _)| name != "resources");
-    let sections: Vec<_> = sections.map(|(name, _)| format!("{name}:\n  # commented: out\n")).collect();
-    let baseline = cluster.helm(&["template", &chart]).await.expect("manifests");
-    for values in [sections.concat(), "serviceAccount:\n  annotations:\nserviceMonitor:\n  labels:\n".into()] {
+    let sections = defaults()
+        .into_iter()
+        .filter(|(name, _)| name != "resources");
+    let sections: Vec<_> = sections
+        .map(|(name, _)| format!("{name}:\n  # commented: out\n"))
+        .collect();
+    let baseline = cluster
+        .helm(&["template", &chart])
+        .await
+        .expect("manifests");
+    for values in [
+        sections.concat(),
+        "serviceAccount:\n  annotations:\nserviceMonitor:\n  labels:\n".into(),
+    ] {
         let file = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(&file, &values).expect("write the file");
-        let rendered = cluster.helm(&["template", &chart, "-f", &file.path().to_string_lossy()]).await;
+        let rendered = cluster
+            .helm(&["template", &chart, "-f", &file.path().to_string_lossy()])
+            .await;
         assert!(rendered.expect("manifests") == baseline, "{values}");
     }
 }
@@ -180,17 +379,35 @@ async fn commented_out_section_keeps_its_defaults() {
 async fn common_metadata_applies_everywhere_but_selectors() {
     let common = r"commonLabels.team=shop,commonAnnotations.owner=ops,commonLabels.app\.kubernetes\.io/name=other";
     for scope in ["watchNamespaces=null", "watchNamespaces={a}"] {
-        let rendered =
-            render(Cluster::shared().await, &[ENABLE_OPTIONAL_OBJECTS, common, scope]).await.expect("manifests");
+        let rendered = render(
+            Cluster::shared().await,
+            &[ENABLE_OPTIONAL_OBJECTS, common, scope],
+        )
+        .await
+        .expect("manifests");
         let objects = documents(&rendered);
-        let pods = objects.iter().filter_map(|object| object.pointer("/spec/template"));
+        let pods = objects
+            .iter()
+            .filter_map(|object| object.pointer("/spec/template"));
         for metadata in objects.iter().chain(pods).map(|object| &object["metadata"]) {
-            assert!(metadata["labels"]["team"] == "shop" && metadata["annotations"]["owner"] == "ops", "{metadata}");
-            assert_ne!(metadata["labels"]["app.kubernetes.io/name"], "other", "{metadata}");
+            assert!(
+                metadata["labels"]["team"] == "shop" && metadata["annotations"]["owner"] == "ops",
+                "{metadata}"
+            );
+            assert_ne!(
+                metadata["labels"]["app.kubernetes.io/name"], "other",
+                "{metadata}"
+            );
         }
-        for selector in objects.iter().filter_map(|object| object.pointer("/spec/selector")) {
+        for selector in objects
+            .iter()
+            .filter_map(|object| object.pointer("/spec/selector"))
+        {
             let labels = selector.get("matchLabels").unwrap_or(selector);
-            assert!(labels["team"].is_null() && labels["app.kubernetes.io/name"] != "other", "{selector}");
+            assert!(
+                labels["team"].is_null() && labels["app.kubernetes.io/name"] != "other",
+                "{selector}"
+            );
         }
     }
 }
@@ -201,13 +418,36 @@ async fn image_is_required_unless_release_uses_old_default() {
     let cluster = Cluster::shared().await;
     let chart = chart();
     cluster.create_namespace(name).await;
-    let isolated = format!("--set=crds.install=false,policies.enabled=false,replicas=0,watchNamespaces={{{name}}}");
-    let install = ["upgrade", "--install", "image", &chart, "-n", name, &isolated];
-    let error = cluster.helm(&install).await.expect_err("image.repository is required");
+    let isolated = format!(
+        "--set=crds.install=false,policies.enabled=false,replicas=0,watchNamespaces={{{name}}}"
+    );
+    let install = [
+        "upgrade",
+        "--install",
+        "image",
+        &chart,
+        "-n",
+        name,
+        &isolated,
+    ];
+    let error = cluster
+        .helm(&install)
+        .await
+        .expect_err("image.repository is required");
     assert!(error.contains("add --set image.repository="), "{error}");
-    for (image, can_be_omitted) in [(IMAGE, true), ("--set=image.repository=registry.example/redrive", false)] {
-        cluster.helm(&[&install[..], &[image]].concat()).await.expect("helm install");
-        assert_eq!(cluster.helm(&install).await.is_ok(), can_be_omitted, "{image}");
+    for (image, can_be_omitted) in [
+        (IMAGE, true),
+        ("--set=image.repository=registry.example/redrive", false),
+    ] {
+        cluster
+            .helm(&[&install[..], &[image]].concat())
+            .await
+            .expect("helm install");
+        assert_eq!(
+            cluster.helm(&install).await.is_ok(),
+            can_be_omitted,
+            "{image}"
+        );
     }
 }
 
@@ -219,16 +459,31 @@ async fn invalid_values_are_rejected() {
         ("replicas=-1", schema_error),
         ("replica=2", schema_error),
         ("operator.leaseSeconds=1", schema_error),
-        ("image.repository=registry.example/redrive:0.2.0", "put the tag in image.tag"),
-        ("image.repository=https://registry.example/redrive", "has a scheme"),
+        (
+            "image.repository=registry.example/redrive:0.2.0",
+            "put the tag in image.tag",
+        ),
+        (
+            "image.repository=https://registry.example/redrive",
+            "has a scheme",
+        ),
         ("image.digest=latest", schema_error),
         ("watchNamespaces={A}", schema_error),
         // Helm parses this as a list with one empty name.
         ("watchNamespaces={}", schema_error),
-        ("policies.anyName=true,watchNamespaces={a}", "unset one of them"),
+        (
+            "policies.anyName=true,watchNamespaces={a}",
+            "unset one of them",
+        ),
         ("serviceAccount.create=false", "set serviceAccount.name"),
-        ("serviceMonitor.enabled=true,podMonitor.enabled=true", "enable one of them"),
-        ("extraArgs={--log-format=text}", "set operator.logFormat instead"),
+        (
+            "serviceMonitor.enabled=true,podMonitor.enabled=true",
+            "enable one of them",
+        ),
+        (
+            "extraArgs={--log-format=text}",
+            "set operator.logFormat instead",
+        ),
         ("extraArgs={--namespaces,a}", "set watchNamespaces instead"),
         ("extraEnv[0].name=A,extraEnv[0].value=1", schema_error),
         ("extraVolumeMounts[0].name=roots", "mountPath"),

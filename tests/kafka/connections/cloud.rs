@@ -18,7 +18,11 @@ async fn restart_operator(world: &mut World, arguments: &[&str]) {
 
 async fn with_accounts(world: &World) -> User {
     let user = User::in_namespace(&world.scenario.namespace).await;
-    user.shell("kubectl create serviceaccount trusted && kubectl create serviceaccount stranger", 0).await;
+    user.shell(
+        "kubectl create serviceaccount trusted && kubectl create serviceaccount stranger",
+        0,
+    )
+    .await;
     user
 }
 
@@ -36,48 +40,125 @@ async fn iam_login_survives_the_expiry_of_its_credentials() {
     );
     let mut world = World::begin_on(SecuredKafka::start(&properties).await, name).await;
     aws.until_line("ready").await;
-    restart_operator(&mut world, &["--sts-endpoint", &format!("http://127.0.0.1:{port}/")]).await;
+    restart_operator(
+        &mut world,
+        &["--sts-endpoint", &format!("http://127.0.0.1:{port}/")],
+    )
+    .await;
     let user = with_accounts(&world).await;
-    user.shell(&format!("kubectl annotate serviceaccount trusted eks.amazonaws.com/role-arn={ROLE}"), 0).await;
-    world.put_strings("key", json!({"AWS_ACCESS_KEY_ID": "test-id\n", "aws_secret_access_key": "test-key"})).await;
-    world.put_strings("wrong-key", json!({"username": "test-id", "password": "s3cret"})).await;
+    user.shell(
+        &format!("kubectl annotate serviceaccount trusted eks.amazonaws.com/role-arn={ROLE}"),
+        0,
+    )
+    .await;
+    world
+        .put_strings(
+            "key",
+            json!({"AWS_ACCESS_KEY_ID": "test-id\n", "aws_secret_access_key": "test-key"}),
+        )
+        .await;
+    world
+        .put_strings(
+            "wrong-key",
+            json!({"username": "test-id", "password": "s3cret"}),
+        )
+        .await;
 
-    let flags = format!("--bootstrap-server {} --ca-secret ca --aws-region eu-west-1", world.secured.address("SCRAM"));
-    user.run(&format!("create {name} {flags} --service-account trusted --yes"), 0).await;
-    let kafka = json!(world.scenario.dlqs().get(name).await.expect("the queue").spec.kafka);
+    let flags = format!(
+        "--bootstrap-server {} --ca-secret ca --aws-region eu-west-1",
+        world.secured.address("SCRAM")
+    );
+    user.run(
+        &format!("create {name} {flags} --service-account trusted --yes"),
+        0,
+    )
+    .await;
+    let kafka = json!(
+        world
+            .scenario
+            .dlqs()
+            .get(name)
+            .await
+            .expect("the queue")
+            .spec
+            .kafka
+    );
     let account = |name| ("/sasl/serviceAccount", json!({"name": name}));
-    let key = |name| [("/sasl/serviceAccount", json!(null)), ("/sasl/secret", json!({"name": name}))];
+    let key = |name| {
+        [
+            ("/sasl/serviceAccount", json!(null)),
+            ("/sasl/secret", json!({"name": name})),
+        ]
+    };
     for (queue, change, reason, phrase) in [
         ("key", &key("key")[..], "Ready", ""),
-        ("wrong-key", &key("wrong-key"), "KafkaAuthFailed", "wrong_signature"),
-        ("no-role", &[account("stranger")], "KafkaAuthFailed", "no annotation eks.amazonaws.com/role-arn"),
-        ("untrusted", &[account("stranger"), ("/sasl/aws/roleArn", json!(ROLE))], "KafkaAuthFailed", "trust policy"),
+        (
+            "wrong-key",
+            &key("wrong-key"),
+            "KafkaAuthFailed",
+            "wrong_signature",
+        ),
+        (
+            "no-role",
+            &[account("stranger")],
+            "KafkaAuthFailed",
+            "no annotation eks.amazonaws.com/role-arn",
+        ),
+        (
+            "untrusted",
+            &[account("stranger"), ("/sasl/aws/roleArn", json!(ROLE))],
+            "KafkaAuthFailed",
+            "trust policy",
+        ),
         (
             "absent",
             &[account("absent"), ("/sasl/aws/roleArn", json!(ROLE))],
             "KafkaAuthFailed",
             "no ServiceAccount absent",
         ),
-        ("no-region", &[("/sasl/aws", json!(null))], "KafkaAuthFailed", "do not show the region"),
+        (
+            "no-region",
+            &[("/sasl/aws", json!(null))],
+            "KafkaAuthFailed",
+            "do not show the region",
+        ),
     ] {
         world.apply(queue, &with(kafka.clone(), change)).await;
         world.until_ready_says(queue, reason, phrase).await;
     }
 
     let scenario = &world.scenario;
-    let earliest = json!({"resource": "GROUP", "name": name, "set": {"share.auto.offset.reset": "earliest"}});
+    let earliest =
+        json!({"resource": "GROUP", "name": name, "set": {"share.auto.offset.reset": "earliest"}});
     scenario.clients.request("alterConfigs", earliest).await;
     scenario.clients.produce(name, 12, 2).await;
     scenario.reject_until(12).await;
     scenario.start_consumer(accept()).await;
-    let keys = || aws.lines("accepted ").into_iter().collect::<BTreeSet<_>>().len();
+    let keys = || {
+        aws.lines("accepted ")
+            .into_iter()
+            .collect::<BTreeSet<_>>()
+            .len()
+    };
     let before = keys();
-    scenario.create_replay("all", json!({"action": "Replay", "messagesPerSecond": 1})).await;
+    scenario
+        .create_replay("all", json!({"action": "Replay", "messagesPerSecond": 1}))
+        .await;
     let (reason, status) = scenario.until_finished("all").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    until("each message once", || scenario.clients.accepted(name), |values| values.len() == 12).await;
-    assert!(keys() > before, "the credentials were replaced during the replay");
-    assert!(!scenario.operator.log().contains("s3cret") && !scenario.operator.log().contains("X-Amz"));
+    until(
+        "each message once",
+        || scenario.clients.accepted(name),
+        |values| values.len() == 12,
+    )
+    .await;
+    assert!(
+        keys() > before,
+        "the credentials were replaced during the replay"
+    );
+    assert!(
+        !scenario.operator.log().contains("s3cret") && !scenario.operator.log().contains("X-Amz")
+    );
 }
 
 #[tokio::test]
@@ -90,22 +171,60 @@ async fn service_account_token_is_the_client_assertion() {
         world.secured.address("TOKEN"),
         tokens.url("/assertion")
     );
-    user.run(&format!("create {name} {flags} --service-account trusted --client-id app --yes"), 0).await;
-    until("a second token", async || tokens.requests(), |forms| forms.len() > 1).await;
-    assert!(tokens.requests().iter().all(|form| form.contains("client_id=app")));
+    user.run(
+        &format!("create {name} {flags} --service-account trusted --client-id app --yes"),
+        0,
+    )
+    .await;
+    until(
+        "a second token",
+        async || tokens.requests(),
+        |forms| forms.len() > 1,
+    )
+    .await;
+    assert!(
+        tokens
+            .requests()
+            .iter()
+            .all(|form| form.contains("client_id=app"))
+    );
 
-    let kafka = json!(world.scenario.dlqs().get(name).await.expect("the queue").spec.kafka);
+    let kafka = json!(
+        world
+            .scenario
+            .dlqs()
+            .get(name)
+            .await
+            .expect("the queue")
+            .spec
+            .kafka
+    );
     for (queue, account, phrase) in [
         (
             "stranger",
             json!({"name": "stranger"}),
             "refused the token of system:serviceaccount:cloud-assertion:stranger",
         ),
-        ("keycloak", json!({"name": "stranger"}), "Keycloak also refuses a clientId that differs from the subject"),
-        ("api", json!({"name": "trusted", "audience": "https://kubernetes.default.svc"}), "the operator allows only"),
+        (
+            "keycloak",
+            json!({"name": "stranger"}),
+            "Keycloak also refuses a clientId that differs from the subject",
+        ),
+        (
+            "api",
+            json!({"name": "trusted", "audience": "https://kubernetes.default.svc"}),
+            "the operator allows only",
+        ),
     ] {
-        world.apply(queue, &with(kafka.clone(), &[("/sasl/serviceAccount", account)])).await;
-        world.until_ready_says(queue, "KafkaAuthFailed", phrase).await;
+        world
+            .apply(
+                queue,
+                &with(kafka.clone(), &[("/sasl/serviceAccount", account)]),
+            )
+            .await;
+        world
+            .until_ready_says(queue, "KafkaAuthFailed", phrase)
+            .await;
     }
 }
 
@@ -113,12 +232,19 @@ async fn service_account_token_is_the_client_assertion() {
 async fn query_uses_a_rotated_password_at_once() {
     let name = "cloud-rotated";
     let mut world = World::begin_on(SecuredKafka::start("").await, name).await;
-    world.scenario =
-        world.scenario.add_dead_letters(2, json!({"kafka": crate::support::acls::connection(&world.secured)})).await;
+    world.scenario = world
+        .scenario
+        .add_dead_letters(
+            2,
+            json!({"kafka": crate::support::acls::connection(&world.secured)}),
+        )
+        .await;
     restart_operator(&mut world, &["--resync-seconds", "600"]).await;
     let user = User::in_namespace(name).await;
     user.run(&format!("messages {name}"), 0).await;
-    world.put_strings("user", json!({"username": USER, "password": "rotated"})).await;
+    world
+        .put_strings("user", json!({"username": USER, "password": "rotated"}))
+        .await;
     world.secured.set_password("rotated").await;
     // Secrets are cached for a second.
     let messages = format!("kubectl redrive messages {name} || kubectl redrive messages {name}");

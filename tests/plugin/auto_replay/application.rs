@@ -35,13 +35,22 @@ impl Application {
         let mut config = ClientConfig::new();
         config.set("bootstrap.servers", scenario.base.kafka.proxied());
         let producer: BaseProducer = config.create().expect("a producer");
-        config.set("group.id", &scenario.group).set("auto.offset.reset", "earliest").set("enable.auto.commit", "false");
+        config
+            .set("group.id", &scenario.group)
+            .set("auto.offset.reset", "earliest")
+            .set("enable.auto.commit", "false");
         let consumer: BaseConsumer = config.create().expect("a consumer");
-        consumer.subscribe(&[&scenario.base.name]).expect("a subscription");
+        consumer
+            .subscribe(&[&scenario.base.name])
+            .expect("a subscription");
         let application = Self(Arc::default());
         let state = Arc::downgrade(&application.0);
         let (group, topic) = (scenario.group.clone(), scenario.dead_letter_topic.clone());
-        std::thread::spawn(move || consume(&consumer, &state, |record| dead_letter(&producer, &group, &topic, record)));
+        std::thread::spawn(move || {
+            consume(&consumer, &state, |record| {
+                dead_letter(&producer, &group, &topic, record)
+            })
+        });
         application
     }
 
@@ -55,11 +64,17 @@ impl Application {
     }
 }
 
-fn consume(consumer: &BaseConsumer, state: &Weak<Mutex<State>>, fail: impl Fn(&BorrowedMessage<'_>)) {
+fn consume(
+    consumer: &BaseConsumer,
+    state: &Weak<Mutex<State>>,
+    fail: impl Fn(&BorrowedMessage<'_>),
+) {
     let mut next = None;
     while let Some(state) = state.upgrade() {
         // The client retries after an error by itself.
-        let Some(record) = next.take().or_else(|| consumer.poll(POLL)?.ok()) else { continue };
+        let Some(record) = next.take().or_else(|| consumer.poll(POLL)?.ok()) else {
+            continue;
+        };
         let behavior = state.lock().expect("the state").behavior;
         match behavior {
             Behavior::Hangs => {
@@ -73,14 +88,22 @@ fn consume(consumer: &BaseConsumer, state: &Weak<Mutex<State>>, fail: impl Fn(&B
         }
         if behavior != Behavior::Fails {
             let value = String::from_utf8_lossy(record.payload().unwrap_or(b"tombstone"));
-            state.lock().expect("the state").processed.push(value.into());
+            state
+                .lock()
+                .expect("the state")
+                .processed
+                .push(value.into());
         }
-        consumer.commit_message(&record, CommitMode::Sync).expect("a commit");
+        consumer
+            .commit_message(&record, CommitMode::Sync)
+            .expect("a commit");
     }
 }
 
 fn dead_letter(producer: &BaseProducer, group: &str, topic: &str, record: &BorrowedMessage<'_>) {
-    let mut headers = record.headers().map_or_else(OwnedHeaders::new, |headers| headers.detach());
+    let mut headers = record
+        .headers()
+        .map_or_else(OwnedHeaders::new, |headers| headers.detach());
     for (name, value) in [
         ("exception-fqcn", "java.net.ConnectException".as_bytes()),
         ("original-topic", record.topic().as_bytes()),
@@ -88,10 +111,20 @@ fn dead_letter(producer: &BaseProducer, group: &str, topic: &str, record: &Borro
         ("original-offset", &record.offset().to_be_bytes()),
         ("original-consumer-group", group.as_bytes()),
     ] {
-        headers = headers.insert(Header { key: &format!("kafka_dlt-{name}"), value: Some(value) });
+        headers = headers.insert(Header {
+            key: &format!("kafka_dlt-{name}"),
+            value: Some(value),
+        });
     }
-    let mut dead_letter = BaseRecord::<[u8], [u8]>::to(topic).partition(record.partition()).headers(headers);
+    let mut dead_letter = BaseRecord::<[u8], [u8]>::to(topic)
+        .partition(record.partition())
+        .headers(headers);
     (dead_letter.key, dead_letter.payload) = (record.key(), record.payload());
-    producer.send(dead_letter).map_err(|(error, _)| error).expect("the dead letter is queued");
-    producer.flush(Duration::from_secs(30)).expect("the dead letter is written");
+    producer
+        .send(dead_letter)
+        .map_err(|(error, _)| error)
+        .expect("the dead letter is queued");
+    producer
+        .flush(Duration::from_secs(30))
+        .expect("the dead letter is written");
 }

@@ -19,16 +19,35 @@ async fn selects_by_payload_text_and_binary_key() {
         (json!({"payloadContains": "müller"}), 2),
         (json!({"payloadContains": "rejected"}), 0),
         (json!({"errorContains": "Rejected by Client"}), 3),
-        (json!({"keys": ["00000000000003E8"], "keyEncoding": "Hex"}), 1),
-        (json!({"keys": ["AAAAAAAAA+g="], "keyEncoding": "Base64"}), 1),
+        (
+            json!({"keys": ["00000000000003E8"], "keyEncoding": "Hex"}),
+            1,
+        ),
+        (
+            json!({"keys": ["AAAAAAAAA+g="], "keyEncoding": "Base64"}),
+            1,
+        ),
         (json!({"offsets": [{"partition": 0, "ranges": 1}]}), 1),
-        (json!({"offsets": [{"partition": 0, "ranges": "0 - 1, 20,\n"}]}), 2),
+        (
+            json!({"offsets": [{"partition": 0, "ranges": "0 - 1, 20,\n"}]}),
+            2,
+        ),
     ];
     for (case, (selection, expected)) in cases.into_iter().enumerate() {
-        let plan = preview(&scenario, &format!("case-{case}"), json!({"selection": selection})).await;
+        let plan = preview(
+            &scenario,
+            &format!("case-{case}"),
+            json!({"selection": selection}),
+        )
+        .await;
         assert_eq!(plan.messages, expected, "{selection}: {}", plan.summary);
     }
-    scenario.create_replay("invalid", json!({"selection": {"keys": ["xyz"], "keyEncoding": "Hex"}})).await;
+    scenario
+        .create_replay(
+            "invalid",
+            json!({"selection": {"keys": ["xyz"], "keyEncoding": "Hex"}}),
+        )
+        .await;
     let (reason, status) = scenario.until_finished("invalid").await;
     assert_eq!(reason, "Blocked");
     assert_contains(&message(&status), "spec.selection.keys[0] is not valid Hex");
@@ -38,21 +57,45 @@ async fn selects_by_payload_text_and_binary_key() {
 async fn empty_selection_names_the_filter_that_excluded_all() {
     let scenario = Scenario::with_dead_letters("typed-miss", 4).await;
     let cases = [
-        (json!({"sourceTopics": ["Typed-Miss"]}), "the source topic filter excluded 4: they came from typed-miss"),
+        (
+            json!({"sourceTopics": ["Typed-Miss"]}),
+            "the source topic filter excluded 4: they came from typed-miss",
+        ),
         (
             json!({"messageContains": "v1"}),
             "\"Offset rejected by client.\". To search the message, use the payload search",
         ),
-        (json!({"headers": [{"name": "App-Id", "value": "id-1"}]}), "no header of that name; some have \"app.id\""),
-        (json!({"headers": [{"name": "app.id", "value": "ID-1"}]}), "the header with a different value"),
-        (json!({"excludeOffsets": [{"partition": 5, "ranges": 1}]}), "has no 5@1, so excluding it has no effect"),
+        (
+            json!({"headers": [{"name": "App-Id", "value": "id-1"}]}),
+            "no header of that name; some have \"app.id\"",
+        ),
+        (
+            json!({"headers": [{"name": "app.id", "value": "ID-1"}]}),
+            "the header with a different value",
+        ),
+        (
+            json!({"excludeOffsets": [{"partition": 5, "ranges": 1}]}),
+            "has no 5@1, so excluding it has no effect",
+        ),
         (json!({"keys": ["6b31"]}), "or name its encoding"),
-        (json!({"causes": ["DeliveryLimit"]}), "their cause is Rejected"),
-        (json!({"deadLettered": {"until": "2020-01-01T00:00:00Z"}}), "the time filter excluded 4: they are from 20"),
+        (
+            json!({"causes": ["DeliveryLimit"]}),
+            "their cause is Rejected",
+        ),
+        (
+            json!({"deadLettered": {"until": "2020-01-01T00:00:00Z"}}),
+            "the time filter excluded 4: they are from 20",
+        ),
     ];
     for (case, (selection, expected)) in cases.into_iter().enumerate() {
         assert_contains(
-            &preview(&scenario, &format!("case-{case}"), json!({"selection": selection})).await.summary,
+            &preview(
+                &scenario,
+                &format!("case-{case}"),
+                json!({"selection": selection}),
+            )
+            .await
+            .summary,
             expected,
         );
     }
@@ -62,14 +105,25 @@ async fn empty_selection_names_the_filter_that_excluded_all() {
 async fn summary_and_event_show_the_effect_of_empty_fields() {
     let scenario = Scenario::with_dead_letters("typed-empty", 3).await;
     scenario.start_consumer(accept()).await;
-    let manifest = "{apiVersion: redrive.dev/v1alpha1, kind: DLQReplay, metadata: {name: all}, spec: {action: Replay, dlqRef: {name: typed-empty}, target: {topic: }, selection: {messageContains: }}}";
+    let manifest = "{apiVersion: redrive.dev/v1alpha1, kind: DLQReplay, metadata: {name: all}, \
+                    spec: {action: Replay, dlqRef: {name: typed-empty}, target: {topic: }, \
+                    selection: {messageContains: }}}";
     let apply = ["apply", "-n", "typed-empty", "-f", "-"];
     let yaml = format!("---\n{manifest}");
-    Cluster::shared().await.kubectl_with_stdin(&apply, &yaml).await.expect("the manifest is accepted");
+    Cluster::shared()
+        .await
+        .kubectl_with_stdin(&apply, &yaml)
+        .await
+        .expect("the manifest is accepted");
     let description = "every dead letter of the group, back to typed-empty";
     assert_contains(&scenario.until_previewed("all").await.summary, description);
     assert_contains(
-        &until("an Event", || scenario.events("Previewed"), |notes| !notes.is_empty()).await[0],
+        &until(
+            "an Event",
+            || scenario.events("Previewed"),
+            |notes| !notes.is_empty(),
+        )
+        .await[0],
         description,
     );
 }
@@ -80,35 +134,73 @@ async fn printed_start_command_has_no_nested_quotes_and_takes_a_reason() {
     scenario.start_consumer(accept()).await;
     scenario.clients.produce("typed-start", 3, 2).await;
     let problems = preview(&scenario, "plan", json!({})).await.problems;
-    let is_no_consumers = |problem: &redrive::api::Problem| problem.type_ == redrive::api::ProblemType::NoLiveConsumers;
-    assert!(problems.iter().all(is_no_consumers), "defaults and repeated keys must not warn: {problems:?}");
+    let is_no_consumers = |problem: &redrive::api::Problem| {
+        problem.type_ == redrive::api::ProblemType::NoLiveConsumers
+    };
+    assert!(
+        problems.iter().all(is_no_consumers),
+        "defaults and repeated keys must not warn: {problems:?}"
+    );
     let text = message(&scenario.replay("plan").await.status.expect("a status"));
-    let command = text.split_once("without the plugin: kubectl ").expect("a command").1;
-    let [before, patch, ""] = command.split(['"', '\'']).collect::<Vec<_>>()[..] else { panic!("{command}") };
+    let command = text
+        .split_once("without the plugin: kubectl ")
+        .expect("a command")
+        .1;
+    let [before, patch, ""] = command.split(['"', '\'']).collect::<Vec<_>>()[..] else {
+        panic!("{command}")
+    };
     let patch = patch.replace(']', ", {op: add, path: /spec/reason, value: INC-77}]");
     let arguments: Vec<_> = before.split_whitespace().chain([patch.as_str()]).collect();
-    Cluster::shared().await.kubectl(&arguments).await.expect("the printed command succeeds");
+    Cluster::shared()
+        .await
+        .kubectl(&arguments)
+        .await
+        .expect("the printed command succeeds");
     assert_eq!(scenario.until_finished("plan").await.0, "AllSettled");
-    let ledger = scenario.clients.read(&scenario.ledger(), "read_committed").await;
+    let ledger = scenario
+        .clients
+        .read(&scenario.ledger(), "read_committed")
+        .await;
     assert!(
-        ledger.iter().flat_map(|entry| &entry.value).any(|value| String::from_utf8_lossy(value).contains("INC-77"))
+        ledger
+            .iter()
+            .flat_map(|entry| &entry.value)
+            .any(|value| String::from_utf8_lossy(value).contains("INC-77"))
     );
 }
 
 #[tokio::test]
 async fn returned_message_with_two_dead_letters_is_sent_once() {
     let scenario = Scenario::with_dead_letters("typed-both", 4).await;
-    scenario.create_replay("first", json!({"action": "Replay"})).await;
+    scenario
+        .create_replay("first", json!({"action": "Replay"}))
+        .await;
     scenario.until_sent("first", 4).await;
     scenario.reject_until(8).await;
     scenario.until_finished("first").await;
     scenario.start_consumer(accept()).await;
     let user = User::in_namespace("typed-both").await;
     let older = "typed-both --include-replayed --message 0@0";
-    user.expect_output(&format!("preview {older}"), 0, &["select its newer dead letter instead"]).await;
-    preview(&scenario, "all", json!({"selection": {"includeReplayed": true}})).await;
+    user.expect_output(
+        &format!("preview {older}"),
+        0,
+        &["select its newer dead letter instead"],
+    )
+    .await;
+    preview(
+        &scenario,
+        "all",
+        json!({"selection": {"includeReplayed": true}}),
+    )
+    .await;
     replay_expecting(&scenario, "all", "AllSettled").await;
-    user.expect_output("show typed-both", 0, &["all 4 processed"]).await;
+    user.expect_output("show typed-both", 0, &["all 4 processed"])
+        .await;
     let newer = [4, 5, 6, 7].map(|offset| format!("dlq.typed-both-0@{offset}"));
-    assert_eq!(scenario.replayed("typed-both", "all", "read_committed").await, newer);
+    assert_eq!(
+        scenario
+            .replayed("typed-both", "all", "read_committed")
+            .await,
+        newer
+    );
 }

@@ -1,9 +1,12 @@
-//! The next operator finds that the replay, its ShareGroupDLQ or Kafka changed while no operator was running.
+//! The next operator finds that the replay, its ShareGroupDLQ or Kafka changed while no operator
+//! was running.
 
 use crate::queue::spare_broker;
 use crate::replay::helpers::until_reason;
 use crate::support::proxy::{Gate, PRODUCE, Side};
-use crate::support::{Kafka, KafkaOptions, Operator, Scenario, accept, message, reason, reject, until};
+use crate::support::{
+    Kafka, KafkaOptions, Operator, Scenario, accept, message, reason, reject, until,
+};
 use redrive::api::DLQReplayStatus;
 use serde_json::{Value, json};
 
@@ -11,9 +14,13 @@ use serde_json::{Value, json};
 async fn next_owner_honors_suspend_and_cancel() {
     let scenario = Scenario::with_dead_letters("takeover-paused", 60).await;
     scenario.start_consumer(accept()).await;
-    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 5})).await;
+    scenario
+        .create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 5}))
+        .await;
     scenario.until_sent("slow", 2).await;
-    scenario.patch_replay("slow", json!({"suspend": true})).await;
+    scenario
+        .patch_replay("slow", json!({"suspend": true}))
+        .await;
     let first_owner = until_reason(&scenario, "slow", "Suspended").await.owner;
     scenario.operator.kill();
     scenario.operator.until_exited().await;
@@ -22,8 +29,13 @@ async fn next_owner_honors_suspend_and_cancel() {
         let has_new_owner = status.owner.is_some() && status.owner != first_owner;
         has_new_owner && reason(status) == "Suspended"
     };
-    scenario.until_replay("slow", "Suspended under the next owner", taken_over).await;
-    let before = scenario.replayed("takeover-paused", "slow", "read_uncommitted").await.len();
+    scenario
+        .until_replay("slow", "Suspended under the next owner", taken_over)
+        .await;
+    let before = scenario
+        .replayed("takeover-paused", "slow", "read_uncommitted")
+        .await
+        .len();
     second.kill();
     second.until_exited().await;
     scenario.patch_replay("slow", json!({"cancel": true})).await;
@@ -31,58 +43,109 @@ async fn next_owner_honors_suspend_and_cancel() {
     let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "Cancelled", "{}", message(&status));
     scenario.assert_status_matches_kafka("slow", &status).await;
-    assert_eq!(scenario.replayed("takeover-paused", "slow", "read_uncommitted").await.len(), before);
+    assert_eq!(
+        scenario
+            .replayed("takeover-paused", "slow", "read_uncommitted")
+            .await
+            .len(),
+        before
+    );
 }
 
 #[tokio::test]
 async fn settled_messages_stay_settled_after_retention() {
     let name = "takeover-aged";
-    let scenario = Scenario::start(name).await.add_dead_letters(60, json!({"copyRecords": true})).await;
+    let scenario = Scenario::start(name)
+        .await
+        .add_dead_letters(60, json!({"copyRecords": true}))
+        .await;
     scenario.start_consumer(accept()).await;
     scenario
-        .create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 10, "onInterruption": "Resume"}))
+        .create_replay(
+            "slow",
+            json!({"action": "Replay", "messagesPerSecond": 10, "onInterruption": "Resume"}),
+        )
         .await;
     scenario.until_sent("slow", 12).await;
-    scenario.patch_replay("slow", json!({"suspend": true})).await;
-    // Everything is also settled between two steps, but only a suspended replay is sure to send no further batch.
+    scenario
+        .patch_replay("slow", json!({"suspend": true}))
+        .await;
+    // Everything is also settled between two steps, but only a suspended replay is sure to send no
+    // further batch.
     until_reason(&scenario, "slow", "Suspended").await;
     // Reads the numbers of sent and settled batches from the ledger.
     let ledger = || async {
-        let entries = scenario.clients.read(&scenario.ledger(), "read_committed").await;
-        let entries: Vec<Value> =
-            entries.iter().filter_map(|entry| serde_json::from_slice(entry.value.as_ref()?).ok()).collect();
-        let settled = entries.iter().filter_map(|entry| entry["entry"]["settled"]["slices"].as_u64()).max();
-        (entries.iter().filter(|entry| entry["kind"] == "outcome").count() as u64, settled)
+        let entries = scenario
+            .clients
+            .read(&scenario.ledger(), "read_committed")
+            .await;
+        let entries: Vec<Value> = entries
+            .iter()
+            .filter_map(|entry| serde_json::from_slice(entry.value.as_ref()?).ok())
+            .collect();
+        let settled = entries
+            .iter()
+            .filter_map(|entry| entry["entry"]["settled"]["slices"].as_u64())
+            .max();
+        (
+            entries
+                .iter()
+                .filter(|entry| entry["kind"] == "outcome")
+                .count() as u64,
+            settled,
+        )
     };
-    until("every batch to settle in the ledger", ledger, |(batches, settled)| *settled == Some(*batches)).await;
+    until(
+        "every batch to settle in the ledger",
+        ledger,
+        |(batches, settled)| *settled == Some(*batches),
+    )
+    .await;
     scenario.operator.kill();
     scenario.operator.until_exited().await;
-    let offsets = scenario.clients.request("offsets", json!({"topic": name})).await;
+    let offsets = scenario
+        .clients
+        .request("offsets", json!({"topic": name}))
+        .await;
     for partition in 0..2 {
         let end = &offsets[partition.to_string()]["end"];
-        scenario.clients.request("deleteRecords", json!({"topic": name, "partition": partition, "before": end})).await;
+        scenario
+            .clients
+            .request(
+                "deleteRecords",
+                json!({"topic": name, "partition": partition, "before": end}),
+            )
+            .await;
     }
     let _second = Operator::start(name, &[]).await;
-    scenario.patch_replay("slow", json!({"suspend": false, "messagesPerSecond": 1000})).await;
+    scenario
+        .patch_replay("slow", json!({"suspend": false, "messagesPerSecond": 1000}))
+        .await;
     let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     let progress = status.progress.clone().unwrap_or_default();
-    assert_eq!((progress.sent, progress.settled, progress.expired), (60, 60, 0));
+    assert_eq!(
+        (progress.sent, progress.settled, progress.expired),
+        (60, 60, 0)
+    );
 }
 
 /// Starts a resumable replay named `slow` and kills the operator after its first few messages.
 async fn kill_mid_run(scenario: &Scenario) {
     scenario.start_consumer(accept()).await;
     scenario
-        .create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 5, "onInterruption": "Resume"}))
+        .create_replay(
+            "slow",
+            json!({"action": "Replay", "messagesPerSecond": 5, "onInterruption": "Resume"}),
+        )
         .await;
     scenario.until_sent("slow", 2).await;
     scenario.operator.kill();
     scenario.operator.until_exited().await;
 }
 
-/// The group's dead-letter topic is unset while no operator runs. The next operator restores it before it reconciles the
-/// replay.
+/// The group's dead-letter topic is unset while no operator runs. The next operator restores it
+/// before it reconciles the replay.
 #[tokio::test]
 async fn failures_with_dead_lettering_off_do_not_settle() {
     let name = "takeover-dropped";
@@ -94,10 +157,15 @@ async fn failures_with_dead_lettering_off_do_not_settle() {
     scenario.until_sent("all", 20).await;
     scenario.operator.kill();
     scenario.operator.until_exited().await;
-    let unset = json!({"resource": "GROUP", "name": name, "delete": ["errors.deadletterqueue.topic.name"]});
+    let unset =
+        json!({"resource": "GROUP", "name": name, "delete": ["errors.deadletterqueue.topic.name"]});
     scenario.clients.request("alterConfigs", unset).await;
     scenario.clients.change_rules(name, reject()).await;
-    let offsets = || scenario.clients.request("shareOffsets", json!({"group": name}));
+    let offsets = || {
+        scenario
+            .clients
+            .request("shareOffsets", json!({"group": name}))
+    };
     let is_caught_up = |offsets: &Value| {
         offsets.as_array().is_some_and(|partitions| {
             !partitions.is_empty() && partitions.iter().all(|partition| partition["lag"] == 0)
@@ -107,9 +175,22 @@ async fn failures_with_dead_lettering_off_do_not_settle() {
     let _second = Operator::start(name, &[]).await;
     let (reason, status) = scenario.until_finished("all").await;
     assert_eq!(reason, "Unsettled", "{}", message(&status));
-    assert!(message(&status).contains("DeadLettersDropped"), "{}", message(&status));
-    assert_eq!(status.progress.map(|progress| (progress.sent, progress.settled)), Some((20, 0)));
-    assert_eq!(scenario.dead_letters().await.len(), 20, "no message returned");
+    assert!(
+        message(&status).contains("DeadLettersDropped"),
+        "{}",
+        message(&status)
+    );
+    assert_eq!(
+        status
+            .progress
+            .map(|progress| (progress.sent, progress.settled)),
+        Some((20, 0))
+    );
+    assert_eq!(
+        scenario.dead_letters().await.len(),
+        20,
+        "no message returned"
+    );
 }
 
 #[tokio::test]
@@ -117,8 +198,19 @@ async fn queue_recreated_for_another_group_ends_replay() {
     let name = "takeover-other";
     let scenario = Scenario::with_dead_letters(name, 40).await;
     kill_mid_run(&scenario).await;
-    scenario.dlqs().delete(name, &Default::default()).await.expect("the delete is accepted");
-    let gone = || async { scenario.dlqs().get_opt(name).await.expect("a response").is_none() };
+    scenario
+        .dlqs()
+        .delete(name, &Default::default())
+        .await
+        .expect("the delete is accepted");
+    let gone = || async {
+        scenario
+            .dlqs()
+            .get_opt(name)
+            .await
+            .expect("a response")
+            .is_none()
+    };
     until("the ShareGroupDLQ to be deleted", gone, |gone| *gone).await;
     scenario
         .apply_dlq(json!({"groupId": "takeover-other-group", "topic": {"name": scenario.dead_letter_topic()}}))
@@ -134,15 +226,29 @@ async fn replay_waits_while_queue_points_at_another_cluster() {
     let other = spare_broker().await;
     let scenario = Scenario::with_dead_letters(name, 20).await;
     kill_mid_run(&scenario).await;
-    scenario.apply_dlq(json!({"kafka": {"bootstrapServers": other.direct()}})).await;
+    scenario
+        .apply_dlq(json!({"kafka": {"bootstrapServers": other.direct()}}))
+        .await;
     let _second = Operator::start(name, &[]).await;
-    let is_reported = |status: &DLQReplayStatus| message(status).contains("points at Kafka cluster");
-    let waiting = scenario.until_replay("slow", "the cluster mismatch to be reported", is_reported).await;
-    assert_eq!(waiting.status.and_then(|status| status.completion_time), None, "the replay has not finished");
+    let is_reported =
+        |status: &DLQReplayStatus| message(status).contains("points at Kafka cluster");
+    let waiting = scenario
+        .until_replay("slow", "the cluster mismatch to be reported", is_reported)
+        .await;
+    assert_eq!(
+        waiting.status.and_then(|status| status.completion_time),
+        None,
+        "the replay has not finished"
+    );
     scenario.apply_dlq(json!({})).await;
     let (reason, status) = scenario.until_finished("slow").await;
     let progress = status.progress.clone().unwrap_or_default();
-    assert_eq!((progress.sent + progress.uncertain, progress.remaining), (20, 0), "{reason}: {}", message(&status));
+    assert_eq!(
+        (progress.sent + progress.uncertain, progress.remaining),
+        (20, 0),
+        "{reason}: {}",
+        message(&status)
+    );
     scenario.assert_status_matches_kafka("slow", &status).await;
 }
 
@@ -151,7 +257,9 @@ async fn cancel_works_without_kafka_credentials() {
     let name = "takeover-unconnected";
     let scenario = Scenario::with_dead_letters(name, 20).await;
     kill_mid_run(&scenario).await;
-    scenario.apply_dlq(json!({"kafka": {"sasl": {"mechanism": "PLAIN", "secret": {"name": "gone"}}}})).await;
+    scenario
+        .apply_dlq(json!({"kafka": {"sasl": {"mechanism": "PLAIN", "secret": {"name": "gone"}}}}))
+        .await;
     let _second = Operator::start(name, &[]).await;
     until_reason(&scenario, "slow", "WaitingForDLQ").await;
     scenario.patch_replay("slow", json!({"cancel": true})).await;
@@ -159,7 +267,9 @@ async fn cancel_works_without_kafka_credentials() {
     assert_eq!(reason, "Cancelled", "{}", message(&status));
     scenario.apply_dlq(json!({})).await;
     let is_resolved = |status: &DLQReplayStatus| status.sent_truncated.is_some();
-    scenario.until_replay("slow", "the list of sent messages", is_resolved).await;
+    scenario
+        .until_replay("slow", "the list of sent messages", is_resolved)
+        .await;
 }
 
 #[tokio::test]
@@ -167,11 +277,22 @@ async fn deleted_queue_ends_replay() {
     let name = "takeover-gone";
     let scenario = Scenario::with_dead_letters(name, 40).await;
     kill_mid_run(&scenario).await;
-    scenario.dlqs().delete(name, &Default::default()).await.expect("the delete is accepted");
+    scenario
+        .dlqs()
+        .delete(name, &Default::default())
+        .await
+        .expect("the delete is accepted");
     let _second = Operator::start(name, &[]).await;
     let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "DLQGone", "{}", message(&status));
-    assert!(status.steps.last().is_some_and(|step| step.verdict.is_some()), "{:?}", status.steps);
+    assert!(
+        status
+            .steps
+            .last()
+            .is_some_and(|step| step.verdict.is_some()),
+        "{:?}",
+        status.steps
+    );
 }
 
 #[tokio::test]
@@ -181,22 +302,46 @@ async fn next_owner_resolves_doubt_left_by_a_cancel() {
     let scenario = Scenario::with_dead_letters_on(kafka, name, 40).await;
     scenario.start_consumer(accept()).await;
     let contains = vec![scenario.ledger(), "redrive.dead_letter".into()];
-    let held = kafka.proxy.hold(Gate { api: PRODUCE, contains, nth: 1, side: Side::Request });
-    scenario.create_replay("slow", json!({"action": "Replay"})).await;
+    let held = kafka.proxy.hold(Gate {
+        api: PRODUCE,
+        contains,
+        nth: 1,
+        side: Side::Request,
+    });
+    scenario
+        .create_replay("slow", json!({"action": "Replay"}))
+        .await;
     held.reached().await;
     kafka.proxy.freeze();
     scenario.patch_replay("slow", json!({"cancel": true})).await;
     let (reason, status) = scenario.until_finished("slow").await;
-    assert_eq!((reason.as_str(), status.in_doubt.is_empty()), ("Cancelled", false), "{}", message(&status));
+    assert_eq!(
+        (reason.as_str(), status.in_doubt.is_empty()),
+        ("Cancelled", false),
+        "{}",
+        message(&status)
+    );
     scenario.operator.kill();
     scenario.operator.until_exited().await;
     kafka.proxy.thaw();
     held.release();
     let _second = Operator::start(name, &[]).await;
-    let replay = scenario.until_replay("slow", "no messages in doubt", |status| status.in_doubt.is_empty()).await;
+    let replay = scenario
+        .until_replay("slow", "no messages in doubt", |status| {
+            status.in_doubt.is_empty()
+        })
+        .await;
     let status = replay.status.expect("a status");
-    assert_eq!(crate::support::reason(&status), "Cancelled", "{}", message(&status));
-    let sent = scenario.replayed(name, "slow", "read_committed").await.len();
+    assert_eq!(
+        crate::support::reason(&status),
+        "Cancelled",
+        "{}",
+        message(&status)
+    );
+    let sent = scenario
+        .replayed(name, "slow", "read_committed")
+        .await
+        .len();
     let progress = status.progress.clone().expect("progress");
     assert_eq!(progress.sent as usize, sent, "{}", message(&status));
     assert_eq!(progress.sent + progress.uncertain + progress.remaining, 40);
@@ -210,20 +355,45 @@ async fn cancel_works_when_next_owner_cannot_reach_kafka() {
     kill_mid_run(&scenario).await;
     kafka.proxy.freeze();
     let second = Operator::start(name, &[]).await;
-    until("the second operator to lead", || second.is_leader(), |leads| *leads).await;
+    until(
+        "the second operator to lead",
+        || second.is_leader(),
+        |leads| *leads,
+    )
+    .await;
     scenario.patch_replay("slow", json!({"cancel": true})).await;
     let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "Cancelled", "{}", message(&status));
     kafka.proxy.thaw();
-    let sent = scenario.replayed(name, "slow", "read_uncommitted").await.len();
+    let sent = scenario
+        .replayed(name, "slow", "read_uncommitted")
+        .await
+        .len();
     // Records of an aborted batch count as uncertain.
     let is_resolved = |status: &DLQReplayStatus| {
-        let appended = status.progress.as_ref().map_or(0, |progress| progress.sent + progress.uncertain);
+        let appended = status
+            .progress
+            .as_ref()
+            .map_or(0, |progress| progress.sent + progress.uncertain);
         status.sent_truncated.is_some() && appended == sent as i64
     };
-    scenario.until_replay("slow", "the list of sent messages", is_resolved).await;
-    scenario.create_replay("rest", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    scenario
+        .until_replay("slow", "the list of sent messages", is_resolved)
+        .await;
+    scenario
+        .create_replay(
+            "rest",
+            json!({"action": "Replay", "messagesPerSecond": 1000}),
+        )
+        .await;
     let (reason, status) = scenario.until_finished("rest").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(scenario.replayed(name, "rest", "read_uncommitted").await.len(), 40 - sent, "no duplicates");
+    assert_eq!(
+        scenario
+            .replayed(name, "rest", "read_uncommitted")
+            .await
+            .len(),
+        40 - sent,
+        "no duplicates"
+    );
 }

@@ -18,22 +18,36 @@ enum Release {
     BeforeKill,
 }
 
-/// Kills the operator at `trigger`, checks the status after the takeover, and replays the rest with a new DLQReplay.
-async fn kill_at(name: &str, trigger: impl FnOnce(&Scenario) -> Gate, release: Release) -> DLQReplayStatus {
+/// Kills the operator at `trigger`, checks the status after the takeover, and replays the rest with
+/// a new DLQReplay.
+async fn kill_at(
+    name: &str,
+    trigger: impl FnOnce(&Scenario) -> Gate,
+    release: Release,
+) -> DLQReplayStatus {
     let scenario = Scenario::with_one_partition(name, 60).await;
-    // Without a consumer the first step cannot settle, so an operator that only lost the API server does not finish.
+    // Without a consumer the first step cannot settle, so an operator that only lost the API server
+    // does not finish.
     if release != Release::BeforeKill {
         scenario.start_consumer(accept()).await;
     }
     let held = scenario.kafka.proxy.hold(trigger(&scenario));
-    scenario.create_replay("killed", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    scenario
+        .create_replay(
+            "killed",
+            json!({"action": "Replay", "messagesPerSecond": 1000}),
+        )
+        .await;
     held.reached().await;
     if release == Release::BeforeKill {
         scenario.operator.api.freeze();
         held.release();
         // The batch is in the ledger as soon as `read_committed` consumers see it.
         let committed = || scenario.replayed(&scenario.name, "killed", "read_committed");
-        until("the committed batch", committed, |records| !records.is_empty()).await;
+        until("the committed batch", committed, |records| {
+            !records.is_empty()
+        })
+        .await;
     }
     scenario.operator.kill();
     scenario.operator.until_exited().await;
@@ -46,42 +60,75 @@ async fn kill_at(name: &str, trigger: impl FnOnce(&Scenario) -> Gate, release: R
     let (reason, status) = scenario.until_finished("killed").await;
     assert_eq!(reason, "Interrupted", "{}", message(&status));
     assert!(
-        message(&status).contains("the operator process") && message(&status).contains("of the lease"),
+        message(&status).contains("the operator process")
+            && message(&status).contains("of the lease"),
         "{}",
         message(&status)
     );
     held.release();
-    scenario.assert_status_matches_kafka("killed", &status).await;
+    scenario
+        .assert_status_matches_kafka("killed", &status)
+        .await;
     assert_steps_match_totals(&status);
     finish_the_rest(&scenario, &status).await;
     status
 }
 
-/// Asserts that the steps were rebuilt from the ledger instead of being left as the killed operator last reported them.
+/// Asserts that the steps were rebuilt from the ledger instead of being left as the killed operator
+/// last reported them.
 fn assert_steps_match_totals(status: &DLQReplayStatus) {
     let progress = status.progress.clone().unwrap_or_default();
     let sent: i64 = status.steps.iter().map(|step| step.sent).sum();
     assert_eq!(sent, progress.sent, "{:?}", status.steps);
-    assert!(status.steps.iter().all(|step| step.settled <= step.sent && step.verdict.is_some()), "{:?}", status.steps);
+    assert!(
+        status
+            .steps
+            .iter()
+            .all(|step| step.settled <= step.sent && step.verdict.is_some()),
+        "{:?}",
+        status.steps
+    );
 }
 
 async fn finish_the_rest(scenario: &Scenario, interrupted: &DLQReplayStatus) {
-    scenario.create_replay("rest", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    scenario
+        .create_replay(
+            "rest",
+            json!({"action": "Replay", "messagesPerSecond": 1000}),
+        )
+        .await;
     let (reason, status) = scenario.until_finished("rest").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     let dlq = scenario.dead_letter_topic();
-    let mut all = dead_letter_headers(&dlq, &[&interrupted.sent, &interrupted.uncertain, &status.sent]);
+    let mut all = dead_letter_headers(
+        &dlq,
+        &[&interrupted.sent, &interrupted.uncertain, &status.sent],
+    );
     let expected: Vec<_> = (0..60).map(|offset| format!("{dlq}-0@{offset}")).collect();
-    all.sort_by_key(|record| record.rsplit('@').next().and_then(|offset| offset.parse::<i64>().ok()));
+    all.sort_by_key(|record| {
+        record
+            .rsplit('@')
+            .next()
+            .and_then(|offset| offset.parse::<i64>().ok())
+    });
     assert_eq!(all, expected, "each message is in exactly one replay");
-    let rest = scenario.replayed(&scenario.name, "rest", "read_uncommitted").await;
+    let rest = scenario
+        .replayed(&scenario.name, "rest", "read_uncommitted")
+        .await;
     assert_eq!(rest, dead_letter_headers(&dlq, &[&status.sent]));
 }
 
 #[tokio::test]
 async fn kill_before_produce_ack_leaves_batch_uncertain() {
     // The batch is appended to the target, but the operator never receives the acknowledgement.
-    let trigger = |scenario: &Scenario| gate(PRODUCE, 1, Side::Response, &[&scenario.ledger(), "redrive.dead_letter"]);
+    let trigger = |scenario: &Scenario| {
+        gate(
+            PRODUCE,
+            1,
+            Side::Response,
+            &[&scenario.ledger(), "redrive.dead_letter"],
+        )
+    };
     let status = kill_at("takeover-unacked", trigger, Release::BeforeTakeover).await;
     assert_eq!(dead_letter_headers("", &[&status.sent]).len(), 0);
     assert!(!status.uncertain.is_empty());
@@ -89,7 +136,14 @@ async fn kill_before_produce_ack_leaves_batch_uncertain() {
 
 #[tokio::test]
 async fn kill_before_ledger_write_leaves_batch_uncertain() {
-    let trigger = |scenario: &Scenario| gate(PRODUCE, 1, Side::Request, &[&scenario.ledger(), "\"kind\":\"outcome\""]);
+    let trigger = |scenario: &Scenario| {
+        gate(
+            PRODUCE,
+            1,
+            Side::Request,
+            &[&scenario.ledger(), "\"kind\":\"outcome\""],
+        )
+    };
     let status = kill_at("takeover-unledgered", trigger, Release::AfterTakeover).await;
     assert_eq!(dead_letter_headers("", &[&status.sent]).len(), 0);
     assert!(!status.uncertain.is_empty());
@@ -97,7 +151,8 @@ async fn kill_before_ledger_write_leaves_batch_uncertain() {
 
 #[tokio::test]
 async fn kill_before_commit_leaves_batch_unsent() {
-    // The claim, the start and the intent take one transaction each, so the fourth is the first batch.
+    // The claim, the start and the intent take one transaction each, so the fourth is the first
+    // batch.
     let trigger = |scenario: &Scenario| gate(END_TXN, 4, Side::Request, &[&scenario.ledger()]);
     let status = kill_at("takeover-uncommitted", trigger, Release::AfterTakeover).await;
     assert_eq!(dead_letter_headers("", &[&status.sent]).len(), 0);
@@ -126,23 +181,48 @@ async fn kill_between_steps_leaves_the_rest_to_next_replay() {
     let name = "replay-third";
     let scenario = Scenario::with_dead_letters(name, 60).await;
     scenario.start_consumer(accept()).await;
-    // The claim and the start take one transaction each and every step takes two, so the ninth is the intent of step 4.
-    let gate = Gate { api: END_TXN, contains: vec![scenario.ledger()], nth: 9, side: Side::Request };
+    // The claim and the start take one transaction each and every step takes two, so the ninth is
+    // the intent of step 4.
+    let gate = Gate {
+        api: END_TXN,
+        contains: vec![scenario.ledger()],
+        nth: 9,
+        side: Side::Request,
+    };
     let held = scenario.kafka.proxy.hold(gate);
-    scenario.create_replay("killed", replay_spec(json!({"canary": {"maxStepSize": 10}}))).await;
+    scenario
+        .create_replay(
+            "killed",
+            replay_spec(json!({"canary": {"maxStepSize": 10}})),
+        )
+        .await;
     held.reached().await;
     scenario.operator.kill();
     scenario.operator.until_exited().await;
     held.release();
     let _second = Operator::start(name, &[]).await;
     let (reason, status) = scenario.until_finished("killed").await;
-    assert_eq!((reason.as_str(), sent_count(&status)), ("Interrupted", 30), "{}", message(&status));
-    scenario.assert_status_matches_kafka("killed", &status).await;
+    assert_eq!(
+        (reason.as_str(), sent_count(&status)),
+        ("Interrupted", 30),
+        "{}",
+        message(&status)
+    );
+    scenario
+        .assert_status_matches_kafka("killed", &status)
+        .await;
     scenario.create_replay("rest", replay_spec(json!({}))).await;
     let (reason, rest) = scenario.until_finished("rest").await;
-    assert_eq!((reason.as_str(), sent_count(&rest)), ("AllSettled", 30), "{}", message(&rest));
+    assert_eq!(
+        (reason.as_str(), sent_count(&rest)),
+        ("AllSettled", 30),
+        "{}",
+        message(&rest)
+    );
     let dlq = scenario.dead_letter_topic();
-    let both: BTreeSet<_> = dead_letter_headers(&dlq, &[&status.sent, &rest.sent]).into_iter().collect();
+    let both: BTreeSet<_> = dead_letter_headers(&dlq, &[&status.sent, &rest.sent])
+        .into_iter()
+        .collect();
     assert_eq!(both.len(), 60, "each message is in exactly one replay");
 }
 
@@ -150,8 +230,18 @@ async fn kill_between_steps_leaves_the_rest_to_next_replay() {
 async fn zombie_leader_sends_nothing_more() {
     let scenario = Scenario::with_one_partition("takeover-stopped", 60).await;
     scenario.start_consumer(accept()).await;
-    let held = scenario.kafka.proxy.hold(gate(PRODUCE, 2, Side::Request, &[&scenario.ledger(), "redrive.dead_letter"]));
-    scenario.create_replay("killed", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    let held = scenario.kafka.proxy.hold(gate(
+        PRODUCE,
+        2,
+        Side::Request,
+        &[&scenario.ledger(), "redrive.dead_letter"],
+    ));
+    scenario
+        .create_replay(
+            "killed",
+            json!({"action": "Replay", "messagesPerSecond": 1000}),
+        )
+        .await;
     held.reached().await;
     scenario.operator.suspend();
     let _second = Operator::start("takeover-stopped", &[]).await;
@@ -160,7 +250,14 @@ async fn zombie_leader_sends_nothing_more() {
     held.release();
     scenario.operator.resume();
     let metrics = || async { scenario.operator.get("/metrics").await.unwrap_or_default() };
-    until("the first operator to step down", metrics, |page: &String| page.contains("redrive_leader 0")).await;
-    scenario.assert_status_matches_kafka("killed", &status).await;
+    until(
+        "the first operator to step down",
+        metrics,
+        |page: &String| page.contains("redrive_leader 0"),
+    )
+    .await;
+    scenario
+        .assert_status_matches_kafka("killed", &status)
+        .await;
     finish_the_rest(&scenario, &status).await;
 }

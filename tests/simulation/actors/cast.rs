@@ -1,4 +1,5 @@
-//! The other actors. Each records in [`Facts`](super::oracle::Facts) what it did, and what Redrive could know of it.
+//! The other actors. Each records in [`Facts`](super::oracle::Facts) what it did, and what Redrive
+//! could know of it.
 
 use super::consumer::Consumer;
 use super::{Actors, Kind, NOTICE_TIME, RESYNC};
@@ -65,8 +66,20 @@ impl Actor {
     fn moments(self) -> &'static [Moment] {
         match self {
             Migration => &[BeforeQueue],
-            Script => &[BeforeQueue, BeforeQueue, BeforeReplay, DuringReplay, AfterReplay],
-            Rewind => &[BeforeReplay, BeforeReplay, BeforeReplay, DuringReplay, AfterReplay],
+            Script => &[
+                BeforeQueue,
+                BeforeQueue,
+                BeforeReplay,
+                DuringReplay,
+                AfterReplay,
+            ],
+            Rewind => &[
+                BeforeReplay,
+                BeforeReplay,
+                BeforeReplay,
+                DuringReplay,
+                AfterReplay,
+            ],
             Skip | Hang => &[DuringReplay],
             Lag | Restart => &[BeforeReplay],
             SecondTopic | Update | Reroute => &[BeforeReplay, DuringReplay],
@@ -76,10 +89,13 @@ impl Actor {
         }
     }
 
-    /// Whether the actor applies to the consumer, and its dead letters hold enough to tell what the actor did.
+    /// Whether the actor applies to the consumer, and its dead letters hold enough to tell what the
+    /// actor did.
     fn is_detectable(self, consumer: &Consumer) -> bool {
         match self {
-            Migration => consumer.copies_exactly() || consumer.framework().is_some_and(Framework::is_spring),
+            Migration => {
+                consumer.copies_exactly() || consumer.framework().is_some_and(Framework::is_spring)
+            }
             Restart => consumer.framework() == Some(Framework::Spring),
             Rewind => consumer.has_coordinates(),
             // Such a copy keeps the first failure's position, and skips the retries.
@@ -90,7 +106,10 @@ impl Actor {
 }
 
 pub fn choose(consumer: &Consumer, has_replay_topic: bool, rng: &mut Rng) -> Vec<(Actor, Moment)> {
-    let mut actors: Vec<_> = Actor::ALL.into_iter().filter(|actor| actor.is_detectable(consumer)).collect();
+    let mut actors: Vec<_> = Actor::ALL
+        .into_iter()
+        .filter(|actor| actor.is_detectable(consumer))
+        .collect();
     actors.retain(|actor| *actor != Reroute || has_replay_topic);
     let mut cast = Vec::new();
     for _ in 0..rng.pick(&[0, 1, 1, 1, 1, 1, 2, 2, 2, 3]) {
@@ -102,7 +121,13 @@ pub fn choose(consumer: &Consumer, has_replay_topic: bool, rng: &mut Rng) -> Vec
 
 impl<K: Kind> World<Actors<K>> {
     pub(super) fn act(&mut self, moment: Moment) {
-        for (actor, _) in self.workload.cast.clone().into_iter().filter(|(_, at)| *at == moment) {
+        for (actor, _) in self
+            .workload
+            .cast
+            .clone()
+            .into_iter()
+            .filter(|(_, at)| *at == moment)
+        {
             trace(format!("ACTOR {actor:?} ({moment:?})"));
             match actor {
                 Migration => self.migrate(),
@@ -129,13 +154,17 @@ impl<K: Kind> World<Actors<K>> {
         self.workload.consumer.dead_letters(&self.kafka).to_vec()
     }
 
-    /// Copies the source without its first records, so that each dead letter names a neighbor or lies past the end.
+    /// Copies the source without its first records, so that each dead letter names a neighbor or
+    /// lies past the end.
     fn migrate(&mut self) {
         let shift = self.rng.pick(&[1, 1, 2]);
         let old = &self.kafka.topics[SOURCE];
         let configs = old.configs.clone();
-        let copies: Vec<Vec<_>> =
-            old.partitions.iter().map(|log| log.records().skip(shift).cloned().collect()).collect();
+        let copies: Vec<Vec<_>> = old
+            .partitions
+            .iter()
+            .map(|log| log.records().skip(shift).cloned().collect())
+            .collect();
         self.set_stopped(true);
         self.kafka.create_topic(SOURCE, copies.len()).configs = configs;
         for (partition, records) in copies.into_iter().enumerate() {
@@ -155,13 +184,18 @@ impl<K: Kind> World<Actors<K>> {
         }
     }
 
-    /// Sends a failed message back with the headers of its dead letter. A corrected value fails too.
+    /// Sends a failed message back with the headers of its dead letter. A corrected value fails
+    /// too.
     pub(super) fn resend(&mut self, dead_letter: &DeadLetter, is_corrected: bool) {
         self.workload.facts.has_script_run = true;
         let (partition, offset) = dead_letter.location;
         let mut copy = record(dead_letter.value.clone(), now());
         copy.key = self.kafka.record_at(dead_letter.source).key.clone();
-        copy.headers = self.kafka.record_at((dead_letter.topic, partition as usize, offset)).headers.clone();
+        copy.headers = self
+            .kafka
+            .record_at((dead_letter.topic, partition as usize, offset))
+            .headers
+            .clone();
         if is_corrected {
             let corrected = self.new_value();
             self.poison().insert(corrected.clone());
@@ -170,19 +204,28 @@ impl<K: Kind> World<Actors<K>> {
         let topic = self.kafka.topic_by_id(dead_letter.source.0).name.clone();
         let position = self.append(&topic, dead_letter.source.1, copy);
         if self.workload.consumer.keeps_headers() {
-            self.workload.facts.copies.insert(position, dead_letter.source);
+            self.workload
+                .facts
+                .copies
+                .insert(position, dead_letter.source);
         }
     }
 
-    /// Moves the group back over a failed record. A quick rewind can fall between two of Redrive's samples.
+    /// Moves the group back over a failed record. A quick rewind can fall between two of Redrive's
+    /// samples.
     fn rewind(&mut self) {
         let dead_letters = self.dead_letters();
         let (topic, partition, failed) = dead_letters[self.rng.index(dead_letters.len())].source;
-        let offset = if topic == self.kafka.topics[SOURCE].id { self.rng.within(0..failed + 1) } else { 0 };
+        let offset = if topic == self.kafka.topics[SOURCE].id {
+            self.rng.within(0..failed + 1)
+        } else {
+            0
+        };
         let is_quick = self.rng.one_in(5);
-        // A share group's start offset trails, so only a lag of zero shows how far the group had come.
-        let is_progress_known =
-            self.workload.consumer.framework().is_some() || self.workload.consumer.is_idle(&self.kafka);
+        // A share group's start offset trails, so only a lag of zero shows how far the group had
+        // come.
+        let is_progress_known = self.workload.consumer.framework().is_some()
+            || self.workload.consumer.is_idle(&self.kafka);
         self.set_stopped(true);
         self.run_for(if is_quick { 0 } else { RESYNC + NOTICE_TIME });
         self.alter_offset(SOURCE, partition, offset);
@@ -191,17 +234,24 @@ impl<K: Kind> World<Actors<K>> {
         self.run_for(if is_quick { 0 } else { NOTICE_TIME });
         let facts = &mut self.workload.facts;
         if !is_quick && is_progress_known && !facts.had_faults {
-            facts.seen_rewinds.push(((self.kafka.topics[SOURCE].id, partition, offset), now()));
+            facts
+                .seen_rewinds
+                .push(((self.kafka.topics[SOURCE].id, partition, offset), now()));
         }
         self.set_stopped(false);
         if !self.rng.one_in(4) {
-            self.wait_until("the consumer catches up", |world| world.workload.consumer.is_idle(&world.kafka));
+            self.wait_until("the consumer catches up", |world| {
+                world.workload.consumer.is_idle(&world.kafka)
+            });
         }
     }
 
-    /// A message fails without a commit, so the application receives it again when it is fixed and restarted.
+    /// A message fails without a commit, so the application receives it again when it is fixed and
+    /// restarted.
     fn restart_below_failure(&mut self) {
-        self.wait_until("the consumer catches up", |world| world.workload.consumer.is_idle(&world.kafka));
+        self.wait_until("the consumer catches up", |world| {
+            world.workload.consumer.is_idle(&world.kafka)
+        });
         self.workload.consumer.application().withholds_commits = true;
         let position = self.produce_message(None, true);
         self.run_for(2 * NOTICE_TIME);
@@ -216,7 +266,8 @@ impl<K: Kind> World<Actors<K>> {
         self.run_for(1000);
     }
 
-    /// Resets the group to the end while replayed records wait for it. Sometimes the objects that watch them go first.
+    /// Resets the group to the end while replayed records wait for it. Sometimes the objects that
+    /// watch them go first.
     fn skip_to_end(&mut self) {
         self.set_stopped(true);
         self.run_for(1500);
@@ -227,19 +278,27 @@ impl<K: Kind> World<Actors<K>> {
         self.reset_to_end();
         let oracle = self.oracle();
         let positions = oracle.sends.iter().map(|send| send.position);
-        self.workload.facts.skipped = positions.filter(|position| !oracle.has_result(*position, now())).collect();
+        self.workload.facts.skipped = positions
+            .filter(|position| !oracle.has_result(*position, now()))
+            .collect();
         self.run_for(NOTICE_TIME);
         self.set_stopped(false);
     }
 
-    /// The failed messages now fail into another topic. The operator soon reverts a share group's config.
+    /// The failed messages now fail into another topic. The operator soon reverts a share group's
+    /// config.
     fn route_to_second_topic(&mut self) {
-        let failed = self.dead_letters().into_iter().filter_map(|dead_letter| dead_letter.value);
+        let failed = self
+            .dead_letters()
+            .into_iter()
+            .filter_map(|dead_letter| dead_letter.value);
         self.poison().extend(failed);
         let Consumer::Application(application) = &mut self.workload.consumer else {
             self.kafka.create_topic(SECOND_SHARE_TOPIC, 1);
-            self.kafka.configure_topic(SECOND_SHARE_TOPIC, DLQ_ENABLED, true);
-            self.kafka.configure_group(GROUP, TOPIC_NAME, SECOND_SHARE_TOPIC);
+            self.kafka
+                .configure_topic(SECOND_SHARE_TOPIC, DLQ_ENABLED, true);
+            self.kafka
+                .configure_group(GROUP, TOPIC_NAME, SECOND_SHARE_TOPIC);
             self.workload.facts.was_watch_disturbed = true;
             return;
         };
@@ -250,7 +309,8 @@ impl<K: Kind> World<Actors<K>> {
         }
     }
 
-    /// The consumer stays a member, for longer than a step's timeout and the pause before the next run.
+    /// The consumer stays a member, for longer than a step's timeout and the pause before the next
+    /// run.
     fn hang(&mut self) {
         self.hang_consumer(i64::MAX);
         let duration = self.rng.pick(&[NOTICE_TIME, 18_000]);
@@ -274,7 +334,14 @@ impl<K: Kind> World<Actors<K>> {
         let source = dead_letters[self.rng.index(dead_letters.len())].source;
         let key = self.kafka.record_at(source).key.clone();
         let value = (!self.rng.one_in(3)).then(|| self.new_value());
-        let position = self.append(SOURCE, source.1, Record { key, ..record(value, now()) });
+        let position = self.append(
+            SOURCE,
+            source.1,
+            Record {
+                key,
+                ..record(value, now())
+            },
+        );
         self.workload.facts.update = Some((position, now()));
         if self.rng.one_in(2) {
             trace(format!("{SOURCE} is compacted"));

@@ -1,4 +1,5 @@
-//! The group's consumer and the producer that feeds it, with the same controls for both kinds of group.
+//! The group's consumer and the producer that feeds it, with the same controls for both kinds of
+//! group.
 
 use super::{Actors, Kind};
 use crate::simulation::applications::consumer::{Application, Behavior};
@@ -31,7 +32,16 @@ impl Consumer {
         }
         // These take several times as long to settle.
         let slow = rng.pick(&[SpringRetryTopics, SmallRye, Connect, Streams]);
-        let framework = rng.pick(&[Spring, Spring, Spring, Spring, PositionOnly, BareCopy, slow, slow]);
+        let framework = rng.pick(&[
+            Spring,
+            Spring,
+            Spring,
+            Spring,
+            PositionOnly,
+            BareCopy,
+            slow,
+            slow,
+        ]);
         Self::deploy_application(framework, kafka, rng.fork())
     }
 
@@ -57,7 +67,9 @@ impl Consumer {
     }
 
     pub fn application(&mut self) -> &mut Application {
-        let Self::Application(application) = self else { panic!("a share group has no application") };
+        let Self::Application(application) = self else {
+            panic!("a share group has no application")
+        };
         application
     }
 
@@ -70,11 +82,13 @@ impl Consumer {
     }
 
     pub fn copies_exactly(&self) -> bool {
-        matches!(self, Self::Share { copy_records: true }) || matches!(self.framework(), Some(Connect | Streams))
+        matches!(self, Self::Share { copy_records: true })
+            || matches!(self.framework(), Some(Connect | Streams))
     }
 
     pub fn keeps_headers(&self) -> bool {
-        self.framework().is_some_and(|framework| !framework.drops_headers())
+        self.framework()
+            .is_some_and(|framework| !framework.drops_headers())
     }
 
     pub fn advance(&mut self, kafka: &mut Kafka) {
@@ -87,9 +101,18 @@ impl Consumer {
         if let Self::Application(application) = self {
             return application.is_idle(kafka);
         }
-        kafka.group.topics().iter().map(|name| &kafka.topics[*name]).all(|topic| {
-            topic.partitions.iter().enumerate().all(|(index, log)| kafka.group.offsets(topic.id, index, log).1 == 0)
-        })
+        kafka
+            .group
+            .topics()
+            .iter()
+            .map(|name| &kafka.topics[*name])
+            .all(|topic| {
+                topic
+                    .partitions
+                    .iter()
+                    .enumerate()
+                    .all(|(index, log)| kafka.group.offsets(topic.id, index, log).1 == 0)
+            })
     }
 
     pub fn poison<'a>(&'a mut self, kafka: &'a mut Kafka) -> &'a mut BTreeSet<Bytes> {
@@ -116,21 +139,41 @@ impl Consumer {
 
 impl<K: Kind> World<Actors<K>> {
     /// Writes a message with a unique value, which is also its default key.
-    pub(super) fn produce_message(&mut self, key: Option<&'static str>, fails: bool) -> RecordPosition {
+    pub(super) fn produce_message(
+        &mut self,
+        key: Option<&'static str>,
+        fails: bool,
+    ) -> RecordPosition {
         let value = self.new_value();
         if fails {
             self.poison().insert(value.clone());
         }
-        let partition = if key.is_some() { 0 } else { self.rng.index(self.kafka.logs(SOURCE).len()) };
+        let partition = if key.is_some() {
+            0
+        } else {
+            self.rng.index(self.kafka.logs(SOURCE).len())
+        };
         let key = Some(key.map_or(value.clone(), Bytes::from));
-        self.append(SOURCE, partition, Record { key, ..record(Some(value), now()) })
+        self.append(
+            SOURCE,
+            partition,
+            Record {
+                key,
+                ..record(Some(value), now())
+            },
+        )
     }
 
     pub(super) fn new_value(&mut self) -> Bytes {
         format!("m{}", self.next_serial()).into()
     }
 
-    pub(super) fn append(&mut self, topic: &str, partition: usize, record: Record) -> RecordPosition {
+    pub(super) fn append(
+        &mut self,
+        topic: &str,
+        partition: usize,
+        record: Record,
+    ) -> RecordPosition {
         let content = format!("{:?} = {:?}", record.key, record.value);
         let offset = self.kafka.logs(topic)[partition].append_plain(record);
         trace(format!("{topic}-{partition}@{offset} is {content}"));
@@ -161,18 +204,28 @@ impl<K: Kind> World<Actors<K>> {
     }
 
     pub(super) fn set_stopped(&mut self, is_stopped: bool) {
-        trace(if is_stopped { "the consumer stops" } else { "the consumer starts" });
+        trace(if is_stopped {
+            "the consumer stops"
+        } else {
+            "the consumer starts"
+        });
         self.kafka.group.set_empty(is_stopped);
-        self.kafka.consumer_groups.values_mut().for_each(|group| group.set_empty(is_stopped));
+        self.kafka
+            .consumer_groups
+            .values_mut()
+            .for_each(|group| group.set_empty(is_stopped));
     }
 
     /// The consumer must be stopped.
     pub(super) fn alter_offset(&mut self, topic: &str, partition: usize, offset: i64) {
-        trace(format!("the group's offset is set to {topic}-{partition}@{offset}"));
+        trace(format!(
+            "the group's offset is set to {topic}-{partition}@{offset}"
+        ));
         match &mut self.workload.consumer {
             Consumer::Share { .. } => self.kafka.alter_share_offset(topic, partition, offset),
             Consumer::Application(application) => {
-                self.kafka.alter_consumer_offset(GROUP, topic, partition, offset);
+                self.kafka
+                    .alter_consumer_offset(GROUP, topic, partition, offset);
                 application.rewind(&self.kafka);
             }
         }

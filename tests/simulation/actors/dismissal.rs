@@ -21,7 +21,8 @@ pub struct Dismissal {
 }
 
 impl<K: Kind> World<Actors<K>> {
-    /// The message may be open, unconfirmed or already sent. In half of the runs, it stays dismissed while others act.
+    /// The message may be open, unconfirmed or already sent. In half of the runs, it stays
+    /// dismissed while others act.
     pub(super) fn dismiss(&mut self) {
         let topic = self.kafka.topics[self.workload.facts.queues[GROUP]].id;
         let mut dead_letters = self.workload.consumer.dead_letters(&self.kafka).to_vec();
@@ -34,8 +35,12 @@ impl<K: Kind> World<Actors<K>> {
         let status = self.run_dismissal(json!({"selection": selection}));
         let is_dismissed = reason(&status) == "Dismissed";
         let ended_at = is_dismissed.then(now);
-        self.workload.facts.dismissal =
-            Some(Dismissal { failed: chosen.source, started_at, ended_at, reopened_at: None });
+        self.workload.facts.dismissal = Some(Dismissal {
+            failed: chosen.source,
+            started_at,
+            ended_at,
+            reopened_at: None,
+        });
         if self.rng.one_in(2) {
             let delay = self.rng.pick(&[0, NOTICE_TIME]);
             self.run_for(delay);
@@ -44,11 +49,14 @@ impl<K: Kind> World<Actors<K>> {
     }
 
     pub(super) fn reopen(&mut self) {
-        let Some(dismissal) = &mut self.workload.facts.dismissal else { return };
+        let Some(dismissal) = &mut self.workload.facts.dismissal else {
+            return;
+        };
         dismissal.reopened_at.get_or_insert(now());
         // The first attempt may only report a lost ledger, which the user then accepts.
         for _ in 0..3 {
-            let status = self.run_dismissal(json!({"reopen": true, "selection": {"state": "Dismissed"}}));
+            let status =
+                self.run_dismissal(json!({"reopen": true, "selection": {"state": "Dismissed"}}));
             match reason(&status).as_str() {
                 "Reopened" => trace("END a message was reopened"),
                 "NothingSelected" => return,
@@ -58,10 +66,21 @@ impl<K: Kind> World<Actors<K>> {
     }
 
     fn run_dismissal(&mut self, fields: Value) -> DLQReplayStatus {
-        let spec = merge_patch(&json!({"dlqRef": {"kind": K::KIND, "name": GROUP}, "action": "Dismiss"}), fields);
+        let spec = merge_patch(
+            &json!({"dlqRef": {"kind": K::KIND, "name": GROUP}, "action": "Dismiss"}),
+            fields,
+        );
         let name = format!("dismissal-{}", self.next_serial());
-        self.api.replays.create(DLQReplay::new(&name, serde_json::from_value(spec).expect("a spec")), &name);
-        self.wait_until("the dismissal ends", |world| super::user::is_finished(&world.api.replays.objects[&name]));
-        self.api.replays.objects[&name].status.clone().expect("a status")
+        self.api.replays.create(
+            DLQReplay::new(&name, serde_json::from_value(spec).expect("a spec")),
+            &name,
+        );
+        self.wait_until("the dismissal ends", |world| {
+            super::user::is_finished(&world.api.replays.objects[&name])
+        });
+        self.api.replays.objects[&name]
+            .status
+            .clone()
+            .expect("a status")
     }
 }

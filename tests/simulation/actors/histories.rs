@@ -1,5 +1,5 @@
-//! Long histories of one queue, without faults. After each event, every view of the queue must equal a model that follows the
-//! three rules of docs/design/messages.md. There are no allowances.
+//! Long histories of one queue, without faults. After each event, every view of the queue must
+//! equal a model that follows the three rules of docs/design/messages.md. There are no allowances.
 
 mod cases;
 mod events;
@@ -57,7 +57,8 @@ enum Attempt {
 struct Message {
     value: Bytes,
     state: State,
-    /// The dead letters that no send or dismissal has closed for good, oldest first. The message expires with the last.
+    /// The dead letters that no send or dismissal has closed for good, oldest first. The message
+    /// expires with the last.
     dead_letters: Vec<DeadLetter>,
     /// The partition and offset of the dead letter whose dismissal was undone last.
     reopened: Option<(i32, i64)>,
@@ -75,7 +76,8 @@ impl<K: Kind> History<K> {
         let consumer = match K::KIND {
             QueueKind::ShareGroupDLQ => Consumer::deploy_share(&mut kafka, true, true),
             QueueKind::ConsumerGroupDLQ => {
-                let consumer = Consumer::deploy_application(Framework::Spring, &mut kafka, rng.fork());
+                let consumer =
+                    Consumer::deploy_application(Framework::Spring, &mut kafka, rng.fork());
                 kafka.create_topic(DEAD_LETTERS, PARTITIONS);
                 consumer
             }
@@ -86,12 +88,18 @@ impl<K: Kind> History<K> {
         world.produce_message(None, false);
         world.create_queue(GROUP, DEAD_LETTERS);
         world.run_for(CLOCK_MARGIN);
-        Self { world, messages: Vec::new() }
+        Self {
+            world,
+            messages: Vec::new(),
+        }
     }
 
     fn add_random_event(&mut self) {
         let partition = self.world.rng.index(PARTITIONS);
-        let attempt = self.world.rng.pick(&[Attempt::Succeeds, Attempt::Succeeds, Attempt::Fails]);
+        let attempt = self
+            .world
+            .rng
+            .pick(&[Attempt::Succeeds, Attempt::Succeeds, Attempt::Fails]);
         let can_copy = self.world.workload.consumer.keeps_headers();
         let pending = self.pick(State::Pending);
         let dismissed = self.pick(State::Dismissed);
@@ -102,11 +110,14 @@ impl<K: Kind> History<K> {
                 self.rewind_over(fresh, attempt);
             }
             (6..9, Some(id), _) if can_copy => self.copy(id, partition),
-            (9, Some(id), _) if can_copy && self.messages[id].dead_letters.len() == 1 => self.correct(id, partition),
+            (9, Some(id), _) if can_copy && self.messages[id].dead_letters.len() == 1 => {
+                self.correct(id, partition)
+            }
             (10..13, Some(id), _) => self.send(id, attempt),
             (13, Some(id), _) => self.dismiss(id),
             (14, _, Some(id)) => self.reopen(id),
-            // The first partition keeps its dead letters, so they outlive later ones, and their evidence piles up.
+            // The first partition keeps its dead letters, so they outlive later ones, and their
+            // evidence piles up.
             (15..17, ..) if can_copy => self.delete_dead_letters(1),
             (17, ..) => self.restart_operator(),
             _ => _ = self.fail(partition),
@@ -120,13 +131,15 @@ impl<K: Kind> History<K> {
 
     fn in_state(&self, state: State) -> impl Iterator<Item = (usize, &Message)> {
         let messages = self.messages.iter().enumerate();
-        messages.filter(move |(_, message)| message.state == state && !message.dead_letters.is_empty())
+        messages
+            .filter(move |(_, message)| message.state == state && !message.dead_letters.is_empty())
     }
 
     /// Automatic replay must deliver exactly the pending messages, except for reopened ones.
     fn finish(mut self) -> World<Actors<K>> {
-        let due =
-            self.in_state(State::Pending).filter(|(id, message)| message.reopened != Some(self.latest(*id).location));
+        let due = self
+            .in_state(State::Pending)
+            .filter(|(id, message)| message.reopened != Some(self.latest(*id).location));
         let due: Vec<_> = due.map(|(id, _)| id).collect();
         let mut expected = self.processed();
         for id in due {
@@ -139,7 +152,9 @@ impl<K: Kind> History<K> {
         self.world.workload.facts.is_automatic = true;
         self.world.start_replaying();
         self.world.run_for(CLOCK_MARGIN);
-        self.world.wait_until("automatic replay is done", |world| world.is_policy_idle() && world.is_quiet());
+        self.world.wait_until("automatic replay is done", |world| {
+            world.is_policy_idle() && world.is_quiet()
+        });
         assert_eq!(self.processed(), expected, "automatic replay");
         self.check();
         self.world
@@ -148,8 +163,11 @@ impl<K: Kind> History<K> {
     /// Returns the values that the consumer has processed, sorted.
     fn processed(&self) -> Vec<Bytes> {
         let kafka = &self.world.kafka;
-        let mut values: Vec<_> =
-            kafka.processed.iter().filter_map(|(at, _)| kafka.record_at(*at).value.clone()).collect();
+        let mut values: Vec<_> = kafka
+            .processed
+            .iter()
+            .filter_map(|(at, _)| kafka.record_at(*at).value.clone())
+            .collect();
         values.sort();
         values
     }

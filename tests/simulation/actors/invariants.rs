@@ -1,5 +1,5 @@
-//! The invariants that hold among other actors. Each assertion message starts with the name that docs/design/simulation.md
-//! gives the invariant.
+//! The invariants that hold among other actors. Each assertion message starts with the name that
+//! docs/design/simulation.md gives the invariant.
 
 use super::oracle::{Message, Oracle};
 use super::{Actors, Kind, NOTICE_TIME};
@@ -20,7 +20,11 @@ impl<K: Kind> World<Actors<K>> {
         self.check_nothing_is_hidden();
         if self.workload.cast.is_empty() && !self.workload.facts.had_faults {
             let is_empty = self.reaches(|world| world.shown() == 0);
-            assert!(is_empty, "drains: {} messages are shown after a clean incident", self.shown());
+            assert!(
+                is_empty,
+                "drains: {} messages are shown after a clean incident",
+                self.shown()
+            );
             self.oracle().check_key_order();
         }
         let oracle = self.oracle();
@@ -33,8 +37,9 @@ impl<K: Kind> World<Actors<K>> {
     }
 
     pub(super) fn check_nothing_is_hidden(&mut self) {
-        let is_shown =
-            self.reaches(|world| world.is_counted() && world.shown() >= world.oracle().must_be_shown().len());
+        let is_shown = self.reaches(|world| {
+            world.is_counted() && world.shown() >= world.oracle().must_be_shown().len()
+        });
         assert!(
             is_shown,
             "nothing is hidden: {:?} are unprocessed, but the queues show {}",
@@ -45,18 +50,32 @@ impl<K: Kind> World<Actors<K>> {
 
     /// Counts the messages that the queues show as open or unsettled.
     fn shown(&self) -> usize {
-        let backlogs = self.statuses().filter_map(|status| status?.backlog.as_ref());
-        backlogs.flat_map(|backlog| [backlog.not_replayed, backlog.unsettled]).flatten().sum::<i64>() as usize
+        let backlogs = self
+            .statuses()
+            .filter_map(|status| status?.backlog.as_ref());
+        backlogs
+            .flat_map(|backlog| [backlog.not_replayed, backlog.unsettled])
+            .flatten()
+            .sum::<i64>() as usize
     }
 }
 
 impl Oracle<'_> {
     pub fn check_settled(&self, uid: &str, status: &DLQReplayStatus) {
-        let settled = status.progress.as_ref().map_or(0, |progress| progress.settled);
+        let settled = status
+            .progress
+            .as_ref()
+            .map_or(0, |progress| progress.settled);
         // Only a final status has the warning about an empty group.
         let may_warn_later = !outcome::is_finished(&status.conditions);
-        let is_claim_weak = status.settlement.as_ref().is_some_and(|report| !report.sees_all_failures());
-        let sends = self.sends.iter().filter(|send| send.replay() == uid && send.is_committed);
+        let is_claim_weak = status
+            .settlement
+            .as_ref()
+            .is_some_and(|report| !report.sees_all_failures());
+        let sends = self
+            .sends
+            .iter()
+            .filter(|send| send.replay() == uid && send.is_committed);
         let may_settle = sends.filter(|send| {
             self.was_processed(send.position, now())
                 || self.may_be_missed(send)
@@ -73,28 +92,42 @@ impl Oracle<'_> {
     /// Whether compaction has removed the committed record, because its key has a newer one.
     fn was_compacted(&self, send: &WrittenRecord<'_>) -> bool {
         let (topic, partition, _) = send.position;
-        send.is_committed && self.kafka.topic_by_id(topic).partitions[partition].is_compacted(send.record)
+        send.is_committed
+            && self.kafka.topic_by_id(topic).partitions[partition].is_compacted(send.record)
     }
 
-    /// Whether a reset skipped the record, and Redrive either said that this may have happened or could not watch.
+    /// Whether a reset skipped the record, and Redrive either said that this may have happened or
+    /// could not watch.
     fn may_be_missed(&self, send: &WrittenRecord<'_>) -> bool {
         let facts = self.facts;
-        facts.skipped.contains(&send.position) && (facts.had_faults || facts.runs[send.replay()].warned_of_empty_group)
+        facts.skipped.contains(&send.position)
+            && (facts.had_faults || facts.runs[send.replay()].warned_of_empty_group)
     }
 
     /// A copy with the same value at the same position of a migrated topic counts once.
     fn must_be_shown(&self) -> BTreeSet<String> {
         let mut messages = self.unprocessed();
         messages.retain(|message| {
-            !self.sends_of(*message).any(|send| self.may_be_missed(send) || self.was_compacted(send))
+            !self
+                .sends_of(*message)
+                .any(|send| self.may_be_missed(send) || self.was_compacted(send))
         });
-        messages.retain(|message| self.dismissal_of(*message).is_none_or(|dismissal| dismissal.reopened_at.is_some()));
-        messages.into_iter().map(|message| self.describe(message)).collect()
+        messages.retain(|message| {
+            self.dismissal_of(*message)
+                .is_none_or(|dismissal| dismissal.reopened_at.is_some())
+        });
+        messages
+            .into_iter()
+            .map(|message| self.describe(message))
+            .collect()
     }
 
     pub fn check_drained(&self) {
         let owed = self.owed();
-        assert!(owed.is_empty(), "drains: the consumer is healthy, but never processed {owed:?}");
+        assert!(
+            owed.is_empty(),
+            "drains: the consumer is healthy, but never processed {owed:?}"
+        );
     }
 
     pub fn check_sends(&self) {
@@ -103,10 +136,16 @@ impl Oracle<'_> {
             self.check_right_record(send);
             self.check_reaches_one_group(send);
             // A user who replays after the ledger was lost has been warned of duplicates.
-            if self.facts.is_automatic || self.facts.ledger_lost_at.is_none_or(|at| send.origin.at <= at) {
+            if self.facts.is_automatic
+                || self
+                    .facts
+                    .ledger_lost_at
+                    .is_none_or(|at| send.origin.at <= at)
+            {
                 self.check_no_second_send(send, earlier);
                 self.check_stays_dismissed(send);
-                self.known_rewinds().for_each(|rewind| self.check_no_send_after_rewind(send, rewind));
+                self.known_rewinds()
+                    .for_each(|rewind| self.check_no_send_after_rewind(send, rewind));
             }
             if self.facts.is_automatic {
                 self.check_no_overwrite(send, earlier);
@@ -115,18 +154,29 @@ impl Oracle<'_> {
         }
     }
 
-    /// Only the ledger has them, and a recreated queue notices its loss only if a replay has used it.
+    /// Only the ledger has them, and a recreated queue notices its loss only if a replay has used
+    /// it.
     fn known_rewinds(&self) -> impl Iterator<Item = (RecordPosition, Millis)> {
         let facts = self.facts;
         let is_forgotten = facts.ledger_lost_at.is_some() && facts.was_watch_disturbed;
-        let restart = facts.restart.filter(|_| !facts.has_leader_changed && !facts.was_watch_disturbed);
-        facts.seen_rewinds.iter().copied().chain(restart).filter(move |_| !is_forgotten)
+        let restart = facts
+            .restart
+            .filter(|_| !facts.has_leader_changed && !facts.was_watch_disturbed);
+        facts
+            .seen_rewinds
+            .iter()
+            .copied()
+            .chain(restart)
+            .filter(move |_| !is_forgotten)
     }
 
     /// Whether nothing shows that the message's dead letters belong together.
     fn may_count_twice(&self, message: Message) -> bool {
         let facts = self.facts;
-        let copies = facts.copies.keys().filter(|copy| self.message_at(**copy) == message);
+        let copies = facts
+            .copies
+            .keys()
+            .filter(|copy| self.message_at(**copy) == message);
         let topics: BTreeSet<_> = copies.map(|copy| copy.0).collect();
         topics.len() > 1
     }
@@ -156,13 +206,22 @@ impl Oracle<'_> {
             self.describe(source)
         );
         // The transaction of a dead letter can stay open for a while.
-        let is_outdated = self.was_corrected(self.message_at(source), self.run_created_at(send) - 3000);
-        assert!(!is_outdated, "right record: {sent} was sent although its correction had failed too");
+        let is_outdated =
+            self.was_corrected(self.message_at(source), self.run_created_at(send) - 3000);
+        assert!(
+            !is_outdated,
+            "right record: {sent} was sent although its correction had failed too"
+        );
     }
 
     fn check_no_second_send(&self, send: &WrittenRecord<'_>, earlier: &[WrittenRecord<'_>]) {
         let message = self.message_at(send.position);
-        let Some(previous) = earlier.iter().rfind(|other| self.message_at(other.position) == message) else { return };
+        let Some(previous) = earlier
+            .iter()
+            .rfind(|other| self.message_at(other.position) == message)
+        else {
+            return;
+        };
         assert!(
             self.has_failed(previous.position, send.origin.at) || self.may_count_twice(message),
             "no known duplicate: {} was sent although {} had not failed",
@@ -174,45 +233,72 @@ impl Oracle<'_> {
 
     /// Automatic replay leaves even a reopened message to the user.
     fn check_stays_dismissed(&self, send: &WrittenRecord<'_>) {
-        let Some(dismissal) = self.dismissal_of(self.message_at(send.position)) else { return };
+        let Some(dismissal) = self.dismissal_of(self.message_at(send.position)) else {
+            return;
+        };
         let dead_letter = self.dead_letter_of(send);
-        let may_have_returned =
-            dead_letter.source != dismissal.failed && dead_letter.written_at >= dismissal.started_at - NOTICE_TIME;
+        let may_have_returned = dead_letter.source != dismissal.failed
+            && dead_letter.written_at >= dismissal.started_at - NOTICE_TIME;
         let is_open = dismissal.ended_at.is_none_or(|at| send.origin.at < at)
             || may_have_returned
-            || (!self.facts.is_automatic && dismissal.reopened_at.is_some_and(|at| at <= send.origin.at));
-        assert!(is_open, "stays dismissed: {} was sent", self.describe(send.position));
+            || (!self.facts.is_automatic
+                && dismissal.reopened_at.is_some_and(|at| at <= send.origin.at));
+        assert!(
+            is_open,
+            "stays dismissed: {} was sent",
+            self.describe(send.position)
+        );
     }
 
-    /// The group receives a record again after a rewind, so its message is due only if that fails too.
-    fn check_no_send_after_rewind(&self, send: &WrittenRecord<'_>, rewind: (RecordPosition, Millis)) {
+    /// The group receives a record again after a rewind, so its message is due only if that fails
+    /// too.
+    fn check_no_send_after_rewind(
+        &self,
+        send: &WrittenRecord<'_>,
+        rewind: (RecordPosition, Millis),
+    ) {
         let ((topic, partition, offset), seen_at) = rewind;
         let dead_letter = self.dead_letter_of(send);
-        if dead_letter.written_at > seen_at - 2 * NOTICE_TIME || self.run_created_at(send) < seen_at {
+        if dead_letter.written_at > seen_at - 2 * NOTICE_TIME || self.run_created_at(send) < seen_at
+        {
             return;
         }
         // Nothing watches the group for a dismissed message, and the preview warns of that.
         if self.dismissal_of(self.message_at(send.position)).is_some() {
             return;
         }
-        // The rewind reaches a message that last failed in the replay topic only through its first record.
-        let record =
-            if dead_letter.source.0 == topic { dead_letter.source } else { self.message_at(dead_letter.source) };
+        // The rewind reaches a message that last failed in the replay topic only through its first
+        // record.
+        let record = if dead_letter.source.0 == topic {
+            dead_letter.source
+        } else {
+            self.message_at(dead_letter.source)
+        };
         let was_passed_over = (record.0, record.1) == (topic, partition) && record.2 >= offset;
         assert!(
             !(was_passed_over
-                && self.kafka.processed.iter().any(|(position, at)| *position == record && *at >= seen_at)),
+                && self
+                    .kafka
+                    .processed
+                    .iter()
+                    .any(|(position, at)| *position == record && *at >= seen_at)),
             "no known duplicate: {} was sent although a rewind delivered {} again",
             self.describe(send.position),
             self.describe(record)
         );
     }
 
-    /// A run can see every record that was written before it was created, or before its previous step was sent.
+    /// A run can see every record that was written before it was created, or before its previous
+    /// step was sent.
     fn check_no_overwrite(&self, send: &WrittenRecord<'_>, earlier: &[WrittenRecord<'_>]) {
-        let Some((update, written_at)) = self.facts.update else { return };
-        let previous_step = earlier.iter().rfind(|other| other.replay() == send.replay() && other.is_committed);
-        let checked_at = previous_step.map_or(self.run_created_at(send), |previous| previous.origin.at);
+        let Some((update, written_at)) = self.facts.update else {
+            return;
+        };
+        let previous_step = earlier
+            .iter()
+            .rfind(|other| other.replay() == send.replay() && other.is_committed);
+        let checked_at =
+            previous_step.map_or(self.run_created_at(send), |previous| previous.origin.at);
         // A script can have put the old value back on top.
         let failed = self.dead_letter_of(send).source;
         let is_older = failed.0 != update.0 || failed.2 < update.2;
@@ -228,8 +314,12 @@ impl Oracle<'_> {
         if self.facts.was_watch_disturbed || self.facts.ledger_lost_at.is_some() {
             return;
         }
-        let of_same_queue = earlier.iter().filter(|other| other.dead_letter_topic() == send.dead_letter_topic());
-        for other in of_same_queue.filter(|other| other.is_committed && other.replay() != send.replay()) {
+        let of_same_queue = earlier
+            .iter()
+            .filter(|other| other.dead_letter_topic() == send.dead_letter_topic());
+        for other in
+            of_same_queue.filter(|other| other.is_committed && other.replay() != send.replay())
+        {
             assert!(
                 self.has_result(other.position, send.origin.at)
                     || self.was_compacted(other)
@@ -241,15 +331,21 @@ impl Oracle<'_> {
         }
     }
 
-    /// An automatic run sends a message only after the earlier ones of its key, unless those have been processed.
+    /// An automatic run sends a message only after the earlier ones of its key, unless those have
+    /// been processed.
     fn check_key_order(&self) {
         if !self.facts.is_automatic {
             return;
         }
         for send in &self.sends {
             let message = self.message_at(send.position);
-            let failed = self.dead_letters.iter().map(|dead_letter| self.message_at(dead_letter.source));
-            for older in failed.filter(|older| *older < message && self.has_same_key(*older, message)) {
+            let failed = self
+                .dead_letters
+                .iter()
+                .map(|dead_letter| self.message_at(dead_letter.source));
+            for older in
+                failed.filter(|older| *older < message && self.has_same_key(*older, message))
+            {
                 assert!(
                     self.is_ahead_of(older, send),
                     "key order: {} overtook {}",
@@ -261,7 +357,10 @@ impl Oracle<'_> {
     }
 
     fn is_ahead_of(&self, message: Message, send: &WrittenRecord<'_>) -> bool {
-        let last = self.sends_of(message).filter(|other| other.position < send.position).last();
+        let last = self
+            .sends_of(message)
+            .filter(|other| other.position < send.position)
+            .last();
         last.is_some_and(|last| !self.has_failed(last.position, send.origin.at))
     }
 }

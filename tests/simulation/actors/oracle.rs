@@ -1,4 +1,5 @@
-//! What happened to each message, according to the consumer and the logs. The oracle never reads the ledger.
+//! What happened to each message, according to the consumer and the logs. The oracle never reads
+//! the ledger.
 
 use super::consumer::Consumer;
 use super::dismissal::Dismissal;
@@ -8,7 +9,8 @@ use crate::simulation::replays::oracle::WrittenRecord;
 use crate::simulation::system::{EPOCH, Millis, now};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Redrive compares a dead letter's timestamp with its own clock, so it cannot order events that are closer than this.
+/// Redrive compares a dead letter's timestamp with its own clock, so it cannot order events that
+/// are closer than this.
 pub const CLOCK_MARGIN: Millis = 15_000;
 
 /// A message, as the position of the first record that anyone could trace it to.
@@ -30,11 +32,13 @@ pub struct Facts {
     /// Every DLQReplay so far, by UID.
     pub runs: BTreeMap<String, Run>,
     pub has_script_run: bool,
-    /// For each copy by a script, the record that had failed. Only if a dead letter of the copy would name that record.
+    /// For each copy by a script, the record that had failed. Only if a dead letter of the copy
+    /// would name that record.
     pub copies: BTreeMap<RecordPosition, RecordPosition>,
     /// Where the group was moved back to, and by when Redrive must have seen that.
     pub seen_rewinds: Vec<(RecordPosition, Millis)>,
-    /// Where the group restarted below a failure, and when. Redrive may not have recorded it yet when its process ends.
+    /// Where the group restarted below a failure, and when. Redrive may not have recorded it yet
+    /// when its process ends.
     pub restart: Option<(RecordPosition, Millis)>,
     pub rewound_at: Option<Millis>,
     /// Whether the consumer was started again at once.
@@ -45,7 +49,8 @@ pub struct Facts {
     pub skipped: BTreeSet<RecordPosition>,
     /// The newer record of a failed key, and when it was written.
     pub update: Option<(RecordPosition, Millis)>,
-    /// Whether Redrive had a reason to give up on messages in flight, and to leave them unconfirmed.
+    /// Whether Redrive had a reason to give up on messages in flight, and to leave them
+    /// unconfirmed.
     pub was_watch_disturbed: bool,
     /// When the queue was declared or last restored.
     pub declared_at: Millis,
@@ -74,12 +79,24 @@ impl<'w> Oracle<'w> {
     pub fn new(kafka: &'w Kafka, consumer: &'w Consumer, facts: &'w Facts) -> Self {
         let mut sends = kafka.messages();
         sends.sort_by_key(|send| send.origin.at);
-        Self { kafka, consumer, facts, dead_letters: consumer.dead_letters(kafka), sends }
+        Self {
+            kafka,
+            consumer,
+            facts,
+            dead_letters: consumer.dead_letters(kafka),
+            sends,
+        }
     }
 
     pub fn dead_letter_of(&self, send: &WrittenRecord<'_>) -> &DeadLetter {
-        let named = (self.kafka.topics[&send.dead_letter_topic()].id, send.dead_letter());
-        let found = self.dead_letters.iter().find(|dead_letter| (dead_letter.topic, dead_letter.location) == named);
+        let named = (
+            self.kafka.topics[&send.dead_letter_topic()].id,
+            send.dead_letter(),
+        );
+        let found = self
+            .dead_letters
+            .iter()
+            .find(|dead_letter| (dead_letter.topic, dead_letter.location) == named);
         found.expect("right record: a replayed record names a dead letter")
     }
 
@@ -94,13 +111,25 @@ impl<'w> Oracle<'w> {
     }
 
     pub fn sends_of(&self, message: Message) -> impl Iterator<Item = &WrittenRecord<'w>> {
-        self.sends.iter().filter(move |send| self.message_at(send.position) == message)
+        self.sends
+            .iter()
+            .filter(move |send| self.message_at(send.position) == message)
     }
 
     pub fn describe(&self, position: RecordPosition) -> String {
-        let value = self.kafka.record_at(position).value.clone().unwrap_or_default();
+        let value = self
+            .kafka
+            .record_at(position)
+            .value
+            .clone()
+            .unwrap_or_default();
         let topic = &self.kafka.topic_by_id(position.0).name;
-        format!("{} ({topic}-{}@{})", String::from_utf8_lossy(&value), position.1, position.2)
+        format!(
+            "{} ({topic}-{}@{})",
+            String::from_utf8_lossy(&value),
+            position.1,
+            position.2
+        )
     }
 
     fn has_same_value(&self, one: RecordPosition, other: RecordPosition) -> bool {
@@ -112,11 +141,16 @@ impl<'w> Oracle<'w> {
     }
 
     pub fn was_processed(&self, position: RecordPosition, by: Millis) -> bool {
-        self.kafka.processed.iter().any(|(processed, at)| *processed == position && *at <= by)
+        self.kafka
+            .processed
+            .iter()
+            .any(|(processed, at)| *processed == position && *at <= by)
     }
 
     pub fn has_failed(&self, position: RecordPosition, by: Millis) -> bool {
-        self.dead_letters.iter().any(|dead_letter| dead_letter.source == position && dead_letter.written_at <= by)
+        self.dead_letters
+            .iter()
+            .any(|dead_letter| dead_letter.source == position && dead_letter.written_at <= by)
     }
 
     pub fn has_result(&self, position: RecordPosition, by: Millis) -> bool {
@@ -126,26 +160,45 @@ impl<'w> Oracle<'w> {
     /// Whether a script sent the message with another value, and that had failed by this time.
     pub fn was_corrected(&self, message: Message, by: Millis) -> bool {
         self.facts.copies.iter().any(|(copy, failed)| {
-            self.message_at(*failed) == message && !self.has_same_value(*copy, *failed) && self.has_failed(*copy, by)
+            self.message_at(*failed) == message
+                && !self.has_same_value(*copy, *failed)
+                && self.has_failed(*copy, by)
         })
     }
 
-    /// Returns the messages that have failed into a queue's topic, and whose value the consumer has never processed.
+    /// Returns the messages that have failed into a queue's topic, and whose value the consumer has
+    /// never processed.
     pub fn unprocessed(&self) -> BTreeSet<Message> {
-        let declared = self.dead_letters.iter().filter(|dead_letter| self.is_declared(dead_letter));
-        let mut messages: BTreeSet<_> = declared.map(|dead_letter| self.message_at(dead_letter.source)).collect();
-        messages.retain(|message| !self.kafka.processed.iter().any(|(at, _)| self.has_same_value(*at, *message)));
+        let declared = self
+            .dead_letters
+            .iter()
+            .filter(|dead_letter| self.is_declared(dead_letter));
+        let mut messages: BTreeSet<_> = declared
+            .map(|dead_letter| self.message_at(dead_letter.source))
+            .collect();
+        messages.retain(|message| {
+            !self
+                .kafka
+                .processed
+                .iter()
+                .any(|(at, _)| self.has_same_value(*at, *message))
+        });
         messages
     }
 
     /// Returns the unprocessed messages that Redrive has no reason to leave to a person.
     pub fn owed(&self) -> Vec<String> {
-        let (held, others): (Vec<_>, Vec<_>) =
-            self.unprocessed().into_iter().partition(|message| self.may_be_held(*message));
-        // Automatic replay keeps the order of a key, so it must not overtake a message that it holds.
+        let (held, others): (Vec<_>, Vec<_>) = self
+            .unprocessed()
+            .into_iter()
+            .partition(|message| self.may_be_held(*message));
+        // Automatic replay keeps the order of a key, so it must not overtake a message that it
+        // holds.
         let waits = |message: Message| {
             self.facts.is_automatic
-                && held.iter().any(|earlier| *earlier < message && self.has_same_key(*earlier, message))
+                && held
+                    .iter()
+                    .any(|earlier| *earlier < message && self.has_same_key(*earlier, message))
         };
         let owed = others.into_iter().filter(|message| !waits(*message));
         owed.map(|message| self.describe(message)).collect()
@@ -160,9 +213,14 @@ impl<'w> Oracle<'w> {
                 || self.is_ambiguous(send)
         });
         let is_shifted = message.0 != self.kafka.topics[SOURCE].id;
-        let loss_noticed_at =
-            facts.ledger_lost_at.and(facts.ledger_lost_at.max(facts.ledger_accepted_at).max(Some(facts.declared_at)));
-        let predates_ledger = loss_noticed_at.is_some_and(|at| self.has_failed(message, at + CLOCK_MARGIN));
+        let loss_noticed_at = facts.ledger_lost_at.and(
+            facts
+                .ledger_lost_at
+                .max(facts.ledger_accepted_at)
+                .max(Some(facts.declared_at)),
+        );
+        let predates_ledger =
+            loss_noticed_at.is_some_and(|at| self.has_failed(message, at + CLOCK_MARGIN));
         let has_seen_script = facts.has_script_run;
         let may_have_been_handled =
             has_seen_script && self.kafka.record_at(message).timestamp <= EPOCH + facts.declared_at;
@@ -172,7 +230,8 @@ impl<'w> Oracle<'w> {
             || self.has_position_of_migrated(message)
             // A rewind covers every position whose topic is unknown.
             || (is_shifted && (facts.restart.is_some() || facts.rewound_at.is_some()))
-            // In a compacted topic, a new owner cannot prove that an interrupted batch was not written.
+            // In a compacted topic, a new owner cannot prove that an interrupted batch was not
+            // written.
             || (facts.is_compacted && self.was_in_interrupted_batch(message))
             || self.was_corrected(message, now())
             || (facts.is_compacted && (is_shifted || self.has_newer_record(message)))
@@ -181,43 +240,84 @@ impl<'w> Oracle<'w> {
     }
 
     fn was_in_interrupted_batch(&self, message: Message) -> bool {
-        let mut own = self.dead_letters.iter().filter(|dead_letter| self.message_at(dead_letter.source) == message);
+        let mut own = self
+            .dead_letters
+            .iter()
+            .filter(|dead_letter| self.message_at(dead_letter.source) == message);
         self.facts.had_faults
-            && own.any(|DeadLetter { topic, location: (partition, offset), .. }| {
-                self.facts.uncertain.contains(&format!("{}-{partition}@{offset}", self.kafka.topic_by_id(*topic).name))
-            })
+            && own.any(
+                |DeadLetter {
+                     topic,
+                     location: (partition, offset),
+                     ..
+                 }| {
+                    self.facts.uncertain.contains(&format!(
+                        "{}-{partition}@{offset}",
+                        self.kafka.topic_by_id(*topic).name
+                    ))
+                },
+            )
     }
 
-    /// If the consumer is already running again when Redrive sees a rewind, that covers the whole partition.
+    /// If the consumer is already running again when Redrive sees a rewind, that covers the whole
+    /// partition.
     fn predates_quick_rewind(&self, message: Message) -> bool {
-        self.facts.was_rewind_quick && self.facts.rewound_at.is_some_and(|at| self.has_failed(message, at))
+        self.facts.was_rewind_quick
+            && self
+                .facts
+                .rewound_at
+                .is_some_and(|at| self.has_failed(message, at))
     }
 
-    /// A dead letter from before a migration names the same position, so Redrive cannot tell the two messages apart.
+    /// A dead letter from before a migration names the same position, so Redrive cannot tell the
+    /// two messages apart.
     fn has_position_of_migrated(&self, message: Message) -> bool {
-        let copies = self.facts.copies.keys().copied().filter(|copy| self.message_at(*copy) == message);
+        let copies = self
+            .facts
+            .copies
+            .keys()
+            .copied()
+            .filter(|copy| self.message_at(*copy) == message);
         let is_named_before = |(topic, partition, offset): RecordPosition| {
-            let mut named = self.dead_letters.iter().map(|dead_letter| dead_letter.source);
+            let mut named = self
+                .dead_letters
+                .iter()
+                .map(|dead_letter| dead_letter.source);
             named.any(|other| other.0 != topic && (other.1, other.2) == (partition, offset))
         };
         self.facts.has_script_run && copies.chain([message]).any(is_named_before)
     }
 
-    /// The rewind made the message unconfirmed, and a reset or another dead-letter topic kept it from failing into a queue again.
+    /// The rewind made the message unconfirmed, and a reset or another dead-letter topic kept it
+    /// from failing into a queue again.
     fn was_lost_after_rewind(&self, message: Message) -> bool {
-        let Some(rewound_at) = self.facts.rewound_at else { return false };
-        let mut later = self.dead_letters.iter().filter(|dead_letter| dead_letter.written_at >= rewound_at);
+        let Some(rewound_at) = self.facts.rewound_at else {
+            return false;
+        };
+        let mut later = self
+            .dead_letters
+            .iter()
+            .filter(|dead_letter| dead_letter.written_at >= rewound_at);
         self.facts.diverts_failures
-            && !later.any(|dead_letter| self.is_declared(dead_letter) && self.message_at(dead_letter.source) == message)
+            && !later.any(|dead_letter| {
+                self.is_declared(dead_letter) && self.message_at(dead_letter.source) == message
+            })
     }
 
     pub fn dismissal_of(&self, message: Message) -> Option<&Dismissal> {
-        self.facts.dismissal.as_ref().filter(|dismissal| self.message_at(dismissal.failed) == message)
+        self.facts
+            .dismissal
+            .as_ref()
+            .filter(|dismissal| self.message_at(dismissal.failed) == message)
     }
 
-    /// In a topic that no queue declares, a bare copy may be a failure or anything else, and one that names no group may be another's.
+    /// In a topic that no queue declares, a bare copy may be a failure or anything else, and one
+    /// that names no group may be another's.
     fn is_ambiguous(&self, send: &WrittenRecord<'_>) -> bool {
-        let mut failures = self.dead_letters.iter().filter(|dead_letter| dead_letter.value == send.record.value);
+        let mut failures = self
+            .dead_letters
+            .iter()
+            .filter(|dead_letter| dead_letter.value == send.record.value);
         let may_be_of_other_group =
             !self.consumer.names_group() && self.kafka.consumer_groups.contains_key(OTHER_GROUP);
         (may_be_of_other_group || !self.consumer.has_coordinates())
@@ -225,14 +325,19 @@ impl<'w> Oracle<'w> {
     }
 
     fn is_declared(&self, dead_letter: &DeadLetter) -> bool {
-        self.facts.queues.values().any(|topic| self.kafka.topics[*topic].id == dead_letter.topic)
+        self.facts
+            .queues
+            .values()
+            .any(|topic| self.kafka.topics[*topic].id == dead_letter.topic)
     }
 
     /// Whether anything but the message's own replays has followed it under its key.
     fn has_newer_record(&self, message @ (topic, partition, offset): Message) -> bool {
         let end = self.kafka.topic_by_id(topic).partitions[partition].end;
         let mut later = (offset + 1..end).map(|offset| (topic, partition, offset));
-        later
-            .any(|newer| self.has_same_key(newer, message) && self.sends_of(message).all(|send| send.position != newer))
+        later.any(|newer| {
+            self.has_same_key(newer, message)
+                && self.sends_of(message).all(|send| send.position != newer)
+        })
     }
 }

@@ -1,4 +1,5 @@
-//! Sequences in which random seeds found a duplicate. They are scripted, because a seed's events change with the code.
+//! Sequences in which random seeds found a duplicate. They are scripted, because a seed's events
+//! change with the code.
 
 use super::cast::ROUTED_TOPIC;
 use super::consumer::Consumer;
@@ -31,7 +32,13 @@ fn copy_that_fails_into_another_queue_is_replayed_once() {
 #[test]
 fn copy_that_fails_into_another_queue_is_replayed_automatically_once() {
     run_scripted(|rng| {
-        let mut world = incident::<ConsumerGroups>(rng, Facts { is_automatic: true, ..Facts::default() });
+        let mut world = incident::<ConsumerGroups>(
+            rng,
+            Facts {
+                is_automatic: true,
+                ..Facts::default()
+            },
+        );
         world.add_second_queue();
         world.resend_and_fail(0, false);
         world.expect_processed(&[FAILED])
@@ -84,7 +91,13 @@ fn consumer_group_rewind_covers_a_compacted_original() {
 #[test]
 fn compacted_original_that_failed_again_after_a_rewind_is_replayed_once() {
     run_scripted(|rng| {
-        let mut world = incident::<ShareGroups>(rng, Facts { is_compacted: true, ..Facts::default() });
+        let mut world = incident::<ShareGroups>(
+            rng,
+            Facts {
+                is_compacted: true,
+                ..Facts::default()
+            },
+        );
         world.rewind_to_start();
         world.wait_for_dead_letters(2);
         world.compact_original();
@@ -95,8 +108,14 @@ fn compacted_original_that_failed_again_after_a_rewind_is_replayed_once() {
 #[test]
 fn copy_that_lands_on_its_position_in_a_migrated_topic_is_not_replayed_automatically() {
     run_scripted(|rng| {
-        let mut world =
-            deploy::<ShareGroups>(rng, Facts { is_automatic: true, is_compacted: true, ..Facts::default() });
+        let mut world = deploy::<ShareGroups>(
+            rng,
+            Facts {
+                is_automatic: true,
+                is_compacted: true,
+                ..Facts::default()
+            },
+        );
         world.produce_message(Some(KEY), true);
         world.consume_without_operator();
         world.set_stopped(true);
@@ -115,7 +134,13 @@ fn copy_that_lands_on_its_position_in_a_migrated_topic_is_not_replayed_automatic
 }
 
 fn succeed_after_rewind_and_compact<K: Kind>(rng: Rng) -> World<Actors<K>> {
-    let mut world = incident(rng, Facts { is_compacted: true, ..Facts::default() });
+    let mut world = incident(
+        rng,
+        Facts {
+            is_compacted: true,
+            ..Facts::default()
+        },
+    );
     world.fix_consumer();
     world.rewind_to_start();
     world.compact_original();
@@ -127,7 +152,9 @@ fn deploy<K: Kind>(mut rng: Rng, facts: Facts) -> World<Actors<K>> {
     kafka.create_topic(SOURCE, 1);
     let consumer = match K::KIND {
         QueueKind::ShareGroupDLQ => Consumer::deploy_share(&mut kafka, true, true),
-        QueueKind::ConsumerGroupDLQ => Consumer::deploy_application(Framework::Spring, &mut kafka, rng.fork()),
+        QueueKind::ConsumerGroupDLQ => {
+            Consumer::deploy_application(Framework::Spring, &mut kafka, rng.fork())
+        }
     };
     Actors::new(consumer, facts).into_world(kafka, rng)
 }
@@ -178,7 +205,8 @@ impl<K: Kind> World<Actors<K>> {
         self.run_for(NOTICE_TIME);
     }
 
-    /// Replays every queue to a fixed consumer, and checks all that it has processed. No allowance of the oracle applies.
+    /// Replays every queue to a fixed consumer, and checks all that it has processed. No allowance
+    /// of the oracle applies.
     fn expect_processed(mut self, expected: &[&str]) -> Self {
         self.fix_consumer();
         self.start_replaying();
@@ -186,8 +214,14 @@ impl<K: Kind> World<Actors<K>> {
         self.drain();
 
         let failed = self.dead_letters().remove(0).value;
-        let values = self.kafka.processed.iter().map(|(position, _)| &self.kafka.record_at(*position).value);
-        let processed: Vec<_> = values.map(|value| if *value == failed { FAILED } else { NEWER }).collect();
+        let values = self
+            .kafka
+            .processed
+            .iter()
+            .map(|(position, _)| &self.kafka.record_at(*position).value);
+        let processed: Vec<_> = values
+            .map(|value| if *value == failed { FAILED } else { NEWER })
+            .collect();
         assert_eq!(processed, expected);
         self
     }

@@ -14,13 +14,18 @@ use serde_json::{Value, json};
 
 /// Returns the queue's replay topic, if the run has one. The model has no retry topics for it.
 pub fn deploy(consumer: &Consumer, kafka: &mut Kafka, rng: &mut Rng) -> Option<ReplayTopic> {
-    if !rng.one_in(3) || !consumer.has_coordinates() || consumer.framework() == Some(Framework::SpringRetryTopics) {
+    if !rng.one_in(3)
+        || !consumer.has_coordinates()
+        || consumer.framework() == Some(Framework::SpringRetryTopics)
+    {
         return None;
     }
     match consumer {
         Consumer::Share { .. } => kafka.add_other_group(ConsumerBehavior::Accepts, false, false),
         Consumer::Application(_) => {
-            _ = kafka.consumer_groups.insert(OTHER_GROUP.into(), ConsumerGroup::new(CLASSIC, SOURCE))
+            _ = kafka
+                .consumer_groups
+                .insert(OTHER_GROUP.into(), ConsumerGroup::new(CLASSIC, SOURCE))
         }
     }
     let name = rng.pick(&["{topic}.billing.replay", REPLAY_TOPIC]);
@@ -29,17 +34,30 @@ pub fn deploy(consumer: &Consumer, kafka: &mut Kafka, rng: &mut Rng) -> Option<R
 }
 
 impl<K: Kind> World<Actors<K>> {
-    /// The consumer starts at the end of the topic, so it never receives what was sent there before.
+    /// The consumer starts at the end of the topic, so it never receives what was sent there
+    /// before.
     pub(super) fn subscribe(&mut self) {
         if self.workload.replay_topic.is_none() || self.workload.facts.is_subscribed {
             return;
         }
-        self.wait_until("the replay topic exists", |world| world.kafka.topics.contains_key(REPLAY_TOPIC));
-        let sent = self.kafka.logs(REPLAY_TOPIC).iter().map(|log| log.end).sum::<i64>();
-        assert_eq!(sent, 0, "reaches its group: records were sent to the replay topic before the group read it");
+        self.wait_until("the replay topic exists", |world| {
+            world.kafka.topics.contains_key(REPLAY_TOPIC)
+        });
+        let sent = self
+            .kafka
+            .logs(REPLAY_TOPIC)
+            .iter()
+            .map(|log| log.end)
+            .sum::<i64>();
+        assert_eq!(
+            sent, 0,
+            "reaches its group: records were sent to the replay topic before the group read it"
+        );
         trace("the consumer subscribes to the replay topic");
         self.workload.facts.is_subscribed = true;
-        self.workload.consumer.subscribe_to_replay_topic(&mut self.kafka);
+        self.workload
+            .consumer
+            .subscribe_to_replay_topic(&mut self.kafka);
     }
 
     /// Returns the fields with which a user chooses where a replay goes.
@@ -56,9 +74,17 @@ impl<K: Kind> World<Actors<K>> {
 
     /// Removes the replay topic from the queue for a while, or restores it.
     pub(super) fn set_replay_topic(&mut self, is_set: bool) {
-        trace(if is_set { "the user restores the replay topic" } else { "the user removes the replay topic" });
+        trace(if is_set {
+            "the user restores the replay topic"
+        } else {
+            "the user removes the replay topic"
+        });
         let replay_topic = self.workload.replay_topic.clone().filter(|_| is_set);
-        self.api.queues.edit(GROUP, |spec| spec.replay_topic = replay_topic.clone());
-        self.api.consumer_queues.edit(GROUP, |spec| spec.replay_topic = replay_topic);
+        self.api
+            .queues
+            .edit(GROUP, |spec| spec.replay_topic = replay_topic.clone());
+        self.api
+            .consumer_queues
+            .edit(GROUP, |spec| spec.replay_topic = replay_topic);
     }
 }

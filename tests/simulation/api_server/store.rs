@@ -28,7 +28,8 @@ pub struct Store<K> {
     oldest_version: usize,
     watches: Vec<Watch>,
     stalled: Vec<Watch>,
-    /// The version and remaining objects of each paginated list. A continue token is an index into this.
+    /// The version and remaining objects of each paginated list. A continue token is an index into
+    /// this.
     continuations: Vec<(usize, Vec<K>)>,
 }
 
@@ -56,23 +57,45 @@ impl<K> Default for Store<K> {
     }
 }
 
-impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Serialize + DeserializeOwned> Store<K> {
-    /// Handles a request. `path` is the part of the URL path after the resource name, such as `dlqreplays`.
-    pub(super) fn handle(&mut self, method: &str, path: &[&str], query: &str, body: &[u8]) -> Result<Body, u16> {
-        let numeric_param = |key: &str| query.split('&').find_map(|pair| pair.strip_prefix(key)?.parse::<usize>().ok());
+impl<
+    K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Serialize + DeserializeOwned,
+> Store<K>
+{
+    /// Handles a request. `path` is the part of the URL path after the resource name, such as
+    /// `dlqreplays`.
+    pub(super) fn handle(
+        &mut self,
+        method: &str,
+        path: &[&str],
+        query: &str,
+        body: &[u8],
+    ) -> Result<Body, u16> {
+        let numeric_param = |key: &str| {
+            query
+                .split('&')
+                .find_map(|pair| pair.strip_prefix(key)?.parse::<usize>().ok())
+        };
         match (method, path) {
-            ("GET", []) if query.contains("watch=true") => {
-                Ok(self.watch(numeric_param("resourceVersion=").expect("a watch has a resourceVersion")))
-            }
+            ("GET", []) if query.contains("watch=true") => Ok(self
+                .watch(numeric_param("resourceVersion=").expect("a watch has a resourceVersion"))),
             ("GET", []) => Ok(self.list(numeric_param("limit="), numeric_param("continue="))),
-            ("GET", [name]) => Ok(json!(self.objects.get(*name).ok_or(404_u16)?).to_string().into()),
+            ("GET", [name]) => Ok(json!(self.objects.get(*name).ok_or(404_u16)?)
+                .to_string()
+                .into()),
             ("POST", []) => self.create_from(body),
-            ("DELETE", [name]) if self.objects.contains_key(*name) => Ok(json!(self.delete(name)).to_string().into()),
+            ("DELETE", [name]) if self.objects.contains_key(*name) => {
+                Ok(json!(self.delete(name)).to_string().into())
+            }
             ("DELETE", [_]) => Err(404),
             ("PATCH", [name]) if body.starts_with(br#"{"spec""#) => self.merge_spec(name, body),
             ("PATCH", [name]) => {
                 let (mut object, patch) = self.admit(name, body)?;
-                object.meta_mut().finalizers = Some(patch.metadata.finalizers.expect("a patch of the finalizers"));
+                object.meta_mut().finalizers = Some(
+                    patch
+                        .metadata
+                        .finalizers
+                        .expect("a patch of the finalizers"),
+                );
                 Ok(self.store(object).into())
             }
             ("PATCH", [name, "status"]) => {
@@ -110,27 +133,43 @@ impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Seria
     fn admit(&mut self, name: &str, patch: &[u8]) -> Result<(K, Patch<K::Status>), u16> {
         if self.conflicts > 0 {
             self.conflicts -= 1;
-            self.change(name, |object| object.labels_mut().extend([("touched".into(), now().to_string())]));
+            self.change(name, |object| {
+                object
+                    .labels_mut()
+                    .extend([("touched".into(), now().to_string())])
+            });
         }
         let patch: Patch<_> = serde_json::from_slice(patch).expect("a patch");
         let object = self.objects.get(name).ok_or(404_u16)?;
-        let matches = |precondition: &Option<String>, stored| precondition.is_none() || *precondition == stored;
+        let matches = |precondition: &Option<String>, stored| {
+            precondition.is_none() || *precondition == stored
+        };
         let is_current = matches(&patch.metadata.uid, object.uid())
             && matches(&patch.metadata.resource_version, object.resource_version());
-        if is_current { Ok((object.clone(), patch)) } else { Err(409) }
+        if is_current {
+            Ok((object.clone(), patch))
+        } else {
+            Err(409)
+        }
     }
 
     fn list(&mut self, limit: Option<usize>, token: Option<usize>) -> Body {
         let (version, mut items) = match token {
             Some(token) => self.continuations[token].clone(),
-            None => (self.watch_events.len(), self.objects.values().cloned().collect()),
+            None => (
+                self.watch_events.len(),
+                self.objects.values().cloned().collect(),
+            ),
         };
         let mut metadata = json!({"resourceVersion": version.to_string()});
         if limit.is_some() && items.len() > self.page_size {
             metadata["continue"] = self.continuations.len().to_string().into();
-            self.continuations.push((version, items.split_off(self.page_size)));
+            self.continuations
+                .push((version, items.split_off(self.page_size)));
         }
-        json!({"metadata": metadata, "items": items}).to_string().into()
+        json!({"metadata": metadata, "items": items})
+            .to_string()
+            .into()
     }
 
     fn watch(&mut self, version: usize) -> Body {
@@ -139,7 +178,9 @@ impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Seria
         }
         let (watch, receiver) = mpsc::unbounded();
         for event in &self.watch_events[version..] {
-            watch.unbounded_send(Ok(event.clone())).expect("the receiver is still in scope");
+            watch
+                .unbounded_send(Ok(event.clone()))
+                .expect("the receiver is still in scope");
         }
         self.watches.push(watch);
         Body::from_stream(receiver)
@@ -147,7 +188,10 @@ impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Seria
 
     /// Counts the watches that are open and not stalled.
     pub fn active_watches(&self) -> usize {
-        self.watches.iter().filter(|watch| !watch.is_closed()).count()
+        self.watches
+            .iter()
+            .filter(|watch| !watch.is_closed())
+            .count()
     }
 
     /// Keeps the current watches open but stops delivering events to them.
@@ -180,7 +224,9 @@ impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Seria
 
     /// Modifies the object, if it still exists, without changing its generation.
     pub fn change(&mut self, name: &str, change: impl FnOnce(&mut K)) {
-        let Some(mut object) = self.objects.get(name).cloned() else { return };
+        let Some(mut object) = self.objects.get(name).cloned() else {
+            return;
+        };
         change(&mut object);
         self.store(object);
     }
@@ -210,14 +256,18 @@ impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Seria
     fn store(&mut self, mut object: K) -> String {
         object.meta_mut().resource_version = Some((self.watch_events.len() + 1).to_string());
         let json = serde_json::to_string(&object).expect("an object");
-        let event_type = if object.meta().deletion_timestamp.is_some() && object.finalizers().is_empty() {
-            self.objects.remove(&object.name_any());
-            "DELETED"
-        } else {
-            self.objects.insert(object.name_any(), object).map_or("ADDED", |_| "MODIFIED")
-        };
+        let event_type =
+            if object.meta().deletion_timestamp.is_some() && object.finalizers().is_empty() {
+                self.objects.remove(&object.name_any());
+                "DELETED"
+            } else {
+                self.objects
+                    .insert(object.name_any(), object)
+                    .map_or("ADDED", |_| "MODIFIED")
+            };
         let line = event(event_type, &json);
-        self.watches.retain(|watch| watch.unbounded_send(Ok(line.clone())).is_ok());
+        self.watches
+            .retain(|watch| watch.unbounded_send(Ok(line.clone())).is_ok());
         self.watch_events.push(line);
         json
     }

@@ -1,4 +1,5 @@
-//! An application that consumes in order, commits its offsets, and writes what fails to a retry or dead-letter topic.
+//! An application that consumes in order, commits its offsets, and writes what fails to a retry or
+//! dead-letter topic.
 
 use super::framework::Framework;
 use crate::simulation::kafka::consumer_group::{CLASSIC, CONSUMER, ConsumerGroup};
@@ -40,7 +41,8 @@ pub struct Application {
     pub dead_letters: Vec<DeadLetter>,
     /// The partition, offset and time of each commit in the source topic.
     pub commits: Vec<(usize, i64, Millis)>,
-    /// The group and topic of each stage. The first reads the source topic, and the others read retry topics.
+    /// The group and topic of each stage. The first reads the source topic, and the others read
+    /// retry topics.
     pub stages: Vec<(String, String)>,
     tasks: Vec<Task>,
     /// The source record of each retry record.
@@ -58,7 +60,8 @@ struct Task {
     stage: usize,
     topic: String,
     partition: usize,
-    /// The offset after the last record that it finished. Like the Java frameworks, it never commits past a trailing marker.
+    /// The offset after the last record that it finished. Like the Java frameworks, it never
+    /// commits past a trailing marker.
     finished: i64,
     /// When the current record is done.
     due: Option<Millis>,
@@ -66,16 +69,32 @@ struct Task {
 }
 
 enum Write {
-    Failure { stage: usize, source: RecordPosition, record: Record },
-    Marker { topic: String, partition: usize, producer: Producer },
+    Failure {
+        stage: usize,
+        source: RecordPosition,
+        record: Record,
+    },
+    Marker {
+        topic: String,
+        partition: usize,
+        producer: Producer,
+    },
 }
 
 impl Application {
     /// Creates the application's groups, and those of its topics that are missing.
     pub fn deploy(framework: Framework, kafka: &mut Kafka, mut rng: Rng) -> Self {
-        let retries = if framework == Framework::SpringRetryTopics { rng.within(1..3) } else { 0 };
-        let suffixes = [String::new()].into_iter().chain((0..retries).map(|index| format!("-retry-{index}")));
-        let stages: Vec<_> = suffixes.map(|suffix| (format!("{GROUP}{suffix}"), format!("{SOURCE}{suffix}"))).collect();
+        let retries = if framework == Framework::SpringRetryTopics {
+            rng.within(1..3)
+        } else {
+            0
+        };
+        let suffixes = [String::new()]
+            .into_iter()
+            .chain((0..retries).map(|index| format!("-retry-{index}")));
+        let stages: Vec<_> = suffixes
+            .map(|suffix| (format!("{GROUP}{suffix}"), format!("{SOURCE}{suffix}")))
+            .collect();
         let protocol = rng.pick(&[CLASSIC, CONSUMER]);
         let mut tasks = Vec::new();
         for (stage, (id, topic)) in stages.iter().enumerate() {
@@ -83,7 +102,9 @@ impl Application {
                 kafka.create_topic(topic, rng.pick(&[1, 2]));
             }
             let partitions = kafka.topics[topic].partitions.len();
-            kafka.consumer_groups.insert(id.clone(), ConsumerGroup::new(protocol, topic));
+            kafka
+                .consumer_groups
+                .insert(id.clone(), ConsumerGroup::new(protocol, topic));
             tasks.extend((0..partitions).map(|partition| Task {
                 stage,
                 topic: topic.clone(),
@@ -95,8 +116,8 @@ impl Application {
         let read_committed = rng.one_in(3);
         let is_transactional = framework.is_spring() && rng.one_in(3);
         trace(format!(
-            "{framework:?} with {retries} retry topics; {protocol} protocol; read_committed: {read_committed}; \
-             transactions: {is_transactional}"
+            "{framework:?} with {retries} retry topics; {protocol} protocol; read_committed: \
+             {read_committed}; transactions: {is_transactional}"
         ));
         Self {
             framework,
@@ -120,11 +141,21 @@ impl Application {
         }
     }
 
-    /// Subscribes the first stage to one more topic. It commits nothing there before its first record.
+    /// Subscribes the first stage to one more topic. It commits nothing there before its first
+    /// record.
     pub fn subscribe(&mut self, kafka: &mut Kafka, topic: &str) {
-        kafka.consumer_groups.get_mut(GROUP).expect("the group").committed.insert(topic.into(), BTreeMap::new());
+        kafka
+            .consumer_groups
+            .get_mut(GROUP)
+            .expect("the group")
+            .committed
+            .insert(topic.into(), BTreeMap::new());
         let partitions = 0..kafka.topics[topic].partitions.len();
-        self.tasks.extend(partitions.map(|partition| Task { topic: topic.into(), partition, ..Task::default() }));
+        self.tasks.extend(partitions.map(|partition| Task {
+            topic: topic.into(),
+            partition,
+            ..Task::default()
+        }));
     }
 
     pub fn advance(&mut self, kafka: &mut Kafka) {
@@ -138,9 +169,19 @@ impl Application {
         self.tasks = tasks;
         while let Some(index) = self.in_flight.iter().position(|(due, _)| *due <= now()) {
             match self.in_flight.remove(index).1 {
-                Write::Failure { stage, source, record } => self.write_failure(kafka, stage, source, record),
-                Write::Marker { topic, partition, producer } => {
-                    trace(format!("the application's commit marker reaches {topic}-{partition}"));
+                Write::Failure {
+                    stage,
+                    source,
+                    record,
+                } => self.write_failure(kafka, stage, source, record),
+                Write::Marker {
+                    topic,
+                    partition,
+                    producer,
+                } => {
+                    trace(format!(
+                        "the application's commit marker reaches {topic}-{partition}"
+                    ));
                     kafka.logs(&topic)[partition].append_marker(producer, true, now());
                 }
             }
@@ -149,8 +190,9 @@ impl Application {
 
     /// Whether every record has been finished and committed, and every write has arrived.
     pub fn is_idle(&self, kafka: &Kafka) -> bool {
-        let is_done =
-            |task: &Task| self.next_record(kafka, task).is_none() && self.committed(kafka, task) == task.finished;
+        let is_done = |task: &Task| {
+            self.next_record(kafka, task).is_none() && self.committed(kafka, task) == task.finished
+        };
         self.in_flight.is_empty() && self.tasks.iter().all(is_done)
     }
 
@@ -175,19 +217,27 @@ impl Application {
         let log = &kafka.topics[&task.topic].partitions[task.partition];
         let offsets = task.finished.max(log.start)..log.end_for(self.read_committed);
         let is_hidden = |record: &Record| {
-            record.control || log.is_compacted(record) || (self.read_committed && log.is_aborted(record))
+            record.control
+                || log.is_compacted(record)
+                || (self.read_committed && log.is_aborted(record))
         };
-        log.records_from(offsets.start).find(|record| offsets.contains(&record.offset) && !is_hidden(record)).cloned()
+        log.records_from(offsets.start)
+            .find(|record| offsets.contains(&record.offset) && !is_hidden(record))
+            .cloned()
     }
 
     fn consume(&mut self, kafka: &mut Kafka, task: &mut Task) {
-        let Some(record) = self.next_record(kafka, task).filter(|record| !kafka.is_behind_lag(record)) else {
+        let Some(record) = self
+            .next_record(kafka, task)
+            .filter(|record| !kafka.is_behind_lag(record))
+        else {
             task.due = None;
             return;
         };
         let is_slow = task.stage > 0 || self.behavior == Behavior::AcceptsSlowly;
-        let due =
-            *task.due.get_or_insert_with(|| now() + self.pace + self.rng.within(0..if is_slow { 2000 } else { 200 }));
+        let due = *task.due.get_or_insert_with(|| {
+            now() + self.pace + self.rng.within(0..if is_slow { 2000 } else { 200 })
+        });
         if now() < due || (self.stuck.0 == task.stage && now() < self.stuck.1) {
             return;
         }
@@ -196,20 +246,36 @@ impl Application {
         let topic = &task.topic;
         let position = (kafka.topics[topic].id, task.partition, record.offset);
         let source = self.retried.get(&position).copied().unwrap_or(position);
-        let is_poison = record.value.as_ref().is_some_and(|value| self.poison.contains(value));
-        let fails =
-            is_poison || self.behavior == Behavior::Fails || (self.behavior == Behavior::Flaky && self.rng.one_in(2));
+        let is_poison = record
+            .value
+            .as_ref()
+            .is_some_and(|value| self.poison.contains(value));
+        let fails = is_poison
+            || self.behavior == Behavior::Fails
+            || (self.behavior == Behavior::Flaky && self.rng.one_in(2));
         let outcome = if fails { "fails" } else { "accepts" };
-        trace(format!("the application {outcome} {topic}-{}@{}", task.partition, record.offset));
+        trace(format!(
+            "the application {outcome} {topic}-{}@{}",
+            task.partition, record.offset
+        ));
         if !fails {
             self.accepted.entry(source).or_insert(now());
             kafka.processed.push((source, now()));
             return;
         }
-        let record = self.framework.failure_record(&record, &kafka.topic_by_id(source.0).name, source);
+        let record =
+            self.framework
+                .failure_record(&record, &kafka.topic_by_id(source.0).name, source);
         if self.framework.commits_first() {
             let due = now() + self.rng.within(0..self.framework.max_write_delay());
-            self.in_flight.push((due, Write::Failure { stage: task.stage, source, record }));
+            self.in_flight.push((
+                due,
+                Write::Failure {
+                    stage: task.stage,
+                    source,
+                    record,
+                },
+            ));
         } else {
             self.write_failure(kafka, task.stage, source, record);
         }
@@ -224,32 +290,66 @@ impl Application {
             return;
         }
         let (id, topic) = (&self.stages[task.stage].0, &task.topic);
-        trace(format!("{id} commits {topic}-{}@{}", task.partition, task.finished));
-        kafka.consumer_groups.get_mut(id).expect("the group").commit(topic, task.partition, task.finished);
+        trace(format!(
+            "{id} commits {topic}-{}@{}",
+            task.partition, task.finished
+        ));
+        kafka
+            .consumer_groups
+            .get_mut(id)
+            .expect("the group")
+            .commit(topic, task.partition, task.finished);
         if task.stage == 0 {
             self.commits.push((task.partition, task.finished, now()));
         }
     }
 
-    /// Writes a record that failed in `stage` to the next retry topic, or after the last one to the dead-letter topic.
-    fn write_failure(&mut self, kafka: &mut Kafka, stage: usize, source: RecordPosition, record: Record) {
-        let name = self.stages.get(stage + 1).map_or(self.dead_letter_topic, |(_, topic)| topic).to_owned();
+    /// Writes a record that failed in `stage` to the next retry topic, or after the last one to the
+    /// dead-letter topic.
+    fn write_failure(
+        &mut self,
+        kafka: &mut Kafka,
+        stage: usize,
+        source: RecordPosition,
+        record: Record,
+    ) {
+        let name = self
+            .stages
+            .get(stage + 1)
+            .map_or(self.dead_letter_topic, |(_, topic)| topic)
+            .to_owned();
         let topic = kafka.topics[&name].id;
         let value = record.value.clone();
         let logs = kafka.logs(&name);
-        let partition = if self.framework.is_spring() { source.1 % logs.len() } else { self.rng.index(logs.len()) };
+        let partition = if self.framework.is_spring() {
+            source.1 % logs.len()
+        } else {
+            self.rng.index(logs.len())
+        };
         let offset = if self.is_transactional {
-            // The markers of a transaction arrive separately, so its offsets can be visible before its records are.
+            // The markers of a transaction arrive separately, so its offsets can be visible before
+            // its records are.
             self.next_producer_id += 1;
-            let producer = Producer { id: self.next_producer_id, epoch: 0 };
-            let marker = Write::Marker { topic: name.clone(), partition, producer };
-            self.in_flight.push((now() + self.rng.within(0..2500), marker));
+            let producer = Producer {
+                id: self.next_producer_id,
+                epoch: 0,
+            };
+            let marker = Write::Marker {
+                topic: name.clone(),
+                partition,
+                producer,
+            };
+            self.in_flight
+                .push((now() + self.rng.within(0..2500), marker));
             logs[partition].append_uncommitted(record, producer)
         } else {
             logs[partition].append_plain(record)
         };
         let failed_in = &kafka.topic_by_id(source.0).name;
-        trace(format!("the application writes {failed_in}-{}@{} to {name}-{partition}@{offset}", source.1, source.2));
+        trace(format!(
+            "the application writes {failed_in}-{}@{} to {name}-{partition}@{offset}",
+            source.1, source.2
+        ));
         if name == self.dead_letter_topic {
             let location = (partition as i32, offset);
             self.dead_letters.push(DeadLetter {

@@ -1,4 +1,5 @@
-//! What each framework writes, and when it commits. It does not use Redrive's presets, so that it can contradict them.
+//! What each framework writes, and when it commits. It does not use Redrive's presets, so that it
+//! can contradict them.
 
 use crate::simulation::kafka::share_group::RecordPosition;
 use crate::simulation::kafka::wire::text;
@@ -40,7 +41,11 @@ impl Framework {
             }
             return json!({"format": "Custom", "custom": custom, "commitIntervalSeconds": 0});
         }
-        let format = if self == ConnectWithoutHeaders { Connect } else { self };
+        let format = if self == ConnectWithoutHeaders {
+            Connect
+        } else {
+            self
+        };
         json!({
             "format": format!("{format:?}"),
             "commitIntervalSeconds": self.commit_interval() / 1000,
@@ -49,7 +54,11 @@ impl Framework {
     }
 
     pub fn commit_interval(self) -> Millis {
-        if self.is_spring() || self.drops_headers() { 0 } else { COMMIT_INTERVAL_SECONDS * 1000 }
+        if self.is_spring() || self.drops_headers() {
+            0
+        } else {
+            COMMIT_INTERVAL_SECONDS * 1000
+        }
     }
 
     /// Whether a record can be committed before its dead letter is written.
@@ -57,9 +66,14 @@ impl Framework {
         matches!(self, Connect | ConnectWithoutHeaders | Streams)
     }
 
-    /// The longest time from a failure to its dead letter, which leaves one time step of the grace period to spare.
+    /// The longest time from a failure to its dead letter, which leaves one time step of the grace
+    /// period to spare.
     pub fn max_write_delay(self) -> Millis {
-        if self.commits_first() { GRACE_PERIOD_SECONDS * 1000 - 600 } else { 0 }
+        if self.commits_first() {
+            GRACE_PERIOD_SECONDS * 1000 - 600
+        } else {
+            0
+        }
     }
 
     pub fn is_spring(self) -> bool {
@@ -88,7 +102,11 @@ impl Framework {
     /// Builds the dead letter or retry record for a record that failed.
     pub fn failure_record(self, failed: &Record, topic: &str, source: RecordPosition) -> Record {
         let mut record = crate::simulation::kafka::log::record(failed.value.clone(), now());
-        record.timestamp = if self.commits_first() { failed.timestamp } else { EPOCH + now() };
+        record.timestamp = if self.commits_first() {
+            failed.timestamp
+        } else {
+            EPOCH + now()
+        };
         record.key = failed.key.clone();
         if !self.drops_headers() {
             record.headers = failed.headers.clone();
@@ -103,7 +121,10 @@ impl Framework {
                 _ => headers::append(&mut record, &name, value),
             }
         }
-        record.headers.extend(self.exception_header().map(|name| (text(name), Some("java.io.IOException".into()))));
+        record.headers.extend(
+            self.exception_header()
+                .map(|name| (text(name), Some("java.io.IOException".into()))),
+        );
         record
     }
 
@@ -123,7 +144,10 @@ impl Framework {
             ConnectWithoutHeaders | BareCopy => return Vec::new(),
         };
         let (partition, offset): (Vec<u8>, Vec<u8>) = if self.is_spring() {
-            ((partition as i32).to_be_bytes().into(), offset.to_be_bytes().into())
+            (
+                (partition as i32).to_be_bytes().into(),
+                offset.to_be_bytes().into(),
+            )
         } else {
             (partition.to_string().into(), offset.to_string().into())
         };
@@ -133,12 +157,18 @@ impl Framework {
             (format!("{prefix}offset"), offset.into()),
         ];
         if self.is_spring() {
-            headers.push((format!("{prefix}timestamp"), timestamp.to_be_bytes().to_vec().into()));
+            headers.push((
+                format!("{prefix}timestamp"),
+                timestamp.to_be_bytes().to_vec().into(),
+            ));
             headers.push((format!("{prefix}timestamp-type"), "CreateTime".into()));
             headers.push(("kafka_dlt-original-consumer-group".into(), GROUP.into()));
         }
         if self == SpringRetryTopics {
-            headers.push(("retry_topic-attempts".into(), 2_i32.to_be_bytes().to_vec().into()));
+            headers.push((
+                "retry_topic-attempts".into(),
+                2_i32.to_be_bytes().to_vec().into(),
+            ));
         }
         headers
     }

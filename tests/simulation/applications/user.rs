@@ -38,9 +38,16 @@ impl World<Applications> {
         let spec = merge_patch(&spec, settings);
         let name = format!("replay-{}", self.api.replays.objects.len() + 1);
         trace(format!("the user creates {name}: {spec}"));
-        self.api.replays.create(DLQReplay::new(&name, serde_json::from_value(spec).expect("a spec")), &name);
-        let reason = |world: &Self| outcome::reason_of(&world.api.replays.objects[&name].status.as_ref()?.conditions);
-        self.wait_until(&format!("{name} finishes"), |world| reason(world).is_some_and(|reason| reason.is_final()));
+        self.api.replays.create(
+            DLQReplay::new(&name, serde_json::from_value(spec).expect("a spec")),
+            &name,
+        );
+        let reason = |world: &Self| {
+            outcome::reason_of(&world.api.replays.objects[&name].status.as_ref()?.conditions)
+        };
+        self.wait_until(&format!("{name} finishes"), |world| {
+            reason(world).is_some_and(|reason| reason.is_final())
+        });
         let reason = reason(self).expect("a final reason");
         trace(format!("END {reason} ({name})"));
         reason

@@ -1,4 +1,5 @@
-//! The invariants of automatic replay. They are checked against the model's logs, where each message has a unique value.
+//! The invariants of automatic replay. They are checked against the model's logs, where each
+//! message has a unique value.
 
 use super::AutoReplays;
 use crate::simulation::kafka::wire;
@@ -31,10 +32,16 @@ pub struct Invariants {
 
 impl Invariants {
     fn check_start(&self, name: &str, policy: &AutoReplay) {
-        assert!(self.runs.values().all(|has_ended| *has_ended), "one at a time: {name} was created during another run");
+        assert!(
+            self.runs.values().all(|has_ended| *has_ended),
+            "one at a time: {name} was created during another run"
+        );
         if let Some(last) = self.created_at.values().max() {
             let (waited, delay) = (now() - last, policy.delay.as_millis());
-            assert!(waited + TOLERANCE >= delay, "one run for each delay: {name} came after {waited} ms");
+            assert!(
+                waited + TOLERANCE >= delay,
+                "one run for each delay: {name} came after {waited} ms"
+            );
             trace("END a run waited for its turn");
         }
     }
@@ -42,27 +49,43 @@ impl Invariants {
     fn record_end(&mut self, replay: &DLQReplay) {
         let name = replay.name_any();
         let status = replay.status.as_ref().expect("the status was just written");
-        let Some(reason) = outcome::reason_of(&status.conditions).filter(|reason| reason.is_final()) else { return };
+        let Some(reason) =
+            outcome::reason_of(&status.conditions).filter(|reason| reason.is_final())
+        else {
+            return;
+        };
         if self.runs.insert(name.clone(), true) == Some(true) {
             return;
         }
         let progress = status.progress.clone().unwrap_or_default();
-        trace(format!("{name} ends as {reason}: {} sent, {} returned", progress.sent, progress.returned));
+        trace(format!(
+            "{name} ends as {reason}: {} sent, {} returned",
+            progress.sent, progress.returned
+        ));
     }
 }
 
 impl World<AutoReplays> {
     pub(super) fn check_runs(&mut self) {
-        let AutoReplays { policy, invariants, .. } = &mut self.workload;
+        let AutoReplays {
+            policy, invariants, ..
+        } = &mut self.workload;
         let is_undisturbed = !invariants.had_faults && !self.faults.any_injected();
         for queue in std::mem::take(&mut self.api.queues.written) {
-            let Some(status) = queue.status.and_then(|status| status.auto_replay) else { continue };
-            let state = format!("{}: {} waiting, {} parked", status.state, status.waiting, status.parked);
+            let Some(status) = queue.status.and_then(|status| status.auto_replay) else {
+                continue;
+            };
+            let state = format!(
+                "{}: {} waiting, {} parked",
+                status.state, status.waiting, status.parked
+            );
             if std::mem::replace(&mut invariants.last_state, state.clone()) != state {
                 trace(format!("automatic replay is {state}"));
             }
         }
-        std::mem::take(&mut self.api.replays.written).iter().for_each(|replay| invariants.record_end(replay));
+        std::mem::take(&mut self.api.replays.written)
+            .iter()
+            .for_each(|replay| invariants.record_end(replay));
         for name in self.api.replays.objects.keys() {
             if !invariants.runs.contains_key(name) {
                 trace(format!("the operator creates {name}"));
@@ -75,23 +98,30 @@ impl World<AutoReplays> {
         }
     }
 
-    /// Returns the messages that have been neither processed nor parked. One that was last sent in an aborted transaction is
-    /// unconfirmed, and waits for a user.
+    /// Returns the messages that have been neither processed nor parked. One that was last sent in
+    /// an aborted transaction is unconfirmed, and waits for a user.
     pub(super) fn unresolved(&self) -> Vec<Value> {
         let sends = self.sends();
         let is_unconfirmed = |value: &Value| {
             let last = sends.get(value).and_then(|sends| sends.last());
-            last.is_some_and(|last| !last.is_committed && !self.kafka.group.failed.contains(&last.position))
+            last.is_some_and(|last| {
+                !last.is_committed && !self.kafka.group.failed.contains(&last.position)
+            })
         };
         let mut values = self.values(|_| true);
         for resolved in [self.delivered(), self.parked()] {
             values.retain(|value| !resolved.contains(value));
         }
-        values.into_iter().filter(|value| !is_unconfirmed(value)).collect()
+        values
+            .into_iter()
+            .filter(|value| !is_unconfirmed(value))
+            .collect()
     }
 
     pub(super) fn check_end(&self) {
-        let AutoReplays { policy, invariants, .. } = &self.workload;
+        let AutoReplays {
+            policy, invariants, ..
+        } = &self.workload;
         for (value, sends) in self.sends() {
             assert!(
                 sends.len() <= policy.max_attempts as usize,
@@ -102,22 +132,46 @@ impl World<AutoReplays> {
         }
         self.check_key_order();
         let parked = self.parked();
-        let status =
-            self.api.queues.objects[GROUP].status.clone().and_then(|status| status.auto_replay).expect("a status");
+        let status = self.api.queues.objects[GROUP]
+            .status
+            .clone()
+            .and_then(|status| status.auto_replay)
+            .expect("a status");
         assert_eq!(
             (status.waiting, status.parked as usize),
             (0, parked.len()),
             "accurate status: {parked:?} are parked"
         );
         let is_watched = |replay: &&DLQReplay| {
-            replay.status.as_ref().and_then(|status| status.watch.as_ref()).is_some_and(|watch| watch.active)
+            replay
+                .status
+                .as_ref()
+                .and_then(|status| status.watch.as_ref())
+                .is_some_and(|watch| watch.active)
         };
-        let objects = self.api.replays.objects.values().filter(|replay| !is_watched(replay)).count();
-        assert!(objects <= MAX_OBJECTS, "bounded history: {objects} DLQReplays are left");
+        let objects = self
+            .api
+            .replays
+            .objects
+            .values()
+            .filter(|replay| !is_watched(replay))
+            .count();
+        assert!(
+            objects <= MAX_OBJECTS,
+            "bounded history: {objects} DLQReplays are left"
+        );
         for (has_happened, outcome) in [
-            (self.delivered().iter().any(|value| self.sends().contains_key(value)), "a message was delivered"),
+            (
+                self.delivered()
+                    .iter()
+                    .any(|value| self.sends().contains_key(value)),
+                "a message was delivered",
+            ),
             (!parked.is_empty(), "a message was parked"),
-            (invariants.runs.len() > self.api.replays.objects.len(), "an old run was deleted"),
+            (
+                invariants.runs.len() > self.api.replays.objects.len(),
+                "an old run was deleted",
+            ),
         ] {
             if has_happened {
                 trace(format!("END {outcome}"));
@@ -125,52 +179,83 @@ impl World<AutoReplays> {
         }
     }
 
-    /// No run sends a message while an earlier one with its key has failed and is still to be retried.
+    /// No run sends a message while an earlier one with its key has failed and is still to be
+    /// retried.
     fn check_key_order(&self) {
         let sends = self.sends();
         for log in &self.kafka.topics[SOURCE].partitions {
             let originals: Vec<_> = log
                 .records()
-                .filter(|record| !record.control && record.key.is_some() && record.headers.is_empty())
+                .filter(|record| {
+                    !record.control && record.key.is_some() && record.headers.is_empty()
+                })
                 .collect();
             for (index, later) in originals.iter().enumerate() {
-                for earlier in originals[..index].iter().filter(|earlier| earlier.key == later.key) {
-                    let (Some(earlier), Some(later)) = (sends.get(&earlier.value), sends.get(&later.value)) else {
+                for earlier in originals[..index]
+                    .iter()
+                    .filter(|earlier| earlier.key == later.key)
+                {
+                    let (Some(earlier), Some(later)) =
+                        (sends.get(&earlier.value), sends.get(&later.value))
+                    else {
                         continue;
                     };
-                    later.iter().for_each(|send| self.check_not_overtaken(earlier, send));
+                    later
+                        .iter()
+                        .for_each(|send| self.check_not_overtaken(earlier, send));
                 }
             }
         }
     }
 
     fn check_not_overtaken(&self, earlier: &[WrittenRecord<'_>], send: &WrittenRecord<'_>) {
-        let header = send.record.headers[&wire::text("redrive.replay")].as_deref().expect("a value");
-        let run = str::from_utf8(header).ok().and_then(|replay| replay.split('/').nth(1)).expect("a name");
+        let header = send.record.headers[&wire::text("redrive.replay")]
+            .as_deref()
+            .expect("a value");
+        let run = str::from_utf8(header)
+            .ok()
+            .and_then(|replay| replay.split('/').nth(1))
+            .expect("a name");
         let created_at = self.workload.invariants.created_at[run];
-        let (before, after) = earlier.split_at(earlier.partition_point(|other| other.position < send.position));
-        if before.last().is_some_and(|last| last.origin.at < created_at) {
+        let (before, after) =
+            earlier.split_at(earlier.partition_point(|other| other.position < send.position));
+        if before
+            .last()
+            .is_some_and(|last| last.origin.at < created_at)
+        {
             trace("END a key was replayed across runs");
         }
         let Some(retry) = after.first() else { return };
         let was_waiting = self.kafka.group.dead_letters.iter().any(|failure| {
             failure.value == *retry.value
-                && before.last().is_none_or(|last| last.position == failure.source)
+                && before
+                    .last()
+                    .is_none_or(|last| last.position == failure.source)
                 && failure.written_at < created_at
         });
-        assert!(!was_waiting, "key order: {run} sent {:?} ahead of {:?}", send.value, retry.value);
+        assert!(
+            !was_waiting,
+            "key order: {run} sent {:?} ahead of {:?}",
+            send.value, retry.value
+        );
     }
 
     /// Each attempt must follow a failure of the previous one, by the delay for that attempt.
     fn check_delays(&self, value: &Value, sends: &[WrittenRecord<'_>]) {
-        let AutoReplays { policy, invariants, .. } = &self.workload;
+        let AutoReplays {
+            policy, invariants, ..
+        } = &self.workload;
         for (attempts, send) in sends.iter().enumerate() {
             let previous = attempts.checked_sub(1).map(|index| sends[index].position);
             let mut dead_letters = self.kafka.group.dead_letters.iter();
-            let failure = dead_letters
-                .find(|dead_letter| dead_letter.value == *value && previous.is_none_or(|at| at == dead_letter.source));
+            let failure = dead_letters.find(|dead_letter| {
+                dead_letter.value == *value && previous.is_none_or(|at| at == dead_letter.source)
+            });
             let waited = failure.map_or(-1, |failure| send.origin.at - failure.written_at);
-            assert!(waited >= 0, "no duplicates: {value:?} was sent again without having failed");
+            assert!(
+                waited >= 0,
+                "no duplicates: {value:?} was sent again without having failed"
+            );
             let delay = (policy.delay.as_millis() << attempts).min(policy.max_delay.as_millis());
             assert!(
                 invariants.had_faults || waited >= delay,
@@ -183,29 +268,42 @@ impl World<AutoReplays> {
     fn sends(&self) -> BTreeMap<Value, Vec<WrittenRecord<'_>>> {
         let mut sends = BTreeMap::<_, Vec<_>>::new();
         for written in self.kafka.messages() {
-            sends.entry(written.record.value.clone()).or_default().push(written);
+            sends
+                .entry(written.record.value.clone())
+                .or_default()
+                .push(written);
         }
         sends
     }
 
     fn delivered(&self) -> BTreeSet<Value> {
         let id = self.kafka.topics[SOURCE].id;
-        self.values(|(partition, offset)| self.kafka.group.accepted.contains(&(id, partition, offset)))
+        self.values(|(partition, offset)| {
+            self.kafka.group.accepted.contains(&(id, partition, offset))
+        })
     }
 
     fn parked(&self) -> BTreeSet<Value> {
         let is_parked = |sends: &[WrittenRecord<'_>]| {
             sends.len() >= self.workload.policy.max_attempts as usize
-                && sends.last().is_some_and(|last| self.kafka.group.failed.contains(&last.position))
+                && sends
+                    .last()
+                    .is_some_and(|last| self.kafka.group.failed.contains(&last.position))
         };
-        self.sends().into_iter().filter(|(_, sends)| is_parked(sends)).map(|(value, _)| value).collect()
+        self.sends()
+            .into_iter()
+            .filter(|(_, sends)| is_parked(sends))
+            .map(|(value, _)| value)
+            .collect()
     }
 
     /// Returns the values of the source records whose partition and offset satisfy `includes`.
     fn values(&self, includes: impl Fn((usize, i64)) -> bool) -> BTreeSet<Value> {
         let logs = self.kafka.topics[SOURCE].partitions.iter().enumerate();
-        let records = logs.flat_map(|(partition, log)| log.records().map(move |record| (partition, record)));
-        let included = records.filter(|(partition, record)| !record.control && includes((*partition, record.offset)));
+        let records =
+            logs.flat_map(|(partition, log)| log.records().map(move |record| (partition, record)));
+        let included = records
+            .filter(|(partition, record)| !record.control && includes((*partition, record.offset)));
         included.map(|(_, record)| record.value.clone()).collect()
     }
 }

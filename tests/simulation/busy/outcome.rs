@@ -11,7 +11,8 @@ const MAX_FAILURES: usize = 6;
 #[derive(Debug, Default)]
 pub struct Outcome {
     pub recovered: usize,
-    /// The recoverable messages that were not processed, and those of them whose key had poison before.
+    /// The recoverable messages that were not processed, and those of them whose key had poison
+    /// before.
     pub left: usize,
     pub behind_poison: usize,
     pub poison: usize,
@@ -39,8 +40,14 @@ impl World<Service> {
         let mut outcome = Outcome::default();
         let mut keys = BTreeMap::<usize, Key>::new();
         let mut waits = Vec::new();
-        for message in self.workload.messages[..count].iter().filter(|message| message.fails != Fails::Never) {
-            assert!(message.failed_at.len() <= MAX_FAILURES, "a message was sent more than maxAttempts times");
+        for message in self.workload.messages[..count]
+            .iter()
+            .filter(|message| message.fails != Fails::Never)
+        {
+            assert!(
+                message.failed_at.len() <= MAX_FAILURES,
+                "a message was sent more than maxAttempts times"
+            );
             outcome.parked += usize::from(message.failed_at.len() == MAX_FAILURES);
             outcome.duplicates += usize::from(message.processed_as.len() > 1);
 
@@ -49,22 +56,41 @@ impl World<Service> {
                 outcome.poison += 1;
                 key.has_poison = true;
             } else if let Some(at) = message.processed_at {
-                waits.extend(message.failed_at.first().map(|failed_at| at - key.free_at.min(at).max(*failed_at)));
+                waits.extend(
+                    message
+                        .failed_at
+                        .first()
+                        .map(|failed_at| at - key.free_at.min(at).max(*failed_at)),
+                );
             } else {
                 outcome.left += 1;
                 outcome.behind_poison += usize::from(key.has_poison);
             }
-            key.free_at = key.free_at.max(message.processed_at.or(message.failed_at.last().copied()).unwrap_or(0));
+            key.free_at = key.free_at.max(
+                message
+                    .processed_at
+                    .or(message.failed_at.last().copied())
+                    .unwrap_or(0),
+            );
         }
         waits.sort_unstable();
-        Outcome { recovered: waits.len(), median_wait: waits.get(waits.len() / 2).copied().unwrap_or(0), ..outcome }
+        Outcome {
+            recovered: waits.len(),
+            median_wait: waits.get(waits.len() / 2).copied().unwrap_or(0),
+            ..outcome
+        }
     }
 
     /// Every message so far must be processed once within this time.
     pub fn expect_drained(&mut self, timeout: Millis) {
         let count = self.workload.messages.len();
         assert!(self.outcome(count).left > 0, "nothing has failed");
-        self.run_until("the queue is drained", timeout, |world| world.outcome(count).left == 0);
-        assert_eq!((self.outcome(count).duplicates, self.status().parked), (0, 0));
+        self.run_until("the queue is drained", timeout, |world| {
+            world.outcome(count).left == 0
+        });
+        assert_eq!(
+            (self.outcome(count).duplicates, self.status().parked),
+            (0, 0)
+        );
     }
 }

@@ -73,8 +73,12 @@ impl Service {
         kafka.create_topic(SOURCE, PARTITIONS);
         let consumer = match client {
             Client::Share => Consumer::deploy_share(&mut kafka, false, false),
-            Client::PeriodicCommits => Consumer::deploy_application(Framework::SmallRye, &mut kafka, rng.fork()),
-            Client::RetryTopics => Consumer::deploy_application(Framework::SpringRetryTopics, &mut kafka, rng.fork()),
+            Client::PeriodicCommits => {
+                Consumer::deploy_application(Framework::SmallRye, &mut kafka, rng.fork())
+            }
+            Client::RetryTopics => {
+                Consumer::deploy_application(Framework::SpringRetryTopics, &mut kafka, rng.fork())
+            }
         };
         let operators = Operators::new(Duration::from_secs(60), |context, shutdown| {
             Box::pin(async move {
@@ -84,7 +88,11 @@ impl Service {
         });
         let service = Self {
             // A retry topic handles about one record a second.
-            interval: if client == Client::RetryTopics { 1000 } else { 100 },
+            interval: if client == Client::RetryTopics {
+                1000
+            } else {
+                100
+            },
             transient_per_mille: 10,
             poison_per_mille: 0,
             messages: Vec::new(),
@@ -116,7 +124,11 @@ impl Workload for Service {
     }
 
     fn check_step(world: &mut World<Self>) {
-        while let Some(at) = world.workload.produced_at.map(|at| at + world.workload.interval).filter(|at| *at <= now())
+        while let Some(at) = world
+            .workload
+            .produced_at
+            .map(|at| at + world.workload.interval)
+            .filter(|at| *at <= now())
         {
             world.workload.produced_at = Some(at);
             world.produce();
@@ -135,22 +147,37 @@ impl Workload for Service {
 impl World<Service> {
     /// Creates the queue, and starts the traffic once it is reconciled.
     pub fn declare(&mut self, overrides: Value) {
-        let spec = merge_patch(&json!({"kafka": kafka_spec(), "groupId": GROUP, "autoReplay": {}}), overrides);
+        let spec = merge_patch(
+            &json!({"kafka": kafka_spec(), "groupId": GROUP, "autoReplay": {}}),
+            overrides,
+        );
         if let Some(framework) = self.workload.consumer.framework() {
-            let spec = merge_patch(&merge_patch(&spec, framework.spec()), json!({"topic": {"name": DEAD_LETTERS}}));
+            let spec = merge_patch(
+                &merge_patch(&spec, framework.spec()),
+                json!({"topic": {"name": DEAD_LETTERS}}),
+            );
             let queue = ConsumerGroupDLQ::new(GROUP, serde_json::from_value(spec).expect("a spec"));
             self.api.consumer_queues.create(queue, GROUP);
         } else {
-            self.api.queues.create(ShareGroupDLQ::new(GROUP, serde_json::from_value(spec).expect("a spec")), GROUP);
+            self.api.queues.create(
+                ShareGroupDLQ::new(GROUP, serde_json::from_value(spec).expect("a spec")),
+                GROUP,
+            );
         }
-        self.run_until("the queue is reconciled", MINUTE, |world| world.queue().queue_status().is_some());
+        self.run_until("the queue is reconciled", MINUTE, |world| {
+            world.queue().queue_status().is_some()
+        });
         self.workload.produced_at = Some(now());
     }
 
     pub fn declare_with_replay_topic(&mut self) {
         self.declare(json!({"replayTopic": {"name": REPLAY_TOPIC, "create": true}}));
-        self.run_until("the replay topic exists", 2 * MINUTE, |world| world.kafka.topics.contains_key(REPLAY_TOPIC));
-        self.workload.consumer.subscribe_to_replay_topic(&mut self.kafka);
+        self.run_until("the replay topic exists", 2 * MINUTE, |world| {
+            world.kafka.topics.contains_key(REPLAY_TOPIC)
+        });
+        self.workload
+            .consumer
+            .subscribe_to_replay_topic(&mut self.kafka);
     }
 
     pub fn set_retention(&mut self, retention: Millis) {
@@ -163,9 +190,16 @@ impl World<Service> {
         self.workload.incident_per_mille = per_mille;
         self.run_for(duration);
         trace("the incident ends");
-        let Service { incident_per_mille, consumer, messages, .. } = &mut self.workload;
+        let Service {
+            incident_per_mille,
+            consumer,
+            messages,
+            ..
+        } = &mut self.workload;
         *incident_per_mille = 0;
-        consumer.poison(&mut self.kafka).retain(|value| messages[index(value)].fails != Fails::DuringIncident);
+        consumer
+            .poison(&mut self.kafka)
+            .retain(|value| messages[index(value)].fails != Fails::DuringIncident);
     }
 
     /// The consumer is killed, so it receives again what it has not committed.
@@ -181,38 +215,61 @@ impl World<Service> {
 
     fn set_empty(&mut self, is_empty: bool) {
         self.kafka.group.set_empty(is_empty);
-        self.kafka.consumer_groups.values_mut().for_each(|group| group.set_empty(is_empty));
+        self.kafka
+            .consumer_groups
+            .values_mut()
+            .for_each(|group| group.set_empty(is_empty));
     }
 
     pub fn is_sending(&self) -> bool {
-        self.kafka.topics[SOURCE].partitions.iter().any(|log| log.end_for(true) < log.end)
+        self.kafka.topics[SOURCE]
+            .partitions
+            .iter()
+            .any(|log| log.end_for(true) < log.end)
     }
 
     /// Counts the records of the open transaction, and the failures that may not be committed.
     pub fn note_in_flight(&mut self) {
         let logs = &self.kafka.topics[SOURCE].partitions;
-        let sending = logs.iter().flat_map(|log| log.records_from(log.end_for(true))).count();
+        let sending = logs
+            .iter()
+            .flat_map(|log| log.records_from(log.end_for(true)))
+            .count();
         let consumer = &self.workload.consumer;
         let since = now() - consumer.framework().map_or(0, Framework::commit_interval);
-        let uncommitted = consumer.dead_letters(&self.kafka).iter().filter(|failure| failure.written_at >= since);
+        let uncommitted = consumer
+            .dead_letters(&self.kafka)
+            .iter()
+            .filter(|failure| failure.written_at >= since);
         self.workload.in_flight_at_restarts += sending + uncommitted.count();
     }
 
     pub fn run_until(&mut self, goal: &str, timeout: Millis, is_reached: impl Fn(&Self) -> bool) {
         let start = now();
         while !is_reached(self) {
-            assert!(now() < start + timeout, "timed out before {goal}: {:?}", self.status());
+            assert!(
+                now() < start + timeout,
+                "timed out before {goal}: {:?}",
+                self.status()
+            );
             self.run_for(5000);
         }
         trace(format!("RESULT {goal} after {} s", (now() - start) / 1000));
     }
 
     pub fn status(&self) -> AutoReplayStatus {
-        *self.queue().queue_status().and_then(|status| status.auto_replay.clone()).unwrap_or_default()
+        *self
+            .queue()
+            .queue_status()
+            .and_then(|status| status.auto_replay.clone())
+            .unwrap_or_default()
     }
 
     pub fn unconfirmed(&self) -> usize {
-        let backlog = self.queue().queue_status().and_then(|status| status.backlog.as_ref());
+        let backlog = self
+            .queue()
+            .queue_status()
+            .and_then(|status| status.backlog.as_ref());
         backlog.expect("a backlog").unconfirmed.unwrap_or(0) as usize
     }
 
@@ -230,11 +287,16 @@ impl World<Service> {
             (service.incident_per_mille, Fails::DuringIncident),
             (service.transient_per_mille, Fails::Once),
         ];
-        let cause = causes.into_iter().find(|(per_mille, _)| self.rng.within(0..1000) < *per_mille);
+        let cause = causes
+            .into_iter()
+            .find(|(per_mille, _)| self.rng.within(0..1000) < *per_mille);
         let fails = cause.map_or(Fails::Never, |(_, fails)| fails);
         let value = Bytes::from(service.messages.len().to_string());
         if fails != Fails::Never {
-            service.consumer.poison(&mut self.kafka).insert(value.clone());
+            service
+                .consumer
+                .poison(&mut self.kafka)
+                .insert(value.clone());
         }
 
         let key = self.rng.index(KEYS).pow(2) / KEYS;
@@ -245,12 +307,20 @@ impl World<Service> {
             processed_at: None,
             processed_as: BTreeSet::new(),
         });
-        let record = Record { key: Some(key.to_string().into()), ..record(Some(value), now()) };
+        let record = Record {
+            key: Some(key.to_string().into()),
+            ..record(Some(value), now())
+        };
         self.kafka.logs(SOURCE)[key % PARTITIONS].append_plain(record);
     }
 
     fn read_consumer_log(&mut self) {
-        let Service { consumer, messages, dead_letters_seen, .. } = &mut self.workload;
+        let Service {
+            consumer,
+            messages,
+            dead_letters_seen,
+            ..
+        } = &mut self.workload;
         while let Some(failure) = consumer.dead_letters(&self.kafka).get(*dead_letters_seen) {
             *dead_letters_seen += 1;
             let value = failure.value.clone().expect("a value");
@@ -261,7 +331,13 @@ impl World<Service> {
             }
         }
         for (position @ (topic, _, offset), at) in std::mem::take(&mut self.kafka.processed) {
-            let message = &mut messages[index(self.kafka.record_at(position).value.as_ref().expect("a value"))];
+            let message = &mut messages[index(
+                self.kafka
+                    .record_at(position)
+                    .value
+                    .as_ref()
+                    .expect("a value"),
+            )];
             message.processed_at.get_or_insert(at);
             message.processed_as.insert((topic, offset));
         }
@@ -270,19 +346,39 @@ impl World<Service> {
     fn trace_runs(&mut self) {
         for replay in std::mem::take(&mut self.api.replays.written) {
             let conditions = replay.status.expect("a status").conditions;
-            let outcome = conditions.iter().find(|condition| condition.type_ == "Succeeded").expect("an outcome");
-            trace(format!("RUN {}: {}: {}", replay.metadata.name.expect("a name"), outcome.reason, outcome.message));
+            let outcome = conditions
+                .iter()
+                .find(|condition| condition.type_ == "Succeeded")
+                .expect("an outcome");
+            trace(format!(
+                "RUN {}: {}: {}",
+                replay.metadata.name.expect("a name"),
+                outcome.reason,
+                outcome.message
+            ));
         }
-        if self.api.queues.written.drain(..).count() + self.api.consumer_queues.written.drain(..).count() > 0 {
-            let AutoReplayStatus { state, waiting, parked, .. } = self.status();
+        if self.api.queues.written.drain(..).count()
+            + self.api.consumer_queues.written.drain(..).count()
+            > 0
+        {
+            let AutoReplayStatus {
+                state,
+                waiting,
+                parked,
+                ..
+            } = self.status();
             trace(format!("QUEUE {state}: {waiting} waiting, {parked} parked"));
         }
     }
 
     fn apply_retention(&mut self) {
-        let Some(retention) = self.workload.retention else { return };
+        let Some(retention) = self.workload.retention else {
+            return;
+        };
         for log in self.kafka.logs(SOURCE) {
-            let kept = log.records_from(log.start).find(|record| record.timestamp + retention > EPOCH + now());
+            let kept = log
+                .records_from(log.start)
+                .find(|record| record.timestamp + retention > EPOCH + now());
             log.start = kept.map_or(log.end, |record| record.offset);
         }
     }

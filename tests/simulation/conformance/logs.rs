@@ -18,24 +18,42 @@ async fn compaction_keeps_last_committed_record_and_markers() -> BrokerResult<()
         pair.commit(epoch).await?;
     }
     begin(&mut pair).await?;
-    // Only closed segments are compacted, and segments roll by record timestamp, so only this record starts a new one.
+    // Only closed segments are compacted, and segments roll by record timestamp, so only this
+    // record starts a new one.
     pair.clock_ahead = 2 * SEGMENT_MILLIS;
     let open = begin(&mut pair).await?;
     pair.model.logs(SOURCE)[0].compact();
-    let offsets =
-        |_: &Side, response| fetched(response).map(|log| log.records.iter().map(|record| record.0).collect::<Vec<_>>());
-    assert_eq!(pair.converge(13, |side| side.fetch(0, true), offsets).await?, [1, 2, 3, 5]);
+    let offsets = |_: &Side, response| {
+        fetched(response).map(|log| {
+            log.records
+                .iter()
+                .map(|record| record.0)
+                .collect::<Vec<_>>()
+        })
+    };
+    assert_eq!(
+        pair.converge(13, |side| side.fetch(0, true), offsets)
+            .await?,
+        [1, 2, 3, 5]
+    );
     assert_eq!(pair.fetch(6, false).await?.records.len(), 1);
     pair.commit(open).await
 }
 
 #[tokio::test]
 async fn new_leader_keeps_producer_state() -> BrokerResult<()> {
-    // Single replicas and long timeouts prevent unplanned leader changes, however busy the machine is.
-    let properties = "default.replication.factor=1\ntransaction.state.log.replication.factor=1\n\
-        broker.session.timeout.ms=60000\ncontroller.quorum.fetch.timeout.ms=60000\n";
-    let real =
-        Kafka::dedicated(KafkaOptions { nodes: 2, properties: properties.into(), ..KafkaOptions::default() }).await;
+    // Single replicas and long timeouts prevent unplanned leader changes, however busy the machine
+    // is.
+    let properties = "default.replication.factor=1\n\
+                      transaction.state.log.replication.factor=1\n\
+                      broker.session.timeout.ms=60000\n\
+                      controller.quorum.fetch.timeout.ms=60000\n";
+    let real = Kafka::dedicated(KafkaOptions {
+        nodes: 2,
+        properties: properties.into(),
+        ..KafkaOptions::default()
+    })
+    .await;
     let mut pair = Pair::on(real, "model-leader", json!({})).await;
     move_leader(&mut pair, 0).await?;
     let epoch = begin(&mut pair).await?;
@@ -48,10 +66,17 @@ async fn new_leader_keeps_producer_state() -> BrokerResult<()> {
     Ok(())
 }
 
-/// Moves the leader, waits until the other broker rejects fetches, and returns the new leader's offsets.
+/// Moves the leader, waits until the other broker rejects fetches, and returns the new leader's
+/// offsets.
 async fn move_leader(pair: &mut Pair, to: usize) -> BrokerResult<[i64; 3]> {
     pair.model.logs(SOURCE)[0].leader = to as i32;
-    pair.real.clients().request("reassign", json!({"topic": pair.name(), "partition": 0, "replicas": [to + 1]})).await;
+    pair.real
+        .clients()
+        .request(
+            "reassign",
+            json!({"topic": pair.name(), "partition": 0, "replicas": [to + 1]}),
+        )
+        .await;
     pair.broker = 1 - to;
     assert_eq!(pair.fetch(0, false).await, Err(NotLeaderOrFollower));
     pair.broker = to;

@@ -19,7 +19,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use uuid::Uuid;
 
-/// Errors that are retried on both sides. The number of retries depends on timing, so it is not compared.
+/// Errors that are retried on both sides. The number of retries depends on timing, so it is not
+/// compared.
 const RETRIABLE: [ResponseError; 7] = [
     ConcurrentTransactions,
     CoordinatorLoadInProgress,
@@ -35,30 +36,49 @@ pub type BrokerResult<T> = Result<T, ResponseError>;
 /// The identifiers that differ between the model and the real broker.
 #[derive(Default)]
 pub struct Side {
-    /// The name of the single-partition topic, which is also the transactional ID and the client ID.
+    /// The name of the single-partition topic, which is also the transactional ID and the client
+    /// ID.
     pub name: &'static str,
     pub topic_id: Uuid,
     producer_id: i64,
 }
 
 impl Side {
-    /// Builds a request with one record, which is transactional if `stamp` gives an epoch and a sequence number.
+    /// Builds a request with one record, which is transactional if `stamp` gives an epoch and a
+    /// sequence number.
     pub fn produce(&self, stamp: Option<(i16, i32)>, clock_ahead: Millis) -> ProduceRequest {
-        let mut record = record(Some("m".into()), jiff::Timestamp::now().as_millisecond() + clock_ahead - EPOCH);
+        let mut record = record(
+            Some("m".into()),
+            jiff::Timestamp::now().as_millisecond() + clock_ahead - EPOCH,
+        );
         if let Some((epoch, sequence)) = stamp {
-            record = Producer { id: self.producer_id, epoch }.stamp(record, sequence);
+            record = Producer {
+                id: self.producer_id,
+                epoch,
+            }
+            .stamp(record, sequence);
         }
-        let data = produce_request::PartitionProduceData::default().with_records(Some(encode(&[record])));
+        let data =
+            produce_request::PartitionProduceData::default().with_records(Some(encode(&[record])));
         let topic = produce_request::TopicProduceData::default().with_name(text(self.name).into());
-        let request = ProduceRequest::default().with_transactional_id(stamp.map(|_| text(self.name).into()));
-        request.with_acks(-1).with_timeout_ms(60_000).with_topic_data(vec![topic.with_partition_data(vec![data])])
+        let request =
+            ProduceRequest::default().with_transactional_id(stamp.map(|_| text(self.name).into()));
+        request
+            .with_acks(-1)
+            .with_timeout_ms(60_000)
+            .with_topic_data(vec![topic.with_partition_data(vec![data])])
     }
 
     pub fn fetch(&self, from: i64, read_committed: bool) -> FetchRequest {
-        let partition =
-            fetch_request::FetchPartition::default().with_fetch_offset(from).with_partition_max_bytes(1 << 20);
-        let topic = fetch_request::FetchTopic::default().with_topic_id(self.topic_id).with_partitions(vec![partition]);
-        FetchRequest::default().with_isolation_level(read_committed.into()).with_topics(vec![topic])
+        let partition = fetch_request::FetchPartition::default()
+            .with_fetch_offset(from)
+            .with_partition_max_bytes(1 << 20);
+        let topic = fetch_request::FetchTopic::default()
+            .with_topic_id(self.topic_id)
+            .with_partitions(vec![partition]);
+        FetchRequest::default()
+            .with_isolation_level(read_committed.into())
+            .with_topics(vec![topic])
     }
 }
 
@@ -94,15 +114,31 @@ impl Pair {
     pub async fn on(real: &'static Kafka, name: &'static str, configs: Value) -> Self {
         let mut model = Model::new(real.direct().split(',').count(), Rng::new(0));
         model.group.set_empty(true);
-        let sides = [SOURCE, name].map(|name| Side { name, ..Side::default() });
-        let mut pair = Self { model, real, timeout: 600_000, clock_ahead: 0, broker: 0, sides };
+        let sides = [SOURCE, name].map(|name| Side {
+            name,
+            ..Side::default()
+        });
+        let mut pair = Self {
+            model,
+            real,
+            timeout: 600_000,
+            clock_ahead: 0,
+            broker: 0,
+            sides,
+        };
         pair.create_topic(configs).await;
         pair.look_up_topic().await;
         // The first FindCoordinator request makes a real broker set up its transaction coordinator.
-        let find = FindCoordinatorRequest::default().with_key_type(1).with_coordinator_keys(vec![text(name)]);
-        pair.agree(4, |_| find.clone(), |response| to_result(response.coordinators[0].error_code, ()))
-            .await
-            .expect("a coordinator");
+        let find = FindCoordinatorRequest::default()
+            .with_key_type(1)
+            .with_coordinator_keys(vec![text(name)]);
+        pair.agree(
+            4,
+            |_| find.clone(),
+            |response| to_result(response.coordinators[0].error_code, ()),
+        )
+        .await
+        .expect("a coordinator");
         pair
     }
 
@@ -113,18 +149,27 @@ impl Pair {
 
     pub async fn create_topic(&mut self, configs: Value) {
         self.model.create_topic(SOURCE, 1);
-        self.real.clients().create_topic(self.name(), 1, configs).await;
+        self.real
+            .clients()
+            .create_topic(self.name(), 1, configs)
+            .await;
     }
 
     pub async fn look_up_topic(&mut self) {
         let request = |side: &Side| {
-            let topic = metadata_request::MetadataRequestTopic::default().with_name(Some(text(side.name).into()));
+            let topic = metadata_request::MetadataRequestTopic::default()
+                .with_name(Some(text(side.name).into()));
             MetadataRequest::default().with_topics(Some(vec![topic]))
         };
         let ids = self
-            .send_to_both(12, request, |response| to_result(response.topics[0].error_code, response.topics[0].topic_id))
+            .send_to_both(12, request, |response| {
+                to_result(response.topics[0].error_code, response.topics[0].topic_id)
+            })
             .await;
-        self.sides.iter_mut().zip(ids).for_each(|(side, id)| side.topic_id = id.expect("the topic"));
+        self.sides
+            .iter_mut()
+            .zip(ids)
+            .for_each(|(side, id)| side.topic_id = id.expect("the topic"));
     }
 
     /// Initializes a new producer, or bumps the producer that has `epoch`. Returns the new epoch.
@@ -134,11 +179,17 @@ impl Pair {
             .with_producer_epoch(epoch.unwrap_or(-1));
         let request = |side: &Side| {
             let id = epoch.map_or(-1, |_| side.producer_id);
-            request.clone().with_transactional_id(Some(text(side.name).into())).with_producer_id(id.into())
+            request
+                .clone()
+                .with_transactional_id(Some(text(side.name).into()))
+                .with_producer_id(id.into())
         };
         let [model, real] = self
             .send_to_both(4, request, |response| {
-                to_result(response.error_code, (response.producer_id.0, response.producer_epoch))
+                to_result(
+                    response.error_code,
+                    (response.producer_id.0, response.producer_epoch),
+                )
             })
             .await;
         assert_eq!(
@@ -153,8 +204,8 @@ impl Pair {
 
     pub async fn add(&mut self, epoch: i16) -> BrokerResult<()> {
         let request = |side: &Side| {
-            let topic =
-                add_partitions_to_txn_request::AddPartitionsToTxnTopic::default().with_name(text(side.name).into());
+            let topic = add_partitions_to_txn_request::AddPartitionsToTxnTopic::default()
+                .with_name(text(side.name).into());
             AddPartitionsToTxnRequest::default()
                 .with_v3_and_below_transactional_id(text(side.name).into())
                 .with_v3_and_below_producer_id(side.producer_id.into())
@@ -162,7 +213,11 @@ impl Pair {
                 .with_v3_and_below_topics(vec![topic.with_partitions(vec![0])])
         };
         self.agree(3, request, |response| {
-            to_result(response.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code, ())
+            to_result(
+                response.results_by_topic_v3_and_below[0].results_by_partition[0]
+                    .partition_error_code,
+                (),
+            )
         })
         .await
     }
@@ -170,35 +225,56 @@ impl Pair {
     /// Writes one record in a transaction and returns its offset.
     pub async fn write(&mut self, epoch: i16, sequence: i32) -> BrokerResult<i64> {
         let ahead = self.clock_ahead;
-        self.agree(11, |side| side.produce(Some((epoch, sequence)), ahead), base_offset).await
+        self.agree(
+            11,
+            |side| side.produce(Some((epoch, sequence)), ahead),
+            base_offset,
+        )
+        .await
     }
 
     /// Writes one record outside a transaction and returns its offset.
     pub async fn write_plain(&mut self) -> BrokerResult<i64> {
-        self.agree(11, |side| side.produce(None, 0), base_offset).await
+        self.agree(11, |side| side.produce(None, 0), base_offset)
+            .await
     }
 
     pub async fn commit(&mut self, epoch: i16) -> BrokerResult<()> {
         let request = |side: &Side| {
-            let request = EndTxnRequest::default().with_transactional_id(text(side.name).into()).with_committed(true);
-            request.with_producer_id(side.producer_id.into()).with_producer_epoch(epoch)
+            let request = EndTxnRequest::default()
+                .with_transactional_id(text(side.name).into())
+                .with_committed(true);
+            request
+                .with_producer_id(side.producer_id.into())
+                .with_producer_epoch(epoch)
         };
-        self.agree(4, request, |response| to_result(response.error_code, ())).await
+        self.agree(4, request, |response| to_result(response.error_code, ()))
+            .await
     }
 
     pub async fn transaction_state(&mut self) -> Option<String> {
         let read = |side: &Side, response: ListTransactionsResponse| {
-            let listed = response.transaction_states.iter().find(|state| state.transactional_id.as_str() == side.name);
+            let listed = response
+                .transaction_states
+                .iter()
+                .find(|state| state.transactional_id.as_str() == side.name);
             listed.map(|state| state.transaction_state.to_string())
         };
-        self.converge(0, |_| ListTransactionsRequest::default(), read).await
+        self.converge(0, |_| ListTransactionsRequest::default(), read)
+            .await
     }
 
     pub async fn fetch(&mut self, from: i64, read_committed: bool) -> BrokerResult<Fetched> {
-        self.converge(13, |side| side.fetch(from, read_committed), |_, response| fetched(response)).await
+        self.converge(
+            13,
+            |side| side.fetch(from, read_committed),
+            |_, response| fetched(response),
+        )
+        .await
     }
 
-    /// Polls the real broker until it agrees with the model, because markers and metadata propagate asynchronously.
+    /// Polls the real broker until it agrees with the model, because markers and metadata propagate
+    /// asynchronously.
     pub async fn converge<R: Request, T: Debug + PartialEq>(
         &mut self,
         version: i16,
@@ -208,11 +284,20 @@ impl Pair {
         let [model, real] = self.sides.each_ref().map(request);
         let response = self.send_to_model(self.broker, version, &model);
         let model = read(&self.sides[0], response);
-        let poll = || async { read(&self.sides[1], self.send_to_real(self.broker, version, &real).await) };
-        until(&format!("the model's {model:?}"), poll, |real| *real == model).await
+        let poll = || async {
+            read(
+                &self.sides[1],
+                self.send_to_real(self.broker, version, &real).await,
+            )
+        };
+        until(&format!("the model's {model:?}"), poll, |real| {
+            *real == model
+        })
+        .await
     }
 
-    /// Advances the model's clock far enough for its markers to be written and its consumer to finish.
+    /// Advances the model's clock far enough for its markers to be written and its consumer to
+    /// finish.
     pub fn advance_model(&mut self) {
         (0..30).for_each(|_| self.model.advance(self.model.now + 100));
     }
@@ -224,7 +309,12 @@ impl Pair {
         read: impl Fn(R::Response) -> BrokerResult<T>,
     ) -> BrokerResult<T> {
         let [model, real] = self.send_to_both(version, request, read).await;
-        assert_eq!(model, real, "model (left) and broker (right) differ on {}", std::any::type_name::<R>());
+        assert_eq!(
+            model,
+            real,
+            "model (left) and broker (right) differ on {}",
+            std::any::type_name::<R>()
+        );
         real
     }
 
@@ -235,33 +325,77 @@ impl Pair {
         read: impl Fn(R::Response) -> BrokerResult<T>,
     ) -> [BrokerResult<T>; 2] {
         let [model, real] = self.sides.each_ref().map(request);
-        let is_final = |response: &BrokerResult<T>| !response.as_ref().is_err_and(|error| RETRIABLE.contains(error));
+        let is_final = |response: &BrokerResult<T>| {
+            !response
+                .as_ref()
+                .is_err_and(|error| RETRIABLE.contains(error))
+        };
         // Try the brokers in turn to find the leader or the coordinator.
         let brokers = self.model.brokers.len();
         let turn = Cell::new(0);
         let next = || turn.replace(turn.get() + 1) % brokers;
-        let model = (0..3 * brokers).map(|_| read(self.send_to_model(next(), version, &model))).find(is_final);
+        let model = (0..3 * brokers)
+            .map(|_| read(self.send_to_model(next(), version, &model)))
+            .find(is_final);
         let poll = || async { read(self.send_to_real(next(), version, &real).await) };
-        [model.expect("a final response from the model"), until("a final response", poll, is_final).await]
+        [
+            model.expect("a final response from the model"),
+            until("a final response", poll, is_final).await,
+        ]
     }
 
-    fn send_to_model<R: Request>(&mut self, broker: usize, version: i16, request: &R) -> R::Response {
+    fn send_to_model<R: Request>(
+        &mut self,
+        broker: usize,
+        version: i16,
+        request: &R,
+    ) -> R::Response {
         self.advance_model();
-        decode(version, self.model.handle(broker as i32, 0, &frame(SOURCE, version, request)).slice(4..))
+        decode(
+            version,
+            self.model
+                .handle(broker as i32, 0, &frame(SOURCE, version, request))
+                .slice(4..),
+        )
     }
 
-    pub async fn send_to_real<R: Request>(&self, broker: usize, version: i16, request: &R) -> R::Response {
-        self.send_on(&mut self.connect(broker).await, version, request).await
+    pub async fn send_to_real<R: Request>(
+        &self,
+        broker: usize,
+        version: i16,
+        request: &R,
+    ) -> R::Response {
+        self.send_on(&mut self.connect(broker).await, version, request)
+            .await
     }
 
     pub async fn connect(&self, broker: usize) -> TcpStream {
-        TcpStream::connect(self.real.direct().split(',').nth(broker).expect("its address")).await.expect("the broker")
+        TcpStream::connect(
+            self.real
+                .direct()
+                .split(',')
+                .nth(broker)
+                .expect("its address"),
+        )
+        .await
+        .expect("the broker")
     }
 
-    pub async fn send_on<R: Request>(&self, stream: &mut TcpStream, version: i16, request: &R) -> R::Response {
-        stream.write_all(&frame(self.name(), version, request)).await.expect("the request is sent");
+    pub async fn send_on<R: Request>(
+        &self,
+        stream: &mut TcpStream,
+        version: i16,
+        request: &R,
+    ) -> R::Response {
+        stream
+            .write_all(&frame(self.name(), version, request))
+            .await
+            .expect("the request is sent");
         let mut response = vec![0; stream.read_u32().await.expect("the response size") as usize];
-        stream.read_exact(&mut response).await.expect("the response body");
+        stream
+            .read_exact(&mut response)
+            .await
+            .expect("the response body");
         decode(version, response.into())
     }
 }
@@ -294,10 +428,21 @@ fn base_offset(response: ProduceResponse) -> BrokerResult<i64> {
 
 pub fn fetched(response: FetchResponse) -> BrokerResult<Fetched> {
     let partition = &response.responses[0].partitions[0];
-    let batches = RecordBatchDecoder::decode_all(&mut partition.records.clone().unwrap_or_default()).expect("batches");
+    let batches =
+        RecordBatchDecoder::decode_all(&mut partition.records.clone().unwrap_or_default())
+            .expect("batches");
     let fetched = Fetched {
-        offsets: [partition.log_start_offset, partition.last_stable_offset, partition.high_watermark],
-        aborted_from: partition.aborted_transactions.iter().flatten().map(|aborted| aborted.first_offset).collect(),
+        offsets: [
+            partition.log_start_offset,
+            partition.last_stable_offset,
+            partition.high_watermark,
+        ],
+        aborted_from: partition
+            .aborted_transactions
+            .iter()
+            .flatten()
+            .map(|aborted| aborted.first_offset)
+            .collect(),
         records: batches
             .into_iter()
             .flat_map(|batch| batch.records)

@@ -1,10 +1,13 @@
-//! Topic, group and broker configs, and the requests that describe and alter them (KIP-339, KIP-1142).
+//! Topic, group and broker configs, and the requests that describe and alter them (KIP-339,
+//! KIP-1142).
 
 use super::wire::{code, text};
 use super::{Change, Kafka};
 use kafka_protocol::ResponseError::{self, InvalidConfig, UnknownTopicOrPartition};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
+use kafka_protocol::messages::describe_configs_response::{
+    DescribeConfigsResourceResult, DescribeConfigsResult,
+};
 use kafka_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use kafka_protocol::messages::*;
@@ -33,7 +36,10 @@ pub enum Resource {
 
 impl Resource {
     fn from_code(code: i8) -> Self {
-        [Self::Topic, Self::Broker, Self::Group].into_iter().find(|kind| *kind as i8 == code).expect("a known type")
+        [Self::Topic, Self::Broker, Self::Group]
+            .into_iter()
+            .find(|kind| *kind as i8 == code)
+            .expect("a known type")
     }
 
     /// Returns every config that the model supports, with its default.
@@ -47,9 +53,11 @@ impl Resource {
                 (SEGMENT_BYTES, "1073741824"),
                 (UNCLEAN_ELECTION, "false"),
             ],
-            Self::Broker => {
-                &[(AUTO_CREATE, "false"), (PREFIX, "dlq."), ("transaction.partition.verification.enable", "true")]
-            }
+            Self::Broker => &[
+                (AUTO_CREATE, "false"),
+                (PREFIX, "dlq."),
+                ("transaction.partition.verification.enable", "true"),
+            ],
             Self::Group => &[
                 (COPY_RECORD, "false"),
                 (DELIVERY_COUNT_LIMIT, "5"),
@@ -73,39 +81,66 @@ impl Resource {
     pub(super) fn validate(self, configs: &Configs) -> Result<(), ResponseError> {
         let is_number = |text: &str| text.parse::<i64>().is_ok();
         let is_valid = |(name, value): (&String, &String)| {
-            self.defaults()
-                .iter()
-                .any(|(supported, default)| supported == name && is_number(default) == is_number(value))
+            self.defaults().iter().any(|(supported, default)| {
+                supported == name && is_number(default) == is_number(value)
+            })
         };
-        if configs.iter().all(is_valid) { Ok(()) } else { Err(InvalidConfig) }
+        if configs.iter().all(is_valid) {
+            Ok(())
+        } else {
+            Err(InvalidConfig)
+        }
     }
 }
 
 impl Kafka {
     pub fn configure_topic(&mut self, topic: &str, name: &str, value: impl ToString) {
-        self.topics.get_mut(topic).expect("the topic").configs.insert(name.into(), value.to_string());
+        self.topics
+            .get_mut(topic)
+            .expect("the topic")
+            .configs
+            .insert(name.into(), value.to_string());
     }
 
     pub fn configure_group(&mut self, group: &str, name: &str, value: impl ToString) {
-        self.group_configs.entry(group.into()).or_default().insert(name.into(), value.to_string());
+        self.group_configs
+            .entry(group.into())
+            .or_default()
+            .insert(name.into(), value.to_string());
     }
 
     /// Returns the effective value of a config, or `None` if the topic does not exist.
     pub fn config(&self, kind: Resource, resource: &str, name: &str) -> Option<&str> {
-        let default = || kind.defaults().iter().find(|(supported, _)| *supported == name).map(|(_, value)| *value);
-        self.configs(kind, resource).ok()?.get(name).map(String::as_str).or_else(default)
+        let default = || {
+            kind.defaults()
+                .iter()
+                .find(|(supported, _)| *supported == name)
+                .map(|(_, value)| *value)
+        };
+        self.configs(kind, resource)
+            .ok()?
+            .get(name)
+            .map(String::as_str)
+            .or_else(default)
     }
 
     /// Returns the explicitly set configs. A group can have configs without existing.
     pub fn configs(&self, kind: Resource, resource: &str) -> Result<&Configs, ResponseError> {
         match kind {
-            Resource::Topic => self.topics.get(resource).map(|topic| &topic.configs).ok_or(UnknownTopicOrPartition),
+            Resource::Topic => self
+                .topics
+                .get(resource)
+                .map(|topic| &topic.configs)
+                .ok_or(UnknownTopicOrPartition),
             Resource::Broker => Ok(&self.broker_configs),
             Resource::Group => Ok(self.group_configs.get(resource).unwrap_or(&NO_CONFIGS)),
         }
     }
 
-    pub(super) fn describe_configs(&self, request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
+    pub(super) fn describe_configs(
+        &self,
+        request: &DescribeConfigsRequest,
+    ) -> DescribeConfigsResponse {
         let results = request.resources.iter().map(|resource| {
             let configs = self.describe_resource(resource);
             DescribeConfigsResult::default()
@@ -124,13 +159,21 @@ impl Kafka {
         let kind = Resource::from_code(requested.resource_type);
         let keys = requested.configuration_keys.as_ref();
         let set = self.configs(kind, &requested.resource_name)?;
-        let is_requested = |name: &str| keys.is_none_or(|keys| keys.iter().any(|key| key.as_str() == name));
-        let configs = kind.defaults().iter().filter(|(name, _)| is_requested(name)).map(|&(name, default)| {
-            let (value, source) =
-                set.get(name).map_or((default, DEFAULT_SOURCE), |value| (value.as_str(), kind.source()));
-            let config = DescribeConfigsResourceResult::default().with_name(text(name));
-            config.with_value(Some(text(value))).with_config_source(source)
-        });
+        let is_requested =
+            |name: &str| keys.is_none_or(|keys| keys.iter().any(|key| key.as_str() == name));
+        let configs = kind
+            .defaults()
+            .iter()
+            .filter(|(name, _)| is_requested(name))
+            .map(|&(name, default)| {
+                let (value, source) = set.get(name).map_or((default, DEFAULT_SOURCE), |value| {
+                    (value.as_str(), kind.source())
+                });
+                let config = DescribeConfigsResourceResult::default().with_name(text(name));
+                config
+                    .with_value(Some(text(value)))
+                    .with_config_source(source)
+            });
         Ok(configs.collect())
     }
 
@@ -148,7 +191,11 @@ impl Kafka {
     }
 
     /// Applies all changes to the resource, or none if any is invalid.
-    fn alter_resource(&mut self, requested: &AlterConfigsResource, validate_only: bool) -> Result<(), ResponseError> {
+    fn alter_resource(
+        &mut self,
+        requested: &AlterConfigsResource,
+        validate_only: bool,
+    ) -> Result<(), ResponseError> {
         let kind = Resource::from_code(requested.resource_type);
         let name = requested.resource_name.to_string();
         let mut configs = self.configs(kind, &name)?.clone();
@@ -162,12 +209,17 @@ impl Kafka {
         if validate_only {
             return Ok(());
         }
-        self.events.push(format!("the operator sets the configs of {name} to {configs:?}"));
+        self.events.push(format!(
+            "the operator sets the configs of {name} to {configs:?}"
+        ));
         if kind == Resource::Group {
             self.group_configs.insert(name.clone(), configs);
             self.changes.push(Change::Group(name));
         } else {
-            let topic = self.topics.get_mut(&name).expect("the operator never alters broker configs");
+            let topic = self
+                .topics
+                .get_mut(&name)
+                .expect("the operator never alters broker configs");
             topic.configs = configs;
             self.changes.push(Change::Altered(topic.id));
         }
@@ -175,8 +227,12 @@ impl Kafka {
     }
 
     pub(super) fn configured_groups(&self) -> ListConfigResourcesResponse {
-        let group = list_config_resources_response::ConfigResource::default().with_resource_type(Resource::Group as i8);
-        let configured = self.group_configs.iter().filter(|(_, configs)| !configs.is_empty());
+        let group = list_config_resources_response::ConfigResource::default()
+            .with_resource_type(Resource::Group as i8);
+        let configured = self
+            .group_configs
+            .iter()
+            .filter(|(_, configs)| !configs.is_empty());
         let groups = configured.map(|(name, _)| group.clone().with_resource_name(text(name)));
         ListConfigResourcesResponse::default().with_config_resources(groups.collect())
     }

@@ -27,11 +27,19 @@ pub struct ConsumerGroup {
 
 impl ConsumerGroup {
     pub fn new(protocol: &'static str, topic: &str) -> Self {
-        Self { protocol, is_empty: false, restarts: 0, committed: BTreeMap::from([(topic.into(), BTreeMap::new())]) }
+        Self {
+            protocol,
+            is_empty: false,
+            restarts: 0,
+            committed: BTreeMap::from([(topic.into(), BTreeMap::new())]),
+        }
     }
 
     pub fn commit(&mut self, topic: &str, partition: usize, offset: i64) {
-        self.committed.get_mut(topic).expect("a subscribed topic").insert(partition, offset);
+        self.committed
+            .get_mut(topic)
+            .expect("a subscribed topic")
+            .insert(partition, offset);
     }
 
     pub fn set_empty(&mut self, is_empty: bool) {
@@ -60,7 +68,9 @@ impl ConsumerGroup {
                 .with_topic(text(topic).into())
                 .with_partitions(kafka.partition_ids(topic))
         });
-        encode_with_version(&ConsumerProtocolAssignment::default().with_assigned_partitions(assigned.collect()))
+        encode_with_version(
+            &ConsumerProtocolAssignment::default().with_assigned_partitions(assigned.collect()),
+        )
     }
 }
 
@@ -68,24 +78,38 @@ fn encode_with_version(message: &impl Encodable) -> Bytes {
     let version = 0;
     let mut out = Vec::new();
     out.put_i16(version);
-    message.encode(&mut out, version).expect("the message encodes");
+    message
+        .encode(&mut out, version)
+        .expect("the message encodes");
     out.into()
 }
 
 impl Kafka {
     pub fn alter_consumer_offset(&mut self, id: &str, topic: &str, partition: usize, offset: i64) {
         let group = self.consumer_groups.get_mut(id).expect("the group");
-        assert!(group.is_empty, "Kafka alters only the offsets of an empty group");
+        assert!(
+            group.is_empty,
+            "Kafka alters only the offsets of an empty group"
+        );
         group.commit(topic, partition, offset);
     }
 
-    pub(super) fn committed_offsets(&self, broker: i32, request: &OffsetFetchRequest) -> OffsetFetchResponse {
+    pub(super) fn committed_offsets(
+        &self,
+        broker: i32,
+        request: &OffsetFetchRequest,
+    ) -> OffsetFetchResponse {
         let groups = request.groups.iter().map(|requested| {
             let mut response = OffsetFetchResponseGroup::default()
                 .with_group_id(requested.group_id.clone())
                 .with_error_code(code(&self.check_coordinator(broker)));
-            let Some(group) = self.consumer_groups.get(requested.group_id.as_str()) else { return response };
-            assert!(requested.topics.is_none(), "the model returns only the offsets of all topics");
+            let Some(group) = self.consumer_groups.get(requested.group_id.as_str()) else {
+                return response;
+            };
+            assert!(
+                requested.topics.is_none(),
+                "the model returns only the offsets of all topics"
+            );
             for (topic, committed) in &group.committed {
                 if response.error_code != 0 || committed.is_empty() {
                     continue;
@@ -96,14 +120,17 @@ impl Kafka {
                         .with_committed_offset(*offset)
                 });
                 let topic = OffsetFetchResponseTopics::default().with_name(text(topic).into());
-                response.topics.push(topic.with_partitions(partitions.collect()));
+                response
+                    .topics
+                    .push(topic.with_partitions(partitions.collect()));
             }
             response
         });
         OffsetFetchResponse::default().with_groups(groups.collect())
     }
 
-    /// Up to version 5, a group that is unknown or has another type is described as `Dead`, without an error.
+    /// Up to version 5, a group that is unknown or has another type is described as `Dead`, without
+    /// an error.
     pub(super) fn describe_classic_groups(
         &self,
         broker: i32,
@@ -117,13 +144,17 @@ impl Kafka {
                 return response.with_group_state(text("Dead"));
             };
             if !group.is_empty {
-                let member =
-                    describe_groups_response::DescribedGroupMember::default().with_member_id(group.member_id());
+                let member = describe_groups_response::DescribedGroupMember::default()
+                    .with_member_id(group.member_id());
                 response.members.push(
-                    member.with_member_metadata(group.subscription()).with_member_assignment(group.assignment(self)),
+                    member
+                        .with_member_metadata(group.subscription())
+                        .with_member_assignment(group.assignment(self)),
                 );
             }
-            response.with_protocol_type(text("consumer")).with_group_state(text(group.state()))
+            response
+                .with_protocol_type(text("consumer"))
+                .with_group_state(text(group.state()))
         });
         DescribeGroupsResponse::default().with_groups(groups.collect())
     }
@@ -142,18 +173,21 @@ impl Kafka {
                 .with_error_code(code(&group));
             let Ok(group) = group else { return response };
             if !group.is_empty {
-                let member = consumer_group_describe_response::Member::default().with_member_id(group.member_id());
+                let member = consumer_group_describe_response::Member::default()
+                    .with_member_id(group.member_id());
                 let assigned = group.committed.keys().map(|topic| {
                     consumer_group_describe_response::TopicPartitions::default()
                         .with_topic_id(self.topics[topic].id)
                         .with_topic_name(text(topic).into())
                         .with_partitions(self.partition_ids(topic))
                 });
-                let assignment =
-                    consumer_group_describe_response::Assignment::default().with_topic_partitions(assigned.collect());
+                let assignment = consumer_group_describe_response::Assignment::default()
+                    .with_topic_partitions(assigned.collect());
                 let member = member.with_assignment(assignment);
                 let topics = group.committed.keys().map(|topic| text(topic).into());
-                response.members.push(member.with_subscribed_topic_names(topics.collect()));
+                response
+                    .members
+                    .push(member.with_subscribed_topic_names(topics.collect()));
             }
             response.with_group_state(text(group.state()))
         });
@@ -161,6 +195,8 @@ impl Kafka {
     }
 
     fn group_of_protocol(&self, id: &str, protocol: &str) -> Option<&ConsumerGroup> {
-        self.consumer_groups.get(id).filter(|group| group.protocol == protocol)
+        self.consumer_groups
+            .get(id)
+            .filter(|group| group.protocol == protocol)
     }
 }

@@ -4,49 +4,79 @@ use super::Kafka;
 use super::log::Log;
 use bytes::Bytes;
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::fetch_response::{AbortedTransaction, FetchableTopicResponse, PartitionData};
-use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
-use kafka_protocol::messages::{FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse};
+use kafka_protocol::messages::fetch_response::{
+    AbortedTransaction, FetchableTopicResponse, PartitionData,
+};
+use kafka_protocol::messages::list_offsets_response::{
+    ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
+};
+use kafka_protocol::messages::{
+    FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse,
+};
 
 impl Kafka {
-    pub(super) fn list_offsets(&self, broker: i32, request: &ListOffsetsRequest) -> ListOffsetsResponse {
+    pub(super) fn list_offsets(
+        &self,
+        broker: i32,
+        request: &ListOffsetsRequest,
+    ) -> ListOffsetsResponse {
         let topics = request.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|requested| {
-                let response = ListOffsetsPartitionResponse::default().with_partition_index(requested.partition_index);
+                let response = ListOffsetsPartitionResponse::default()
+                    .with_partition_index(requested.partition_index);
                 match self.log_at(broker, &topic.name, requested.partition_index) {
                     Ok(log) => {
-                        let (offset, time) = find_offset(log, requested.timestamp, request.isolation_level == 1);
+                        let (offset, time) =
+                            find_offset(log, requested.timestamp, request.isolation_level == 1);
                         response.with_offset(offset).with_timestamp(time)
                     }
                     Err(error) => response.with_error_code(error.code()),
                 }
             });
-            ListOffsetsTopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions.collect())
+            ListOffsetsTopicResponse::default()
+                .with_name(topic.name.clone())
+                .with_partitions(partitions.collect())
         });
         ListOffsetsResponse::default().with_topics(topics.collect())
     }
 
-    pub(super) fn fetch(&self, broker: i32, request: &FetchRequest, throttle: i32) -> FetchResponse {
+    pub(super) fn fetch(
+        &self,
+        broker: i32,
+        request: &FetchRequest,
+        throttle: i32,
+    ) -> FetchResponse {
         // A throttled fetch returns no data.
         if throttle != 0 {
             return FetchResponse::default().with_throttle_time_ms(throttle);
         }
         let topics = request.topics.iter().map(|requested| {
-            let topic =
-                self.topics.values().find(|topic| topic.id == requested.topic_id).ok_or(ResponseError::UnknownTopicId);
+            let topic = self
+                .topics
+                .values()
+                .find(|topic| topic.id == requested.topic_id)
+                .ok_or(ResponseError::UnknownTopicId);
             let partitions = requested.partitions.iter().map(|requested| {
-                let log = topic.and_then(|topic| self.log_at(broker, &topic.name, requested.partition));
-                let data = log.and_then(|log| read(log, requested.fetch_offset, request.isolation_level == 1));
-                let error_data = |error: ResponseError| PartitionData::default().with_error_code(error.code());
-                data.unwrap_or_else(error_data).with_partition_index(requested.partition)
+                let log =
+                    topic.and_then(|topic| self.log_at(broker, &topic.name, requested.partition));
+                let data = log.and_then(|log| {
+                    read(log, requested.fetch_offset, request.isolation_level == 1)
+                });
+                let error_data =
+                    |error: ResponseError| PartitionData::default().with_error_code(error.code());
+                data.unwrap_or_else(error_data)
+                    .with_partition_index(requested.partition)
             });
-            FetchableTopicResponse::default().with_topic_id(requested.topic_id).with_partitions(partitions.collect())
+            FetchableTopicResponse::default()
+                .with_topic_id(requested.topic_id)
+                .with_partitions(partitions.collect())
         });
         FetchResponse::default().with_responses(topics.collect())
     }
 }
 
-/// Returns the offset and timestamp for a ListOffsets query: -1 is latest, -2 earliest and -3 the maximum timestamp.
+/// Returns the offset and timestamp for a ListOffsets query: -1 is latest, -2 earliest and -3 the
+/// maximum timestamp.
 fn find_offset(log: &Log, time: i64, read_committed: bool) -> (i64, i64) {
     let mut records = log.records().filter(|record| record.offset >= log.start);
     let record = match time {
@@ -63,11 +93,19 @@ fn read(log: &Log, from: i64, read_committed: bool) -> Result<PartitionData, Res
         return Err(ResponseError::OffsetOutOfRange);
     }
     let end = log.end_for(read_committed);
-    let batches = log.batches_from(from).iter().filter(|batch| batch.offsets.end <= end);
+    let batches = log
+        .batches_from(from)
+        .iter()
+        .filter(|batch| batch.offsets.end <= end);
     let bytes: Vec<Bytes> = batches.map(|batch| batch.bytes.clone()).collect();
-    let aborted = log.aborted.iter().filter(|(_, offsets)| offsets.end >= from && offsets.start < end);
+    let aborted = log
+        .aborted
+        .iter()
+        .filter(|(_, offsets)| offsets.end >= from && offsets.start < end);
     let aborted = aborted.map(|(id, offsets)| {
-        AbortedTransaction::default().with_producer_id((*id).into()).with_first_offset(offsets.start)
+        AbortedTransaction::default()
+            .with_producer_id((*id).into())
+            .with_first_offset(offsets.start)
     });
     Ok(PartitionData::default()
         .with_log_start_offset(log.start)

@@ -1,5 +1,5 @@
-//! Repeated record headers. `kafka-protocol` keeps headers in a map, so a repeat has an alias until it is encoded: its name
-//! with one letter in upper case.
+//! Repeated record headers. `kafka-protocol` keeps headers in a map, so a repeat has an alias until
+//! it is encoded: its name with one letter in upper case.
 
 use super::wire::text;
 use bytes::Bytes;
@@ -11,11 +11,15 @@ use std::ops::Range;
 const CHECKSUM: Range<usize> = 17..21;
 
 pub fn append(record: &mut Record, name: &str, value: Bytes) {
-    record.headers.insert(unused_alias(record, name), Some(value));
+    record
+        .headers
+        .insert(unused_alias(record, name), Some(value));
 }
 
 pub fn prepend(record: &mut Record, name: &str, value: Bytes) {
-    record.headers.shift_insert(0, unused_alias(record, name), Some(value));
+    record
+        .headers
+        .shift_insert(0, unused_alias(record, name), Some(value));
 }
 
 fn unused_alias(record: &Record, name: &str) -> StrBytes {
@@ -25,7 +29,9 @@ fn unused_alias(record: &Record, name: &str) -> StrBytes {
         text(&alias)
     });
     let mut names = [text(name)].into_iter().chain(aliases);
-    names.find(|name| !record.headers.contains_key(name)).expect("fewer repeats than letters")
+    names
+        .find(|name| !record.headers.contains_key(name))
+        .expect("fewer repeats than letters")
 }
 
 /// Replaces the aliases in the encoded batch of `records`.

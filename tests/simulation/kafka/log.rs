@@ -4,7 +4,9 @@ use super::transactions::Producer;
 use crate::simulation::system::{EPOCH, Millis};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::ResponseError;
-use kafka_protocol::records::{Compression, Record, RecordBatchEncoder, RecordEncodeOptions, TimestampType};
+use kafka_protocol::records::{
+    Compression, Record, RecordBatchEncoder, RecordEncodeOptions, TimestampType,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -51,7 +53,10 @@ struct ProducerState {
 
 impl Log {
     pub fn led_by(leader: i32) -> Self {
-        Self { leader, ..Self::default() }
+        Self {
+            leader,
+            ..Self::default()
+        }
     }
 
     /// Returns the last stable offset for `read_committed`, and otherwise the high watermark.
@@ -60,7 +65,9 @@ impl Log {
             return self.end;
         }
         let open = self.producers.values().filter_map(|state| state.open);
-        open.map(|(first, _)| first.max(self.start)).min().unwrap_or(self.end)
+        open.map(|(first, _)| first.max(self.start))
+            .min()
+            .unwrap_or(self.end)
     }
 
     pub fn records(&self) -> impl Iterator<Item = &Record> {
@@ -69,23 +76,35 @@ impl Log {
 
     /// Returns the record batches that end after the offset.
     pub fn batches_from(&self, offset: i64) -> &[Batch] {
-        &self.batches[self.batches.partition_point(|batch| batch.offsets.end <= offset)..]
+        &self.batches[self
+            .batches
+            .partition_point(|batch| batch.offsets.end <= offset)..]
     }
 
     pub fn records_from(&self, offset: i64) -> impl Iterator<Item = &Record> {
-        self.batches_from(offset).iter().flat_map(|batch| &batch.records).filter(move |record| record.offset >= offset)
+        self.batches_from(offset)
+            .iter()
+            .flat_map(|batch| &batch.records)
+            .filter(move |record| record.offset >= offset)
     }
 
     pub fn is_aborted(&self, record: &Record) -> bool {
-        self.aborted.iter().any(|(id, offsets)| *id == record.producer_id && offsets.contains(&record.offset))
+        self.aborted
+            .iter()
+            .any(|(id, offsets)| *id == record.producer_id && offsets.contains(&record.offset))
     }
 
     pub fn is_compacted(&self, record: &Record) -> bool {
-        self.batches_from(record.offset).first().is_some_and(|batch| batch.bytes.is_empty())
+        self.batches_from(record.offset)
+            .first()
+            .is_some_and(|batch| batch.bytes.is_empty())
     }
 
     pub fn open_transaction(&self, producer: Producer) -> Option<usize> {
-        let state = self.producers.get(&producer.id).filter(|state| state.epoch == producer.epoch)?;
+        let state = self
+            .producers
+            .get(&producer.id)
+            .filter(|state| state.epoch == producer.epoch)?;
         state.open.map(|(_, transaction)| transaction)
     }
 
@@ -100,18 +119,28 @@ impl Log {
     }
 
     /// Returns the base offset. For a duplicate, it is the offset of the original record batch.
-    pub fn append_transactional(&mut self, records: Vec<Record>, origin: Origin) -> Result<i64, ResponseError> {
+    pub fn append_transactional(
+        &mut self,
+        records: Vec<Record>,
+        origin: Origin,
+    ) -> Result<i64, ResponseError> {
         let first = &records[0];
         let sequences = first.sequence..first.sequence + records.len() as i32;
         let is_known_producer = self.producers.contains_key(&first.producer_id);
         let state = self.producers.entry(first.producer_id).or_default();
         state.check_epoch(first.producer_epoch)?;
-        if let Some((_, offset)) =
-            state.batches.iter().rev().take(DEDUPLICATION_WINDOW).find(|(range, _)| *range == sequences)
+        if let Some((_, offset)) = state
+            .batches
+            .iter()
+            .rev()
+            .take(DEDUPLICATION_WINDOW)
+            .find(|(range, _)| *range == sequences)
         {
             return Ok(*offset);
         }
-        if is_known_producer && sequences.start != state.batches.last().map_or(0, |(last, _)| last.end) {
+        if is_known_producer
+            && sequences.start != state.batches.last().map_or(0, |(last, _)| last.end)
+        {
             return Err(ResponseError::OutOfOrderSequenceNumber);
         }
         state.batches.push((sequences, self.end));
@@ -121,7 +150,9 @@ impl Log {
 
     pub fn append_marker(&mut self, producer: Producer, is_commit: bool, now: Millis) {
         let state = self.producers.entry(producer.id).or_default();
-        state.check_epoch(producer.epoch).expect("the coordinator has the newest epoch");
+        state
+            .check_epoch(producer.epoch)
+            .expect("the coordinator has the newest epoch");
         if let Some((first, _)) = state.open.take()
             && !is_commit
         {
@@ -136,18 +167,29 @@ impl Log {
 
     fn append(&mut self, mut records: Vec<Record>, origin: Option<Origin>) -> i64 {
         let first = self.end;
-        records.iter_mut().zip(first..).for_each(|(record, offset)| record.offset = offset);
+        records
+            .iter_mut()
+            .zip(first..)
+            .for_each(|(record, offset)| record.offset = offset);
         self.end += records.len() as i64;
-        self.batches.push(Batch { offsets: first..self.end, bytes: encode(&records), records, origin });
+        self.batches.push(Batch {
+            offsets: first..self.end,
+            bytes: encode(&records),
+            records,
+            origin,
+        });
         first
     }
 
-    /// Removes each stable record batch that was aborted, or whose keys all have a newer committed record.
+    /// Removes each stable record batch that was aborted, or whose keys all have a newer committed
+    /// record.
     pub fn compact(&mut self) {
         let stable = self.end_for(true);
         let mut newer_keys = BTreeSet::new();
         for index in (0..self.batches.len()).rev() {
-            let Batch { offsets, records, .. } = &self.batches[index];
+            let Batch {
+                offsets, records, ..
+            } = &self.batches[index];
             if offsets.end > stable || records[0].control {
                 continue;
             }
@@ -168,7 +210,11 @@ impl ProducerState {
             self.epoch = epoch;
             self.batches.clear();
         }
-        if epoch == self.epoch { Ok(()) } else { Err(ResponseError::InvalidProducerEpoch) }
+        if epoch == self.epoch {
+            Ok(())
+        } else {
+            Err(ResponseError::InvalidProducerEpoch)
+        }
     }
 }
 
@@ -193,7 +239,10 @@ pub fn record(value: Option<Bytes>, now: Millis) -> Record {
 
 pub fn encode(records: &[Record]) -> Bytes {
     let mut bytes = BytesMut::new();
-    let options = RecordEncodeOptions { version: 2, compression: Compression::None };
+    let options = RecordEncodeOptions {
+        version: 2,
+        compression: Compression::None,
+    };
     RecordBatchEncoder::encode(&mut bytes, records, &options).expect("the records encode");
     super::headers::restore_names(&mut bytes, records);
     bytes.freeze()

@@ -14,12 +14,27 @@ use kafka_protocol::records::{Record, RecordBatchDecoder};
 use redrive::kafka::TopicPartition;
 
 impl Kafka {
-    pub(super) fn init_producer(&mut self, broker: i32, request: &InitProducerIdRequest) -> InitProducerIdResponse {
-        let id = request.transactional_id.as_ref().expect("a transactional producer");
-        let current = Producer { id: request.producer_id.0, epoch: request.producer_epoch };
+    pub(super) fn init_producer(
+        &mut self,
+        broker: i32,
+        request: &InitProducerIdRequest,
+    ) -> InitProducerIdResponse {
+        let id = request
+            .transactional_id
+            .as_ref()
+            .expect("a transactional producer");
+        let current = Producer {
+            id: request.producer_id.0,
+            epoch: request.producer_epoch,
+        };
         let timeout = request.transaction_timeout_ms.into();
-        let result = self.check_coordinator(broker).and_then(|()| self.transactions.init(id, current, timeout));
-        self.trace_result("a producer requests an epoch", result.map(|producer| format!("epoch {}", producer.epoch)));
+        let result = self
+            .check_coordinator(broker)
+            .and_then(|()| self.transactions.init(id, current, timeout));
+        self.trace_result(
+            "a producer requests an epoch",
+            result.map(|producer| format!("epoch {}", producer.epoch)),
+        );
         let Producer { id, epoch } = result.unwrap_or(Producer::NONE);
         InitProducerIdResponse::default()
             .with_error_code(code(&result))
@@ -33,12 +48,19 @@ impl Kafka {
         request: &AddPartitionsToTxnRequest,
     ) -> AddPartitionsToTxnResponse {
         let id = &request.v3_and_below_transactional_id;
-        let producer = Producer { id: request.v3_and_below_producer_id.0, epoch: request.v3_and_below_producer_epoch };
+        let producer = Producer {
+            id: request.v3_and_below_producer_id.0,
+            epoch: request.v3_and_below_producer_epoch,
+        };
         let topics = request.v3_and_below_topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|&index| {
                 let partition = TopicPartition::new(topic.name.as_str(), index);
                 // A broker checks the partition before it asks whether it is the coordinator.
-                let known = if index < 0 { Err(ResponseError::UnknownTopicOrPartition) } else { Ok(()) };
+                let known = if index < 0 {
+                    Err(ResponseError::UnknownTopicOrPartition)
+                } else {
+                    Ok(())
+                };
                 let added = known
                     .and(self.check_coordinator(broker))
                     .and_then(|()| self.transactions.add(id, producer, partition, self.now));
@@ -53,33 +75,60 @@ impl Kafka {
         AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics.collect())
     }
 
-    pub(super) fn end_transaction(&mut self, broker: i32, request: &EndTxnRequest) -> EndTxnResponse {
+    pub(super) fn end_transaction(
+        &mut self,
+        broker: i32,
+        request: &EndTxnRequest,
+    ) -> EndTxnResponse {
         assert!(request.committed, "Redrive's producer never sends an abort");
-        let producer = Producer { id: request.producer_id.0, epoch: request.producer_epoch };
-        let result =
-            self.check_coordinator(broker).and_then(|()| self.transactions.commit(&request.transactional_id, producer));
-        self.trace_result(&format!("epoch {} commits", producer.epoch), result.map(|()| "done".into()));
+        let producer = Producer {
+            id: request.producer_id.0,
+            epoch: request.producer_epoch,
+        };
+        let result = self.check_coordinator(broker).and_then(|()| {
+            self.transactions
+                .commit(&request.transactional_id, producer)
+        });
+        self.trace_result(
+            &format!("epoch {} commits", producer.epoch),
+            result.map(|()| "done".into()),
+        );
         EndTxnResponse::default().with_error_code(code(&result))
     }
 
-    pub(super) fn write(&mut self, broker: i32, term: u64, request: &ProduceRequest) -> ProduceResponse {
+    pub(super) fn write(
+        &mut self,
+        broker: i32,
+        term: u64,
+        request: &ProduceRequest,
+    ) -> ProduceResponse {
         let id = request.transactional_id.as_ref();
         let topics = request.topic_data.iter().map(|topic| {
             let partitions = topic.partition_data.iter().map(|data| {
                 let partition = TopicPartition::new(topic.name.as_str(), data.index);
-                let batch = RecordBatchDecoder::decode(&mut data.records.clone().unwrap_or_default());
+                let batch =
+                    RecordBatchDecoder::decode(&mut data.records.clone().unwrap_or_default());
                 let records = batch.expect("a valid record batch").records;
-                let writer = id.map_or("the operator".into(), |_| format!("epoch {}", records[0].producer_epoch));
-                let action = format!("{writer} writes {} to {partition}", format_keys(&partition, &records));
+                let writer = id.map_or("the operator".into(), |_| {
+                    format!("epoch {}", records[0].producer_epoch)
+                });
+                let action = format!(
+                    "{writer} writes {} to {partition}",
+                    format_keys(&partition, &records)
+                );
                 let offset = match id {
                     Some(id) => self.append(broker, term, id, &partition, records),
                     None => self.append_plain(broker, &partition, records),
                 };
                 self.trace_result(&action, offset.map(|offset| format!("at offset {offset}")));
                 let response = PartitionProduceResponse::default().with_index(data.index);
-                response.with_error_code(code(&offset)).with_base_offset(offset.unwrap_or(-1))
+                response
+                    .with_error_code(code(&offset))
+                    .with_base_offset(offset.unwrap_or(-1))
             });
-            TopicProduceResponse::default().with_name(topic.name.clone()).with_partition_responses(partitions.collect())
+            TopicProduceResponse::default()
+                .with_name(topic.name.clone())
+                .with_partition_responses(partitions.collect())
         });
         ProduceResponse::default().with_responses(topics.collect())
     }
@@ -90,7 +139,9 @@ impl Kafka {
         partition: &TopicPartition,
         records: Vec<Record>,
     ) -> Result<i64, ResponseError> {
-        let first = self.log_at(broker, &partition.topic, partition.partition)?.end;
+        let first = self
+            .log_at(broker, &partition.topic, partition.partition)?
+            .end;
         for record in records {
             self.logs(&partition.topic)[partition.partition as usize].append_plain(record);
         }
@@ -105,27 +156,54 @@ impl Kafka {
         partition: &TopicPartition,
         records: Vec<Record>,
     ) -> Result<i64, ResponseError> {
-        let producer = Producer { id: records[0].producer_id, epoch: records[0].producer_epoch };
+        let producer = Producer {
+            id: records[0].producer_id,
+            epoch: records[0].producer_epoch,
+        };
         // During a transaction, a leader learns that the producer was fenced only from the marker.
-        let transaction = match self.log_at(broker, &partition.topic, partition.partition)?.open_transaction(producer) {
+        let transaction = match self
+            .log_at(broker, &partition.topic, partition.partition)?
+            .open_transaction(producer)
+        {
             Some(open) => open,
-            None if self.is_up(self.coordinator) => self.transactions.verify(id, producer, partition)?,
+            None if self.is_up(self.coordinator) => {
+                self.transactions.verify(id, producer, partition)?
+            }
             None => return Err(ResponseError::NotEnoughReplicas),
         };
-        let origin = Origin { transaction, at: self.now, term };
-        self.logs(&partition.topic)[partition.partition as usize].append_transactional(records, origin)
+        let origin = Origin {
+            transaction,
+            at: self.now,
+            term,
+        };
+        self.logs(&partition.topic)[partition.partition as usize]
+            .append_transactional(records, origin)
     }
 
     fn trace_result(&mut self, action: &str, result: Result<String, ResponseError>) {
-        self.events.push(format!("{action}: {}", result.unwrap_or_else(|error| format!("failed with {error:?}"))));
+        self.events.push(format!(
+            "{action}: {}",
+            result.unwrap_or_else(|error| format!("failed with {error:?}"))
+        ));
     }
 }
 
 /// Formats the record keys for the trace, omitting the topic ID prefix of ledger keys.
 fn format_keys(partition: &TopicPartition, records: &[Record]) -> String {
-    let prefix_length = if partition.topic == LEDGER { uuid::fmt::Hyphenated::LENGTH + 1 } else { 0 };
+    let prefix_length = if partition.topic == LEDGER {
+        uuid::fmt::Hyphenated::LENGTH + 1
+    } else {
+        0
+    };
     let keys = records.iter().map(|record| {
-        String::from_utf8_lossy(record.key.as_deref().unwrap_or_default().get(prefix_length..).unwrap_or_default())
+        String::from_utf8_lossy(
+            record
+                .key
+                .as_deref()
+                .unwrap_or_default()
+                .get(prefix_length..)
+                .unwrap_or_default(),
+        )
     });
     keys.collect::<Vec<_>>().join(", ")
 }

@@ -1,4 +1,5 @@
-//! The share groups that consume the source topic, with their consumers and dead letters (KIP-932, KIP-1191).
+//! The share groups that consume the source topic, with their consumers and dead letters (KIP-932,
+//! KIP-1191).
 
 use super::configs::{DELIVERY_COUNT_LIMIT, ISOLATION, LOCK_DURATION, Resource};
 use super::log::{Log, record};
@@ -53,7 +54,8 @@ pub struct ShareGroup {
     /// The records that the consumer accepted. This is for the oracle; Kafka does not expose it.
     pub accepted: BTreeSet<RecordPosition>,
     pub failed: BTreeSet<RecordPosition>,
-    /// The records that an offset reset skipped, each with the time since when one leader had been in charge, if any.
+    /// The records that an offset reset skipped, each with the time since when one leader had been
+    /// in charge, if any.
     pub skipped: BTreeMap<RecordPosition, Option<Millis>>,
     /// Shows whether an operator is sampling the group.
     pub times_described: Cell<u32>,
@@ -69,14 +71,19 @@ pub struct DeadLetter {
     pub location: (i32, i64),
     pub written_at: Millis,
     pub source: RecordPosition,
-    /// The value that identifies the message, and that of the record that failed, which may be an edit.
+    /// The value that identifies the message, and that of the record that failed, which may be an
+    /// edit.
     pub value: Option<Bytes>,
     pub payload: Option<Bytes>,
 }
 
 impl fmt::Display for DeadLetter {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "dead letter {}@{}", self.location.0, self.location.1)
+        write!(
+            formatter,
+            "dead letter {}@{}",
+            self.location.0, self.location.1
+        )
     }
 }
 
@@ -104,11 +111,23 @@ impl ConsumerBehavior {
             Hangs => DELIVERY_LIMIT * LOCK_MILLIS,
             Random => {
                 return rng
-                    .pick(&[Accepts, Accepts, Accepts, AcceptsLate, Rejects, Releases, Hangs])
+                    .pick(&[
+                        Accepts,
+                        Accepts,
+                        Accepts,
+                        AcceptsLate,
+                        Rejects,
+                        Releases,
+                        Hangs,
+                    ])
                     .deliver(value, now, rng);
             }
         };
-        Delivery { behavior: self, due: now + duration, value }
+        Delivery {
+            behavior: self,
+            due: now + duration,
+            value,
+        }
     }
 }
 
@@ -119,15 +138,26 @@ impl SharePartition {
 }
 
 impl ShareGroup {
-    /// Returns the start offset and lag, or -1 for both if the group has not started consuming the partition.
+    /// Returns the start offset and lag, or -1 for both if the group has not started consuming the
+    /// partition.
     pub fn offsets(&self, topic: Uuid, partition: usize, log: &Log) -> (i64, i64) {
-        let start_and_lag =
-            |share: &SharePartition| (share.reported_start, log.end - share.next + share.acquired.len() as i64);
-        self.partitions.get(&(topic, partition)).map_or((-1, -1), start_and_lag)
+        let start_and_lag = |share: &SharePartition| {
+            (
+                share.reported_start,
+                log.end - share.next + share.acquired.len() as i64,
+            )
+        };
+        self.partitions
+            .get(&(topic, partition))
+            .map_or((-1, -1), start_and_lag)
     }
 
     pub fn topics(&self) -> &'static [&'static str] {
-        if self.reads_replay_topic { &[SOURCE, REPLAY_TOPIC] } else { &[SOURCE] }
+        if self.reads_replay_topic {
+            &[SOURCE, REPLAY_TOPIC]
+        } else {
+            &[SOURCE]
+        }
     }
 
     pub fn set_empty(&mut self, is_empty: bool) {
@@ -145,7 +175,11 @@ impl Kafka {
         if !self.has_share_groups() {
             return &[];
         }
-        if self.other_group.is_some() { &[GROUP, OTHER_GROUP] } else { &[GROUP] }
+        if self.other_group.is_some() {
+            &[GROUP, OTHER_GROUP]
+        } else {
+            &[GROUP]
+        }
     }
 
     pub fn share_group(&self, id: &str) -> &ShareGroup {
@@ -172,25 +206,54 @@ impl Kafka {
         self.configure_group(group, OFFSET_RESET, "earliest");
         self.configure_group(group, DELIVERY_COUNT_LIMIT, DELIVERY_LIMIT);
         self.configure_group(group, LOCK_DURATION, LOCK_MILLIS);
-        self.configure_group(group, ISOLATION, if read_committed { "read_committed" } else { "read_uncommitted" });
+        self.configure_group(
+            group,
+            ISOLATION,
+            if read_committed {
+                "read_committed"
+            } else {
+                "read_uncommitted"
+            },
+        );
     }
 
     /// Adds [`OTHER_GROUP`], whose consumer never leaves.
-    pub fn add_other_group(&mut self, behavior: ConsumerBehavior, read_committed: bool, copy_records: bool) {
+    pub fn add_other_group(
+        &mut self,
+        behavior: ConsumerBehavior,
+        read_committed: bool,
+        copy_records: bool,
+    ) {
         let duplicates_dead_letters = self.group.duplicates_dead_letters;
-        self.other_group = Some(ShareGroup { behavior, duplicates_dead_letters, ..ShareGroup::default() });
+        self.other_group = Some(ShareGroup {
+            behavior,
+            duplicates_dead_letters,
+            ..ShareGroup::default()
+        });
         self.enable_dead_letters(OTHER_GROUP, read_committed, copy_records);
     }
 
-    /// Resets the group's offsets to the end of each partition, and returns the records that it skips.
+    /// Resets the group's offsets to the end of each partition, and returns the records that it
+    /// skips.
     pub fn reset_offsets(&mut self) -> Vec<RecordPosition> {
-        assert!(self.group.is_empty, "Kafka resets only the offsets of an empty group");
+        assert!(
+            self.group.is_empty,
+            "Kafka resets only the offsets of an empty group"
+        );
         let source = &self.topics[SOURCE];
         let mut skipped = Vec::new();
         for (partition, log) in source.partitions.iter().enumerate() {
-            let reset =
-                SharePartition { next: log.end, acquired: BTreeMap::new(), reported_start: log.end, next_fetch_at: 0 };
-            let old = self.group.partitions.insert((source.id, partition), reset).unwrap_or_default();
+            let reset = SharePartition {
+                next: log.end,
+                acquired: BTreeMap::new(),
+                reported_start: log.end,
+                next_fetch_at: 0,
+            };
+            let old = self
+                .group
+                .partitions
+                .insert((source.id, partition), reset)
+                .unwrap_or_default();
             let offsets = old.acquired.into_keys().chain(old.next..log.end);
             skipped.extend(offsets.map(|offset| (source.id, partition, offset)));
         }
@@ -199,9 +262,18 @@ impl Kafka {
 
     /// Moves the group's start offset, which also forgets what it has acknowledged.
     pub fn alter_share_offset(&mut self, topic: &str, partition: usize, offset: i64) {
-        assert!(self.group.is_empty, "Kafka alters only the offsets of an empty group");
-        let share = SharePartition { next: offset, reported_start: offset, ..SharePartition::default() };
-        self.group.partitions.insert((self.topics[topic].id, partition), share);
+        assert!(
+            self.group.is_empty,
+            "Kafka alters only the offsets of an empty group"
+        );
+        let share = SharePartition {
+            next: offset,
+            reported_start: offset,
+            ..SharePartition::default()
+        };
+        self.group
+            .partitions
+            .insert((self.topics[topic].id, partition), share);
     }
 
     fn dead_letter_topic(&self, group: &str) -> Option<String> {
@@ -213,30 +285,47 @@ impl Kafka {
         if self.share_group(group).is_empty {
             return;
         }
-        self.share_group(group).topics().iter().for_each(|topic| self.consume_topic(group, topic));
+        self.share_group(group)
+            .topics()
+            .iter()
+            .for_each(|topic| self.consume_topic(group, topic));
     }
 
     fn consume_topic(&mut self, group: &str, topic: &str) {
-        let Some(source) = self.topics.get(topic) else { return };
+        let Some(source) = self.topics.get(topic) else {
+            return;
+        };
         let id = source.id;
         for partition in 0..source.partitions.len() {
-            let mut share = self.share_group_mut(group).partitions.remove(&(id, partition)).unwrap_or_default();
+            let mut share = self
+                .share_group_mut(group)
+                .partitions
+                .remove(&(id, partition))
+                .unwrap_or_default();
             self.acquire(group, topic, partition, &mut share);
             let start = share.start();
             share.acquired.retain(|offset, delivery| {
-                let is_done = delivery.due <= self.now && self.acknowledge(group, (id, partition, *offset), delivery);
+                let is_done = delivery.due <= self.now
+                    && self.acknowledge(group, (id, partition, *offset), delivery);
                 if is_done {
                     share.reported_start = start;
                 }
                 !is_done
             });
-            self.share_group_mut(group).partitions.insert((id, partition), share);
+            self.share_group_mut(group)
+                .partitions
+                .insert((id, partition), share);
         }
     }
 
     fn acquire(&mut self, group: &str, topic: &str, partition: usize, share: &mut SharePartition) {
         let log = &self.topics[topic].partitions[partition];
-        let ShareGroup { behavior, stuck_until, pace, .. } = *self.share_group(group);
+        let ShareGroup {
+            behavior,
+            stuck_until,
+            pace,
+            ..
+        } = *self.share_group(group);
         if share.start() < log.start {
             share.acquired = share.acquired.split_off(&log.start);
             share.next = share.next.max(log.start);
@@ -245,31 +334,57 @@ impl Kafka {
         if share.next == log.end || !self.is_up(log.leader) {
             return;
         }
-        let read_committed = self.config(Resource::Group, group, ISOLATION) == Some("read_committed");
+        let read_committed =
+            self.config(Resource::Group, group, ISOLATION) == Some("read_committed");
         let new = share.next..log.end_for(read_committed);
-        for record in log.records_from(new.start).filter(|record| new.contains(&record.offset)) {
+        for record in log
+            .records_from(new.start)
+            .filter(|record| new.contains(&record.offset))
+        {
             if self.now < stuck_until.max(share.next_fetch_at) || self.is_behind_lag(record) {
                 break;
             }
-            // When a lock expires across a transaction marker, the marker becomes a dead letter too.
+            // When a lock expires across a transaction marker, the marker becomes a dead letter
+            // too.
             let is_gap = record.control && behavior != ConsumerBehavior::Hangs;
             let is_hidden = (read_committed && log.is_aborted(record)) || log.is_compacted(record);
             if !is_gap && !is_hidden {
-                let value = if record.control { None } else { record.value.clone() };
-                let is_poison = value.as_ref().is_some_and(|value| self.share_group(group).poison.contains(value));
-                let behavior = if is_poison { ConsumerBehavior::Releases } else { behavior };
-                share.acquired.insert(record.offset, behavior.deliver(value, self.now, &mut self.rng));
+                let value = if record.control {
+                    None
+                } else {
+                    record.value.clone()
+                };
+                let is_poison = value
+                    .as_ref()
+                    .is_some_and(|value| self.share_group(group).poison.contains(value));
+                let behavior = if is_poison {
+                    ConsumerBehavior::Releases
+                } else {
+                    behavior
+                };
+                share.acquired.insert(
+                    record.offset,
+                    behavior.deliver(value, self.now, &mut self.rng),
+                );
                 share.next_fetch_at = self.now + pace;
             }
             share.next = record.offset + 1;
         }
     }
 
-    /// Returns whether the record is removed from the lag. A failed record is removed once its dead letter has been
-    /// written or dropped.
+    /// Returns whether the record is removed from the lag. A failed record is removed once its dead
+    /// letter has been written or dropped.
     fn acknowledge(&mut self, group: &str, source: RecordPosition, delivery: &Delivery) -> bool {
-        let name = format!("{}-{}@{}", self.topic_by_id(source.0).name, source.1, source.2);
-        if matches!(delivery.behavior, ConsumerBehavior::Accepts | ConsumerBehavior::AcceptsLate) {
+        let name = format!(
+            "{}-{}@{}",
+            self.topic_by_id(source.0).name,
+            source.1,
+            source.2
+        );
+        if matches!(
+            delivery.behavior,
+            ConsumerBehavior::Accepts | ConsumerBehavior::AcceptsLate
+        ) {
             self.events.push(format!("{group} accepts {name}"));
             self.share_group_mut(group).accepted.insert(source);
             if group == GROUP {
@@ -278,7 +393,9 @@ impl Kafka {
             return true;
         }
         let Some(topic) = self.dead_letter_topic(group) else {
-            self.events.push(format!("{name} fails in {group}, and its dead letter is dropped"));
+            self.events.push(format!(
+                "{name} fails in {group}, and its dead letter is dropped"
+            ));
             self.share_group_mut(group).failed.insert(source);
             return true;
         };
@@ -290,7 +407,8 @@ impl Kafka {
         let is_duplicated = self.share_group(group).duplicates_dead_letters && self.rng.one_in(3);
         for _ in 0..=u8::from(is_duplicated) {
             let dead_letter = self.write_dead_letter(group, &topic, source, delivery);
-            self.events.push(format!("{name} fails in {group} and becomes {dead_letter}"));
+            self.events
+                .push(format!("{name} fails in {group} and becomes {dead_letter}"));
             self.share_group_mut(group).dead_letters.push(dead_letter);
         }
         self.share_group_mut(group).failed.insert(source);
@@ -306,7 +424,10 @@ impl Kafka {
     ) -> DeadLetter {
         let (deliveries, message) = match delivery.behavior {
             ConsumerBehavior::Rejects => (1, "Offset rejected by client."),
-            _ => (DELIVERY_LIMIT, "Offset delivery count exceeded the threshold."),
+            _ => (
+                DELIVERY_LIMIT,
+                "Offset delivery count exceeded the threshold.",
+            ),
         };
         let headers = [
             ("topic", self.topic_by_id(source.0).name.clone()),
@@ -317,13 +438,20 @@ impl Kafka {
             ("message", message.to_owned()),
         ];
         let copy_records = self.config(Resource::Group, group, COPY_RECORD) == Some("true");
-        let payload = if copy_records { delivery.value.clone() } else { None };
+        let payload = if copy_records {
+            delivery.value.clone()
+        } else {
+            None
+        };
         let mut dead_letter = record(payload, self.now);
         let failed = self.record_at(source);
-        dead_letter.key = failed.key.clone().filter(|_| copy_records && !failed.control);
-        dead_letter
-            .headers
-            .extend(headers.map(|(key, value)| (text(&format!("__dlq.errors.{key}")), Some(value.into()))));
+        dead_letter.key = failed
+            .key
+            .clone()
+            .filter(|_| copy_records && !failed.control);
+        dead_letter.headers.extend(
+            headers.map(|(key, value)| (text(&format!("__dlq.errors.{key}")), Some(value.into()))),
+        );
         let logs = self.logs(topic);
         let partition = source.1 % logs.len();
         let location = (partition as i32, logs[partition].append_plain(dead_letter));

@@ -1,9 +1,12 @@
-//! The transaction coordinator: states, epochs and fencing (KIP-98, KIP-360), and the verification of KIP-890.
+//! The transaction coordinator: states, epochs and fencing (KIP-98, KIP-360), and the verification
+//! of KIP-890.
 
 use super::Kafka;
 use super::wire::text;
 use crate::simulation::system::Millis;
-use kafka_protocol::ResponseError::{self, ConcurrentTransactions, InvalidTxnState, ProducerFenced};
+use kafka_protocol::ResponseError::{
+    self, ConcurrentTransactions, InvalidTxnState, ProducerFenced,
+};
 use kafka_protocol::messages::list_transactions_response::TransactionState;
 use kafka_protocol::messages::{ListTransactionsRequest, ListTransactionsResponse};
 use kafka_protocol::records::Record;
@@ -20,7 +23,13 @@ impl Producer {
     pub const NONE: Self = Self { id: -1, epoch: -1 };
 
     pub fn stamp(self, record: Record, sequence: i32) -> Record {
-        Record { transactional: true, producer_id: self.id, producer_epoch: self.epoch, sequence, ..record }
+        Record {
+            transactional: true,
+            producer_id: self.id,
+            producer_epoch: self.epoch,
+            sequence,
+            ..record
+        }
     }
 }
 
@@ -28,7 +37,8 @@ impl Producer {
 pub struct Coordinator {
     sessions: BTreeMap<String, Session>,
     transaction_count: usize,
-    /// The numbers of committed transactions. A transaction counts from the commit decision, before its markers.
+    /// The numbers of committed transactions. A transaction counts from the commit decision, before
+    /// its markers.
     pub committed: BTreeSet<usize>,
     /// No marker is written until this time.
     pub stalled_until: Millis,
@@ -86,14 +96,29 @@ impl Session {
 }
 
 impl Coordinator {
-    pub fn init(&mut self, id: &str, current: Producer, timeout: Millis) -> Result<Producer, ResponseError> {
-        let producer = Producer { id: self.sessions.len() as i64, epoch: -1 };
-        let new = Session { producer, bumped_from: None, timeout, state: State::Empty, partitions: BTreeSet::new() };
+    pub fn init(
+        &mut self,
+        id: &str,
+        current: Producer,
+        timeout: Millis,
+    ) -> Result<Producer, ResponseError> {
+        let producer = Producer {
+            id: self.sessions.len() as i64,
+            epoch: -1,
+        };
+        let new = Session {
+            producer,
+            bumped_from: None,
+            timeout,
+            state: State::Empty,
+            partitions: BTreeSet::new(),
+        };
         let session = self.sessions.entry(id.into()).or_insert(new);
         session.timeout = timeout;
         match session.state {
             State::Empty | State::Complete { .. } => return session.bump(current),
-            // Any InitProducerId aborts the open transaction, even one from a producer that is already fenced.
+            // Any InitProducerId aborts the open transaction, even one from a producer that is
+            // already fenced.
             State::Ongoing { .. } => session.fence(),
             State::Prepare { .. } => {}
         }
@@ -130,13 +155,20 @@ impl Coordinator {
         }
     }
 
-    /// Verifies a producer's first record batch for a partition (KIP-890). Returns the transaction number, or the error
-    /// that the partition leader would return.
-    pub fn verify(&mut self, id: &str, producer: Producer, partition: &TopicPartition) -> Result<usize, ResponseError> {
+    /// Verifies a producer's first record batch for a partition (KIP-890). Returns the transaction
+    /// number, or the error that the partition leader would return.
+    pub fn verify(
+        &mut self,
+        id: &str,
+        producer: Producer,
+        partition: &TopicPartition,
+    ) -> Result<usize, ResponseError> {
         match self.session(id, producer) {
-            Ok(Session { state: State::Ongoing { number, .. }, partitions, .. }) if partitions.contains(partition) => {
-                Ok(*number)
-            }
+            Ok(Session {
+                state: State::Ongoing { number, .. },
+                partitions,
+                ..
+            }) if partitions.contains(partition) => Ok(*number),
             Ok(_) => Err(ResponseError::TransactionAbortable),
             Err(ProducerFenced) => Err(ResponseError::InvalidProducerEpoch),
             Err(ConcurrentTransactions) => Err(ResponseError::NotEnoughReplicas),
@@ -145,7 +177,10 @@ impl Coordinator {
     }
 
     fn session(&mut self, id: &str, producer: Producer) -> Result<&mut Session, ResponseError> {
-        let session = self.sessions.get_mut(id).ok_or(ResponseError::InvalidProducerIdMapping)?;
+        let session = self
+            .sessions
+            .get_mut(id)
+            .ok_or(ResponseError::InvalidProducerIdMapping)?;
         match session.state {
             _ if session.producer != producer => Err(ProducerFenced),
             State::Prepare { .. } => Err(ConcurrentTransactions),
@@ -155,19 +190,31 @@ impl Coordinator {
 }
 
 impl Kafka {
-    pub(super) fn list_transactions(&self, broker: i32, request: &ListTransactionsRequest) -> ListTransactionsResponse {
+    pub(super) fn list_transactions(
+        &self,
+        broker: i32,
+        request: &ListTransactionsRequest,
+    ) -> ListTransactionsResponse {
         let mut response = ListTransactionsResponse::default();
-        for (id, session) in self.transactions.sessions.iter().filter(|_| broker == self.coordinator) {
+        for (id, session) in self
+            .transactions
+            .sessions
+            .iter()
+            .filter(|_| broker == self.coordinator)
+        {
             let state = text(session.state.name());
             if request.state_filters.is_empty() || request.state_filters.contains(&state) {
                 let listed = TransactionState::default().with_transactional_id(text(id).into());
-                response.transaction_states.push(listed.with_transaction_state(state));
+                response
+                    .transaction_states
+                    .push(listed.with_transaction_state(state));
             }
         }
         response
     }
 
-    /// Aborts timed-out transactions and writes markers, which reach each partition at a random time.
+    /// Aborts timed-out transactions and writes markers, which reach each partition at a random
+    /// time.
     pub(super) fn advance_transactions(&mut self) {
         for session in self.transactions.sessions.values_mut() {
             match session.state {
@@ -178,7 +225,9 @@ impl Kafka {
                 State::Prepare { is_commit } if self.now >= self.transactions.stalled_until => {
                     session.partitions.retain(|partition| {
                         let topic = self.topics.get_mut(&partition.topic);
-                        let log = topic.and_then(|topic| topic.partitions.get_mut(partition.partition as usize));
+                        let log = topic.and_then(|topic| {
+                            topic.partitions.get_mut(partition.partition as usize)
+                        });
                         // The coordinator drops the marker of a deleted partition.
                         let Some(log) = log else { return false };
                         let is_pending = !self.brokers[log.leader as usize] || self.rng.one_in(4);

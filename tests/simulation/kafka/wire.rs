@@ -5,7 +5,9 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey::{self, *};
 use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey};
-use kafka_protocol::messages::{AddPartitionsToTxnRequest, ApiVersionsResponse, DescribeAclsResponse, RequestHeader};
+use kafka_protocol::messages::{
+    AddPartitionsToTxnRequest, ApiVersionsResponse, DescribeAclsResponse, RequestHeader,
+};
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 /// The supported APIs, each with its maximum version.
@@ -31,8 +33,11 @@ const SUPPORTED_APIS: [(ApiKey, i16); 20] = [
     (EndTxn, 4),
     (ListTransactions, 0),
 ];
-const SHARE_GROUP_APIS: [(ApiKey, i16); 3] =
-    [(ListConfigResources, 1), (ShareGroupDescribe, 1), (DescribeShareGroupOffsets, 1)];
+const SHARE_GROUP_APIS: [(ApiKey, i16); 3] = [
+    (ListConfigResources, 1),
+    (ShareGroupDescribe, 1),
+    (DescribeShareGroupOffsets, 1),
+];
 
 /// Throttles every request of one API for a fixed time (KIP-219).
 #[derive(Clone, Copy)]
@@ -42,13 +47,16 @@ pub struct Quota {
 }
 
 impl Kafka {
-    /// Handles one request. Both frames include the size prefix. For `term`, see [`Origin`](super::log::Origin).
+    /// Handles one request. Both frames include the size prefix. For `term`, see
+    /// [`Origin`](super::log::Origin).
     pub fn handle(&mut self, broker: i32, term: u64, frame: &Bytes) -> Bytes {
         let mut call = RawRequest::parse(frame);
         let throttle = self.throttle(api_key(frame));
         match api_key(frame) {
             ApiVersions => call.reply(versions(self.has_share_groups())),
-            Metadata => call.serve(|request| self.metadata(&request).with_throttle_time_ms(throttle)),
+            Metadata => {
+                call.serve(|request| self.metadata(&request).with_throttle_time_ms(throttle))
+            }
             FindCoordinator => call.serve(|request| self.find_coordinator(&request)),
             DescribeConfigs => call.serve(|request| self.describe_configs(&request)),
             IncrementalAlterConfigs => call.serve(|request| self.alter_configs(&request)),
@@ -56,12 +64,15 @@ impl Kafka {
             CreateTopics => call.serve(|request| self.create_topics(&request)),
             CreatePartitions => call.serve(|request| self.create_partitions(&request)),
             DeleteTopics => call.serve(|request| self.delete_topics(&request)),
-            DescribeAcls => {
-                call.reply(DescribeAclsResponse::default().with_error_code(ResponseError::SecurityDisabled.code()))
-            }
+            DescribeAcls => call.reply(
+                DescribeAclsResponse::default()
+                    .with_error_code(ResponseError::SecurityDisabled.code()),
+            ),
             ListGroups => call.reply(self.list_groups(broker)),
             DescribeGroups => call.serve(|request| self.describe_classic_groups(broker, &request)),
-            ConsumerGroupDescribe => call.serve(|request| self.describe_consumer_groups(broker, &request)),
+            ConsumerGroupDescribe => {
+                call.serve(|request| self.describe_consumer_groups(broker, &request))
+            }
             OffsetFetch => call.serve(|request| self.committed_offsets(broker, &request)),
             ShareGroupDescribe => call.serve(|request| self.describe_group(broker, &request)),
             DescribeShareGroupOffsets => {
@@ -73,7 +84,10 @@ impl Kafka {
             Fetch => call.serve(|request| self.fetch(broker, &request, throttle)),
             InitProducerId => call.serve(|request| self.init_producer(broker, &request)),
             AddPartitionsToTxn => call.serve(|request| self.add_partitions(broker, &request)),
-            Produce => call.serve(|request| self.write(broker, term, &request).with_throttle_time_ms(throttle)),
+            Produce => call.serve(|request| {
+                self.write(broker, term, &request)
+                    .with_throttle_time_ms(throttle)
+            }),
             EndTxn => call.serve(|request| self.end_transaction(broker, &request)),
             ListTransactions => call.serve(|request| self.list_transactions(broker, &request)),
             other => panic!("the model broker does not support {other:?}"),
@@ -81,7 +95,9 @@ impl Kafka {
     }
 
     pub fn throttle(&self, api: ApiKey) -> i32 {
-        self.quota.filter(|quota| quota.api == api).map_or(0, |quota| quota.millis)
+        self.quota
+            .filter(|quota| quota.api == api)
+            .map_or(0, |quota| quota.millis)
     }
 }
 
@@ -93,13 +109,24 @@ pub struct RawRequest {
 impl RawRequest {
     pub fn parse(frame: &Bytes) -> Self {
         let mut body = frame.clone();
-        assert_eq!(body.get_u32() as usize, body.len(), "a frame must hold exactly one request");
-        Self { header: RequestHeader::decode(&mut body, 2).expect("a flexible header"), body }
+        assert_eq!(
+            body.get_u32() as usize,
+            body.len(),
+            "a frame must hold exactly one request"
+        );
+        Self {
+            header: RequestHeader::decode(&mut body, 2).expect("a flexible header"),
+            body,
+        }
     }
 
     fn read<R: Decodable>(&mut self, version: i16) -> R {
         let request = R::decode(&mut self.body, version).expect("the request decodes");
-        assert!(self.body.is_empty(), "bytes are left over in {:?}", self.header);
+        assert!(
+            self.body.is_empty(),
+            "bytes are left over in {:?}",
+            self.header
+        );
         request
     }
 
@@ -110,23 +137,35 @@ impl RawRequest {
 
     fn reply(&self, response: impl Encodable) -> Bytes {
         let mut body = BytesMut::with_capacity(512);
-        response.encode(&mut body, self.header.request_api_version).expect("the response encodes");
+        response
+            .encode(&mut body, self.header.request_api_version)
+            .expect("the response encodes");
         self.frame(&body)
     }
 
     pub fn frame(&self, body: &[u8]) -> Bytes {
-        let tags: &[u8] = if self.header.request_api_key == ApiVersions as i16 { &[] } else { &[0] };
+        let tags: &[u8] = if self.header.request_api_key == ApiVersions as i16 {
+            &[]
+        } else {
+            &[0]
+        };
         with_size_prefix(&[&self.header.correlation_id.to_be_bytes(), tags, body].concat())
     }
 }
 
 fn versions(has_share_groups: bool) -> ApiVersionsResponse {
-    let version = |(api, max): (ApiKey, i16)| ApiVersion::default().with_api_key(api as i16).with_max_version(max);
+    let version = |(api, max): (ApiKey, i16)| {
+        ApiVersion::default()
+            .with_api_key(api as i16)
+            .with_max_version(max)
+    };
     let mut response = ApiVersionsResponse::default().with_finalized_features_epoch(1);
     response.api_keys.extend(SUPPORTED_APIS.map(version));
     if has_share_groups {
         response.api_keys.extend(SHARE_GROUP_APIS.map(version));
-        let share = FinalizedFeatureKey::default().with_name(text("share.version")).with_max_version_level(2);
+        let share = FinalizedFeatureKey::default()
+            .with_name(text("share.version"))
+            .with_max_version_level(2);
         response.finalized_features.push(share);
     }
     response
@@ -140,7 +179,8 @@ pub fn api_key(frame: &[u8]) -> ApiKey {
     ApiKey::try_from(i16::from_be_bytes([frame[4], frame[5]])).expect("a known API key")
 }
 
-/// Whether the request only checks a permission, by adding a partition to the transaction of no producer.
+/// Whether the request only checks a permission, by adding a partition to the transaction of no
+/// producer.
 pub fn is_probe(frame: &Bytes) -> bool {
     if api_key(frame) != AddPartitionsToTxn {
         return false;

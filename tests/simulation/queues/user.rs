@@ -1,4 +1,5 @@
-//! The simulated user, who creates, edits, deletes and recreates a few objects that often share a group or topic.
+//! The simulated user, who creates, edits, deletes and recreates a few objects that often share a
+//! group or topic.
 
 use super::{GROUPS, Queues, TOPICS, is_deleted};
 use crate::simulation::api_server::kafka_spec;
@@ -22,18 +23,34 @@ const EDITS: [fn(&mut ShareGroupDLQSpec, &mut Rng); 9] = [
     |spec, rng| spec.suspend = rng.one_in(6),
     |spec, rng| spec.deletion_policy = rng.pick(&[Retain, Delete, Delete]),
     |spec, rng| spec.topic.adopt = rng.one_in(3),
-    |spec, rng| spec.topic.create = rng.pick(&[Always, Always, Always, Always, FollowBroker, Never]),
+    |spec, rng| {
+        spec.topic.create = rng.pick(&[Always, Always, Always, Always, FollowBroker, Never])
+    },
     |spec, rng| spec.topic.partitions = rng.pick(&[None, None, Some(2), Some(3)]),
-    |spec, rng| toggle(&mut spec.topic.config, RETENTION, &["1209600000", "-1"], rng),
+    |spec, rng| {
+        toggle(
+            &mut spec.topic.config,
+            RETENTION,
+            &["1209600000", "-1"],
+            rng,
+        )
+    },
     |spec, rng| toggle(&mut spec.group_config, OFFSET_RESET, &["earliest"], rng),
     |spec, rng| {
-        toggle(&mut spec.group_config, DELIVERY_COUNT_LIMIT, &["2", "3", "4", "5", "6", "7", INVALID_LIMIT], rng)
+        toggle(
+            &mut spec.group_config,
+            DELIVERY_COUNT_LIMIT,
+            &["2", "3", "4", "5", "6", "7", INVALID_LIMIT],
+            rng,
+        )
     },
 ];
 
 impl World<Queues> {
     pub(super) fn run_user_action(&mut self) {
-        let name = self.rng.pick(&["queue-a", "queue-a", "queue-a", "queue-a", "queue-b", "queue-b", "queue-c"]);
+        let name = self.rng.pick(&[
+            "queue-a", "queue-a", "queue-a", "queue-a", "queue-b", "queue-b", "queue-c",
+        ]);
         match self.rng.within(0..16) {
             _ if !self.api.queues.objects.contains_key(name) => self.create_queue(name),
             0 => self.orphan(name),
@@ -41,7 +58,10 @@ impl World<Queues> {
             2..7 => self.delete_queue(name),
             _ => self.edit_queue(name),
         }
-        self.workload.round.versions.extend(self.api.queues.objects.get(name).cloned());
+        self.workload
+            .round
+            .versions
+            .extend(self.api.queues.objects.get(name).cloned());
         self.workload.last_action_at = now();
     }
 
@@ -52,7 +72,10 @@ impl World<Queues> {
         let mut spec = serde_json::from_value(spec).expect("a spec");
         EDITS.iter().for_each(|edit| edit(&mut spec, rng));
         trace(format!("the user creates {name}: {}", json!(spec)));
-        self.api.queues.create(ShareGroupDLQ::new(name, spec), &format!("{:016x}", rng.next_u64()));
+        self.api.queues.create(
+            ShareGroupDLQ::new(name, spec),
+            &format!("{:016x}", rng.next_u64()),
+        );
     }
 
     fn edit_queue(&mut self, name: &str) {
@@ -67,33 +90,52 @@ impl World<Queues> {
 
     fn delete_queue(&mut self, name: &str) {
         trace(format!("the user deletes {name}"));
-        self.workload.round.versions.push(self.api.queues.delete(name));
+        self.workload
+            .round
+            .versions
+            .push(self.api.queues.delete(name));
     }
 
     fn orphan(&mut self, name: &str) {
         trace(format!("the user annotates {name} with {ORPHAN}"));
-        self.api.queues.change(name, |object| object.annotations_mut().extend([(ORPHAN.into(), "true".into())]));
+        self.api.queues.change(name, |object| {
+            object
+                .annotations_mut()
+                .extend([(ORPHAN.into(), "true".into())])
+        });
     }
 
     fn add_finalizer(&mut self, name: &'static str) {
-        let has_finalizer =
-            |object: &ShareGroupDLQ| object.finalizers().iter().any(|finalizer| finalizer == BACKUP_FINALIZER);
+        let has_finalizer = |object: &ShareGroupDLQ| {
+            object
+                .finalizers()
+                .iter()
+                .any(|finalizer| finalizer == BACKUP_FINALIZER)
+        };
         let object = &self.api.queues.objects[name];
         if is_deleted(object) || has_finalizer(object) {
             return;
         }
         trace(format!("the user adds a finalizer to {name}"));
-        self.api.queues.change(name, |object| object.finalizers_mut().push(BACKUP_FINALIZER.into()));
+        self.api.queues.change(name, |object| {
+            object.finalizers_mut().push(BACKUP_FINALIZER.into())
+        });
         self.schedule(10_000, move |world| {
             trace(format!("the user removes the finalizer from {name}"));
             assert!(
-                world.api.queues.objects.get(name).is_some_and(has_finalizer),
+                world
+                    .api
+                    .queues
+                    .objects
+                    .get(name)
+                    .is_some_and(has_finalizer),
                 "external settings preserved: another controller's finalizer was removed"
             );
-            world
-                .api
-                .queues
-                .change(name, |object| object.finalizers_mut().retain(|finalizer| finalizer != BACKUP_FINALIZER));
+            world.api.queues.change(name, |object| {
+                object
+                    .finalizers_mut()
+                    .retain(|finalizer| finalizer != BACKUP_FINALIZER)
+            });
             world.workload.last_action_at = now();
         });
     }

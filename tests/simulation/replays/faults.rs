@@ -8,19 +8,37 @@ use crate::simulation::world::World;
 use redrive::kafka::config::DLQ_ENABLED;
 
 pub const ALL: &[Fault<Replays>] = &[
-    ("the next commit arrives during a later transaction", |world, _| world.network.hold_next_commit()),
-    ("the leader outlives its lease", |world, duration| world.operators.depose_silently(duration.max(4000))),
+    (
+        "the next commit arrives during a later transaction",
+        |world, _| world.network.hold_next_commit(),
+    ),
+    ("the leader outlives its lease", |world, duration| {
+        world.operators.depose_silently(duration.max(4000))
+    }),
     ("transaction markers are delayed", |world, duration| {
         world.kafka.transactions.stalled_until = now() + duration.min(3000)
     }),
-    ("retention deletes records", |world, _| world.delete_records()),
+    ("retention deletes records", |world, _| {
+        world.delete_records()
+    }),
     ("retention overtakes the consumer", World::overtake_consumer),
-    ("the ledger is compacted", |world, _| world.kafka.logs(LEDGER).iter_mut().for_each(|log| log.compact())),
+    ("the ledger is compacted", |world, _| {
+        world
+            .kafka
+            .logs(LEDGER)
+            .iter_mut()
+            .for_each(|log| log.compact())
+    }),
     ("a topic is recreated", World::recreate_topic),
-    ("the dead-letter topic is no longer DLQ-enabled", World::disable_dead_letter_topic),
+    (
+        "the dead-letter topic is no longer DLQ-enabled",
+        World::disable_dead_letter_topic,
+    ),
     ("the consumer leaves", World::empty_group),
     ("the group's offsets are reset", World::reset_offsets),
-    ("new messages arrive", |world, _| (0..2).for_each(|_| world.kafka.produce())),
+    ("new messages arrive", |world, _| {
+        (0..2).for_each(|_| world.kafka.produce())
+    }),
     ("a replay is paused", World::pause),
     ("the replays are canceled", |world, _| world.cancel()),
     ("a replay is deleted", |world, _| world.delete()),
@@ -35,12 +53,17 @@ impl World<Replays> {
         }
     }
 
-    /// Deletes records that were sent but not yet consumed, which random retention almost never does.
+    /// Deletes records that were sent but not yet consumed, which random retention almost never
+    /// does.
     fn overtake_consumer(&mut self, _: Millis) {
         self.empty_group(2500);
         self.schedule(2000, |world| {
             trace(format!("all records of {SOURCE} are deleted"));
-            world.kafka.logs(SOURCE).iter_mut().for_each(|log| log.start = log.end);
+            world
+                .kafka
+                .logs(SOURCE)
+                .iter_mut()
+                .for_each(|log| log.start = log.end);
         });
     }
 
@@ -55,26 +78,50 @@ impl World<Replays> {
             }
             trace("the group's offsets are reset to the end");
             let skipped = world.kafka.reset_offsets();
-            world.kafka.group.skipped.extend(skipped.iter().map(|position| (*position, None)));
+            world
+                .kafka
+                .group
+                .skipped
+                .extend(skipped.iter().map(|position| (*position, None)));
             let times_described = world.kafka.group.times_described.get();
             world.schedule(3000, move |world| {
-                // Network faults can keep a running watch from completing a sample, which takes two descriptions.
+                // Network faults can keep a running watch from completing a sample, which takes two
+                // descriptions.
                 let was_sampled = world.kafka.group.times_described.get() >= times_described + 2;
                 let is_observed = before.is_some() && world.observers() == before && was_sampled;
-                trace(format!("the consumer is back; one operator watched throughout: {is_observed}"));
+                trace(format!(
+                    "the consumer is back; one operator watched throughout: {is_observed}"
+                ));
                 let observed_since = is_observed.then_some(emptied_at);
-                world.kafka.group.skipped.extend(skipped.into_iter().map(|position| (position, observed_since)));
+                world.kafka.group.skipped.extend(
+                    skipped
+                        .into_iter()
+                        .map(|position| (position, observed_since)),
+                );
                 world.kafka.group.set_empty(false);
             });
         });
     }
 
-    /// Returns what must stay the same for a watch to be unbroken: the leader's term, the number of pauses, and the end of the
-    /// last API server outage. Returns `None` if a replay is not being watched right now.
+    /// Returns what must stay the same for a watch to be unbroken: the leader's term, the number of
+    /// pauses, and the end of the last API server outage. Returns `None` if a replay is not being
+    /// watched right now.
     fn observers(&mut self) -> Option<(u64, u32, Millis)> {
-        let is_paused = self.api.replays.objects.values().any(|replay| replay.spec.suspend);
-        let leader = self.operators.leader().filter(|leader| leader.is_running() && !is_paused && self.api.is_up())?;
-        Some((leader.term(), self.workload.user.pauses, self.api.down_until))
+        let is_paused = self
+            .api
+            .replays
+            .objects
+            .values()
+            .any(|replay| replay.spec.suspend);
+        let leader = self
+            .operators
+            .leader()
+            .filter(|leader| leader.is_running() && !is_paused && self.api.is_up())?;
+        Some((
+            leader.term(),
+            self.workload.user.pauses,
+            self.api.down_until,
+        ))
     }
 
     fn recreate_topic(&mut self, _: Millis) {
@@ -87,8 +134,8 @@ impl World<Replays> {
         self.publish_queue();
     }
 
-    /// The fault is permanent, because the operator cannot detect a change that is reverted between two polls. A replay
-    /// would wait forever for the fix, so the user cancels it.
+    /// The fault is permanent, because the operator cannot detect a change that is reverted between
+    /// two polls. A replay would wait forever for the fix, so the user cancels it.
     fn disable_dead_letter_topic(&mut self, _: Millis) {
         self.kafka.configure_topic(DEAD_LETTERS, DLQ_ENABLED, false);
         self.schedule(4000, Self::cancel_and_stop_replaying);

@@ -1,5 +1,5 @@
-//! The replay invariants, which compare every status and the ledger with the oracle. Each assertion message starts with
-//! the name that docs/design/simulation.md gives the invariant.
+//! The replay invariants, which compare every status and the ledger with the oracle. Each assertion
+//! message starts with the name that docs/design/simulation.md gives the invariant.
 
 use super::oracle::{DeadLetters, WrittenRecord};
 use crate::simulation::kafka::{DEAD_LETTERS, Kafka, LEDGER, SOURCE};
@@ -19,7 +19,8 @@ const STOP_GRACE_PERIOD: Millis = 500;
 pub struct Invariants {
     /// The first preview that was shown with each token.
     previews: BTreeMap<String, Preview>,
-    /// For each replay, the dead letters that its first final status listed as sent, uncertain or in doubt.
+    /// For each replay, the dead letters that its first final status listed as sent, uncertain or
+    /// in doubt.
     listed_at_completion: BTreeMap<String, DeadLetters>,
     /// The periods during which a replay must not send.
     stops: Vec<(String, Range<Millis>)>,
@@ -27,10 +28,14 @@ pub struct Invariants {
 
 impl Invariants {
     pub fn expect_stop(&mut self, replay: &str, duration: Millis) {
-        self.stops.push((replay.into(), now() + STOP_GRACE_PERIOD..now().saturating_add(duration)));
+        self.stops.push((
+            replay.into(),
+            now() + STOP_GRACE_PERIOD..now().saturating_add(duration),
+        ));
     }
 
-    /// Restarts the grace period of pending stops, because an operator without a watch cannot have noticed them.
+    /// Restarts the grace period of pending stops, because an operator without a watch cannot have
+    /// noticed them.
     pub fn postpone_stops(&mut self) {
         for (_, period) in &mut self.stops {
             if period.start > now() {
@@ -46,15 +51,27 @@ impl Invariants {
         let progress = status.progress.clone().unwrap_or_default();
         let listed = parse_ranges(&status.sent);
         let sent = committed(&messages);
-        assert!(listed.is_subset(&sent), "accurate sent list: {name} lists {listed:?} but sent {sent:?}");
+        assert!(
+            listed.is_subset(&sent),
+            "accurate sent list: {name} lists {listed:?} but sent {sent:?}"
+        );
         check_consistent_counts(kafka, status, &progress);
-        check_settled_and_returned(kafka, &messages, &progress, reason(status), replay.spec.canary.max_returned);
+        check_settled_and_returned(
+            kafka,
+            &messages,
+            &progress,
+            reason(status),
+            replay.spec.canary.max_returned,
+        );
         self.check_preview_token(replay, status, &messages);
         if reason(status).is_final() && has_complete_lists(status) {
             let lists = [&status.sent, &status.uncertain, &status.in_doubt];
-            self.listed_at_completion
-                .entry(name)
-                .or_insert_with(|| lists.into_iter().flat_map(|list| parse_ranges(list)).collect());
+            self.listed_at_completion.entry(name).or_insert_with(|| {
+                lists
+                    .into_iter()
+                    .flat_map(|list| parse_ranges(list))
+                    .collect()
+            });
         }
     }
 
@@ -66,7 +83,10 @@ impl Invariants {
         self.check_no_writes_after_stop(kafka);
         for replay in replays {
             let name = replay.name_any();
-            let status = replay.status.as_ref().expect("a finished replay has a status");
+            let status = replay
+                .status
+                .as_ref()
+                .expect("a finished replay has a status");
             if reason(status) != Reason::LedgerLost {
                 check_status_lists_sent(&name, status, &kafka.messages_of(&name));
             }
@@ -74,22 +94,37 @@ impl Invariants {
         }
     }
 
-    fn check_preview_token(&mut self, replay: &DLQReplay, status: &DLQReplayStatus, messages: &[WrittenRecord<'_>]) {
-        let Some(preview) = &status.preview else { return };
-        let first = self.previews.entry(preview.token.clone()).or_insert_with(|| preview.clone());
+    fn check_preview_token(
+        &mut self,
+        replay: &DLQReplay,
+        status: &DLQReplayStatus,
+        messages: &[WrittenRecord<'_>],
+    ) {
+        let Some(preview) = &status.preview else {
+            return;
+        };
+        let first = self
+            .previews
+            .entry(preview.token.clone())
+            .or_insert_with(|| preview.clone());
         assert_eq!(
             (first.messages, sample(first)),
             (preview.messages, sample(preview)),
             "stable preview token: two previews with the same token differ"
         );
-        // Until a replay starts, it shows its own preview, which may be newer than the token in its spec.
+        // Until a replay starts, it shows its own preview, which may be newer than the token in its
+        // spec.
         let token = match &replay.spec.preview_token {
             Some(token) if status.owner.is_some() => token,
             _ => &preview.token,
         };
         let approved = &self.previews[token];
         let selected = status.progress.as_ref().map(|progress| progress.selected);
-        assert_eq!(selected, Some(approved.messages), "stable preview token: the selected count differs");
+        assert_eq!(
+            selected,
+            Some(approved.messages),
+            "stable preview token: the selected count differs"
+        );
         let shown = sample(approved);
         let is_complete = approved.sample.len() as i64 == approved.messages;
         for dead_letter in messages.iter().map(WrittenRecord::dead_letter) {
@@ -102,7 +137,11 @@ impl Invariants {
 
     fn check_no_writes_after_completion(&self, kafka: &Kafka) {
         for (name, listed) in &self.listed_at_completion {
-            let written: DeadLetters = kafka.messages_of(name).iter().map(WrittenRecord::dead_letter).collect();
+            let written: DeadLetters = kafka
+                .messages_of(name)
+                .iter()
+                .map(WrittenRecord::dead_letter)
+                .collect();
             assert!(
                 written.is_subset(listed),
                 "no writes after completion: {name} finished with {listed:?} but wrote {written:?}"
@@ -113,9 +152,14 @@ impl Invariants {
     /// Allows one batch, because the network can delay the in-flight batch indefinitely.
     fn check_no_writes_after_stop(&self, kafka: &Kafka) {
         for (name, period) in &self.stops {
-            let origins = kafka.messages_of(name).into_iter().map(|message| message.origin);
-            let batches: BTreeSet<_> =
-                origins.filter(|origin| period.contains(&origin.at)).map(|origin| origin.transaction).collect();
+            let origins = kafka
+                .messages_of(name)
+                .into_iter()
+                .map(|message| message.origin);
+            let batches: BTreeSet<_> = origins
+                .filter(|origin| period.contains(&origin.at))
+                .map(|origin| origin.transaction)
+                .collect();
             assert!(
                 batches.len() <= 1,
                 "no writes after a stop: {name} sent {} batches after {} ms",
@@ -151,17 +195,35 @@ fn check_ledger_lists_sent(kafka: &Kafka) {
         }
     }
     let mut sent = BTreeSet::new();
-    for message in kafka.messages().into_iter().filter(|message| message.is_committed) {
+    for message in kafka
+        .messages()
+        .into_iter()
+        .filter(|message| message.is_committed)
+    {
         let (_, partition, offset) = message.position;
-        sent.insert((message.replay().to_owned(), message.dead_letter(), (partition, offset)));
+        sent.insert((
+            message.replay().to_owned(),
+            message.dead_letter(),
+            (partition, offset),
+        ));
     }
-    assert_eq!(listed, sent, "accurate sent list: the ledger differs from the committed records");
+    assert_eq!(
+        listed, sent,
+        "accurate sent list: the ledger differs from the committed records"
+    );
 }
 
 fn check_status_lists_sent(name: &str, status: &DLQReplayStatus, messages: &[WrittenRecord<'_>]) {
-    assert_eq!(parse_ranges(&status.sent), committed(messages), "accurate sent list: status.sent of {name} differs");
-    let aborted: DeadLetters =
-        messages.iter().filter(|message| !message.is_committed).map(WrittenRecord::dead_letter).collect();
+    assert_eq!(
+        parse_ranges(&status.sent),
+        committed(messages),
+        "accurate sent list: status.sent of {name} differs"
+    );
+    let aborted: DeadLetters = messages
+        .iter()
+        .filter(|message| !message.is_committed)
+        .map(WrittenRecord::dead_letter)
+        .collect();
     assert!(
         aborted.is_subset(&parse_ranges(&status.uncertain)),
         "accurate sent list: status.uncertain of {name} omits some of the aborted {aborted:?}"
@@ -169,22 +231,37 @@ fn check_status_lists_sent(name: &str, status: &DLQReplayStatus, messages: &[Wri
 }
 
 fn check_no_writes_after_fencing(kafka: &Kafka) {
-    // A claim applies to one dead-letter topic and is stored in the ledger, so recreating either topic voids it.
+    // A claim applies to one dead-letter topic and is stored in the ledger, so recreating either
+    // topic voids it.
     if kafka.was_recreated(DEAD_LETTERS) || kafka.was_recreated(LEDGER) {
         return;
     }
     let ledger = kafka.ledger();
     for WrittenRecord { origin, .. } in kafka.messages().iter().chain(&ledger) {
-        let is_fenced = ledger.iter().any(|entry| entry.origin.term > origin.term && entry.origin.at < origin.at);
-        assert!(!is_fenced, "no writes after fencing: term {} wrote at {} ms", origin.term, origin.at);
+        let is_fenced = ledger
+            .iter()
+            .any(|entry| entry.origin.term > origin.term && entry.origin.at < origin.at);
+        assert!(
+            !is_fenced,
+            "no writes after fencing: term {} wrote at {} ms",
+            origin.term, origin.at
+        );
     }
 }
 
 fn check_consistent_counts(kafka: &Kafka, status: &DLQReplayStatus, progress: &Progress) {
     let written = progress.sent + progress.uncertain;
-    let total = written + progress.in_doubt + progress.skipped + progress.dismissed.unwrap_or(0) + progress.remaining;
-    assert_eq!(progress.selected, total, "consistent counts: the parts do not add up to selected in {progress:?}");
-    let listed = [&status.sent, &status.uncertain, &status.in_doubt].map(|list| parse_ranges(list).len() as i64);
+    let total = written
+        + progress.in_doubt
+        + progress.skipped
+        + progress.dismissed.unwrap_or(0)
+        + progress.remaining;
+    assert_eq!(
+        progress.selected, total,
+        "consistent counts: the parts do not add up to selected in {progress:?}"
+    );
+    let listed = [&status.sent, &status.uncertain, &status.in_doubt]
+        .map(|list| parse_ranges(list).len() as i64);
     assert_eq!(
         listed,
         [progress.sent, progress.uncertain, progress.in_doubt],
@@ -192,19 +269,32 @@ fn check_consistent_counts(kafka: &Kafka, status: &DLQReplayStatus, progress: &P
     );
     let unsettled = progress.unsettled.unwrap_or(0);
     // Expired and uncertain messages are among the unconfirmed ones, unless they have returned.
-    let results = progress.settled + unsettled + progress.returned + progress.unconfirmed.unwrap_or(0);
-    // A new owner keeps the count of returns, but cannot tell which messages they were once Kafka has deleted the evidence.
+    let results =
+        progress.settled + unsettled + progress.returned + progress.unconfirmed.unwrap_or(0);
+    // A new owner keeps the count of returns, but cannot tell which messages they were once Kafka
+    // has deleted the evidence.
     let has_lost_evidence = kafka.was_recreated(SOURCE)
         || kafka.was_recreated(DEAD_LETTERS)
-        || kafka.topics[DEAD_LETTERS].partitions.iter().any(|log| log.start > 0);
-    let unidentified = if has_lost_evidence { progress.returned } else { 0 };
+        || kafka.topics[DEAD_LETTERS]
+            .partitions
+            .iter()
+            .any(|log| log.start > 0);
+    let unidentified = if has_lost_evidence {
+        progress.returned
+    } else {
+        0
+    };
     assert!(
-        progress.settled + unsettled + progress.expired <= progress.sent && results <= written + unidentified,
+        progress.settled + unsettled + progress.expired <= progress.sent
+            && results <= written + unidentified,
         "consistent counts: too many results in {progress:?}"
     );
     // Only the ledger can make a message unconfirmed.
     let is_complete = progress.unsettled.is_some() && !kafka.was_recreated(LEDGER);
-    assert!(!is_complete || results >= written, "consistent counts: too few results in {progress:?}");
+    assert!(
+        !is_complete || results >= written,
+        "consistent counts: too few results in {progress:?}"
+    );
 }
 
 fn check_settled_and_returned(
@@ -215,16 +305,26 @@ fn check_settled_and_returned(
     tolerance: Tolerance,
 ) {
     let group = &kafka.group;
-    // An offset reset can go unnoticed. The invariant "no silent loss" checks the resets that must not.
-    let may_settle = |position| group.accepted.contains(position) || group.skipped.contains_key(position);
-    let accepted =
-        messages.iter().filter(|message| message.is_committed && may_settle(&message.position)).count() as i64;
-    let failed = messages.iter().filter(|message| group.failed.contains(&message.position)).count() as i64;
+    // An offset reset can go unnoticed. The invariant "no silent loss" checks the resets that must
+    // not.
+    let may_settle =
+        |position| group.accepted.contains(position) || group.skipped.contains_key(position);
+    let accepted = messages
+        .iter()
+        .filter(|message| message.is_committed && may_settle(&message.position))
+        .count() as i64;
+    let failed = messages
+        .iter()
+        .filter(|message| group.failed.contains(&message.position))
+        .count() as i64;
     assert!(
         progress.settled <= accepted,
         "accurate settled count: {accepted} accepted, but the status has {progress:?}"
     );
-    assert!(progress.returned <= failed, "accurate returned count: {failed} failed, but the status has {progress:?}");
+    assert!(
+        progress.returned <= failed,
+        "accurate returned count: {failed} failed, but the status has {progress:?}"
+    );
     if reason == Reason::AllSettled || (reason == Reason::SettledLate && tolerance.is_zero()) {
         assert_eq!(
             committed(messages).len() as i64,
@@ -235,16 +335,23 @@ fn check_settled_and_returned(
     if matches!(reason, Reason::WithinTolerance | Reason::SettledLate) {
         let has_result = |position| may_settle(position) || group.failed.contains(position);
         assert!(
-            messages.iter().all(|message| !message.is_committed || has_result(&message.position)),
+            messages
+                .iter()
+                .all(|message| !message.is_committed || has_result(&message.position)),
             "accurate settled count: the reason is {reason}, but not every message has a result"
         );
     }
-    assert!(reason != Reason::AllSettled || progress.remaining == 0, "consistent counts: AllSettled with {progress:?}");
+    assert!(
+        reason != Reason::AllSettled || progress.remaining == 0,
+        "consistent counts: AllSettled with {progress:?}"
+    );
 }
 
-/// The lists may be incomplete with `LedgerLost`, and for a started replay until `sentTruncated` is set.
+/// The lists may be incomplete with `LedgerLost`, and for a started replay until `sentTruncated` is
+/// set.
 fn has_complete_lists(status: &DLQReplayStatus) -> bool {
-    reason(status) != Reason::LedgerLost && (status.owner.is_none() || status.sent_truncated.is_some())
+    reason(status) != Reason::LedgerLost
+        && (status.owner.is_none() || status.sent_truncated.is_some())
 }
 
 pub fn reason(status: &DLQReplayStatus) -> Reason {
@@ -252,11 +359,19 @@ pub fn reason(status: &DLQReplayStatus) -> Reason {
 }
 
 fn committed(messages: &[WrittenRecord<'_>]) -> DeadLetters {
-    messages.iter().filter(|message| message.is_committed).map(WrittenRecord::dead_letter).collect()
+    messages
+        .iter()
+        .filter(|message| message.is_committed)
+        .map(WrittenRecord::dead_letter)
+        .collect()
 }
 
 fn sample(preview: &Preview) -> DeadLetters {
-    preview.sample.iter().map(|message| (message.partition, message.offset)).collect()
+    preview
+        .sample
+        .iter()
+        .map(|message| (message.partition, message.offset))
+        .collect()
 }
 
 fn parse_ranges(list: &[PartitionRanges]) -> DeadLetters {

@@ -1,4 +1,5 @@
-//! The oracle's own model of messages. Each message has a unique value, so the model identifies it without the ledger.
+//! The oracle's own model of messages. Each message has a unique value, so the model identifies it
+//! without the ledger.
 
 use super::cluster::EarlierSend;
 use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition, ShareGroup};
@@ -24,7 +25,9 @@ impl SentRecord<'_> {
     pub fn is_listed_in(&self, entry: &Unconfirmed) -> bool {
         let (partition, offset) = self.dead_letter;
         self.replay.as_ref() == Some(&entry.uid)
-            && [&entry.expired, &entry.skipped].iter().any(|list| list.contains(partition, offset))
+            && [&entry.expired, &entry.skipped]
+                .iter()
+                .any(|list| list.contains(partition, offset))
     }
 }
 
@@ -62,8 +65,16 @@ impl<'k> Messages<'k> {
         });
         let mut records: Vec<_> = before_run.chain(during_run).collect();
         records.sort_by_key(|record| record.at);
-        let (sent, sent_for_other_group) = records.into_iter().partition(|record| record.group == group);
-        Self { kafka, group: kafka.share_group(group), sent, sent_for_other_group, earlier }
+        let (sent, sent_for_other_group) = records
+            .into_iter()
+            .partition(|record| record.group == group);
+        Self {
+            kafka,
+            group: kafka.share_group(group),
+            sent,
+            sent_for_other_group,
+            earlier,
+        }
     }
 
     /// Returns where the application first wrote the message.
@@ -79,14 +90,21 @@ impl<'k> Messages<'k> {
         panic!("payload integrity: the application never wrote {value:?}")
     }
 
-    /// Whether Kafka holds what is needed to find the origin of each dead letter of the message. A record from an older
-    /// version is traced through the dead letter that it was sent for, and an aborted one only once a new owner has found it.
+    /// Whether Kafka holds what is needed to find the origin of each dead letter of the message. A
+    /// record from an older version is traced through the dead letter that it was sent for, and an
+    /// aborted one only once a new owner has found it.
     pub fn is_traceable(&self, value: &Option<Bytes>) -> bool {
         let has_failed = |sent: &&SentRecord<'_>| self.group.failed.contains(&sent.position);
         let replayed = self.sent.iter().chain(&self.sent_for_other_group);
-        let mut aborted = replayed.filter(|sent| sent.value == value && !sent.is_committed).filter(has_failed);
-        let mut earlier = self.earlier.iter().filter(|send| send.dead_letter.value == *value);
-        earlier.all(|send| self.is_retained(&send.dead_letter)) && aborted.all(|sent| self.was_found(sent.position))
+        let mut aborted = replayed
+            .filter(|sent| sent.value == value && !sent.is_committed)
+            .filter(has_failed);
+        let mut earlier = self
+            .earlier
+            .iter()
+            .filter(|send| send.dead_letter.value == *value);
+        earlier.all(|send| self.is_retained(&send.dead_letter))
+            && aborted.all(|sent| self.was_found(sent.position))
     }
 
     fn was_found(&self, (topic, partition, offset): RecordPosition) -> bool {
@@ -108,21 +126,32 @@ impl<'k> Messages<'k> {
         topic != source.id || offset < source.partitions[partition].start
     }
 
-    /// Whether the record that failed was written by one of the group's replays, at this time or later.
+    /// Whether the record that failed was written by one of the group's replays, at this time or
+    /// later.
     pub fn has_returned_since(&self, dead_letter: &DeadLetter, at: Millis) -> bool {
-        self.sent.iter().any(|record| record.position == dead_letter.source && record.at >= at)
+        self.sent
+            .iter()
+            .any(|record| record.position == dead_letter.source && record.at >= at)
     }
 
     /// Returns the dead letters that are still in the topic and stand for an open message.
     pub fn open(&self) -> Vec<&'k DeadLetter> {
         let dead_letters = self.group.dead_letters.iter();
-        let retained = dead_letters.filter(|dead_letter| dead_letter.value.is_some() && self.is_retained(dead_letter));
+        let retained = dead_letters
+            .filter(|dead_letter| dead_letter.value.is_some() && self.is_retained(dead_letter));
         let unconfirmed = self.kafka.latest_entries("unconfirmed");
         let dismissals = self.dismissals();
         let is_open = |dead_letter: &&DeadLetter| {
             let value = &dead_letter.value;
-            let sent = self.sent.iter().rfind(|sent| sent.value == value && sent.topic == SOURCE && sent.is_committed);
-            let dismissed_at = dismissals.iter().filter(|(dismissed, _)| *dismissed == value).map(|(_, at)| *at).max();
+            let sent = self
+                .sent
+                .iter()
+                .rfind(|sent| sent.value == value && sent.topic == SOURCE && sent.is_committed);
+            let dismissed_at = dismissals
+                .iter()
+                .filter(|(dismissed, _)| *dismissed == value)
+                .map(|(_, at)| *at)
+                .max();
             match (sent, dismissed_at) {
                 (Some(sent), _) if Some(sent.at) > dismissed_at => {
                     self.has_returned_since(dead_letter, sent.at)
@@ -139,12 +168,19 @@ impl<'k> Messages<'k> {
     fn dismissals(&self) -> Vec<(&'k Option<Bytes>, Millis)> {
         let topic = self.kafka.topics[DEAD_LETTERS].id;
         let mut dismissals = Vec::new();
-        for entry in self.kafka.entries::<Dismissed>("dismissed").iter().filter(|entry| entry.dlq == topic) {
+        for entry in self
+            .kafka
+            .entries::<Dismissed>("dismissed")
+            .iter()
+            .filter(|entry| entry.dlq == topic)
+        {
             let is_dismissed = |dead_letter: &&DeadLetter| {
                 let (partition, offset) = dead_letter.location;
                 let mut lists = entry.value.dismissals.iter();
                 dead_letter.topic == topic
-                    && lists.any(|list| list.dlq_partition == partition && list.dlq_offsets.contains(offset))
+                    && lists.any(|list| {
+                        list.dlq_partition == partition && list.dlq_offsets.contains(offset)
+                    })
             };
             let dead_letters = self.group.dead_letters.iter().filter(is_dismissed);
             dismissals.extend(dead_letters.map(|dead_letter| (&dead_letter.value, entry.at)));

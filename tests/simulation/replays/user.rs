@@ -1,4 +1,5 @@
-//! The simulated user, who creates replays, approves their previews, and pauses, cancels or deletes them.
+//! The simulated user, who creates replays, approves their previews, and pauses, cancels or deletes
+//! them.
 
 use super::Replays;
 use super::invariants::reason;
@@ -13,7 +14,8 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub struct User {
-    /// The replays that are still running, or that were canceled and have not yet listed what they sent.
+    /// The replays that are still running, or that were canceled and have not yet listed what they
+    /// sent.
     pub unfinished: BTreeSet<String>,
     /// The replays in which the user asked for unconfirmed messages.
     pub selecting_unconfirmed: BTreeSet<String>,
@@ -63,7 +65,8 @@ impl World<Replays> {
         if user.created >= user.max_replays {
             return;
         }
-        let remainder_of = (user.created > 0 && self.rng.one_in(3)).then(|| format!("replay-{}", user.created));
+        let remainder_of =
+            (user.created > 0 && self.rng.one_in(3)).then(|| format!("replay-{}", user.created));
         let limit = self.rng.one_in(6).then_some(2);
         self.create(json!({"remainderOf": remainder_of, "limit": limit}), 15);
     }
@@ -83,7 +86,14 @@ impl World<Replays> {
         let user = &mut self.workload.user;
         let rng = &mut self.rng;
         user.created += 1;
-        let max_returned = [json!(0), json!(0), json!(1), json!(3), json!("2%"), json!("50%")];
+        let max_returned = [
+            json!(0),
+            json!(0),
+            json!(1),
+            json!(3),
+            json!("2%"),
+            json!("50%"),
+        ];
         let spec = json!({
             "dlqRef": {"name": GROUP},
             "action": if rng.one_in(dismissal_odds) { "Dismiss" } else { rng.pick(&["Preview", "Replay", "Replay"]) },
@@ -103,7 +113,10 @@ impl World<Replays> {
         });
         let name = format!("replay-{}", user.created);
         trace(format!("the user creates {name}: {spec}"));
-        self.api.replays.create(DLQReplay::new(&name, serde_json::from_value(spec).expect("a spec")), &name);
+        self.api.replays.create(
+            DLQReplay::new(&name, serde_json::from_value(spec).expect("a spec")),
+            &name,
+        );
         user.unfinished.insert(name.clone());
         name
     }
@@ -111,19 +124,30 @@ impl World<Replays> {
     pub fn read_status(&mut self, replay: &DLQReplay) {
         let name = replay.name_any();
         let status = replay.status.as_ref().expect("the status was just written");
-        let summary = conditions::find(&status.conditions, conditions::SUCCEEDED).expect("every status has Succeeded");
-        trace(format!("{name} reports {}: {}", summary.reason, summary.message));
-        let has_complete_lists =
-            status.in_doubt.is_empty() && (status.owner.is_none() || status.sent_truncated.is_some());
-        let has_unconfirmed = status.progress.as_ref().is_some_and(|progress| progress.unconfirmed.is_some());
-        if has_unconfirmed && reason(status).is_final() && !self.workload.user.has_seen_unconfirmed {
+        let summary = conditions::find(&status.conditions, conditions::SUCCEEDED)
+            .expect("every status has Succeeded");
+        trace(format!(
+            "{name} reports {}: {}",
+            summary.reason, summary.message
+        ));
+        let has_complete_lists = status.in_doubt.is_empty()
+            && (status.owner.is_none() || status.sent_truncated.is_some());
+        let has_unconfirmed = status
+            .progress
+            .as_ref()
+            .is_some_and(|progress| progress.unconfirmed.is_some());
+        if has_unconfirmed && reason(status).is_final() && !self.workload.user.has_seen_unconfirmed
+        {
             self.workload.user.has_seen_unconfirmed = true;
             let delay = self.rng.within(0..2000);
             let name = name.clone();
             self.schedule(delay, move |world| world.handle_unconfirmed(&name));
         }
         if reason(status) == Reason::Recovering {
-            self.workload.user.last_recoveries.insert(name.clone(), now());
+            self.workload
+                .user
+                .last_recoveries
+                .insert(name.clone(), now());
         }
         match reason(status) {
             Reason::AwaitingReplay if self.workload.user.started.insert(name.clone()) => {
@@ -141,7 +165,13 @@ impl World<Replays> {
     }
 
     fn start(&mut self, name: &str, token: Option<String>) {
-        if self.api.replays.objects.get(name).is_some_and(|replay| !replay.spec.cancel) {
+        if self
+            .api
+            .replays
+            .objects
+            .get(name)
+            .is_some_and(|replay| !replay.spec.cancel)
+        {
             if self.rng.one_in(6) {
                 trace("retention deletes records after the preview");
                 self.delete_records();
@@ -165,7 +195,16 @@ impl World<Replays> {
         // Most pauses are long, because only a long pause shows whether the operator honors it.
         let duration = self.rng.pick(&[duration.min(4000), 4000, 4000]);
         let is_running = |name: &&String| !self.api.replays.objects[*name].spec.suspend;
-        let Some(name) = self.workload.user.unfinished.iter().find(is_running).cloned() else { return };
+        let Some(name) = self
+            .workload
+            .user
+            .unfinished
+            .iter()
+            .find(is_running)
+            .cloned()
+        else {
+            return;
+        };
         trace(format!("the user pauses {name}"));
         self.workload.user.pauses += 1;
         self.api.replays.edit(&name, |spec| spec.suspend = true);
@@ -190,7 +229,9 @@ impl World<Replays> {
     }
 
     pub fn delete(&mut self) {
-        let Some(name) = self.workload.user.unfinished.first().cloned() else { return };
+        let Some(name) = self.workload.user.unfinished.first().cloned() else {
+            return;
+        };
         trace(format!("the user deletes {name}"));
         self.api.replays.delete(&name);
         self.workload.invariants.expect_stop(&name, Millis::MAX);

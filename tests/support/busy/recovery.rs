@@ -25,8 +25,12 @@ impl Delivery {
     pub(super) fn read_log(log: &Path) -> Vec<Self> {
         let text = std::fs::read_to_string(log).expect("the member's log");
         // The member may be in the middle of a line.
-        let lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
-        lines.map(|line| serde_json::from_str(line).expect("a delivery")).collect()
+        let lines = text
+            .split_inclusive('\n')
+            .filter(|line| line.ends_with('\n'));
+        lines
+            .map(|line| serde_json::from_str(line).expect("a delivery"))
+            .collect()
     }
 }
 
@@ -69,7 +73,11 @@ pub struct Recovery {
 }
 
 impl Recovery {
-    pub(super) fn new(orders: &[Order], mut deliveries: Vec<Delivery>, max_attempts: usize) -> Self {
+    pub(super) fn new(
+        orders: &[Order],
+        mut deliveries: Vec<Delivery>,
+        max_attempts: usize,
+    ) -> Self {
         deliveries.sort_by_key(|delivery| delivery.millis);
         let mut by_order: HashMap<usize, Vec<Delivery>> = HashMap::new();
         for delivery in deliveries {
@@ -84,8 +92,16 @@ impl Recovery {
                 continue;
             };
             recovery.count_repeats(order, &deliveries);
-            if !deliveries.iter().any(|delivery| delivery.succeeded && !delivery.replayed) {
-                recovery.add_failure(order, deliveries, keys.entry(order.customer).or_default(), max_attempts);
+            if !deliveries
+                .iter()
+                .any(|delivery| delivery.succeeded && !delivery.replayed)
+            {
+                recovery.add_failure(
+                    order,
+                    deliveries,
+                    keys.entry(order.customer).or_default(),
+                    max_attempts,
+                );
             }
         }
         recovery
@@ -93,22 +109,43 @@ impl Recovery {
 
     fn count_repeats(&mut self, order: &Order, deliveries: &[Delivery]) {
         let successes = deliveries.iter().filter(|delivery| delivery.succeeded);
-        let records: HashSet<_> = successes.clone().map(|delivery| (delivery.partition, delivery.offset)).collect();
+        let records: HashSet<_> = successes
+            .clone()
+            .map(|delivery| (delivery.partition, delivery.offset))
+            .collect();
         self.redeliveries += successes.count() - records.len();
         if records.len() > 1 {
             self.duplicates.push(order.id);
         }
     }
 
-    fn add_failure(&mut self, order: &Order, deliveries: Vec<Delivery>, key: &mut KeyHistory, max_attempts: usize) {
+    fn add_failure(
+        &mut self,
+        order: &Order,
+        deliveries: Vec<Delivery>,
+        key: &mut KeyHistory,
+        max_attempts: usize,
+    ) {
         let failed = deliveries[0].millis;
         let finished = if order.iban == Iban::Poison {
             attempt_time(&deliveries, max_attempts)
         } else {
-            deliveries.iter().find(|delivery| delivery.succeeded).map(|delivery| delivery.millis)
+            deliveries
+                .iter()
+                .find(|delivery| delivery.succeeded)
+                .map(|delivery| delivery.millis)
         };
-        let waited_for = key.finished.iter().copied().filter(|earlier| finished.is_some_and(|own| *earlier <= own));
-        let failure = Failure { id: order.id, deliveries, finished, first_in_key: waited_for.fold(failed, i64::max) };
+        let waited_for = key
+            .finished
+            .iter()
+            .copied()
+            .filter(|earlier| finished.is_some_and(|own| *earlier <= own));
+        let failure = Failure {
+            id: order.id,
+            deliveries,
+            finished,
+            first_in_key: waited_for.fold(failed, i64::max),
+        };
         key.finished.extend(finished);
 
         if order.iban == Iban::Poison {
@@ -123,7 +160,9 @@ impl Recovery {
 
     /// Returns the recoverable failures that have not been processed.
     pub fn unprocessed(&self) -> impl Iterator<Item = &Failure> {
-        self.recoverable.iter().filter(|failure| failure.finished.is_none())
+        self.recoverable
+            .iter()
+            .filter(|failure| failure.finished.is_none())
     }
 
     /// Returns the number of orders that should still be processed.
@@ -153,38 +192,80 @@ fn attempt_time(deliveries: &[Delivery], attempt: usize) -> Option<i64> {
 mod tests {
     use super::*;
 
-    /// All orders have one key and one attempt. Each delivery is a time, an ID, an offset and whether it succeeded.
+    /// All orders have one key and one attempt. Each delivery is a time, an ID, an offset and
+    /// whether it succeeded.
     fn recovery(ibans: &[Iban], deliveries: &[(i64, usize, i64, bool)]) -> Recovery {
-        let orders: Vec<_> = ibans.iter().enumerate().map(|(id, &iban)| Order { id, customer: 0, iban }).collect();
-        let deliveries = deliveries.iter().map(|&(millis, id, offset, succeeded)| Delivery {
-            millis,
-            id,
-            partition: 0,
-            offset,
-            replayed: offset != id as i64,
-            succeeded,
-        });
+        let orders: Vec<_> = ibans
+            .iter()
+            .enumerate()
+            .map(|(id, &iban)| Order {
+                id,
+                customer: 0,
+                iban,
+            })
+            .collect();
+        let deliveries = deliveries
+            .iter()
+            .map(|&(millis, id, offset, succeeded)| Delivery {
+                millis,
+                id,
+                partition: 0,
+                offset,
+                replayed: offset != id as i64,
+                succeeded,
+            });
         Recovery::new(&orders, deliveries.collect(), 1)
     }
 
     #[test]
     fn only_a_second_record_is_a_duplicate() {
-        let result = recovery(&[Iban::Valid; 3], &[(1, 0, 0, true), (2, 0, 0, true), (3, 1, 1, true), (4, 1, 9, true)]);
+        let result = recovery(
+            &[Iban::Valid; 3],
+            &[
+                (1, 0, 0, true),
+                (2, 0, 0, true),
+                (3, 1, 1, true),
+                (4, 1, 9, true),
+            ],
+        );
         assert_eq!(result.duplicates, [1]);
         assert_eq!((result.redeliveries, result.remaining()), (1, 1));
     }
 
     #[test]
     fn wait_excludes_the_time_behind_the_key() {
-        let deliveries = [(1, 0, 0, false), (2, 1, 1, false), (61, 0, 8, true), (66, 1, 9, true)];
+        let deliveries = [
+            (1, 0, 0, false),
+            (2, 1, 1, false),
+            (61, 0, 8, true),
+            (66, 1, 9, true),
+        ];
         let result = recovery(&[Iban::Flaky; 2], &deliveries);
-        assert_eq!(result.recoverable.iter().filter_map(Failure::wait_millis).collect::<Vec<_>>(), [60, 5]);
+        assert_eq!(
+            result
+                .recoverable
+                .iter()
+                .filter_map(Failure::wait_millis)
+                .collect::<Vec<_>>(),
+            [60, 5]
+        );
     }
 
     #[test]
     fn poison_excuses_its_key_until_its_last_attempt() {
-        let deliveries = [(1, 0, 0, false), (2, 1, 1, false), (3, 0, 9, false), (4, 2, 2, false)];
+        let deliveries = [
+            (1, 0, 0, false),
+            (2, 1, 1, false),
+            (3, 0, 9, false),
+            (4, 2, 2, false),
+        ];
         let result = recovery(&[Iban::Poison, Iban::Flaky, Iban::Flaky], &deliveries);
-        assert_eq!(result.unprocessed().map(|failure| failure.id).collect::<Vec<_>>(), [2]);
+        assert_eq!(
+            result
+                .unprocessed()
+                .map(|failure| failure.id)
+                .collect::<Vec<_>>(),
+            [2]
+        );
     }
 }

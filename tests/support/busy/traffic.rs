@@ -25,7 +25,8 @@ pub struct Load {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Iban {
     Valid,
-    /// The order fails until it is replayed, so that a share group's own redeliveries do not recover it.
+    /// The order fails until it is replayed, so that a share group's own redeliveries do not
+    /// recover it.
     Flaky,
     /// The order always fails.
     Poison,
@@ -52,7 +53,8 @@ struct State {
 }
 
 impl Traffic {
-    /// All orders are valid until [`Self::start_failures`]. From then on, the same seed gives the same traffic.
+    /// All orders are valid until [`Self::start_failures`]. From then on, the same seed gives the
+    /// same traffic.
     pub fn start(bootstrap: &str, topic: &str, load: Load, seed: u64) -> Self {
         let state = Arc::new(State::default());
         let shared = state.clone();
@@ -66,18 +68,29 @@ impl Traffic {
             let order = if shared.has_failures.load(Ordering::Relaxed) {
                 random_order(id, load, &mut rng)
             } else {
-                Order { id, customer: id as u64 % KEYS, iban: Iban::Valid }
+                Order {
+                    id,
+                    customer: id as u64 % KEYS,
+                    iban: Iban::Valid,
+                }
             };
             let key = order.customer.to_string();
-            let value =
-                json!({"id": id, "customer": order.customer, "iban": order.iban, "note": "n".repeat(NOTE_BYTES)});
-            send(&producer, FutureRecord::to(&topic).key(key.as_bytes()).payload(value.to_string().as_bytes()));
+            let value = json!({"id": id, "customer": order.customer, "iban": order.iban, "note": "n".repeat(NOTE_BYTES)});
+            send(
+                &producer,
+                FutureRecord::to(&topic)
+                    .key(key.as_bytes())
+                    .payload(value.to_string().as_bytes()),
+            );
             shared.orders.lock().push(order);
 
             due += Duration::from_secs(1) / load.records_per_second;
             std::thread::sleep(due.saturating_duration_since(Instant::now()));
         });
-        Self { state, _worker: worker }
+        Self {
+            state,
+            _worker: worker,
+        }
     }
 
     pub fn start_failures(&self) {
@@ -104,12 +117,23 @@ fn random_order(id: usize, load: Load, rng: &mut SeededRng) -> Order {
 
 pub fn producer(bootstrap: &str) -> FutureProducer {
     let mut config = ClientConfig::new();
-    config.set("bootstrap.servers", bootstrap).set("enable.idempotence", "true").set("linger.ms", "0");
-    config.set("partitioner", "murmur2_random").create().expect("a producer")
+    config
+        .set("bootstrap.servers", bootstrap)
+        .set("enable.idempotence", "true")
+        .set("linger.ms", "0");
+    config
+        .set("partitioner", "murmur2_random")
+        .create()
+        .expect("a producer")
 }
 
 /// Blocks until the broker has acknowledged the record.
 pub fn send(producer: &FutureProducer, record: FutureRecord<'_, [u8], [u8]>) {
-    let delivery = producer.send_result(record).map_err(|(error, _)| error).expect("the record is queued");
-    futures::executor::block_on(delivery).expect("a delivery report").expect("the record is written");
+    let delivery = producer
+        .send_result(record)
+        .map_err(|(error, _)| error)
+        .expect("the record is queued");
+    futures::executor::block_on(delivery)
+        .expect("a delivery report")
+        .expect("the record is written");
 }

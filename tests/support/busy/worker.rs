@@ -19,7 +19,10 @@ impl Worker {
                 step();
             }
         });
-        Self { stopping, thread: Some(thread) }
+        Self {
+            stopping,
+            thread: Some(thread),
+        }
     }
 }
 
@@ -27,6 +30,9 @@ impl Drop for Worker {
     fn drop(&mut self) {
         self.stopping.store(true, Ordering::Relaxed);
         let result = self.thread.take().expect("the thread").join();
-        assert!(result.is_ok() || std::thread::panicking(), "a background thread panicked");
+        assert!(
+            result.is_ok() || std::thread::panicking(),
+            "a background thread panicked"
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! Adapts the parts of the ConsumerGroupDLQ schema that come from types it shares with ShareGroupDLQ.
+//! Adapts the parts of the ConsumerGroupDLQ schema that come from types it shares with
+//! ShareGroupDLQ.
 
 use super::{CONSUMER_GROUP_FIRST_STEP, ConsumerGroupDLQ};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
@@ -21,17 +22,22 @@ const SHARE_GROUP_STATUS: [&str; 9] = [
 const DESCRIPTIONS: [(&str, &str); 6] = [
     (
         "status.conditions",
-        "The condition types are Supported, TopicReady, Ready, Replayable, Suspended, Degraded, Reconciling and Stalled. With spec.payload, there is also SchemasReady.",
+        "The condition types are Supported, TopicReady, Ready, Replayable, Suspended, Degraded, \
+         Reconciling and Stalled. With spec.payload, there is also SchemasReady.",
     ),
     ("status.broker", "The Kafka cluster."),
-    ("spec.autoReplay.selection", "Filters that a message must all match. If omitted, every message matches."),
+    (
+        "spec.autoReplay.selection",
+        "Filters that a message must all match. If omitted, every message matches.",
+    ),
     (
         "spec.autoReplay.canary.initialStepSize",
         "Number of messages in the first step, capped at maxStepSize. Default: 1.",
     ),
     (
         "spec.autoReplay.canary.stepTimeoutSeconds",
-        "Seconds to wait for a step to settle, counted from its last acknowledged send. The default of 60 stands for at least twice the commit interval plus 30.",
+        "Seconds to wait for a step to settle, counted from its last acknowledged send. The \
+         default of 60 stands for at least twice the commit interval plus 30.",
     ),
     (
         "spec.autoReplay.selection.errorContains",
@@ -41,8 +47,11 @@ const DESCRIPTIONS: [(&str, &str); 6] = [
 
 pub(crate) fn definition() -> CustomResourceDefinition {
     let mut crd = ConsumerGroupDLQ::crd();
-    let schemas =
-        crd.spec.versions.iter_mut().filter_map(|version| version.schema.as_mut()?.open_api_v3_schema.as_mut());
+    let schemas = crd
+        .spec
+        .versions
+        .iter_mut()
+        .filter_map(|version| version.schema.as_mut()?.open_api_v3_schema.as_mut());
     schemas.for_each(adapt);
     crd
 }
@@ -50,7 +59,8 @@ pub(crate) fn definition() -> CustomResourceDefinition {
 fn adapt(schema: &mut JSONSchemaProps) {
     for path in SHARE_GROUP_STATUS.map(|path| format!("status.{path}")) {
         if let Some((parent, name)) = path.rsplit_once('.')
-            && let Some(fields) = field(schema, parent).and_then(|parent| parent.properties.as_mut())
+            && let Some(fields) =
+                field(schema, parent).and_then(|parent| parent.properties.as_mut())
         {
             fields.remove(name);
         }
@@ -60,7 +70,9 @@ fn adapt(schema: &mut JSONSchemaProps) {
             field.description = Some(description.into());
         }
     }
-    if let Some(JSON(canary)) = field(schema, "spec.autoReplay.canary").and_then(|canary| canary.default.as_mut()) {
+    if let Some(JSON(canary)) =
+        field(schema, "spec.autoReplay.canary").and_then(|canary| canary.default.as_mut())
+    {
         canary["initialStepSize"] = CONSUMER_GROUP_FIRST_STEP.into();
     }
     if let Some(size) = field(schema, "spec.autoReplay.canary.initialStepSize") {
@@ -68,14 +80,21 @@ fn adapt(schema: &mut JSONSchemaProps) {
     }
     for name in ["causes", "minDeliveries"] {
         if let Some(filter) = field(schema, &format!("spec.autoReplay.selection.{name}")) {
-            let message = Some(format!("applications do not record {name}; use errorContains"));
+            let message = Some(format!(
+                "applications do not record {name}; use errorContains"
+            ));
             filter.description = Some("Not allowed for this kind.".into());
-            filter.x_kubernetes_validations =
-                Some(vec![ValidationRule { rule: "false".into(), message, ..Default::default() }]);
+            filter.x_kubernetes_validations = Some(vec![ValidationRule {
+                rule: "false".into(),
+                message,
+                ..Default::default()
+            }]);
         }
     }
 }
 
 fn field<'s>(schema: &'s mut JSONSchemaProps, path: &str) -> Option<&'s mut JSONSchemaProps> {
-    path.split('.').try_fold(schema, |parent, name| parent.properties.as_mut()?.get_mut(name))
+    path.split('.').try_fold(schema, |parent, name| {
+        parent.properties.as_mut()?.get_mut(name)
+    })
 }

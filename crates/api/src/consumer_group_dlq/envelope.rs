@@ -67,8 +67,9 @@ pub struct EnvelopeField {
     #[schemars(with = "schema::FieldPath")]
     pub path: String,
 
-    /// String means text, and Base64 encoded bytes. Inline means the field's own JSON. Surrounding means that the application
-    /// added this top-level field to the message, so that the message is the rest of the object.
+    /// String means text, and Base64 encoded bytes. Inline means the field's own JSON. Surrounding
+    /// means that the application added this top-level field to the message, so that the message is
+    /// the rest of the object.
     #[serde(default)]
     pub encoding: FieldEncoding,
 }

@@ -1,13 +1,15 @@
 //! The named dead-letter formats, each a preset of the header mapping.
 
 use super::{
-    CommitOrder, CopyFidelity, DeadLetterTime, ErrorMapping, HeaderMapping, NumberEncoding, NumberHeader, OwnerHeader,
-    Pick, TopicHeader,
+    CommitOrder, CopyFidelity, DeadLetterTime, ErrorMapping, HeaderMapping, NumberEncoding,
+    NumberHeader, OwnerHeader, Pick, TopicHeader,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, Hash, strum::Display)]
+#[derive(
+    JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, Hash, strum::Display,
+)]
 pub enum DeadLetterFormat {
     Spring,
     SpringRetryTopics,
@@ -31,7 +33,8 @@ impl DeadLetterFormat {
 
     /// The framework's default. Most Kafka clients commit every five seconds.
     pub fn commit_interval_seconds(self) -> i32 {
-        self.find().map_or(5, |preset| preset.commit_interval_seconds)
+        self.find()
+            .map_or(5, |preset| preset.commit_interval_seconds)
     }
 
     fn find(self) -> Option<&'static Preset> {
@@ -41,7 +44,8 @@ impl DeadLetterFormat {
 
 struct Preset {
     format: DeadLetterFormat,
-    /// Followed by `topic`, `partition` and `offset`, it names the headers with the source coordinates.
+    /// Followed by `topic`, `partition` and `offset`, it names the headers with the source
+    /// coordinates.
     source_prefix: &'static str,
     encoding: NumberEncoding,
     owner: Option<&'static str>,
@@ -56,9 +60,15 @@ struct Preset {
     commit_interval_seconds: i32,
 }
 
-/// Left on a replayed record, these make `@RetryableTopic` skip all retries. A bare `kafka_` would match users' headers too.
-const SPRING_HEADERS: &[&str] =
-    &["kafka_dlt-", "kafka_original-", "kafka_exception-", "kafka_key-exception-", "retry_topic-"];
+/// Left on a replayed record, these make `@RetryableTopic` skip all retries. A bare `kafka_` would
+/// match users' headers too.
+const SPRING_HEADERS: &[&str] = &[
+    "kafka_dlt-",
+    "kafka_original-",
+    "kafka_exception-",
+    "kafka_key-exception-",
+    "retry_topic-",
+];
 const SPRING_GROUP: &str = "kafka_dlt-original-consumer-group";
 
 static PRESETS: [Preset; 6] = [
@@ -67,9 +77,19 @@ static PRESETS: [Preset; 6] = [
         source_prefix: "kafka_dlt-original-",
         encoding: NumberEncoding::BigEndian,
         owner: Some(SPRING_GROUP),
-        class: &["kafka_dlt-exception-cause-fqcn", "kafka_dlt-exception-fqcn", "kafka_dlt-key-exception-fqcn"],
-        message: &["kafka_dlt-exception-message", "kafka_dlt-key-exception-message"],
-        trace: &["kafka_dlt-exception-stacktrace", "kafka_dlt-key-exception-stacktrace"],
+        class: &[
+            "kafka_dlt-exception-cause-fqcn",
+            "kafka_dlt-exception-fqcn",
+            "kafka_dlt-key-exception-fqcn",
+        ],
+        message: &[
+            "kafka_dlt-exception-message",
+            "kafka_dlt-key-exception-message",
+        ],
+        trace: &[
+            "kafka_dlt-exception-stacktrace",
+            "kafka_dlt-key-exception-stacktrace",
+        ],
         pick: Pick::Last,
         strip: SPRING_HEADERS,
         copy: CopyFidelity::Reserialized,
@@ -82,9 +102,16 @@ static PRESETS: [Preset; 6] = [
         source_prefix: "kafka_original-",
         encoding: NumberEncoding::BigEndian,
         owner: Some(SPRING_GROUP),
-        class: &["kafka_exception-cause-fqcn", "kafka_exception-fqcn", "kafka_key-exception-fqcn"],
+        class: &[
+            "kafka_exception-cause-fqcn",
+            "kafka_exception-fqcn",
+            "kafka_key-exception-fqcn",
+        ],
         message: &["kafka_exception-message", "kafka_key-exception-message"],
-        trace: &["kafka_exception-stacktrace", "kafka_key-exception-stacktrace"],
+        trace: &[
+            "kafka_exception-stacktrace",
+            "kafka_key-exception-stacktrace",
+        ],
         pick: Pick::Last,
         strip: SPRING_HEADERS,
         copy: CopyFidelity::Reserialized,
@@ -102,7 +129,8 @@ static PRESETS: [Preset; 6] = [
         trace: &["x-exception-stacktrace"],
         pick: Pick::Last,
         strip: &["x-original-", "x-exception-"],
-        // The copy is exact only without `useNativeDecoding`, and a dead letter does not show that setting.
+        // The copy is exact only without `useNativeDecoding`, and a dead letter does not show that
+        // setting.
         copy: CopyFidelity::Reserialized,
         timestamp: DeadLetterTime::Failure,
         commit: CommitOrder::Unordered,
@@ -129,9 +157,18 @@ static PRESETS: [Preset; 6] = [
         encoding: NumberEncoding::Text,
         owner: None,
         // The second names are those of bakdata's error handling, which shares the prefix.
-        class: &["__streams.errors.exception", "__streams.errors.exception.class.name"],
-        message: &["__streams.errors.message", "__streams.errors.exception.message"],
-        trace: &["__streams.errors.stacktrace", "__streams.errors.exception.stack_trace"],
+        class: &[
+            "__streams.errors.exception",
+            "__streams.errors.exception.class.name",
+        ],
+        message: &[
+            "__streams.errors.message",
+            "__streams.errors.exception.message",
+        ],
+        trace: &[
+            "__streams.errors.stacktrace",
+            "__streams.errors.exception.stack_trace",
+        ],
         pick: Pick::Last,
         strip: &["__streams.errors."],
         copy: CopyFidelity::Exact,
@@ -144,7 +181,10 @@ static PRESETS: [Preset; 6] = [
         source_prefix: "dead-letter-",
         encoding: NumberEncoding::Text,
         owner: None,
-        class: &["dead-letter-cause-class-name", "dead-letter-exception-class-name"],
+        class: &[
+            "dead-letter-cause-class-name",
+            "dead-letter-exception-class-name",
+        ],
         message: &["dead-letter-cause", "dead-letter-reason"],
         trace: &[],
         pick: Pick::First,
@@ -159,14 +199,29 @@ static PRESETS: [Preset; 6] = [
 impl Preset {
     fn mapping(&self) -> HeaderMapping {
         let source = |part: &str| format!("{}{part}", self.source_prefix);
-        let number = |part| Some(NumberHeader { header: source(part), encoding: self.encoding });
+        let number = |part| {
+            Some(NumberHeader {
+                header: source(part),
+                encoding: self.encoding,
+            })
+        };
         let names = |names: &[&str]| names.iter().map(ToString::to_string).collect();
         HeaderMapping {
-            topic: Some(TopicHeader { header: Some(source("topic")), ..TopicHeader::default() }),
+            topic: Some(TopicHeader {
+                header: Some(source("topic")),
+                ..TopicHeader::default()
+            }),
             partition: number("partition"),
             offset: number("offset"),
-            owner: self.owner.map(|header| OwnerHeader { header: header.into(), value: None }),
-            error: ErrorMapping { class: names(self.class), message: names(self.message), trace: names(self.trace) },
+            owner: self.owner.map(|header| OwnerHeader {
+                header: header.into(),
+                value: None,
+            }),
+            error: ErrorMapping {
+                class: names(self.class),
+                message: names(self.message),
+                trace: names(self.trace),
+            },
             pick: self.pick,
             strip: names(self.strip),
             copy: self.copy,

@@ -1,4 +1,5 @@
-//! Describes a dead-letter format: which headers hold what, and what the application's commits and copies can be trusted with.
+//! Describes a dead-letter format: which headers hold what, and what the application's commits and
+//! copies can be trusted with.
 
 use super::Envelope;
 use crate::schema;
@@ -16,7 +17,8 @@ use serde::{Deserialize, Serialize};
 #[x_kube(validation = Rule::new("!has(self.envelope) || has(self.envelope.value) || has(self.envelope.offset) || has(self.offset)")
     .message("an envelope needs a value or a position, or there is nothing to replay"))]
 pub struct HeaderMapping {
-    /// The source topic. Without it, a partition and an offset, a replay needs findOriginals to send more than the copy.
+    /// The source topic. Without it, a partition and an offset, a replay needs findOriginals to
+    /// send more than the copy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topic: Option<TopicHeader>,
 
@@ -28,15 +30,18 @@ pub struct HeaderMapping {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offset: Option<NumberHeader>,
 
-    /// Set if the dead letter's value is a JSON object that wraps the message. Its fields take precedence over headers.
+    /// Set if the dead letter's value is a JSON object that wraps the message. Its fields take
+    /// precedence over headers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub envelope: Option<Box<Envelope>>,
 
-    /// Whether a record without an offset is still a dead letter, as when the application began to record positions later.
+    /// Whether a record without an offset is still a dead letter, as when the application began to
+    /// record positions later.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub position_optional: bool,
 
-    /// Separates the dead letters of applications that share the topic. One without this header belongs to every queue.
+    /// Separates the dead letters of applications that share the topic. One without this header
+    /// belongs to every queue.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub owner: Option<OwnerHeader>,
 
@@ -48,25 +53,27 @@ pub struct HeaderMapping {
     #[serde(default)]
     pub pick: Pick,
 
-    /// Further headers that a replay removes, besides those named in this mapping. An entry that ends in *, -, _ or . is a
-    /// prefix.
+    /// Further headers that a replay removes, besides those named in this mapping. An entry that
+    /// ends in *, -, _ or . is a prefix.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<schema::HeaderPattern>", length(min = 1, max = 32), extend("x-kubernetes-list-type" = "set"))]
     pub strip: Vec<String>,
 
-    /// What the dead letter keeps of the original, byte for byte. Exact: the key, value and headers. ExactPayload: the key and
-    /// value. ExactValue: the value. PayloadOnly: probably the value. Reserialized: nothing for certain. Unless it is Exact or
-    /// ExactPayload, a replay sends the copy only with allowInexactCopies.
+    /// What the dead letter keeps of the original, byte for byte. Exact: the key, value and
+    /// headers. ExactPayload: the key and value. ExactValue: the value. PayloadOnly: probably the
+    /// value. Reserialized: nothing for certain. Unless it is Exact or ExactPayload, a replay sends
+    /// the copy only with allowInexactCopies.
     #[serde(default)]
     pub copy: CopyFidelity,
 
-    /// What the dead letter's timestamp means: the time of the Failure, or that of the Original record.
+    /// What the dead letter's timestamp means: the time of the Failure, or that of the Original
+    /// record.
     #[serde(default)]
     pub timestamp: DeadLetterTime,
 
-    /// When the application commits a failed record. AfterDeadLetter: only once the dead letter is written. Chained: only once
-    /// it is in the next retry topic or dead-lettered. Unordered: possibly earlier, so a replay reports only that it saw no
-    /// failure.
+    /// When the application commits a failed record. AfterDeadLetter: only once the dead letter is
+    /// written. Chained: only once it is in the next retry topic or dead-lettered. Unordered:
+    /// possibly earlier, so a replay reports only that it saw no failure.
     #[serde(default)]
     pub commit: CommitOrder,
 }
@@ -74,12 +81,20 @@ pub struct HeaderMapping {
 impl HeaderMapping {
     /// Whether dead letters name the partition and offset of the record that failed.
     pub fn has_position(&self) -> bool {
-        self.offset.is_some() || self.envelope.as_ref().is_some_and(|envelope| envelope.offset.is_some())
+        self.offset.is_some()
+            || self
+                .envelope
+                .as_ref()
+                .is_some_and(|envelope| envelope.offset.is_some())
     }
 
     /// Whether dead letters name their group or application.
     pub fn has_owner(&self) -> bool {
-        self.owner.is_some() || self.envelope.as_ref().is_some_and(|envelope| envelope.owner.is_some())
+        self.owner.is_some()
+            || self
+                .envelope
+                .as_ref()
+                .is_some_and(|envelope| envelope.owner.is_some())
     }
 }
 
@@ -137,7 +152,8 @@ pub struct OwnerHeader {
 /// The headers that describe the error.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ErrorMapping {
-    /// Headers with the exception's class name. It appears in statuses, so it must not hold payload data.
+    /// Headers with the exception's class name. It appears in statuses, so it must not hold payload
+    /// data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<schema::HeaderName>", length(min = 1, max = 8), extend("x-kubernetes-list-type" = "atomic"))]
     pub class: Vec<String>,

@@ -1,4 +1,5 @@
-//! ConsumerGroupDLQ: a dead-letter topic that an application writes, and the consumer group that it belongs to.
+//! ConsumerGroupDLQ: a dead-letter topic that an application writes, and the consumer group that it
+//! belongs to.
 
 pub(crate) mod crd;
 mod envelope;
@@ -9,12 +10,15 @@ pub use envelope::*;
 pub use format::*;
 pub use mapping::*;
 
-use crate::{Approval, AutoReplay, Canary, Kafka, PayloadSpec, ReplayTopic, ShareGroupDLQStatus, schema};
+use crate::{
+    Approval, AutoReplay, Canary, Kafka, PayloadSpec, ReplayTopic, ShareGroupDLQStatus, schema,
+};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Both kinds of queue report the same status. The CRD omits the fields that only share groups have.
+/// Both kinds of queue report the same status. The CRD omits the fields that only share groups
+/// have.
 pub type ConsumerGroupDLQStatus = ShareGroupDLQStatus;
 
 /// The application's dead-letter topic, and how to read it.
@@ -24,7 +28,8 @@ pub type ConsumerGroupDLQStatus = ShareGroupDLQStatus;
     version = "v1alpha1",
     kind = "ConsumerGroupDLQ",
     namespaced,
-    doc = "Observes a dead-letter topic that an application writes, such as a Spring Kafka service or a Kafka Connect sink.",
+    doc = "Observes a dead-letter topic that an application writes, such as a Spring Kafka \
+           service or a Kafka Connect sink.",
     status = "ConsumerGroupDLQStatus",
     derive = "PartialEq",
     shortname = "cgdlq",
@@ -57,7 +62,8 @@ pub struct ConsumerGroupDLQSpec {
     /// How to connect to Kafka.
     pub kafka: Kafka,
 
-    /// ID of the consumer group. It is connect-NAME for a connector, and the application.id for Kafka Streams. Immutable.
+    /// ID of the consumer group. It is connect-NAME for a connector, and the application.id for
+    /// Kafka Streams. Immutable.
     #[schemars(with = "schema::GroupId")]
     #[x_kube(validation = Rule::new("self == oldSelf")
         .message("groupId cannot change; create a new ConsumerGroupDLQ")
@@ -71,33 +77,38 @@ pub struct ConsumerGroupDLQSpec {
         .reason(Reason::FieldValueForbidden))]
     pub topic: ExistingTopic,
 
-    /// What writes the dead letters. If the records do not match, the Ready condition names the format that does.
+    /// What writes the dead letters. If the records do not match, the Ready condition names the
+    /// format that does.
     pub format: DeadLetterFormat,
 
-    /// The mapping for format Custom, which kubectl redrive create can infer. Setting it requires the verb publish on all targettopics.
+    /// The mapping for format Custom, which kubectl redrive create can infer. Setting it requires
+    /// the verb publish on all targettopics.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub custom: Option<Box<HeaderMapping>>,
 
-    /// For dead letters that name no position, search the source topics for the record with the same value, and show and replay
-    /// that. Automatic replay does not. kubectl redrive create sets it where it is needed.
+    /// For dead letters that name no position, search the source topics for the record with the
+    /// same value, and show and replay that. Automatic replay does not. kubectl redrive create sets
+    /// it where it is needed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub find_originals: bool,
 
-    /// The topics that the application reads. Dead letters that point elsewhere are not replayed, and unless they name this
-    /// group, they belong to another application. Defaults to the topics on
-    /// which the group has offsets. Setting it requires the verb publish on all targettopics.
+    /// The topics that the application reads. Dead letters that point elsewhere are not replayed,
+    /// and unless they name this group, they belong to another application. Defaults to the topics
+    /// on which the group has offsets. Setting it requires the verb publish on all targettopics.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<schema::TopicName>", length(min = 1, max = 100), extend("x-kubernetes-list-type" = "set"))]
     pub source_topics: Vec<String>,
 
-    /// For format Connect, the connector whose dead letters belong to this queue. Defaults to groupId without its prefix
-    /// connect-. If groupId has no such prefix, the default is every connector that writes to the topic.
+    /// For format Connect, the connector whose dead letters belong to this queue. Defaults to
+    /// groupId without its prefix connect-. If groupId has no such prefix, the default is every
+    /// connector that writes to the topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 249))]
     pub connector: Option<String>,
 
-    /// The retry topics that a message passes through before it is dead-lettered. Defaults to Spring's naming: for each group
-    /// GROUP-retry or GROUP-retry-SUFFIX, the source topic's name with the same ending, and any such topic that GROUP reads.
+    /// The retry topics that a message passes through before it is dead-lettered. Defaults to
+    /// Spring's naming: for each group GROUP-retry or GROUP-retry-SUFFIX, the source topic's name
+    /// with the same ending, and any such topic that GROUP reads.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 64),
@@ -105,36 +116,39 @@ pub struct ConsumerGroupDLQSpec {
     )]
     pub retry_topics: Vec<RetryTopic>,
 
-    /// How often the application commits its offsets. A replay's step timeout must be at least this long. Defaults to 60 for
-    /// Connect, 30 for Streams, 5 for SmallRye and Custom, and 0 for the Spring formats.
+    /// How often the application commits its offsets. A replay's step timeout must be at least this
+    /// long. Defaults to 60 for Connect, 30 for Streams, 5 for SmallRye and Custom, and 0 for the
+    /// Spring formats.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 21600))]
     pub commit_interval_seconds: Option<i32>,
 
-    /// How long to wait for a dead letter after the group has committed past a replayed message. Defaults to the commit
-    /// interval plus 10 for Streams, to 10 for other applications that can commit before they write the dead letter, and
-    /// otherwise to 0.
+    /// How long to wait for a dead letter after the group has committed past a replayed message.
+    /// Defaults to the commit interval plus 10 for Streams, to 10 for other applications that can
+    /// commit before they write the dead letter, and otherwise to 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 21600))]
     pub grace_period_seconds: Option<i32>,
 
-    /// Where to find the schemas of Avro and Protobuf messages, in order to display and filter them, and which values to mask.
-    /// JSON and text need no schemas. A replay without filters sends the original bytes and needs none either.
+    /// Where to find the schemas of Avro and Protobuf messages, in order to display and filter
+    /// them, and which values to mask. JSON and text need no schemas. A replay without filters
+    /// sends the original bytes and needs none either.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payload: Option<PayloadSpec>,
 
-    /// A topic that only this group reads, besides its source topics. Replays then go there by default, so that no other group
-    /// receives them. The consumers must subscribe to it.
+    /// A topic that only this group reads, besides its source topics. Replays then go there by
+    /// default, so that no other group receives them. The consumers must subscribe to it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replay_topic: Option<ReplayTopic>,
 
-    /// Replay failed messages automatically, with exponential backoff. It selects every message by default. While it is set,
-    /// any change to the spec requires the verbs replay and publish.
+    /// Replay failed messages automatically, with exponential backoff. It selects every message by
+    /// default. While it is set, any change to the spec requires the verbs replay and publish.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auto_replay: Option<Box<AutoReplay>>,
 
-    /// Make replays wait until a second person with the verb approve has approved them. Weakening it requires that verb, and so does
-    /// setting or changing autoReplay, whose replays do not wait.
+    /// Make replays wait until a second person with the verb approve has approved them. Weakening
+    /// it requires that verb, and so does setting or changing autoReplay, whose replays do not
+    /// wait.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub approval: Option<Approval>,
 
@@ -146,7 +160,8 @@ pub struct ConsumerGroupDLQSpec {
 /// A topic that Redrive does not manage.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 pub struct ExistingTopic {
-    /// Name of the topic. Naming it requires the verb read on the deadlettertopics of that name. Immutable.
+    /// Name of the topic. Naming it requires the verb read on the deadlettertopics of that name.
+    /// Immutable.
     #[schemars(with = "schema::TopicName")]
     pub name: String,
 }
@@ -163,7 +178,8 @@ pub struct RetryTopic {
     #[schemars(with = "schema::GroupId")]
     pub group_id: String,
 
-    /// How long a message waits there. Set it if that group can commit a message before it has tried it again.
+    /// How long a message waits there. Set it if that group can commit a message before it has
+    /// tried it again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 21600))]
     pub delay_seconds: Option<i32>,
@@ -171,11 +187,16 @@ pub struct RetryTopic {
 
 impl RetryTopic {
     pub fn new(name: impl Into<String>, group_id: impl Into<String>) -> Self {
-        Self { name: name.into(), group_id: group_id.into(), delay_seconds: None }
+        Self {
+            name: name.into(),
+            group_id: group_id.into(),
+            delay_seconds: None,
+        }
     }
 }
 
-/// A failing message blocks the live traffic of its partition, so a replay first tries a single one.
+/// A failing message blocks the live traffic of its partition, so a replay first tries a single
+/// one.
 pub const CONSUMER_GROUP_FIRST_STEP: i32 = 1;
 const DEFAULT_GRACE_SECONDS: i32 = 10;
 
@@ -204,24 +225,38 @@ impl ConsumerGroupDLQSpec {
 
     /// Returns the format's preset or `custom`, with the owner that this queue's dead letters have.
     pub fn mapping(&self) -> HeaderMapping {
-        let mut mapping = self.format.preset().or_else(|| self.custom.as_deref().cloned()).unwrap_or_default();
+        let mut mapping = self
+            .format
+            .preset()
+            .or_else(|| self.custom.as_deref().cloned())
+            .unwrap_or_default();
         if self.format == DeadLetterFormat::Connect {
-            let connector = self.connector.as_deref().or(self.group_id.strip_prefix("connect-"));
-            mapping.owner =
-                mapping.owner.zip(connector).map(|(owner, name)| OwnerHeader { value: Some(name.into()), ..owner });
+            let connector = self
+                .connector
+                .as_deref()
+                .or(self.group_id.strip_prefix("connect-"));
+            mapping.owner = mapping
+                .owner
+                .zip(connector)
+                .map(|(owner, name)| OwnerHeader {
+                    value: Some(name.into()),
+                    ..owner
+                });
         }
         mapping
     }
 
     pub fn commit_interval(&self) -> i32 {
-        self.commit_interval_seconds.unwrap_or(self.format.commit_interval_seconds())
+        self.commit_interval_seconds
+            .unwrap_or(self.format.commit_interval_seconds())
     }
 
     /// Returns the seconds to wait for a dead letter after a commit.
     pub fn grace_period(&self) -> i32 {
         let default = match self.mapping().commit {
             CommitOrder::AfterDeadLetter | CommitOrder::Chained => 0,
-            // A task behind a repartition topic or a cache may fail one commit after the input was committed.
+            // A task behind a repartition topic or a cache may fail one commit after the input was
+            // committed.
             CommitOrder::Unordered if self.format == DeadLetterFormat::Streams => {
                 self.commit_interval() + DEFAULT_GRACE_SECONDS
             }
@@ -230,12 +265,15 @@ impl ConsumerGroupDLQSpec {
         self.grace_period_seconds.unwrap_or(default)
     }
 
-    /// Returns the canary settings that suit the application. The timeout allows for a step that just misses a commit.
+    /// Returns the canary settings that suit the application. The timeout allows for a step that
+    /// just misses a commit.
     pub fn canary(&self) -> Canary {
         let default = Canary::default();
         Canary {
             initial_step_size: CONSUMER_GROUP_FIRST_STEP,
-            step_timeout_seconds: default.step_timeout_seconds.max(2 * self.commit_interval() + 30),
+            step_timeout_seconds: default
+                .step_timeout_seconds
+                .max(2 * self.commit_interval() + 30),
             ..default
         }
     }

@@ -12,9 +12,11 @@ pub struct MessagesAnswer {
     /// The expressions that each message's `columns` holds the results of.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub columns: Vec<String>,
-    /// Messages that could not be searched because their original record is gone. They may or may not match.
+    /// Messages that could not be searched because their original record is gone. They may or may
+    /// not match.
     pub unsearchable: u64,
-    /// Present if the selection has `where` or `contains`, which confirms that the operator applied them.
+    /// Present if the selection has `where` or `contains`, which confirms that the operator applied
+    /// them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filters: Option<FilterReport>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -22,7 +24,8 @@ pub struct MessagesAnswer {
     /// `None` if the operator is still counting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub open: Option<OpenCount>,
-    /// The ledger is lost or may not be read, so messages that were replayed or dismissed appear as open.
+    /// The ledger is lost or may not be read, so messages that were replayed or dismissed appear as
+    /// open.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub states_unknown: bool,
 }
@@ -48,8 +51,8 @@ pub struct OpenCount {
     pub size_limited_topic: Option<String>,
 }
 
-/// All unconfirmed messages in the queue, regardless of the selection. They count as open, but only `unconfirmed` and
-/// `includeReplayed` select them.
+/// All unconfirmed messages in the queue, regardless of the selection. They count as open, but only
+/// `unconfirmed` and `includeReplayed` select them.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Uncertain {
@@ -66,10 +69,12 @@ pub struct Message {
     pub partition: i32,
     pub offset: i64,
     pub dead_lettered_at: Time,
-    /// The dead letter has the timestamp of the original record, so `dead_lettered_at` is not the time of the failure.
+    /// The dead letter has the timestamp of the original record, so `dead_lettered_at` is not the
+    /// time of the failure.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub original_timestamp: bool,
-    /// The location of the record that failed. If the dead letter does not say, it is that of the dead letter itself.
+    /// The location of the record that failed. If the dead letter does not say, it is that of the
+    /// dead letter itself.
     pub source: RecordLocation,
     /// The source topic, if the dead letter names no position in it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -77,7 +82,8 @@ pub struct Message {
     /// The record that a producer first wrote, if `source` is a replayed record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_source: Option<RecordLocation>,
-    /// The origin is unknown or its topic was recreated, so only the dead letter's position identifies the message.
+    /// The origin is unknown or its topic was recreated, so only the dead letter's position
+    /// identifies the message.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub origin_ambiguous: bool,
     /// When the message first failed, if it has returned from a replay since.
@@ -93,17 +99,20 @@ pub struct Message {
     /// How many times the message was replayed and returned before this dead letter.
     pub returns: u32,
     pub state: MessageState,
-    /// Why the state is `Uncertain`. `None` in that state means that a replay is sending the message right now.
+    /// Why the state is `Uncertain`. `None` in that state means that a replay is sending the
+    /// message right now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unconfirmed: Option<UnconfirmedCause>,
-    /// How the group may have received the message again. Older clients know no further causes, so theirs is `Ambiguous`.
+    /// How the group may have received the message again. Older clients know no further causes, so
+    /// theirs is `Ambiguous`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redelivery: Option<RedeliveryCause>,
     /// The send or the dismissal that closed the message. Only a list has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub closed_by: Option<Box<HistoryEntry>>,
     pub origin: Origin,
-    /// The queue has masks, so the key, the value and the headers are the text that those have left, and not the record's bytes.
+    /// The queue has masks, so the key, the value and the headers are the text that those have
+    /// left, and not the record's bytes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub masked: bool,
     /// `None` if the key is null or no longer available.
@@ -114,7 +123,8 @@ pub struct Message {
     pub decoded_key: Option<Decoded>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decoded_value: Option<Decoded>,
-    /// The result of each column as JSON text: an array if there are several results, and `None` if there is none.
+    /// The result of each column as JSON text: an array if there are several results, and `None` if
+    /// there is none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub columns: Vec<Option<Content>>,
     /// The text around each match of `selection.contains`.
@@ -145,7 +155,8 @@ pub enum MessageState {
     /// The message was replayed to its source topic.
     Replayed,
     Dismissed,
-    /// The message is unconfirmed, or is being sent. Older clients know no further states, so the cause is a separate field.
+    /// The message is unconfirmed, or is being sent. Older clients know no further states, so the
+    /// cause is a separate field.
     Uncertain,
 }
 
@@ -154,7 +165,8 @@ pub enum MessageState {
 pub enum RedeliveryCause {
     /// The group's offsets moved back over it, or a consumer restarted below it.
     Rewound,
-    /// Another queue's replay, or a replay to another topic, wrote it to a topic that the group reads.
+    /// Another queue's replay, or a replay to another topic, wrote it to a topic that the group
+    /// reads.
     Replayed,
     /// A later dead letter has its key and the headers of its failure, but another value.
     Resent,
@@ -172,7 +184,8 @@ pub enum UnconfirmedCause {
     Expired,
     /// The group's offsets passed the replayed record without showing that a consumer received it.
     Skipped,
-    /// It may be the same message as another dead letter. A recreated topic or retention has removed the evidence.
+    /// It may be the same message as another dead letter. A recreated topic or retention has
+    /// removed the evidence.
     Ambiguous,
 }
 
@@ -181,7 +194,8 @@ pub enum UnconfirmedCause {
 pub enum Origin {
     /// The original record in the source topic, including its headers.
     Source,
-    /// The payload embedded in the dead letter. A broker's lacks the original headers, and an application's may be inexact.
+    /// The payload embedded in the dead letter. A broker's lacks the original headers, and an
+    /// application's may be inexact.
     Copy,
     Gone,
     /// There is no embedded payload, and the Kafka user is not authorized to read the source topic.
@@ -200,11 +214,12 @@ pub struct MessageAnswer {
     pub trace: Option<Content>,
     /// The replays and dismissals of this dead letter and of those that led to it, oldest first.
     pub attempts: Vec<Attempt>,
-    /// Everything that has happened to the message, through any of its dead letters, in order. An export omits it, and so
-    /// does an older operator.
+    /// Everything that has happened to the message, through any of its dead letters, in order. An
+    /// export omits it, and so does an older operator.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<HistoryEntry>,
-    /// The history may lack entries, because it is very long or the search for a later failure ran out of time.
+    /// The history may lack entries, because it is very long or the search for a later failure ran
+    /// out of time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub history_incomplete: bool,
     /// Present if the query asked for it.
@@ -232,9 +247,11 @@ pub struct Attempt {
     pub at: Time,
     /// `None` for a dismissal.
     pub target: Option<RecordLocation>,
-    /// True for the attempts that led to this dead letter. The outcome of later attempts is not looked up.
+    /// True for the attempts that led to this dead letter. The outcome of later attempts is not
+    /// looked up.
     pub came_back: bool,
-    /// The transaction was aborted, so only `read_uncommitted` consumers can have received the record at `target`.
+    /// The transaction was aborted, so only `read_uncommitted` consumers can have received the
+    /// record at `target`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cut_off: bool,
     /// The replay had an edit.
@@ -246,15 +263,29 @@ pub struct Attempt {
 }
 
 impl MessageAnswer {
-    /// Returns all payload data, in the order in which a large message is split across pages. The bytes come first, because
-    /// older clients know only those.
+    /// Returns all payload data, in the order in which a large message is split across pages. The
+    /// bytes come first, because older clients know only those.
     pub fn contents(&mut self) -> impl Iterator<Item = &mut Content> {
-        let Message { key, value, decoded_key, decoded_value, columns, .. } = &mut self.message;
+        let Message {
+            key,
+            value,
+            decoded_key,
+            decoded_value,
+            columns,
+            ..
+        } = &mut self.message;
         let headers = self.headers.iter_mut().flat_map(|header| &mut header.value);
-        let decoded = decoded_key.iter_mut().chain(decoded_value).flat_map(|decoded| &mut decoded.json);
+        let decoded = decoded_key
+            .iter_mut()
+            .chain(decoded_value)
+            .flat_map(|decoded| &mut decoded.json);
         let document = self.draft.iter_mut().flat_map(|draft| &mut draft.document);
         let bytes = key.iter_mut().chain(headers).chain(value);
-        bytes.chain(decoded).chain(columns.iter_mut().flatten()).chain(document).chain(&mut self.trace)
+        bytes
+            .chain(decoded)
+            .chain(columns.iter_mut().flatten())
+            .chain(document)
+            .chain(&mut self.trace)
     }
 }
 
@@ -312,8 +343,9 @@ pub struct Bucket {
 impl GroupsAnswer {
     pub fn add_group(&mut self, other: Group) {
         self.messages += other.count;
-        let is_same_group =
-            |existing: &&mut Group| (&existing.error, &existing.source_topic) == (&other.error, &other.source_topic);
+        let is_same_group = |existing: &&mut Group| {
+            (&existing.error, &existing.source_topic) == (&other.error, &other.source_topic)
+        };
         match self.groups.iter_mut().find(is_same_group) {
             Some(existing) => existing.add(&other),
             None => self.groups.push(other),
@@ -322,7 +354,10 @@ impl GroupsAnswer {
     }
 
     pub fn add_bucket(&mut self, other: Bucket) {
-        match self.buckets.binary_search_by_key(&other.from.0, |existing| existing.from.0) {
+        match self
+            .buckets
+            .binary_search_by_key(&other.from.0, |existing| existing.from.0)
+        {
             Ok(index) => self.buckets[index].count += other.count,
             Err(index) => self.buckets.insert(index, other),
         }
@@ -393,14 +428,15 @@ pub struct ActivityEnd {
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 pub struct SentAnswer {
     pub sent: Vec<SentMessages>,
-    /// Selected dead letters that were definitely not sent or dismissed, because they remain or were skipped.
+    /// Selected dead letters that were definitely not sent or dismissed, because they remain or
+    /// were skipped.
     pub unsent: Vec<PartitionRanges>,
     /// Dead letters whose transaction is in flight or was aborted.
     pub uncertain: Vec<PartitionRanges>,
 }
 
-/// Dead letters from one partition that were sent to one target partition. The nth offset in `ranges` was sent to the nth
-/// offset in `targetRanges`.
+/// Dead letters from one partition that were sent to one target partition. The nth offset in
+/// `ranges` was sent to the nth offset in `targetRanges`.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct SentMessages {

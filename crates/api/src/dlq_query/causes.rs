@@ -5,11 +5,13 @@ use crate::{PartitionRanges, Selection, Time};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Messages that failed for one reason. At most one of `condition`, `outage` and `duplicate_of` is set.
+/// Messages that failed for one reason. At most one of `condition`, `outage` and `duplicate_of` is
+/// set.
 #[derive(Serialize, Deserialize, Clone, Default, PartialEq)]
 #[serde(rename_all = "camelCase", default)]
 pub struct FailureCause {
-    /// It is extrapolated if the answer is `sampled`. The numbers of all causes add up to the answer's.
+    /// It is extrapolated if the answer is `sampled`. The numbers of all causes add up to the
+    /// answer's.
     pub messages: u64,
     /// How many of them have failed again after a replay.
     pub returned: u64,
@@ -29,7 +31,8 @@ pub struct FailureCause {
     pub last: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<Recovery>,
-    /// The filters to add to the question's, if any describe the cause. They can match messages of other causes too.
+    /// The filters to add to the question's, if any describe the cause. They can match messages of
+    /// other causes too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub selection: Option<Selection>,
     /// The dead letters of those that were compared, which are all unless the answer is `sampled`.
@@ -41,18 +44,27 @@ pub struct FailureCause {
 
 impl FailureCause {
     pub fn is_explained(&self) -> bool {
-        self.exception.is_some() || self.condition.is_some() || self.outage.is_some() || self.duplicate_of.is_some()
+        self.exception.is_some()
+            || self.condition.is_some()
+            || self.outage.is_some()
+            || self.duplicate_of.is_some()
     }
 
     pub fn looks_fixed(&self) -> bool {
-        self.recovery.as_ref().is_some_and(|recovery| recovery.state == RecoveryState::LooksFixed)
+        self.recovery
+            .as_ref()
+            .is_some_and(|recovery| recovery.state == RecoveryState::LooksFixed)
     }
 }
 
 /// Omits the filters so that payloads cannot leak into logs.
 impl fmt::Debug for FailureCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a cause of {} messages, {:?}", self.messages, self.recovery)
+        write!(
+            f,
+            "a cause of {} messages, {:?}",
+            self.messages, self.recovery
+        )
     }
 }
 

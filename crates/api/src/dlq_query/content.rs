@@ -4,8 +4,8 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// All or part of a key, value or header value. It serializes as `size` plus `text` if it is UTF-8, or `base64` otherwise,
-/// and has `truncated: true` if it is only a part.
+/// All or part of a key, value or header value. It serializes as `size` plus `text` if it is UTF-8,
+/// or `base64` otherwise, and has `truncated: true` if it is only a part.
 #[derive(Serialize, Deserialize, Clone, Default, PartialEq, Eq)]
 #[serde(into = "ContentJson", try_from = "ContentJson")]
 pub struct Content {
@@ -19,10 +19,15 @@ impl Content {
     pub fn excerpt(bytes: &[u8], max_bytes: usize) -> Self {
         let prefix = &bytes[..max_bytes.min(bytes.len())];
         let end = match str::from_utf8(prefix) {
-            Err(error) if error.error_len().is_none() && prefix.len() < bytes.len() => error.valid_up_to(),
+            Err(error) if error.error_len().is_none() && prefix.len() < bytes.len() => {
+                error.valid_up_to()
+            }
             _ => prefix.len(),
         };
-        Self { bytes: prefix[..end].to_vec(), size: bytes.len() }
+        Self {
+            bytes: prefix[..end].to_vec(),
+            size: bytes.len(),
+        }
     }
 
     /// Returns the content if it is UTF-8. It may contain control characters.
@@ -57,8 +62,18 @@ impl From<Content> for ContentJson {
     fn from(Content { bytes, size }: Content) -> Self {
         let truncated = bytes.len() < size;
         match String::from_utf8(bytes) {
-            Ok(text) => Self { size, text: Some(text), base64: None, truncated },
-            Err(other) => Self { size, text: None, base64: Some(BASE64_STANDARD.encode(other.as_bytes())), truncated },
+            Ok(text) => Self {
+                size,
+                text: Some(text),
+                base64: None,
+                truncated,
+            },
+            Err(other) => Self {
+                size,
+                text: None,
+                base64: Some(BASE64_STANDARD.encode(other.as_bytes())),
+                truncated,
+            },
         }
     }
 }
@@ -66,7 +81,11 @@ impl From<Content> for ContentJson {
 impl TryFrom<ContentJson> for Content {
     type Error = base64::DecodeError;
 
-    fn try_from(ContentJson { size, text, base64, .. }: ContentJson) -> Result<Self, Self::Error> {
+    fn try_from(
+        ContentJson {
+            size, text, base64, ..
+        }: ContentJson,
+    ) -> Result<Self, Self::Error> {
         let bytes = match base64 {
             Some(base64) => BASE64_STANDARD.decode(base64)?,
             None => text.unwrap_or_default().into_bytes(),

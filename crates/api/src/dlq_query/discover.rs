@@ -10,13 +10,15 @@ use serde::{Deserialize, Serialize};
 #[x_kube(validation = Rule::new("!has(self.deadLetterTopic) || has(self.groupId)")
     .message("deadLetterTopic requires groupId"))]
 pub struct DiscoverQuestion {
-    /// The only group to describe, whether or not it exists. Defaults to all groups that the Kafka user can describe.
+    /// The only group to describe, whether or not it exists. Defaults to all groups that the Kafka
+    /// user can describe.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::GroupId>")]
     pub group_id: Option<String>,
 
-    /// The topic in which to detect a consumer group's format. Defaults to the topics that are named after the group or its sources. Naming
-    /// it requires the verb read on the deadlettertopics of that name.
+    /// The topic in which to detect a consumer group's format. Defaults to the topics that are
+    /// named after the group or its sources. Naming it requires the verb read on the
+    /// deadlettertopics of that name.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::TopicName>")]
     pub dead_letter_topic: Option<String>,
@@ -89,8 +91,13 @@ impl TopicHistory {
         if self.readers.is_empty() {
             return String::new();
         }
-        let [groups, have] = ["group<|s>", "<has|have>"].map(|text| crate::text::pluralize(self.readers.len(), text));
-        format!(", and {groups} {} {have} read {}", self.readers.join(", "), self.topic)
+        let [groups, have] = ["group<|s>", "<has|have>"]
+            .map(|text| crate::text::pluralize(self.readers.len(), text));
+        format!(
+            ", and {groups} {} {have} read {}",
+            self.readers.join(", "),
+            self.topic
+        )
     }
 }
 
@@ -158,7 +165,10 @@ impl Question for DiscoverQuestion {
     }
 
     fn rest(self, _: &DiscoverAnswer, cursor: String) -> Option<Self> {
-        Some(Self { cursor: Some(cursor), ..self })
+        Some(Self {
+            cursor: Some(cursor),
+            ..self
+        })
     }
 
     fn join(merged: &mut DiscoverAnswer, page: DiscoverAnswer) {

@@ -16,7 +16,8 @@ pub struct Draft {
     pub error: Option<String>,
 }
 
-/// The content of `spec.edit.sealedValue`. It names its message, so that a copy cannot be applied to, or read through, another.
+/// The content of `spec.edit.sealedValue`. It names its message, so that a copy cannot be applied
+/// to, or read through, another.
 #[derive(Serialize, Deserialize)]
 pub struct NewValue {
     /// Random text that keeps anyone from guessing the value from its digest.
@@ -41,7 +42,8 @@ impl NewValue {
     }
 }
 
-/// What an edit would do to one message. It has neither changes nor an error if the message stays the same.
+/// What an edit would do to one message. It has neither changes nor an error if the message stays
+/// the same.
 #[derive(Serialize, Deserialize, Clone, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct EditDiff {
@@ -91,7 +93,8 @@ pub struct ActivityEdit {
     /// Where it changes them, without names that look like data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub paths: Vec<String>,
-    /// The rules and header changes without their strings and long numbers, if an approver has reviewed them.
+    /// The rules and header changes without their strings and long numbers, if an approver has
+    /// reviewed them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rules: Vec<String>,
 }

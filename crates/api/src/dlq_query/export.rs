@@ -11,7 +11,8 @@ pub const MAX_EXPORT_LIMIT: i32 = 2000;
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct ExportQuestion {
-    /// Filters as in a DLQReplay, except for limit. If omitted, selects all messages not yet replayed or dismissed.
+    /// Filters as in a DLQReplay, except for limit. If omitted, selects all messages not yet
+    /// replayed or dismissed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-kubernetes-validations" = [{"rule": "!has(self.limit)", "message": "use export.limit instead of selection.limit"}]))]
     pub selection: Option<Selection>,
@@ -46,7 +47,8 @@ pub struct ExportAnswer {
     /// As in [`MessagesAnswer`](super::MessagesAnswer).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filters: Option<FilterReport>,
-    /// The unconfirmed messages of the whole queue, which a default selection leaves out. Only the first page counts them.
+    /// The unconfirmed messages of the whole queue, which a default selection leaves out. Only the
+    /// first page counts them.
     pub unconfirmed: u64,
     /// As in [`MessagesAnswer`](super::MessagesAnswer).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -56,7 +58,8 @@ pub struct ExportAnswer {
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub enum ExportedMessage {
-    /// The message without its `attempts`. Contents that were not requested have a size but no bytes.
+    /// The message without its `attempts`. Contents that were not requested have a size but no
+    /// bytes.
     Whole(Box<MessageAnswer>),
     /// The message may not fit a page. A `message` query returns it in parts.
     TooLarge { partition: i32, offset: i64 },
@@ -66,11 +69,17 @@ impl Question for ExportQuestion {
     type Answer = ExportAnswer;
 
     fn put(self, spec: &mut DLQQuerySpec) {
-        spec.export = Some(Self { limit: self.limit.map(|limit| limit.min(MAX_EXPORT_LIMIT)), ..self });
+        spec.export = Some(Self {
+            limit: self.limit.map(|limit| limit.min(MAX_EXPORT_LIMIT)),
+            ..self
+        });
     }
 
     fn rest(self, _: &ExportAnswer, cursor: String) -> Option<Self> {
-        Some(Self { cursor: Some(cursor), ..self })
+        Some(Self {
+            cursor: Some(cursor),
+            ..self
+        })
     }
 
     /// An export is streamed, so each page replaces the previous one.

@@ -1,4 +1,5 @@
-//! DLQQuery: a read-only query about dead letters, and one page of its answer. Clients use [`QueryPager`].
+//! DLQQuery: a read-only query about dead letters, and one page of its answer. Clients use
+//! [`QueryPager`].
 
 mod answers;
 mod causes;
@@ -34,7 +35,8 @@ use crate::{DlqRef, schema};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
-/// The query. Set exactly one of messages, message, export, groups, why, activity, sent and discover. Immutable.
+/// The query. Set exactly one of messages, message, export, groups, why, activity, sent and
+/// discover. Immutable.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "redrive.dev",
@@ -42,7 +44,8 @@ use serde::{Deserialize, Serialize};
     kind = "DLQQuery",
     plural = "dlqqueries",
     namespaced,
-    doc = "A read-only query about dead letters. The operator answers it once and deletes it a minute later.",
+    doc = "A read-only query about dead letters. The operator answers it once and deletes it a \
+           minute later.",
     status = "DLQQueryStatus",
     derive = "PartialEq",
     printcolumn = r#"{"name": "Queue", "type": "string", "jsonPath": ".spec.dlqRef.name"}"#,
@@ -73,7 +76,8 @@ pub struct DLQQuerySpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<MessageQuestion>,
 
-    /// Get complete messages, oldest first, up to the dead letters that existed when the first page was read.
+    /// Get complete messages, oldest first, up to the dead letters that existed when the first page
+    /// was read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub export: Option<ExportQuestion>,
 
@@ -93,17 +97,18 @@ pub struct DLQQuerySpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent: Option<SentQuestion>,
 
-    /// List the groups in the queue's Kafka cluster, with what is needed to declare queues for them.
+    /// List the groups in the queue's Kafka cluster, with what is needed to declare queues for
+    /// them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub discover: Option<DiscoverQuestion>,
 
-    /// Read and filter the true values, although the queue masks them. It requires the verb unmask on the queue, and the user's name
-    /// in the annotation redrive.dev/queried-by.
+    /// Read and filter the true values, although the queue masks them. It requires the verb unmask
+    /// on the queue, and the user's name in the annotation redrive.dev/queried-by.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unmask: Option<Unmask>,
 
-    /// A one-time X25519 public key (32 bytes in base64) to encrypt the answer to. Required for messages, message, export
-    /// and why. If omitted, the answer is plain JSON.
+    /// A one-time X25519 public key (32 bytes in base64) to encrypt the answer to. Required for
+    /// messages, message, export and why. If omitted, the answer is plain JSON.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     #[x_kube(validation = Rule::new("self.matches('^[A-Za-z0-9+/]{43}=$')")
@@ -132,6 +137,9 @@ impl DLQQuerySpec {
             ("sent", self.sent.is_some()),
             ("discover", self.discover.is_some()),
         ];
-        types.into_iter().find(|(_, is_set)| *is_set).map_or("unknown", |(name, _)| name)
+        types
+            .into_iter()
+            .find(|(_, is_set)| *is_set)
+            .map_or("unknown", |(name, _)| name)
     }
 }

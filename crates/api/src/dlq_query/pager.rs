@@ -4,7 +4,8 @@ use super::{AnswerKey, DLQQuery, DLQQuerySpec, SealError, answers::*, questions:
 use crate::{DlqRef, FilterReport, PartitionRanges, Selection};
 use serde::de::DeserializeOwned;
 
-/// Pagination stops at this many groups and leaves a cursor. If every message has a distinct error, a page covers only 100.
+/// Pagination stops at this many groups and leaves a cursor. If every message has a distinct error,
+/// a page covers only 100.
 const MAX_GROUPS: usize = 1000;
 
 #[derive(Debug, thiserror::Error)]
@@ -16,16 +17,21 @@ pub enum PagerError {
     Unanswered,
     #[error("cannot decrypt the answer: {0}")]
     Open(#[from] SealError),
-    #[error("cannot parse the answer; check that the versions match with kubectl redrive version: {0}")]
+    #[error(
+        "cannot parse the answer; check that the versions match with kubectl redrive version: {0}"
+    )]
     Read(#[from] serde_json::Error),
-    #[error("the operator is too old to filter by field, by displayed text or by state; upgrade it")]
+    #[error(
+        "the operator is too old to filter by field, by displayed text or by state; upgrade it"
+    )]
     FilterIgnored,
 }
 
 /// Runs one query over as many pages as it needs.
 ///
-/// While [`Self::next_query`] returns an object, create it, wait until it has finished, pass it to [`Self::take`] and delete
-/// it. A caller can stop after any page and continue later from [`Self::cursor`].
+/// While [`Self::next_query`] returns an object, create it, wait until it has finished, pass it to
+/// [`Self::take`] and delete it. A caller can stop after any page and continue later from
+/// [`Self::cursor`].
 pub struct QueryPager<Q: Question> {
     dlq: DlqRef,
     question: Q,
@@ -38,17 +44,28 @@ pub struct QueryPager<Q: Question> {
     pub scanned: i64,
     /// Records not scanned yet.
     pub remaining: i64,
-    /// The size of all pages so far, which counts toward [`ANSWER_BYTES_PER_MINUTE`](super::ANSWER_BYTES_PER_MINUTE).
+    /// The size of all pages so far, which counts toward
+    /// [`ANSWER_BYTES_PER_MINUTE`](super::ANSWER_BYTES_PER_MINUTE).
     pub answer_bytes: usize,
 }
 
 impl<Q: Question> QueryPager<Q> {
     pub fn new(dlq: impl Into<DlqRef>, question: Q) -> Self {
         let key = AnswerKey::generate();
-        Self { dlq: dlq.into(), question, key, answer: None, cursor: None, scanned: 0, remaining: 0, answer_bytes: 0 }
+        Self {
+            dlq: dlq.into(),
+            question,
+            key,
+            answer: None,
+            cursor: None,
+            scanned: 0,
+            remaining: 0,
+            answer_bytes: 0,
+        }
     }
 
-    /// Returns `None` once the answer is complete or has reached the question's limit, which may exceed one page.
+    /// Returns `None` once the answer is complete or has reached the question's limit, which may
+    /// exceed one page.
     pub fn next_query(&self) -> Option<DLQQuery> {
         let question = match &self.answer {
             Some(merged) => self.question.clone().rest(merged, self.cursor.clone()?)?,
@@ -73,16 +90,24 @@ impl<Q: Question> QueryPager<Q> {
             labels: Some([(crate::EXCLUDE_FROM_BACKUP.into(), "true".into())].into()),
             ..Default::default()
         };
-        Some(DLQQuery { metadata, spec, status: None })
+        Some(DLQQuery {
+            metadata,
+            spec,
+            status: None,
+        })
     }
 
     /// Merges the page in a finished query into [`Self::answer`].
     pub fn take(&mut self, query: &DLQQuery) -> Result<(), PagerError> {
-        let (Some(status), Some(state), true) = (&query.status, query.state(), query.is_finished()) else {
+        let (Some(status), Some(state), true) = (&query.status, query.state(), query.is_finished())
+        else {
             return Err(PagerError::Unanswered);
         };
         let Some(sealed) = &status.answer else {
-            return Err(PagerError::Refused { reason: state.reason.clone(), message: state.message.clone() });
+            return Err(PagerError::Refused {
+                reason: state.reason.clone(),
+                message: state.message.clone(),
+            });
         };
         let page = serde_json::from_slice(&self.key.open(sealed)?)?;
         if self.question.is_filter_ignored(&page) {
@@ -113,7 +138,8 @@ pub trait Question: Clone + Send + Sync {
     /// Appends a page to the answer.
     fn join(merged: &mut Self::Answer, page: Self::Answer);
 
-    /// Whether the page comes from an operator that predates `selection.where` and `selection.contains`.
+    /// Whether the page comes from an operator that predates `selection.where` and
+    /// `selection.contains`.
     fn is_filter_ignored(&self, _page: &Self::Answer) -> bool {
         false
     }
@@ -128,11 +154,18 @@ impl Question for MessagesQuestion {
     type Answer = MessagesAnswer;
 
     fn put(self, spec: &mut DLQQuerySpec) {
-        spec.messages = Some(Self { limit: self.limit.map(|limit| limit.min(MAX_LIMIT)), ..self });
+        spec.messages = Some(Self {
+            limit: self.limit.map(|limit| limit.min(MAX_LIMIT)),
+            ..self
+        });
     }
 
     fn rest(self, merged: &MessagesAnswer, cursor: String) -> Option<Self> {
-        Some(Self { limit: Some(rows_left(self.limit, merged.messages.len())?), cursor: Some(cursor), ..self })
+        Some(Self {
+            limit: Some(rows_left(self.limit, merged.messages.len())?),
+            cursor: Some(cursor),
+            ..self
+        })
     }
 
     fn join(merged: &mut MessagesAnswer, page: MessagesAnswer) {
@@ -142,9 +175,15 @@ impl Question for MessagesQuestion {
     }
 
     fn is_filter_ignored(&self, page: &Self::Answer) -> bool {
-        let Some(selection) = &self.selection else { return false };
-        let has_open = page.messages.iter().any(|message| message.state == MessageState::Open);
-        (page.filters.is_none() && selection.has_payload_filters()) || (has_open && selection.closed_state().is_some())
+        let Some(selection) = &self.selection else {
+            return false;
+        };
+        let has_open = page
+            .messages
+            .iter()
+            .any(|message| message.state == MessageState::Open);
+        (page.filters.is_none() && selection.has_payload_filters())
+            || (has_open && selection.closed_state().is_some())
     }
 }
 
@@ -156,11 +195,17 @@ impl Question for MessageQuestion {
     }
 
     fn rest(self, _: &MessageAnswer, cursor: String) -> Option<Self> {
-        Some(Self { cursor: Some(cursor), ..self })
+        Some(Self {
+            cursor: Some(cursor),
+            ..self
+        })
     }
 
     fn join(merged: &mut MessageAnswer, mut part: MessageAnswer) {
-        merged.contents().zip(part.contents()).for_each(|(content, next)| content.bytes.append(&mut next.bytes));
+        merged
+            .contents()
+            .zip(part.contents())
+            .for_each(|(content, next)| content.bytes.append(&mut next.bytes));
     }
 }
 
@@ -172,18 +217,29 @@ impl Question for GroupsQuestion {
     }
 
     fn rest(self, merged: &GroupsAnswer, cursor: String) -> Option<Self> {
-        (merged.groups.len() < MAX_GROUPS).then_some(Self { cursor: Some(cursor), ..self })
+        (merged.groups.len() < MAX_GROUPS).then_some(Self {
+            cursor: Some(cursor),
+            ..self
+        })
     }
 
     fn join(merged: &mut GroupsAnswer, page: GroupsAnswer) {
-        page.groups.into_iter().for_each(|group| merged.add_group(group));
-        page.buckets.into_iter().for_each(|bucket| merged.add_bucket(bucket));
+        page.groups
+            .into_iter()
+            .for_each(|group| merged.add_group(group));
+        page.buckets
+            .into_iter()
+            .for_each(|bucket| merged.add_bucket(bucket));
         merged.unsearchable += page.unsearchable;
         FilterReport::join(&mut merged.filters, page.filters);
     }
 
     fn is_filter_ignored(&self, page: &Self::Answer) -> bool {
-        page.filters.is_none() && self.selection.as_ref().is_some_and(Selection::has_payload_filters)
+        page.filters.is_none()
+            && self
+                .selection
+                .as_ref()
+                .is_some_and(Selection::has_payload_filters)
     }
 }
 
@@ -191,11 +247,17 @@ impl Question for ActivityQuestion {
     type Answer = ActivityAnswer;
 
     fn put(self, spec: &mut DLQQuerySpec) {
-        spec.activity = Some(Self { limit: self.limit.map(|limit| limit.min(MAX_LIMIT)), ..self });
+        spec.activity = Some(Self {
+            limit: self.limit.map(|limit| limit.min(MAX_LIMIT)),
+            ..self
+        });
     }
 
     fn rest(self, merged: &ActivityAnswer, cursor: String) -> Option<Self> {
-        Some(Self { limit: Some(rows_left(self.limit, merged.replays.len())?), cursor: Some(cursor) })
+        Some(Self {
+            limit: Some(rows_left(self.limit, merged.replays.len())?),
+            cursor: Some(cursor),
+        })
     }
 
     fn join(merged: &mut ActivityAnswer, page: ActivityAnswer) {
@@ -211,7 +273,10 @@ impl Question for SentQuestion {
     }
 
     fn rest(self, _: &SentAnswer, cursor: String) -> Option<Self> {
-        Some(Self { cursor: Some(cursor), ..self })
+        Some(Self {
+            cursor: Some(cursor),
+            ..self
+        })
     }
 
     fn join(merged: &mut SentAnswer, page: SentAnswer) {
@@ -224,7 +289,10 @@ impl Question for SentQuestion {
 /// Appends `page` so that each partition appears once, as a selection requires.
 fn join_ranges(merged: &mut Vec<PartitionRanges>, page: Vec<PartitionRanges>) {
     for next in page {
-        match merged.last_mut().filter(|last| last.partition == next.partition) {
+        match merged
+            .last_mut()
+            .filter(|last| last.partition == next.partition)
+        {
             Some(last) => last.ranges.extend([",", next.ranges.as_str()]),
             None => merged.push(next),
         }

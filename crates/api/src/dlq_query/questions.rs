@@ -14,12 +14,14 @@ pub const MAX_COLUMNS: usize = 64;
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct MessagesQuestion {
-    /// Filters as in a DLQReplay, except for limit. If omitted, selects all messages not yet replayed or dismissed.
+    /// Filters as in a DLQReplay, except for limit. If omitted, selects all messages not yet
+    /// replayed or dismissed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-kubernetes-validations" = [{"rule": "!has(self.limit)", "message": "use messages.limit instead of selection.limit"}]))]
     pub selection: Option<Selection>,
 
-    /// Text to find in the value, the key or a header, ignoring case. Shorthand for selection.payloadContains.
+    /// Text to find in the value, the key or a header, ignoring case. Shorthand for
+    /// selection.payloadContains.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub contains: Option<String>,
@@ -43,7 +45,8 @@ pub struct MessagesQuestion {
     #[schemars(range(min = 0, max = 65536))]
     pub max_value_bytes: Option<i32>,
 
-    /// Fields to return for each message. Example: [.orderId, .total.currency]. Defaults to the fields in selection.where.
+    /// Fields to return for each message. Example: [.orderId, .total.currency]. Defaults to the
+    /// fields in selection.where.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = MAX_COLUMNS), inner(length(min = 1, max = 1024)), extend("x-kubernetes-list-type" = "atomic"))]
     pub columns: Vec<String>,
@@ -85,7 +88,8 @@ pub struct MessageQuestion {
     #[schemars(length(min = 1, max = MAX_COLUMNS), inner(length(min = 1, max = 1024)), extend("x-kubernetes-list-type" = "atomic"))]
     pub columns: Vec<String>,
 
-    /// Also return the value as text to edit, and the public key for spec.edit.sealedValue of a DLQReplay.
+    /// Also return the value as text to edit, and the public key for spec.edit.sealedValue of a
+    /// DLQReplay.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub draft: bool,
 
@@ -98,7 +102,8 @@ pub struct MessageQuestion {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupsQuestion {
-    /// Filters as in a DLQReplay, except for limit. If omitted, selects all messages not yet replayed or dismissed.
+    /// Filters as in a DLQReplay, except for limit. If omitted, selects all messages not yet
+    /// replayed or dismissed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-kubernetes-validations" = [{"rule": "!has(self.limit)", "message": "groups counts all matching messages; remove selection.limit"}]))]
     pub selection: Option<Selection>,
@@ -135,7 +140,8 @@ pub struct ActivityQuestion {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct SentQuestion {
-    /// Name or UID of the DLQReplay, which may already be deleted. A name refers to the latest replay with that name.
+    /// Name or UID of the DLQReplay, which may already be deleted. A name refers to the latest
+    /// replay with that name.
     #[schemars(with = "schema::ResourceName")]
     pub replay: String,
 

@@ -1,9 +1,12 @@
-//! Encrypts an answer so that only the requester can read it: gzip, then HPKE (RFC 9180) in base mode, then base64.
+//! Encrypts an answer so that only the requester can read it: gzip, then HPKE (RFC 9180) in base
+//! mode, then base64.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use hpke::{Deserializable, Kem, OpModeR, OpModeS, Serializable};
-use hpke::{aead::ChaCha20Poly1305 as Aead, kdf::HkdfSha256 as Kdf, kem::X25519HkdfSha256 as X25519};
+use hpke::{
+    aead::ChaCha20Poly1305 as Aead, kdf::HkdfSha256 as Kdf, kem::X25519HkdfSha256 as X25519,
+};
 use std::io::{Read, Write};
 
 const INFO: &[u8] = b"redrive.dev/v1alpha1 DLQQuery";
@@ -38,11 +41,19 @@ impl AnswerKey {
         let bytes = BASE64_STANDARD.decode(answer)?;
         let (sender, sealed) = bytes.split_at(KEY_BYTES.min(bytes.len()));
         let sender = <X25519 as Kem>::EncappedKey::from_bytes(sender).map_err(SealError::UseKey)?;
-        let compressed =
-            hpke::single_shot_open::<Aead, Kdf, X25519>(&OpModeR::Base, &self.0, &sender, INFO, sealed, &[])
-                .map_err(SealError::UseKey)?;
+        let compressed = hpke::single_shot_open::<Aead, Kdf, X25519>(
+            &OpModeR::Base,
+            &self.0,
+            &sender,
+            INFO,
+            sealed,
+            &[],
+        )
+        .map_err(SealError::UseKey)?;
         let mut json = Vec::new();
-        GzDecoder::new(compressed.as_slice()).take(MAX_DECOMPRESSED_BYTES).read_to_end(&mut json)?;
+        GzDecoder::new(compressed.as_slice())
+            .take(MAX_DECOMPRESSED_BYTES)
+            .read_to_end(&mut json)?;
         Ok(json)
     }
 }
@@ -52,15 +63,22 @@ pub struct Recipient(<X25519 as Kem>::PublicKey);
 
 impl Recipient {
     pub fn new(answer_to: &str) -> Result<Self, SealError> {
-        Deserializable::from_bytes(&BASE64_STANDARD.decode(answer_to)?).map(Self).map_err(SealError::UseKey)
+        Deserializable::from_bytes(&BASE64_STANDARD.decode(answer_to)?)
+            .map(Self)
+            .map_err(SealError::UseKey)
     }
 
     pub fn seal(&self, json: &[u8]) -> Result<String, SealError> {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
         encoder.write_all(json)?;
-        let (sender, sealed) =
-            hpke::single_shot_seal::<Aead, Kdf, X25519>(&OpModeS::Base, &self.0, INFO, &encoder.finish()?, &[])
-                .map_err(SealError::UseKey)?;
+        let (sender, sealed) = hpke::single_shot_seal::<Aead, Kdf, X25519>(
+            &OpModeS::Base,
+            &self.0,
+            INFO,
+            &encoder.finish()?,
+            &[],
+        )
+        .map_err(SealError::UseKey)?;
         Ok(BASE64_STANDARD.encode([sender.to_bytes().as_slice(), &sealed].concat()))
     }
 }

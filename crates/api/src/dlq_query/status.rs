@@ -20,8 +20,9 @@ pub struct DLQQueryStatus {
     #[schemars(range(min = -1))]
     pub observed_generation: i64,
 
-    /// Succeeded is True once the query is answered, False if it failed, and Unknown while it waits. Finished is True after
-    /// success or failure. Reconciling and Stalled report the same state for tools that follow kstatus.
+    /// Succeeded is True once the query is answered, False if it failed, and Unknown while it
+    /// waits. Finished is True after success or failure. Reconciling and Stalled report the same
+    /// state for tools that follow kstatus.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         with = "Vec<schema::StatusCondition>",
@@ -30,7 +31,8 @@ pub struct DLQQueryStatus {
     )]
     pub conditions: Vec<Condition>,
 
-    /// The answer as JSON. If spec.answerTo is set, it is compressed with gzip, encrypted with HPKE and encoded in base64.
+    /// The answer as JSON. If spec.answerTo is set, it is compressed with gzip, encrypted with HPKE
+    /// and encoded in base64.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = MAX_ANSWER_BYTES))]
     pub answer: Option<String>,
@@ -76,9 +78,14 @@ pub enum QueryReason {
 }
 
 impl DLQQuery {
-    /// Returns the `Succeeded` condition, whose message says why the query is waiting or has failed.
+    /// Returns the `Succeeded` condition, whose message says why the query is waiting or has
+    /// failed.
     pub fn state(&self) -> Option<&Condition> {
-        self.status.as_ref()?.conditions.iter().find(|condition| condition.type_ == conditions::SUCCEEDED)
+        self.status
+            .as_ref()?
+            .conditions
+            .iter()
+            .find(|condition| condition.type_ == conditions::SUCCEEDED)
     }
 
     /// Whether the query has been answered or has failed.

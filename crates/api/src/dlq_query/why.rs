@@ -9,7 +9,8 @@ use std::fmt;
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct WhyQuestion {
-    /// Filters as in a DLQReplay, except for limit. If omitted, selects all messages not yet replayed or dismissed.
+    /// Filters as in a DLQReplay, except for limit. If omitted, selects all messages not yet
+    /// replayed or dismissed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-kubernetes-validations" = [{"rule": "!has(self.limit)", "message": "why chooses its own sample; remove selection.limit"}]))]
     pub selection: Option<Selection>,
@@ -27,18 +28,22 @@ pub struct WhyAnswer {
     pub sampled: bool,
     /// The number of failed messages that were compared.
     pub failed: u64,
-    /// The number of neighbors that they were compared with. If there are none, only malformed values can be found.
+    /// The number of neighbors that they were compared with. If there are none, only malformed
+    /// values can be found.
     pub others: u64,
-    /// Failed messages that could not be compared, because their payload is gone or may not be read.
+    /// Failed messages that could not be compared, because their payload is gone or may not be
+    /// read.
     pub unreadable: u64,
-    /// Why the values that no finding explains cannot be decoded, if that is so for most of them. Only their keys, headers,
-    /// schema IDs and sizes were compared then.
+    /// Why the values that no finding explains cannot be decoded, if that is so for most of them.
+    /// Only their keys, headers, schema IDs and sizes were compared then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undecodable: Option<String>,
-    /// Every message belongs to exactly one. Largest first, but the unexplained come last. Older operators send none.
+    /// Every message belongs to exactly one. Largest first, but the unexplained come last. Older
+    /// operators send none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<FailureCause>,
-    /// The failed messages by the application's root exception, largest first. Empty if their dead letters name none.
+    /// The failed messages by the application's root exception, largest first. Empty if their dead
+    /// letters name none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exceptions: Vec<ExceptionGroup>,
     /// Largest first. A message may match several.
@@ -47,7 +52,8 @@ pub struct WhyAnswer {
     pub outages: Vec<Outage>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duplicates: Option<Duplicates>,
-    /// What is unusual about the failed messages, if they are too few for findings. It may be chance.
+    /// What is unusual about the failed messages, if they are too few for findings. It may be
+    /// chance.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hints: Vec<Finding>,
     /// Failed messages that match no finding, belong to no outage and are no duplicates.
@@ -69,7 +75,8 @@ impl WhyAnswer {
     }
 }
 
-/// Failed messages that repeat the ID of an earlier message that did not fail. No filter can select them.
+/// Failed messages that repeat the ID of an earlier message that did not fail. No filter can select
+/// them.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 pub struct Duplicates {
     /// The field that is otherwise unique.
@@ -79,7 +86,8 @@ pub struct Duplicates {
     pub offsets: Vec<PartitionRanges>,
 }
 
-/// Failed messages with the same root exception and, if it has several common wordings, the same one.
+/// Failed messages with the same root exception and, if it has several common wordings, the same
+/// one.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 pub struct ExceptionGroup {
     /// The class name, for `selection.errorContains`.
@@ -87,7 +95,8 @@ pub struct ExceptionGroup {
     /// The exception's message for one of them. It may hold payload data.
     pub example: Option<Content>,
     pub failed: u64,
-    /// Text that only their errors have, if the class does not set them apart. It is for `selection.errorContains`. It may hold payload data.
+    /// Text that only their errors have, if the class does not set them apart. It is for
+    /// `selection.errorContains`. It may hold payload data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wording: Option<String>,
 }
@@ -110,7 +119,11 @@ pub struct Finding {
 /// Omits the expression so that payloads cannot leak into logs.
 impl fmt::Debug for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a finding with {} failed and {} others", self.failed, self.others)
+        write!(
+            f,
+            "a finding with {} failed and {} others",
+            self.failed, self.others
+        )
     }
 }
 
@@ -119,15 +132,19 @@ impl fmt::Debug for Finding {
 pub struct Outage {
     /// When its first message was dead-lettered.
     pub from: Time,
-    /// When its last message was dead-lettered. Unlike `deadLettered.until` in a selection, this is inclusive.
+    /// When its last message was dead-lettered. Unlike `deadLettered.until` in a selection, this is
+    /// inclusive.
     pub until: Time,
-    /// No later message in its partitions is known to have been processed, so the outage may not be over.
+    /// No later message in its partitions is known to have been processed, so the outage may not be
+    /// over.
     #[serde(default)]
     pub ongoing: bool,
     pub failed: u64,
-    /// Values that only these messages have. They are weak evidence, because any batch of messages has some.
+    /// Values that only these messages have. They are weak evidence, because any batch of messages
+    /// has some.
     pub hints: Vec<Finding>,
-    /// Set if only these source partitions failed, while others succeeded. The failures need not be consecutive then.
+    /// Set if only these source partitions failed, while others succeeded. The failures need not be
+    /// consecutive then.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub partitions: Vec<SourcePartition>,
 }

@@ -21,13 +21,14 @@ pub const MAX_EDIT_FAILURES: usize = 10;
 #[x_kube(validation = Rule::new("!(has(self.rules) && has(self.sealedValue))")
     .message("sealedValue replaces the whole value; remove it or rules"))]
 pub struct Edit {
-    /// Changes to the value in a subset of jq, applied in order. Example: .total.currency |= ascii_upcase. They are stored
-    /// unencrypted.
+    /// Changes to the value in a subset of jq, applied in order. Example: .total.currency |=
+    /// ascii_upcase. They are stored unencrypted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = MAX_EDIT_ITEMS), inner(length(min = 1, max = 4096)), extend("x-kubernetes-list-type" = "atomic"))]
     pub rules: Vec<String>,
 
-    /// A new value for one message, encrypted to the leading operator process. kubectl redrive edit sets it.
+    /// A new value for one message, encrypted to the leading operator process. kubectl redrive edit
+    /// sets it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = MAX_SEALED_VALUE_BYTES))]
     pub sealed_value: Option<String>,
@@ -42,7 +43,8 @@ pub struct Edit {
     #[schemars(length(min = 1, max = MAX_EDIT_ITEMS), inner(length(min = 1, max = 256)), extend("x-kubernetes-list-type" = "atomic"))]
     pub remove_headers: Vec<String>,
 
-    /// Leave the messages that the edit does not change in the queue, instead of sending them as they are.
+    /// Leave the messages that the edit does not change in the queue, instead of sending them as
+    /// they are.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skip_unchanged: bool,
 }
@@ -61,9 +63,15 @@ pub struct NewHeader {
 /// Why a header cannot be set or removed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderEditError {
-    #[error("the header {0} cannot be edited, because Redrive or the broker writes it; choose another name")]
+    #[error(
+        "the header {0} cannot be edited, because Redrive or the broker writes it; choose another \
+         name"
+    )]
     Reserved(String),
-    #[error("the header {0} cannot be edited, because it names the schema, which an edit keeps; leave it as it is")]
+    #[error(
+        "the header {0} cannot be edited, because it names the schema, which an edit keeps; leave \
+         it as it is"
+    )]
     NamesSchema(String),
     #[error("the header {0} is set or removed more than once; name it only once")]
     Repeated(String),
@@ -71,13 +79,24 @@ pub enum HeaderEditError {
 
 impl Edit {
     pub fn check_headers(&self) -> Result<(), HeaderEditError> {
-        let names: Vec<_> = self.set_headers.iter().map(|header| &header.name).chain(&self.remove_headers).collect();
+        let names: Vec<_> = self
+            .set_headers
+            .iter()
+            .map(|header| &header.name)
+            .chain(&self.remove_headers)
+            .collect();
         for (index, &name) in names.iter().enumerate() {
-            let starts_with_any = |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
+            let starts_with_any =
+                |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
             if starts_with_any(&["redrive.", "__dlq.errors."]) {
                 return Err(HeaderEditError::Reserved(name.clone()));
             }
-            if starts_with_any(&["__key_schema_id", "__value_schema_id", "apicurio.key.", "apicurio.value."]) {
+            if starts_with_any(&[
+                "__key_schema_id",
+                "__value_schema_id",
+                "apicurio.key.",
+                "apicurio.value.",
+            ]) {
                 return Err(HeaderEditError::NamesSchema(name.clone()));
             }
             if names[..index].contains(&name) {
@@ -99,7 +118,11 @@ impl Edit {
             counted(self.rules.len(), "rule"),
             counted(self.set_headers.len() + self.remove_headers.len(), "header"),
         ];
-        parts.into_iter().flatten().collect::<Vec<_>>().join(" and ")
+        parts
+            .into_iter()
+            .flatten()
+            .collect::<Vec<_>>()
+            .join(" and ")
     }
 }
 
@@ -126,7 +149,8 @@ pub struct EditPreview {
     #[schemars(range(min = 0))]
     pub unchanged: i64,
 
-    /// Messages that returned from a replay with the same edit. They are sent without applying it again.
+    /// Messages that returned from a replay with the same edit. They are sent without applying it
+    /// again.
     #[schemars(range(min = 0))]
     pub already_edited: i64,
 
@@ -139,13 +163,14 @@ pub struct EditPreview {
     #[schemars(length(min = 1, max = MAX_EDIT_FAILURES), extend("x-kubernetes-list-type" = "atomic"))]
     pub failures: Vec<Unmatched>,
 
-    /// The dead letters of the first 20 changed messages. A query with the same edit returns their differences.
+    /// The dead letters of the first 20 changed messages. A query with the same edit returns their
+    /// differences.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 20), extend("x-kubernetes-list-type" = "atomic"))]
     pub changed_sample: Vec<PartitionRanges>,
 
-    /// The dead letters of all changed messages, for an approver. Omitted unless the queue requires approval, or if they are too
-    /// scattered to list.
+    /// The dead letters of all changed messages, for an approver. Omitted unless the queue requires
+    /// approval, or if they are too scattered to list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 1000), extend("x-kubernetes-list-type" = "atomic"))]
     pub changed_offsets: Vec<PartitionRanges>,
@@ -163,13 +188,30 @@ mod tests {
     #[test]
     fn reserved_and_repeated_headers_are_refused() {
         let check = |removed: &str| {
-            let set_headers = vec![NewHeader { name: "tenant".into(), value: "a".into() }];
-            Edit { set_headers, remove_headers: vec![removed.into()], ..Edit::default() }.check_headers()
+            let set_headers = vec![NewHeader {
+                name: "tenant".into(),
+                value: "a".into(),
+            }];
+            Edit {
+                set_headers,
+                remove_headers: vec![removed.into()],
+                ..Edit::default()
+            }
+            .check_headers()
         };
         assert_eq!(check("trace"), Ok(()));
-        assert!(matches!(check("redrive.origin"), Err(HeaderEditError::Reserved(_))));
-        assert!(matches!(check("__dlq.errors.topic"), Err(HeaderEditError::Reserved(_))));
-        assert!(matches!(check("apicurio.value.globalId"), Err(HeaderEditError::NamesSchema(_))));
+        assert!(matches!(
+            check("redrive.origin"),
+            Err(HeaderEditError::Reserved(_))
+        ));
+        assert!(matches!(
+            check("__dlq.errors.topic"),
+            Err(HeaderEditError::Reserved(_))
+        ));
+        assert!(matches!(
+            check("apicurio.value.globalId"),
+            Err(HeaderEditError::NamesSchema(_))
+        ));
         assert!(matches!(check("tenant"), Err(HeaderEditError::Repeated(_))));
     }
 }

@@ -10,7 +10,8 @@ const MISSING: &str = "no scanned message has ";
 const CAUTION: &str = "the filter may not match what you intend: ";
 const UNMATCHED: &str = " not match because ";
 
-/// Messages that selection.where and selection.contains could not be applied to, and fields that no message has.
+/// Messages that selection.where and selection.contains could not be applied to, and fields that no
+/// message has.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct FilterReport {
@@ -57,35 +58,57 @@ pub struct MissingPath {
     #[schemars(length(max = 256))]
     pub path: String,
 
-    /// The nearest path that exists. A status gives only another spelling of the path, or the part of it that exists.
+    /// The nearest path that exists. A status gives only another spelling of the path, or the part
+    /// of it that exists.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     pub nearest: Option<String>,
 
-    /// Whether no message could be checked for the path, because none was read or decoded. Only a page of a query sets it.
+    /// Whether no message could be checked for the path, because none was read or decoded. Only a
+    /// page of a query sets it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(skip)]
     pub unchecked: bool,
 }
 
 impl FilterReport {
-    /// One sentence for each finding, without a final period. None names a flag or a field of the spec, so they suit every
-    /// surface.
+    /// One sentence for each finding, without a final period. None names a flag or a field of the
+    /// spec, so they suit every surface.
     pub fn notes(&self) -> Vec<String> {
-        let missing = self.missing_paths.iter().filter(|missing| !missing.unchecked).map(|missing| {
-            let nearest = missing.nearest.as_ref().map(|path| format!(" (the nearest that exists is {path})"));
-            format!("{MISSING}{}{}", missing.path, nearest.unwrap_or_default())
-        });
-        let failed = self.failed.iter().map(|failed| failed.describe("the filter failed"));
-        let undecodable =
-            self.undecodable.iter().map(|undecodable| undecodable.describe("the value cannot be decoded"));
-        let cautions = self.cautions.iter().map(|caution| format!("{CAUTION}{caution}"));
+        let missing = self
+            .missing_paths
+            .iter()
+            .filter(|missing| !missing.unchecked)
+            .map(|missing| {
+                let nearest = missing
+                    .nearest
+                    .as_ref()
+                    .map(|path| format!(" (the nearest that exists is {path})"));
+                format!("{MISSING}{}{}", missing.path, nearest.unwrap_or_default())
+            });
+        let failed = self
+            .failed
+            .iter()
+            .map(|failed| failed.describe("the filter failed"));
+        let undecodable = self
+            .undecodable
+            .iter()
+            .map(|undecodable| undecodable.describe("the value cannot be decoded"));
+        let cautions = self
+            .cautions
+            .iter()
+            .map(|caution| format!("{CAUTION}{caution}"));
         let hidden = self.hidden.map(|count| {
-            let note =
-                "could not be judged and <is|are> left out, because the queue masks values that the filter reads";
+            let note = "could not be judged and <is|are> left out, because the queue masks values \
+                        that the filter reads";
             format!("{} {}", counted(count, "message"), pluralize(count, note))
         });
-        missing.chain(cautions).chain(failed).chain(undecodable).chain(hidden).collect()
+        missing
+            .chain(cautions)
+            .chain(failed)
+            .chain(undecodable)
+            .chain(hidden)
+            .collect()
     }
 
     /// Whether a part of a summary is one of the [notes](Self::notes).
@@ -94,16 +117,25 @@ impl FilterReport {
         part.starts_with(MISSING) || part.starts_with("the filter may ") || part.contains(UNMATCHED)
     }
 
-    /// Adds the report of a query's next page. A path is missing only if it is missing on every page.
+    /// Adds the report of a query's next page. A path is missing only if it is missing on every
+    /// page.
     pub fn join(merged: &mut Option<Self>, page: Option<Self>) {
         let Some(page) = page else { return };
         let Some(merged) = merged else {
             *merged = Some(page);
             return;
         };
-        for (total, part) in [(&mut merged.failed, page.failed), (&mut merged.undecodable, page.undecodable)] {
+        for (total, part) in [
+            (&mut merged.failed, page.failed),
+            (&mut merged.undecodable, page.undecodable),
+        ] {
             if let Some(Unmatched { messages, reason }) = part {
-                total.get_or_insert(Unmatched { messages: 0, reason }).messages += messages;
+                total
+                    .get_or_insert(Unmatched {
+                        messages: 0,
+                        reason,
+                    })
+                    .messages += messages;
             }
         }
         if let Some(count) = page.hidden {
@@ -115,7 +147,13 @@ impl FilterReport {
             }
         }
         merged.missing_paths.retain_mut(|missing| {
-            let Some(again) = page.missing_paths.iter().find(|again| again.path == missing.path) else { return false };
+            let Some(again) = page
+                .missing_paths
+                .iter()
+                .find(|again| again.path == missing.path)
+            else {
+                return false;
+            };
             missing.unchecked &= again.unchecked;
             missing.nearest = missing.nearest.take().or_else(|| again.nearest.clone());
             true
@@ -127,7 +165,10 @@ impl Unmatched {
     fn describe(&self, cause: &str) -> String {
         match self.messages {
             1 => format!("1 message does{UNMATCHED}{cause}: {}", self.reason),
-            count => format!("{count} messages do{UNMATCHED}{cause}, for example: {}", self.reason),
+            count => format!(
+                "{count} messages do{UNMATCHED}{cause}, for example: {}",
+                self.reason
+            ),
         }
     }
 }
@@ -139,13 +180,21 @@ mod tests {
 
     #[test]
     fn pages_add_counts_and_keep_paths_that_none_has() {
-        let report = |report: Value| Some(serde_json::from_value::<FilterReport>(report).expect("a report"));
+        let report =
+            |report: Value| Some(serde_json::from_value::<FilterReport>(report).expect("a report"));
         let failed = |messages: i64| json!({"messages": messages, "reason": "r"});
-        let mut merged = report(json!({"missingPaths": [{"path": ".a", "unchecked": true}, {"path": ".b"}]}));
+        let mut merged =
+            report(json!({"missingPaths": [{"path": ".a", "unchecked": true}, {"path": ".b"}]}));
         let only_a = json!([{"path": ".a", "nearest": ".A"}]);
         for count in [1, 2] {
-            FilterReport::join(&mut merged, report(json!({"failed": failed(count), "missingPaths": only_a})));
+            FilterReport::join(
+                &mut merged,
+                report(json!({"failed": failed(count), "missingPaths": only_a})),
+            );
         }
-        assert_eq!(merged, report(json!({"failed": failed(3), "missingPaths": only_a})));
+        assert_eq!(
+            merged,
+            report(json!({"failed": failed(3), "missingPaths": only_a}))
+        );
     }
 }

@@ -34,7 +34,8 @@ use serde::{Deserialize, Serialize};
 
 /// Which dead letters to replay or dismiss, and how.
 ///
-/// Fields are immutable unless their description says otherwise, so that the preview always describes this spec.
+/// Fields are immutable unless their description says otherwise, so that the preview always
+/// describes this spec.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "redrive.dev",
@@ -137,44 +138,50 @@ pub struct DLQReplaySpec {
         .reason(Reason::FieldValueForbidden))]
     pub dlq_ref: DlqRef,
 
-    /// Preview reports what a replay would do and changes nothing. Replay sends the messages. Dismiss marks them as handled
-    /// without sending them. Can change once, from Preview to Replay or Dismiss.
+    /// Preview reports what a replay would do and changes nothing. Replay sends the messages.
+    /// Dismiss marks them as handled without sending them. Can change once, from Preview to Replay
+    /// or Dismiss.
     #[serde(default)]
     pub action: Action,
 
-    /// With action: Dismiss, undo the dismissal of the selected messages instead. Each returns to the state that it had, and
-    /// nothing is sent. Requires selection.state: Dismissed or selection.dismissedBy. Can change while action is Preview.
+    /// With action: Dismiss, undo the dismissal of the selected messages instead. Each returns to
+    /// the state that it had, and nothing is sent. Requires selection.state: Dismissed or
+    /// selection.dismissedBy. Can change while action is Preview.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reopen: bool,
 
-    /// Replay or dismiss exactly the messages of an earlier preview. Copy the value from status.preview.token of a DLQReplay in
-    /// this namespace. Set it together with action: Replay or Dismiss; it is immutable after that.
+    /// Replay or dismiss exactly the messages of an earlier preview. Copy the value from
+    /// status.preview.token of a DLQReplay in this namespace. Set it together with action: Replay
+    /// or Dismiss; it is immutable after that.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::PreviewToken>")]
     pub preview_token: Option<String>,
 
-    /// Why you are replaying or dismissing the messages, recorded in the ledger. Can change while action is Preview,
-    /// including in the update that changes action.
+    /// Why you are replaying or dismissing the messages, recorded in the ledger. Can change while
+    /// action is Preview, including in the update that changes action.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub reason: Option<String>,
 
-    /// Filters that a message must all match. If omitted, selects every message of the group that has not been replayed to
-    /// this target or dismissed.
+    /// Filters that a message must all match. If omitted, selects every message of the group that
+    /// has not been replayed to this target or dismissed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub selection: Option<Selection>,
 
-    /// Where to send the messages. If omitted, each goes to the queue's replayTopic, or without one, back to its source topic.
+    /// Where to send the messages. If omitted, each goes to the queue's replayTopic, or without
+    /// one, back to its source topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target: Option<Target>,
 
-    /// Changes to make to each message before it is sent. Starting such a replay requires the verb edit on the queue.
-    /// An edit is never inherited through previewToken or selection.remainderOf: state the same one.
+    /// Changes to make to each message before it is sent. Starting such a replay requires the verb
+    /// edit on the queue. An edit is never inherited through previewToken or selection.remainderOf:
+    /// state the same one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edit: Option<Edit>,
 
-    /// Other groups that are allowed to receive the replayed messages. Any other group that reads a target topic blocks the
-    /// replay. A trailing * matches a prefix, as in cache-*; write \* for a literal one. Can change while action is Preview.
+    /// Other groups that are allowed to receive the replayed messages. Any other group that reads a
+    /// target topic blocks the replay. A trailing * matches a prefix, as in cache-*; write \* for a
+    /// literal one. Can change while action is Preview.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         with = "Vec<schema::GroupId>",
@@ -183,24 +190,27 @@ pub struct DLQReplaySpec {
     )]
     pub allow_other_readers: Vec<String>,
 
-    /// Source topics that you know were not recreated, although their record timestamps suggest it (the SourceRecreated
-    /// problem). Can change while action is Preview.
+    /// Source topics that you know were not recreated, although their record timestamps suggest it
+    /// (the SourceRecreated problem). Can change while action is Preview.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<schema::TopicName>", length(min = 1, max = 256), extend("x-kubernetes-list-type" = "set"))]
     pub trust_sources: Vec<String>,
 
-    /// If the original record is gone, send the dead letter's own key and value even though the application serialized them
-    /// again, as Spring Kafka and SmallRye do. Such a copy can lack fields. Can change while action is Preview.
+    /// If the original record is gone, send the dead letter's own key and value even though the
+    /// application serialized them again, as Spring Kafka and SmallRye do. Such a copy can lack
+    /// fields. Can change while action is Preview.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub allow_inexact_copies: bool,
 
-    /// Send messages that the group has not committed past, as when its offsets expired or it commits only successes. If it
-    /// restarts below them, it receives them twice. Can change while action is Preview.
+    /// Send messages that the group has not committed past, as when its offsets expired or it
+    /// commits only successes. If it restarts below them, it receives them twice. Can change while
+    /// action is Preview.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub allow_uncommitted: bool,
 
-    /// Canary sends a few messages first, doubles the size of each step, and stops if more messages are dead-lettered again
-    /// than canary.maxReturned allows. AllAtOnce sends everything in one step.
+    /// Canary sends a few messages first, doubles the size of each step, and stops if more messages
+    /// are dead-lettered again than canary.maxReturned allows. AllAtOnce sends everything in one
+    /// step.
     #[serde(default)]
     #[x_kube(validation = Rule::new("self == oldSelf")
         .message("strategy cannot change; create a new DLQReplay")
@@ -219,13 +229,14 @@ pub struct DLQReplaySpec {
     #[schemars(range(min = 1, max = 1000000))]
     pub messages_per_second: i32,
 
-    /// What to do if a message cannot be sent. Fail blocks the replay, or stops it at that message. Skip leaves the message in
-    /// the queue and sends the others. Can change while action is Preview.
+    /// What to do if a message cannot be sent. Fail blocks the replay, or stops it at that message.
+    /// Skip leaves the message in the queue and sends the others. Can change while action is
+    /// Preview.
     #[serde(default)]
     pub on_unsendable: OnUnsendable,
 
-    /// What to do if the operator process dies during the replay. Stop ends the replay with reason Interrupted. Resume lets
-    /// the next operator process continue it.
+    /// What to do if the operator process dies during the replay. Stop ends the replay with reason
+    /// Interrupted. Resume lets the next operator process continue it.
     #[serde(default)]
     #[x_kube(validation = Rule::new("self == oldSelf")
         .message("onInterruption cannot change; create a new DLQReplay")
@@ -243,8 +254,8 @@ pub struct DLQReplaySpec {
         .reason(Reason::FieldValueForbidden))]
     pub cancel: bool,
 
-    /// Delete this DLQReplay this many seconds after it finishes or, for an unused preview, after status.preview.takenAt. If
-    /// omitted, it is kept. Can change at any time.
+    /// Delete this DLQReplay this many seconds after it finishes or, for an unused preview, after
+    /// status.preview.takenAt. If omitted, it is kept. Can change at any time.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 2147483647))]
     pub ttl_seconds_after_finished: Option<i32>,
@@ -257,13 +268,23 @@ pub(crate) fn default_rate() -> i32 {
 impl DLQReplay {
     /// Returns the number of an automatic replay, or `None` for a user's.
     pub fn auto_replay_run(&self) -> Option<u32> {
-        let number: u32 = self.metadata.labels.as_ref()?.get(crate::AUTO_REPLAY_RUN)?.parse().ok()?;
-        (1..i32::MAX.cast_unsigned()).contains(&number).then_some(number)
+        let number: u32 = self
+            .metadata
+            .labels
+            .as_ref()?
+            .get(crate::AUTO_REPLAY_RUN)?
+            .parse()
+            .ok()?;
+        (1..i32::MAX.cast_unsigned())
+            .contains(&number)
+            .then_some(number)
     }
 
     /// Whether an operator process has started the replay and it has not finished.
     pub fn is_running(&self) -> bool {
-        self.status.as_ref().is_some_and(|status| status.owner.is_some() && !outcome::is_finished(&status.conditions))
+        self.status.as_ref().is_some_and(|status| {
+            status.owner.is_some() && !outcome::is_finished(&status.conditions)
+        })
     }
 }
 
@@ -310,7 +331,8 @@ pub enum Action {
     .message("set either topic or toSource")
     .field_path(".toSource"))]
 pub struct Target {
-    /// Topic to send to. If omitted, each message goes to the queue's replayTopic, or without one, back to its source topic.
+    /// Topic to send to. If omitted, each message goes to the queue's replayTopic, or without one,
+    /// back to its source topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::TopicName>")]
     pub topic: Option<String>,
@@ -319,37 +341,42 @@ pub struct Target {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub to_source: bool,
 
-    /// Source keeps each message's partition number, and partitions by key if the target has no such partition. Key always
-    /// partitions by key.
+    /// Source keeps each message's partition number, and partitions by key if the target has no
+    /// such partition. Key always partitions by key.
     #[serde(default)]
     pub partitioning: Partitioning,
 
-    /// Hash function for partitioning by key. Murmur2 matches Java and KafkaJS, Crc32 matches librdkafka (C, .NET, Python,
-    /// node-rdkafka), and Fnv1a matches Sarama (Go). Defaults to Murmur2.
+    /// Hash function for partitioning by key. Murmur2 matches Java and KafkaJS, Crc32 matches
+    /// librdkafka (C, .NET, Python, node-rdkafka), and Fnv1a matches Sarama (Go). Defaults to
+    /// Murmur2.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key_hash: Option<KeyHash>,
 
-    /// Timestamp of each replayed record: Now or Original. Retention is based on this timestamp, so with Original an old
-    /// record may be deleted before it is read. Defaults to Now.
+    /// Timestamp of each replayed record: Now or Original. Retention is based on this timestamp, so
+    /// with Original an old record may be deleted before it is read. Defaults to Now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timestamp: Option<RecordTime>,
 
-    /// Whether to Drop or Keep the __dlq.errors.* headers. Defaults to Keep if topic is set, and to Drop otherwise. The
-    /// headers that an application's framework adds are always dropped.
+    /// Whether to Drop or Keep the __dlq.errors.* headers. Defaults to Keep if topic is set, and to
+    /// Drop otherwise. The headers that an application's framework adds are always dropped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error_headers: Option<ErrorHeaders>,
 
-    /// The group whose progress shows that a replayed message has settled. If omitted or empty, a source or replay topic uses
-    /// the group of the queue. Another topic uses its only active share group or, if it has none, its only active consumer group.
+    /// The group whose progress shows that a replayed message has settled. If omitted or empty, a
+    /// source or replay topic uses the group of the queue. Another topic uses its only active share
+    /// group or, if it has none, its only active consumer group.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 249))]
     pub group_id: Option<String>,
 }
 
 impl Target {
-    /// Whether replayed records include the `__dlq.errors.*` headers. By default they do only if `topic` is set.
+    /// Whether replayed records include the `__dlq.errors.*` headers. By default they do only if
+    /// `topic` is set.
     pub fn keeps_error_headers(&self) -> bool {
-        self.error_headers.map_or(self.topic.is_some(), |headers| headers == ErrorHeaders::Keep)
+        self.error_headers.map_or(self.topic.is_some(), |headers| {
+            headers == ErrorHeaders::Keep
+        })
     }
 
     pub fn keeps_time(&self) -> bool {
@@ -414,15 +441,16 @@ pub struct Canary {
     #[schemars(range(min = 1, max = 86400))]
     pub step_timeout_seconds: i32,
 
-    /// Seconds to wait in addition to stepTimeoutSeconds while the group has no consumers. Defaults to five times
-    /// stepTimeoutSeconds.
+    /// Seconds to wait in addition to stepTimeoutSeconds while the group has no consumers. Defaults
+    /// to five times stepTimeoutSeconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 86400))]
     pub consumer_wait_seconds: Option<i32>,
 
-    /// How many messages may be dead-lettered again before the replay stops: a count such as 20, or a percentage such as 5%. A
-    /// percentage applies to the number sent so far, or to 100 while fewer were sent. With a percentage, the replay also stops once
-    /// five or more messages in a row have returned as whole steps. Defaults to 0, which stops at the first.
+    /// How many messages may be dead-lettered again before the replay stops: a count such as 20, or
+    /// a percentage such as 5%. A percentage applies to the number sent so far, or to 100 while
+    /// fewer were sent. With a percentage, the replay also stops once five or more messages in a
+    /// row have returned as whole steps. Defaults to 0, which stops at the first.
     #[serde(default, skip_serializing_if = "Tolerance::is_zero")]
     #[schemars(with = "schema::Tolerance")]
     pub max_returned: Tolerance,

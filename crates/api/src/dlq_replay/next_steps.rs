@@ -1,7 +1,9 @@
-//! Chooses what a user should do after a replay. The status, the plugin and the dashboard only render the result.
+//! Chooses what a user should do after a replay. The status, the plugin and the dashboard only
+//! render the result.
 //!
-//! Following the advice must never duplicate or lose a message. So no step resends a message that a consumer may still receive, no
-//! command skips the confirmation prompt, and the recommended step never dismisses a message that a user has not looked at.
+//! Following the advice must never duplicate or lose a message. So no step resends a message that a
+//! consumer may still receive, no command skips the confirmation prompt, and the recommended step
+//! never dismisses a message that a user has not looked at.
 
 #[cfg(test)]
 mod tests;
@@ -17,10 +19,21 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-const STALLED: &str = "Check that the group's consumers are running. If one is running but receives nothing, restart it, and set share.isolation.level: read_committed in the queue's groupConfig so that it does not stall again. A group that already has this setting may be stuck on aborted records: see docs/reference/replay-states.md";
-const NOT_COMMITTING: &str = "Check the application's log. It may be stuck on a replayed message, which blocks the live traffic of that partition. It may also commit less often than the queue's commitIntervalSeconds says, or only once more records arrive";
-const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset moved past some messages while it may have had no members, so they may have been skipped; check whether its offsets were reset";
-const NEVER_JOINS: &str = "A healthy consumer that uses assign() looks the same, because it commits without joining the group. Redrive cannot confirm what it processes, so a canary stops after its first step";
+const STALLED: &str = "Check that the group's consumers are running. If one is running but \
+                       receives nothing, restart it, and set share.isolation.level: \
+                       read_committed in the queue's groupConfig so that it does not stall again. \
+                       A group that already has this setting may be stuck on aborted records: see \
+                       docs/reference/replay-states.md";
+const NOT_COMMITTING: &str = "Check the application's log. It may be stuck on a replayed message, \
+                              which blocks the live traffic of that partition. It may also commit \
+                              less often than the queue's commitIntervalSeconds says, or only \
+                              once more records arrive";
+const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset moved past some messages \
+                               while it may have had no members, so they may have been skipped; \
+                               check whether its offsets were reset";
+const NEVER_JOINS: &str = "A healthy consumer that uses assign() looks the same, because it \
+                           commits without joining the group. Redrive cannot confirm what it \
+                           processes, so a canary stops after its first step";
 /// Keeps a command that lists offsets short enough for a status.
 const MAX_ADDRESS_BYTES: usize = 600;
 
@@ -99,12 +112,20 @@ impl Leftovers {
             return Self::default();
         }
         let returned = progress(replay).returned;
-        let returned_as_new = if status::has_returned_as_new(replay) { returned } else { 0 };
+        let returned_as_new = if status::has_returned_as_new(replay) {
+            returned
+        } else {
+            0
+        };
         Self {
             unsent: left_over(replay) - returned,
             returned: returned - returned_as_new,
             returned_as_new,
-            unconfirmed: if tracks_unconfirmed(replay) { status::unconfirmed(replay) } else { 0 },
+            unconfirmed: if tracks_unconfirmed(replay) {
+                status::unconfirmed(replay)
+            } else {
+                0
+            },
         }
     }
 
@@ -112,28 +133,48 @@ impl Leftovers {
         self.unsent + self.returned + self.returned_as_new + self.unconfirmed
     }
 
-    /// Leaves out what later replays have taken. The objects do not say which messages those are, so if some are left, they count as
-    /// returned ones first.
+    /// Leaves out what later replays have taken. The objects do not say which messages those are,
+    /// so if some are left, they count as returned ones first.
     pub fn without_taken(self, successor: Option<Successor<'_>>) -> Self {
-        let Some(Successor { left, .. }) = successor else { return self };
+        let Some(Successor { left, .. }) = successor else {
+            return self;
+        };
         let returned = self.returned.min(left);
-        Self { unsent: self.unsent.min(left - returned), returned, ..self }
+        Self {
+            unsent: self.unsent.min(left - returned),
+            returned,
+            ..self
+        }
     }
 }
 
 fn is_remainder_known(replay: &DLQReplay) -> bool {
-    let has_limit = replay.spec.selection.as_ref().is_some_and(|selection| selection.limit.is_some());
-    let has_owner = replay.status.as_ref().is_some_and(|status| status.owner.is_some());
+    let has_limit = replay
+        .spec
+        .selection
+        .as_ref()
+        .is_some_and(|selection| selection.limit.is_some());
+    let has_owner = replay
+        .status
+        .as_ref()
+        .is_some_and(|status| status.owner.is_some());
     let has_no_remainder = matches!(
         reason(replay),
-        Some(Reason::LedgerLost | Reason::TokenUnknown | Reason::AlreadyReplayed | Reason::NothingSelected)
+        Some(
+            Reason::LedgerLost
+                | Reason::TokenUnknown
+                | Reason::AlreadyReplayed
+                | Reason::NothingSelected
+        )
     );
     !has_no_remainder && (has_owner || !has_limit)
 }
 
-/// Sending to another topic usually closes no message, and a lost ledger no longer knows which ones were sent.
+/// Sending to another topic usually closes no message, and a lost ledger no longer knows which ones
+/// were sent.
 fn tracks_unconfirmed(replay: &DLQReplay) -> bool {
-    let closes_messages = status::target_topic(replay).is_none() || status::target_closes_messages(replay);
+    let closes_messages =
+        status::target_topic(replay).is_none() || status::target_closes_messages(replay);
     closes_messages && reason(replay) != Some(Reason::LedgerLost)
 }
 
@@ -149,17 +190,39 @@ pub struct Advice {
 }
 
 impl Advice {
-    /// Advises on a waiting or finished replay, of which `left` is still open. `queue` is the queue's name in commands.
+    /// Advises on a waiting or finished replay, of which `left` is still open. `queue` is the
+    /// queue's name in commands.
     pub fn new(replay: &DLQReplay, queue: &str, left: Leftovers) -> Self {
-        let mut adviser = Adviser { replay, name: replay.name_any(), queue, left, advice: Self::default() };
+        let mut adviser = Adviser {
+            replay,
+            name: replay.name_any(),
+            queue,
+            left,
+            advice: Self::default(),
+        };
         if reason(replay) == Some(Reason::Suspended) {
-            adviser.step(NextStepType::Resume, "To resume", left.unsent, format!("resume {}", adviser.name));
+            adviser.step(
+                NextStepType::Resume,
+                "To resume",
+                left.unsent,
+                format!("resume {}", adviser.name),
+            );
         } else if reason(replay) == Some(Reason::AwaitingApproval) {
             let command = format!("approve {}", adviser.name);
-            adviser.step(NextStepType::Approve, "Ask another user to run", progress(replay).selected, command);
+            adviser.step(
+                NextStepType::Approve,
+                "Ask another user to run",
+                progress(replay).selected,
+                command,
+            );
         } else if replay.declined().is_some() {
             // `rest` would ask for the same again.
-            adviser.step(NextStepType::ShowQueue, "See what is open", left.unsent, format!("show {queue}"));
+            adviser.step(
+                NextStepType::ShowQueue,
+                "See what is open",
+                left.unsent,
+                format!("show {queue}"),
+            );
         } else if status::is_finished(replay) && replay.spec.action != Action::Preview {
             adviser.unsettled();
             adviser.without_members();
@@ -170,26 +233,50 @@ impl Advice {
         adviser.advice
     }
 
-    /// Returns the steps to print, which are at most two. The unconfirmed and the other messages each get one, if both need any.
+    /// Returns the steps to print, which are at most two. The unconfirmed and the other messages
+    /// each get one, if both need any.
     pub fn suggested(&self) -> impl Iterator<Item = &NextStep> {
         use NextStepType::{DismissUnconfirmed, ListSent, ListUnconfirmed, SendUnconfirmed};
         let later = self.steps.iter().skip(1);
-        let second = later
-            .clone()
-            .find(|step| ![ListSent, ListUnconfirmed, SendUnconfirmed, DismissUnconfirmed].contains(&step.type_));
-        self.steps.first().into_iter().chain(second.or(self.steps.get(1)))
+        let second = later.clone().find(|step| {
+            ![
+                ListSent,
+                ListUnconfirmed,
+                SendUnconfirmed,
+                DismissUnconfirmed,
+            ]
+            .contains(&step.type_)
+        });
+        self.steps
+            .first()
+            .into_iter()
+            .chain(second.or(self.steps.get(1)))
     }
 
-    /// Corrects the advice once a query has shown that the returned messages share a cause in these `fields` with other open ones.
-    #[deprecated(note = "the `causes` of a `why` query say which other messages fail in the same way")]
+    /// Corrects the advice once a query has shown that the returned messages share a cause in these
+    /// `fields` with other open ones.
+    #[deprecated(
+        note = "the `causes` of a `why` query say which other messages fail in the same way"
+    )]
     pub fn for_other_cause(mut self, queue: &str, returned: i64, fields: &str) -> Self {
         self.finding = None;
-        let subject = pluralize(returned, "The returned <message also matches|messages also match>");
-        let remedy = pluralize(returned, "Fix that cause, and replay <it|them> with the other messages that have it");
-        self.notes.push(format!("{subject} another finding, in {fields}. {remedy}"));
-        self.steps.retain(|step| step.type_ == NextStepType::SendOthers);
-        let (type_, description, command) =
-            (NextStepType::ShowQueue, "See that finding".into(), format!("why {queue}"));
+        let subject = pluralize(
+            returned,
+            "The returned <message also matches|messages also match>",
+        );
+        let remedy = pluralize(
+            returned,
+            "Fix that cause, and replay <it|them> with the other messages that have it",
+        );
+        self.notes
+            .push(format!("{subject} another finding, in {fields}. {remedy}"));
+        self.steps
+            .retain(|step| step.type_ == NextStepType::SendOthers);
+        let (type_, description, command) = (
+            NextStepType::ShowQueue,
+            "See that finding".into(),
+            format!("why {queue}"),
+        );
         self.steps.push(NextStep {
             type_,
             description,
@@ -220,32 +307,66 @@ impl Adviser<'_> {
         }
         let sent = counted(count, "sent message");
         if count > 0 && !watch.active {
-            // The watch ends with unsettled messages only if the ledger cannot list them as unconfirmed.
-            self.note(count, &format!("It is unknown whether {sent} <was|were> processed. Once the group has caught up, check in your application, and replay only those that were not"));
+            // The watch ends with unsettled messages only if the ledger cannot list them as
+            // unconfirmed.
+            self.note(
+                count,
+                &format!(
+                    "It is unknown whether {sent} <was|were> processed. Once the group has caught \
+                     up, check in your application, and replay only those that were not"
+                ),
+            );
             self.list_sent(count);
         } else if count > 0 && watch.doubt.is_some() {
-            self.note(count, &format!("It is unknown whether {sent} <was|were> processed. Do not send <it|them> again yet: the group may still receive <it|them>"));
+            self.note(
+                count,
+                &format!(
+                    "It is unknown whether {sent} <was|were> processed. Do not send <it|them> \
+                     again yet: the group may still receive <it|them>"
+                ),
+            );
         } else if count > 0 {
-            self.note(count, &format!("{sent} <has|have> no result yet. Do not send <it|them> again: Redrive keeps watching <it|them> and updates this status"));
+            self.note(
+                count,
+                &format!(
+                    "{sent} <has|have> no result yet. Do not send <it|them> again: Redrive keeps \
+                     watching <it|them> and updates this status"
+                ),
+            );
         }
         if let Some(seconds) = status::longer_step_timeout(self.replay) {
             if self.left.unsent > 0 {
-                self.note(1, &format!("At that lag, the rest needs a step timeout of {seconds} s"));
+                self.note(
+                    1,
+                    &format!("At that lag, the rest needs a step timeout of {seconds} s"),
+                );
             }
         } else if reason(self.replay) == Some(Reason::NoneSettled) && watch.active {
-            self.note(1, if self.is_share_group() { STALLED } else { NOT_COMMITTING });
+            self.note(
+                1,
+                if self.is_share_group() {
+                    STALLED
+                } else {
+                    NOT_COMMITTING
+                },
+            );
         }
         if progress(self.replay).expired > 0 {
             self.note(1, "Increase the target topic's retention");
         }
     }
 
-    /// Whether the offsets of a consumer group moved although it had no members, not even at the preview.
+    /// Whether the offsets of a consumer group moved although it had no members, not even at the
+    /// preview.
     fn may_commit_without_joining(&self) -> bool {
-        let is_ambiguous =
-            status::settlement_report(self.replay).is_some_and(|report| report.ambiguous_topic.is_some());
-        let had_no_members = status::preview(self.replay)
-            .is_some_and(|preview| preview.targets.iter().all(|target| target.live_consumers == 0));
+        let is_ambiguous = status::settlement_report(self.replay)
+            .is_some_and(|report| report.ambiguous_topic.is_some());
+        let had_no_members = status::preview(self.replay).is_some_and(|preview| {
+            preview
+                .targets
+                .iter()
+                .all(|target| target.live_consumers == 0)
+        });
         reason(self.replay) == Some(Reason::Unconfirmed)
             && !self.is_share_group()
             && had_no_members
@@ -263,29 +384,54 @@ impl Adviser<'_> {
         let count = self.left.unsent + self.returned_here();
         if self.left.unsent > 0 && self.may_commit_without_joining() {
             let command = format!("rest {} --strategy all-at-once", self.name);
-            self.step(NextStepType::SendAllAtOnce, "If it uses assign()", count, command);
+            self.step(
+                NextStepType::SendAllAtOnce,
+                "If it uses assign()",
+                count,
+                command,
+            );
         }
     }
 
     fn unconfirmed(&mut self) {
         let is_tracked = tracks_unconfirmed(self.replay);
-        let count = if is_tracked { self.left.unconfirmed } else { status::unconfirmed(self.replay) };
+        let count = if is_tracked {
+            self.left.unconfirmed
+        } else {
+            status::unconfirmed(self.replay)
+        };
         if count == 0 {
             return;
         }
-        self.note(count, &format!("{} <is|are> unconfirmed. Once the group has caught up, check in your application whether <it was|they were> processed", counted(count, "message")));
+        self.note(
+            count,
+            &format!(
+                "{} <is|are> unconfirmed. Once the group has caught up, check in your application \
+                 whether <it was|they were> processed",
+                counted(count, "message")
+            ),
+        );
         let has_aborted = progress(self.replay).uncertain > 0;
         if has_aborted && self.is_share_group() {
-            self.note(1, "Only consumers with read_uncommitted may receive those of an interrupted replay");
+            self.note(
+                1,
+                "Only consumers with read_uncommitted may receive those of an interrupted replay",
+            );
         } else if has_aborted {
             self.note(
                 1,
-                "Those of an interrupted replay usually did arrive, because most consumers read uncommitted records",
+                "Those of an interrupted replay usually did arrive, because most consumers read \
+                 uncommitted records",
             );
         }
         let selection = format!("{} --unconfirmed --remainder-of {}", self.queue, self.name);
         if is_tracked {
-            self.step(NextStepType::ListUnconfirmed, "List <it|them>", count, format!("messages {selection}"));
+            self.step(
+                NextStepType::ListUnconfirmed,
+                "List <it|them>",
+                count,
+                format!("messages {selection}"),
+            );
         } else {
             self.list_sent(count);
         }
@@ -302,28 +448,52 @@ impl Adviser<'_> {
             );
         }
         if is_tracked {
-            self.step(NextStepType::DismissUnconfirmed, "If processed", count, format!("dismiss {selection}"));
+            self.step(
+                NextStepType::DismissUnconfirmed,
+                "If processed",
+                count,
+                format!("dismiss {selection}"),
+            );
         }
     }
 
     fn list_sent(&mut self, count: i64) {
         let offsets = status::unsettled_addresses(self.replay);
-        let is_listed = self.advice.steps.iter().any(|step| step.type_ == NextStepType::ListSent);
+        let is_listed = self
+            .advice
+            .steps
+            .iter()
+            .any(|step| step.type_ == NextStepType::ListSent);
         if (1..=MAX_ADDRESS_BYTES).contains(&offsets.len()) && !is_listed {
-            let command = format!("messages {} --message {offsets} --include-replayed", self.queue);
+            let command = format!(
+                "messages {} --message {offsets} --include-replayed",
+                self.queue
+            );
             self.step(NextStepType::ListSent, "List <it|them>", count, command);
         }
     }
 
-    /// Says where the messages are open that failed into another topic, or under another group's name.
+    /// Says where the messages are open that failed into another topic, or under another group's
+    /// name.
     fn returned_elsewhere(&mut self) {
         let mut notes = BTreeSet::new();
-        for returned in self.replay.status.iter().flat_map(|status| &status.returned) {
-            let Some(topic) = &returned.topic else { continue };
+        for returned in self
+            .replay
+            .status
+            .iter()
+            .flat_map(|status| &status.returned)
+        {
+            let Some(topic) = &returned.topic else {
+                continue;
+            };
             let note = match &returned.queue {
-                Some(queue) => format!("What failed into {topic} belongs to {} {} now", queue.kind, queue.name),
+                Some(queue) => format!(
+                    "What failed into {topic} belongs to {} {} now",
+                    queue.kind, queue.name
+                ),
                 None if returned.taken_back => format!(
-                    "What failed into {topic} is back in this queue, because no queue shows the group's dead letters there"
+                    "What failed into {topic} is back in this queue, because no queue shows the \
+                     group's dead letters there"
                 ),
                 None => format!("New dead letters are in {topic}"),
             };
@@ -334,7 +504,12 @@ impl Adviser<'_> {
 
     /// Advises on the unsent and the returned messages.
     fn remainder(&mut self) {
-        let Leftovers { unsent, returned, returned_as_new, .. } = self.left;
+        let Leftovers {
+            unsent,
+            returned,
+            returned_as_new,
+            ..
+        } = self.left;
         let count = unsent + returned + returned_as_new;
         if reason(self.replay) == Some(Reason::Blocked) && !is_remainder_known(self.replay) {
             return self.note(1, "Once that is fixed, start a new replay");
@@ -343,18 +518,43 @@ impl Adviser<'_> {
             return;
         }
         if self.replay.auto_replay_run().is_some() && reason(self.replay) == Some(Reason::Blocked) {
-            self.note(1, "Automatic replay sends nothing until that is fixed, or until you replay or dismiss the affected messages");
-            self.step(NextStepType::ShowQueue, "See what is open", count, format!("show {}", self.queue));
+            self.note(
+                1,
+                "Automatic replay sends nothing until that is fixed, or until you replay or \
+                 dismiss the affected messages",
+            );
+            self.step(
+                NextStepType::ShowQueue,
+                "See what is open",
+                count,
+                format!("show {}", self.queue),
+            );
         } else if self.replay.auto_replay_run().is_some() {
-            // A user who dismissed what an automatic replay left would discard messages that have attempts left.
-            self.note(1, "While automatic replay is on, the messages that are left are retried until they are parked");
-            self.step(NextStepType::ShowQueue, "See what is next", count, format!("show {}", self.queue));
+            // A user who dismissed what an automatic replay left would discard messages that have
+            // attempts left.
+            self.note(
+                1,
+                "While automatic replay is on, the messages that are left are retried until they \
+                 are parked",
+            );
+            self.step(
+                NextStepType::ShowQueue,
+                "See what is next",
+                count,
+                format!("show {}", self.queue),
+            );
         } else if reason(self.replay) == Some(Reason::TargetChanged) {
             // The remainder may be gone with its topic.
-            self.step(NextStepType::ShowQueue, "See what is open", count, format!("show {}", self.queue));
+            self.step(
+                NextStepType::ShowQueue,
+                "See what is open",
+                count,
+                format!("show {}", self.queue),
+            );
         } else if returned_as_new > 0 {
             self.returned_as_new();
-        } else if status::was_stopped_by_returns(self.replay) && progress(self.replay).settled == 0 {
+        } else if status::was_stopped_by_returns(self.replay) && progress(self.replay).settled == 0
+        {
             self.after_no_success();
         } else if status::was_stopped_by_returns(self.replay) && unsent > 0 {
             self.send_others(Some(self.next_tolerance()));
@@ -386,8 +586,19 @@ impl Adviser<'_> {
     /// Sends the returned messages together with the unsent ones, which keeps them in order.
     fn send_rest(&mut self) {
         let count = self.left.unsent + self.returned_here();
-        if count > 0 && self.advice.steps.iter().all(|step| step.type_ != NextStepType::SendRest) {
-            self.step(NextStepType::SendRest, "After the fix", count, format!("rest {}", self.name));
+        if count > 0
+            && self
+                .advice
+                .steps
+                .iter()
+                .all(|step| step.type_ != NextStepType::SendRest)
+        {
+            self.step(
+                NextStepType::SendRest,
+                "After the fix",
+                count,
+                format!("rest {}", self.name),
+            );
         }
     }
 
@@ -400,18 +611,34 @@ impl Adviser<'_> {
             command += &format!(" --step-timeout {seconds}s");
         }
         if self.left.returned == 0 && tolerance.is_none() {
-            return self.step(NextStepType::SendRest, self.when_to_continue(), self.left.unsent, command);
+            return self.step(
+                NextStepType::SendRest,
+                self.when_to_continue(),
+                self.left.unsent,
+                command,
+            );
         }
         match status::returned_filter(self.replay) {
             Some(ReturnedFilter::Returned) => command += " --skip-returned",
-            Some(ReturnedFilter::Addresses(addresses)) => command += &format!(" --exclude {addresses}"),
+            Some(ReturnedFilter::Addresses(addresses)) => {
+                command += &format!(" --exclude {addresses}")
+            }
             None => return self.send_rest(),
         }
         if let Some(tolerance) = tolerance {
             command += &format!(" --tolerate {tolerance}");
         }
-        let description = if tolerance.is_some() { "Send the others" } else { self.when_to_continue() };
-        self.step(NextStepType::SendOthers, description, self.left.unsent, command);
+        let description = if tolerance.is_some() {
+            "Send the others"
+        } else {
+            self.when_to_continue()
+        };
+        self.step(
+            NextStepType::SendOthers,
+            description,
+            self.left.unsent,
+            command,
+        );
         if let Some(step) = self.advice.steps.last_mut() {
             step.tolerance = tolerance;
         }
@@ -431,7 +658,11 @@ impl Adviser<'_> {
     }
 
     fn inspect_returned(&mut self) {
-        let first = self.replay.status.as_ref().and_then(|status| status.returned.first());
+        let first = self
+            .replay
+            .status
+            .as_ref()
+            .and_then(|status| status.returned.first());
         if let Some(first) = first.filter(|_| self.left.returned > 0) {
             let (partition, offset) = status::returned_dead_letter(self.replay, first);
             let command = match &first.queue {
@@ -444,48 +675,92 @@ impl Adviser<'_> {
                 ),
                 None => format!("message {} {partition}@{offset}", self.queue),
             };
-            self.step(NextStepType::InspectReturned, "Inspect <it|one>", self.left.returned, command);
+            self.step(
+                NextStepType::InspectReturned,
+                "Inspect <it|one>",
+                self.left.returned,
+                command,
+            );
         }
     }
 
     fn list_returned(&mut self) {
-        let Some(selection) = self.returned_selection() else { return self.inspect_returned() };
+        let Some(selection) = self.returned_selection() else {
+            return self.inspect_returned();
+        };
         let command = format!("messages {selection}");
-        self.step(NextStepType::InspectReturned, "List <it|them>", self.left.returned, command);
+        self.step(
+            NextStepType::InspectReturned,
+            "List <it|them>",
+            self.left.returned,
+            command,
+        );
     }
 
     fn edit_or_dismiss_returned(&mut self) {
         let count = self.returned_here();
-        let Some(selection) = self.returned_selection() else { return };
+        let Some(selection) = self.returned_selection() else {
+            return;
+        };
         if let Some(first) = status::returned_addresses(self.replay).first() {
             let command = format!("edit {} {first}{}", self.queue, self.consents());
-            self.step(NextStepType::EditReturned, "Repair <it|one>", count, command);
+            self.step(
+                NextStepType::EditReturned,
+                "Repair <it|one>",
+                count,
+                command,
+            );
         }
         let command = format!("dismiss {selection}");
-        self.step(NextStepType::DismissReturned, "Dismiss <it|them>", count, command);
+        self.step(
+            NextStepType::DismissReturned,
+            "Dismiss <it|them>",
+            count,
+            command,
+        );
     }
 
-    /// Returns the queue and the flags that select exactly the messages that returned from this replay.
+    /// Returns the queue and the flags that select exactly the messages that returned from this
+    /// replay.
     fn returned_selection(&self) -> Option<String> {
-        Some(match status::returned_filter(self.replay).filter(|_| self.returned_here() > 0)? {
-            ReturnedFilter::Returned => format!("{} --returned --remainder-of {}", self.queue, self.name),
-            ReturnedFilter::Addresses(addresses) => format!("{} --message {addresses}", self.queue),
-        })
+        Some(
+            match status::returned_filter(self.replay).filter(|_| self.returned_here() > 0)? {
+                ReturnedFilter::Returned => {
+                    format!("{} --returned --remainder-of {}", self.queue, self.name)
+                }
+                ReturnedFilter::Addresses(addresses) => {
+                    format!("{} --message {addresses}", self.queue)
+                }
+            },
+        )
     }
 
-    /// A message that fails on another topic may become another group's dead letter, which this queue cannot select.
+    /// A message that fails on another topic may become another group's dead letter, which this
+    /// queue cannot select.
     fn returned_here(&self) -> i64 {
-        let mut listed = self.replay.status.iter().flat_map(|status| &status.returned);
-        if listed.all(|returned| status::is_open_here(self.replay, returned)) { self.left.returned } else { 0 }
+        let mut listed = self
+            .replay
+            .status
+            .iter()
+            .flat_map(|status| &status.returned);
+        if listed.all(|returned| status::is_open_here(self.replay, returned)) {
+            self.left.returned
+        } else {
+            0
+        }
     }
 
     /// Nothing links these messages to the replay, so neither `rest` nor `--returned` selects them.
     fn returned_as_new(&mut self) {
         let count = self.left.returned_as_new;
-        self.note(count, "What failed again is open as <a new message|new messages>, because <its dead letter does|their dead letters do> not name a source position");
+        self.note(
+            count,
+            "What failed again is open as <a new message|new messages>, because <its dead letter \
+             does|their dead letters do> not name a source position",
+        );
         let listed = status::returned_addresses(self.replay);
-        let selection =
-            (listed.len() as i64 == count).then(|| format!("{} --message {}", self.queue, listed.join(",")));
+        let selection = (listed.len() as i64 == count)
+            .then(|| format!("{} --message {}", self.queue, listed.join(",")));
         if let Some(selection) = &selection {
             let target = Setting::target_flags(self.replay.spec.target.as_ref());
             self.step(
@@ -504,14 +779,25 @@ impl Adviser<'_> {
             );
         }
         if let Some(first) = listed.first() {
-            self.step(NextStepType::InspectNew, "Inspect <it|one>", count, format!("message {} {first}", self.queue));
+            self.step(
+                NextStepType::InspectNew,
+                "Inspect <it|one>",
+                count,
+                format!("message {} {first}", self.queue),
+            );
         }
         if let Some(selection) = selection {
-            self.step(NextStepType::DismissNew, "Or dismiss <it|them>", count, format!("dismiss {selection}"));
+            self.step(
+                NextStepType::DismissNew,
+                "Or dismiss <it|them>",
+                count,
+                format!("dismiss {selection}"),
+            );
         }
     }
 
-    /// Leaves them out if they do not fit in a status. The command's preview then asks for them again.
+    /// Leaves them out if they do not fit in a status. The command's preview then asks for them
+    /// again.
     fn consents(&self) -> String {
         Some(Setting::consent_flags(&self.replay.spec))
             .filter(|flags| flags.len() <= MAX_ADDRESS_BYTES)
@@ -521,7 +807,14 @@ impl Adviser<'_> {
     fn step(&mut self, type_: NextStepType, description: &str, messages: i64, command: String) {
         let description = pluralize(messages, description);
         let recommended = self.advice.steps.is_empty();
-        self.advice.steps.push(NextStep { type_, description, command, messages, tolerance: None, recommended });
+        self.advice.steps.push(NextStep {
+            type_,
+            description,
+            command,
+            messages,
+            tolerance: None,
+            recommended,
+        });
     }
 
     fn note(&mut self, count: i64, text: &str) {
@@ -529,7 +822,11 @@ impl Adviser<'_> {
     }
 
     fn watch(&self) -> Watch {
-        self.replay.status.as_ref().and_then(|status| status.watch.clone()).unwrap_or_default()
+        self.replay
+            .status
+            .as_ref()
+            .and_then(|status| status.watch.clone())
+            .unwrap_or_default()
     }
 
     fn is_share_group(&self) -> bool {

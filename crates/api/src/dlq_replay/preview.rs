@@ -43,8 +43,8 @@ pub struct Preview {
     )]
     pub bounds: Vec<Bounds>,
 
-    /// Dead letters within the bounds that the preview left out, and that its replay therefore leaves out too. Absent if
-    /// there are none or too many to list.
+    /// Dead letters within the bounds that the preview left out, and that its replay therefore
+    /// leaves out too. Absent if there are none or too many to list.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_out: Option<LeftOut>,
 
@@ -57,7 +57,8 @@ pub struct Preview {
     #[schemars(length(max = 4096))]
     pub scope: Option<String>,
 
-    /// How many of the selected messages a replay would send, once it skips those that cannot be sent.
+    /// How many of the selected messages a replay would send, once it skips those that cannot be
+    /// sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub sendable: Option<i64>,
@@ -72,7 +73,8 @@ pub struct Preview {
     #[schemars(length(max = 1024))]
     pub criteria: Option<String>,
 
-    /// The version of the filters that the operator applied. Absent if it knows only those of Redrive 0.1.0.
+    /// The version of the filters that the operator applied. Absent if it knows only those of
+    /// Redrive 0.1.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 2))]
     pub selection_version: Option<i32>,
@@ -81,18 +83,20 @@ pub struct Preview {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub format: Option<DeadLetterFormat>,
 
-    /// What it means that a message has settled, if the group of a ConsumerGroupDLQ settles it. Confirmed: every failure
-    /// would show. NoFailureSeen: one could go unnoticed.
+    /// What it means that a message has settled, if the group of a ConsumerGroupDLQ settles it.
+    /// Confirmed: every failure would show. NoFailureSeen: one could go unnoticed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub settlement: Option<SettlementStrength>,
 
-    /// Selected messages whose dead letter does not say where they came from. They need spec.target.topic, and sending them to
-    /// a topic that the group reads closes them. Omitted if there are none.
+    /// Selected messages whose dead letter does not say where they came from. They need
+    /// spec.target.topic, and sending them to a topic that the group reads closes them. Omitted if
+    /// there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub without_coordinates: Option<i64>,
 
-    /// Selected messages whose original the queue's findOriginals has found. They do not count as withoutCoordinates.
+    /// Selected messages whose original the queue's findOriginals has found. They do not count as
+    /// withoutCoordinates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub found_originals: Option<i64>,
@@ -115,7 +119,8 @@ pub struct Preview {
     #[schemars(range(min = 0))]
     pub entries: i64,
 
-    /// Open messages of the queue that are not selected, including unconfirmed ones. Omitted if they could not be counted.
+    /// Open messages of the queue that are not selected, including unconfirmed ones. Omitted if
+    /// they could not be counted.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub other_open: Option<i64>,
@@ -130,7 +135,8 @@ pub struct Preview {
     #[schemars(with = "Option<schema::DateTime>")]
     pub last_failure_time: Option<Time>,
 
-    /// Selected messages that the group has received since they failed, through another group's replay.
+    /// Selected messages that the group has received since they failed, through another group's
+    /// replay.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub received: Option<Received>,
 
@@ -138,7 +144,8 @@ pub struct Preview {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reopening: Option<Reopening>,
 
-    /// Present if the selection has where or contains, which confirms that the operator applied them.
+    /// Present if the selection has where or contains, which confirms that the operator applied
+    /// them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub filters: Option<FilterReport>,
 
@@ -146,8 +153,8 @@ pub struct Preview {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edit: Option<EditPreview>,
 
-    /// The selected dead letters, which automatic replay leaves alone while this waits for an approval. Omitted unless the queue
-    /// requires approval, or if they are too scattered to list.
+    /// The selected dead letters, which automatic replay leaves alone while this waits for an
+    /// approval. Omitted unless the queue requires approval, or if they are too scattered to list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 1000), extend("x-kubernetes-list-type" = "atomic"))]
     pub selected_offsets: Vec<PartitionRanges>,
@@ -190,16 +197,23 @@ pub struct Preview {
 }
 
 impl Preview {
-    /// Returns the flag for a printed `start` command. An edit gets none, so that whoever pastes it sees the changes and is asked.
+    /// Returns the flag for a printed `start` command. An edit gets none, so that whoever pastes it
+    /// sees the changes and is asked.
     pub fn token_flag(&self) -> String {
-        if self.edit.is_some() { String::new() } else { format!(" --token {}", self.token) }
+        if self.edit.is_some() {
+            String::new()
+        } else {
+            format!(" --token {}", self.token)
+        }
     }
 
     /// Whether messages were still failing when the preview was taken.
     pub fn is_failing_now(&self) -> bool {
         const RECENT_SECONDS: i64 = 30;
         let since = self.taken_at.0.as_second() - RECENT_SECONDS;
-        self.last_failure_time.as_ref().is_some_and(|time| time.0.as_second() >= since)
+        self.last_failure_time
+            .as_ref()
+            .is_some_and(|time| time.0.as_second() >= since)
     }
 }
 
@@ -214,10 +228,12 @@ impl SettlementStrength {
     pub fn explanation(self) -> &'static str {
         match self {
             Self::Confirmed => {
-                "settlement is confirmed, because the application writes a dead letter before it commits"
+                "settlement is confirmed, because the application writes a dead letter before it \
+                 commits"
             }
             Self::NoFailureSeen => {
-                "settled means only that no failure was seen, because not every failure is certain to show"
+                "settled means only that no failure was seen, because not every failure is certain \
+                 to show"
             }
         }
     }
@@ -239,15 +255,28 @@ pub struct Reopening {
 impl Reopening {
     /// Says what to expect, in sentences without their periods.
     pub fn notes(self) -> Vec<String> {
-        let Self { unconfirmed, closed } = self;
-        let mut notes = vec!["Nothing is sent, and automatic replay leaves reopened messages to you".to_owned()];
+        let Self {
+            unconfirmed,
+            closed,
+        } = self;
+        let mut notes = vec![
+            "Nothing is sent, and automatic replay leaves reopened messages to you".to_owned(),
+        ];
         if unconfirmed > 0 {
-            let text = "<is|are> unconfirmed afterward, because the group may have processed <it|them>";
-            notes.push(pluralize(unconfirmed, &format!("{} {text}", counted(unconfirmed, "message"))));
+            let text =
+                "<is|are> unconfirmed afterward, because the group may have processed <it|them>";
+            notes.push(pluralize(
+                unconfirmed,
+                &format!("{} {text}", counted(unconfirmed, "message")),
+            ));
         }
         if closed > 0 {
-            let text = "<stays|stay> closed, because another replay or dismissal closed <it|them> too";
-            notes.push(pluralize(closed, &format!("{} {text}", counted(closed, "message"))));
+            let text =
+                "<stays|stay> closed, because another replay or dismissal closed <it|them> too";
+            notes.push(pluralize(
+                closed,
+                &format!("{} {text}", counted(closed, "message")),
+            ));
         }
         notes
     }
@@ -271,7 +300,8 @@ pub struct Received {
     pub offsets: Vec<PartitionRanges>,
 }
 
-/// Dead letters that a preview left out for a reason that may no longer be visible when its replay starts.
+/// Dead letters that a preview left out for a reason that may no longer be visible when its replay
+/// starts.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct LeftOut {
@@ -429,7 +459,8 @@ pub struct Payload {
     #[schemars(range(min = 0))]
     pub original: i64,
 
-    /// Messages of which only the payload embedded in the dead letter is left. Brokers embed no headers.
+    /// Messages of which only the payload embedded in the dead letter is left. Brokers embed no
+    /// headers.
     #[schemars(range(min = 0))]
     pub copy_only: i64,
 

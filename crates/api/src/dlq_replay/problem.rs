@@ -44,7 +44,8 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// Creates a problem that blocks if its type does. A preview downgrades it to a warning if the affected messages are skipped.
+    /// Creates a problem that blocks if its type does. A preview downgrades it to a warning if the
+    /// affected messages are skipped.
     pub fn new(type_: ProblemType, messages: i64, message: impl Into<String>) -> Self {
         Self {
             type_,
@@ -57,7 +58,8 @@ impl Problem {
         }
     }
 
-    /// Adds a remedy to the list and to the message. Its description is [pluralized](pluralize) by the number of messages.
+    /// Adds a remedy to the list and to the message. Its description is [pluralized](pluralize) by
+    /// the number of messages.
     ///
     /// ```
     /// use redrive_api::{Problem, ProblemType, Remedy, SpecField};
@@ -71,37 +73,50 @@ impl Problem {
     /// assert_eq!(problem.remedies[0].settings[0].as_flags(), "--skip-superseded");
     /// ```
     pub fn with_remedy(mut self, remedy: Remedy) -> Self {
-        let remedy = Remedy { description: pluralize(self.messages, &remedy.description), ..remedy };
+        let remedy = Remedy {
+            description: pluralize(self.messages, &remedy.description),
+            ..remedy
+        };
         self.cause.get_or_insert_with(|| self.message.clone());
         self.message += &format!("; {remedy}");
         self.remedies.push(remedy);
         self
     }
 
-    /// Older plugins know no further problem types, so a new problem is a subtype of the nearest one.
+    /// Older plugins know no further problem types, so a new problem is a subtype of the nearest
+    /// one.
     pub fn with_subtype(self, subtype: ProblemSubtype) -> Self {
-        Self { subtype: Some(subtype.to_string()), ..self }
+        Self {
+            subtype: Some(subtype.to_string()),
+            ..self
+        }
     }
 
     /// Whether the problem blocks, and every remedy for it needs another DLQReplay.
     pub fn needs_new_preview(&self) -> bool {
         // An edit cannot be corrected in place.
         let is_of_edit = self.subtype == Some(ProblemSubtype::EditFailed.to_string());
-        self.blocking && (is_of_edit || !self.remedies.is_empty()) && !self.remedies.iter().any(Remedy::keeps_preview)
+        self.blocking
+            && (is_of_edit || !self.remedies.is_empty())
+            && !self.remedies.iter().any(Remedy::keeps_preview)
     }
 
-    /// Returns the text to show above the remedies. An older operator has only written the message, which includes its advice.
+    /// Returns the text to show above the remedies. An older operator has only written the message,
+    /// which includes its advice.
     pub fn cause(&self) -> &str {
         self.cause.as_deref().unwrap_or(&self.message)
     }
 
     /// Returns the subtype, or else the type.
     pub fn name(&self) -> String {
-        self.subtype.clone().unwrap_or_else(|| self.type_.to_string())
+        self.subtype
+            .clone()
+            .unwrap_or_else(|| self.type_.to_string())
     }
 }
 
-/// The subtypes that this version reports. A status holds them as text, so that a plugin can read those of a newer operator.
+/// The subtypes that this version reports. A status holds them as text, so that a plugin can read
+/// those of a newer operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
 pub enum ProblemSubtype {
     AllowedReaders,
@@ -143,7 +158,18 @@ pub enum ProblemSubtype {
 
 /// The type of a preview problem.
 #[derive(
-    JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display,
+    JsonSchema,
+    Serialize,
+    Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    strum::Display,
 )]
 pub enum ProblemType {
     TargetMissing,
@@ -252,7 +278,9 @@ mod tests {
 
     #[test]
     fn some_problems_block_and_others_warn() {
-        let (blocking, warning): (Vec<_>, Vec<_>) = ProblemType::ALL.into_iter().partition(|problem| problem.blocks());
+        let (blocking, warning): (Vec<_>, Vec<_>) = ProblemType::ALL
+            .into_iter()
+            .partition(|problem| problem.blocks());
         assert_eq!((blocking.len(), warning.len()), (14, 15));
     }
 }

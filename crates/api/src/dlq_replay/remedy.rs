@@ -1,5 +1,5 @@
-//! What a user can do about a preview's problem. A status renders a remedy as YAML fields, the plugin as flags, and the dashboard
-//! as a control.
+//! What a user can do about a preview's problem. A status renders a remedy as YAML fields, the
+//! plugin as flags, and the dashboard as a control.
 
 use super::{DLQReplaySpec, PartitionRanges, Target};
 use crate::text::shell_quote;
@@ -27,7 +27,8 @@ pub struct Remedy {
     pub command: Option<String>,
 }
 
-/// A field of a DLQReplay's spec with its value. Without values or offsets, the user has to choose one.
+/// A field of a DLQReplay's spec with its value. Without values or offsets, the user has to choose
+/// one.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Setting {
@@ -47,7 +48,9 @@ pub struct Setting {
 }
 
 /// The fields that a remedy can set. Each is stored and displayed as its path below `spec`.
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumIter)]
+#[derive(
+    Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumIter,
+)]
 #[serde(from = "String", into = "String")]
 pub enum SpecField {
     #[strum(to_string = "allowOtherReaders")]
@@ -95,7 +98,9 @@ pub enum SpecField {
 
 impl From<String> for SpecField {
     fn from(path: String) -> Self {
-        Self::all().find(|field| field.to_string() == path).unwrap_or(Self::Unknown)
+        Self::all()
+            .find(|field| field.to_string() == path)
+            .unwrap_or(Self::Unknown)
     }
 }
 
@@ -162,11 +167,21 @@ impl SpecField {
     }
 
     fn is_list(self) -> bool {
-        matches!(self, Self::AllowOtherReaders | Self::TrustSources | Self::SourceTopics)
+        matches!(
+            self,
+            Self::AllowOtherReaders | Self::TrustSources | Self::SourceTopics
+        )
     }
 
     fn is_enum(self) -> bool {
-        matches!(self, Self::Partitioning | Self::KeyHash | Self::Timestamp | Self::ErrorHeaders | Self::Strategy)
+        matches!(
+            self,
+            Self::Partitioning
+                | Self::KeyHash
+                | Self::Timestamp
+                | Self::ErrorHeaders
+                | Self::Strategy
+        )
     }
 
     /// Sets the field to a value, or a list to one entry.
@@ -175,7 +190,11 @@ impl SpecField {
     }
 
     pub fn to_all(self, values: impl IntoIterator<Item = String>) -> Setting {
-        Setting { field: self, values: values.into_iter().collect(), offsets: Vec::new() }
+        Setting {
+            field: self,
+            values: values.into_iter().collect(),
+            offsets: Vec::new(),
+        }
     }
 
     /// Leaves the value to the user.
@@ -192,7 +211,12 @@ impl Setting {
         for (name, value) in fields.as_object().into_iter().flatten() {
             if defaults[name] != *value {
                 let text = value.as_str().unwrap_or_default();
-                flags += &format!(" {}", SpecField::from(format!("target.{name}")).to(text).as_flags());
+                flags += &format!(
+                    " {}",
+                    SpecField::from(format!("target.{name}"))
+                        .to(text)
+                        .as_flags()
+                );
             }
         }
         flags
@@ -205,8 +229,14 @@ impl Setting {
                 !spec.allow_other_readers.is_empty(),
                 SpecField::AllowOtherReaders.to_all(spec.allow_other_readers.clone()),
             ),
-            (!spec.trust_sources.is_empty(), SpecField::TrustSources.to_all(spec.trust_sources.clone())),
-            (spec.allow_inexact_copies, SpecField::AllowInexactCopies.to(true)),
+            (
+                !spec.trust_sources.is_empty(),
+                SpecField::TrustSources.to_all(spec.trust_sources.clone()),
+            ),
+            (
+                spec.allow_inexact_copies,
+                SpecField::AllowInexactCopies.to(true),
+            ),
             (spec.allow_uncommitted, SpecField::AllowUncommitted.to(true)),
         ];
         consents
@@ -231,7 +261,8 @@ impl Setting {
         self.values.clone()
     }
 
-    /// Formats the setting for a shell. A value that the user has to choose is a placeholder in capitals.
+    /// Formats the setting for a shell. A value that the user has to choose is a placeholder in
+    /// capitals.
     pub fn as_flags(&self) -> String {
         let flag = self.field.flag();
         if self.field.is_switch() {
@@ -239,7 +270,9 @@ impl Setting {
         }
         if self.needs_value() {
             let placeholder = match self.field {
-                SpecField::TargetTopic | SpecField::SourceTopics | SpecField::TrustSources => "TOPIC",
+                SpecField::TargetTopic | SpecField::SourceTopics | SpecField::TrustSources => {
+                    "TOPIC"
+                }
                 SpecField::TargetGroup | SpecField::AllowOtherReaders => "GROUP",
                 SpecField::KeyHash => "HASH",
                 _ => "VALUE",
@@ -264,17 +297,23 @@ impl fmt::Display for Setting {
             return write!(f, "{field}");
         }
         if !self.offsets.is_empty() {
-            let entries = self
-                .offsets
-                .iter()
-                .map(|entry| format!("{{partition: {}, ranges: \"{}\"}}", entry.partition, entry.ranges));
+            let entries = self.offsets.iter().map(|entry| {
+                format!(
+                    "{{partition: {}, ranges: \"{}\"}}",
+                    entry.partition, entry.ranges
+                )
+            });
             return write!(f, "{field}: [{}]", entries.collect::<Vec<_>>().join(", "));
         }
         if field.is_list() {
             return write!(
                 f,
                 "{field}: [{}]",
-                self.values.iter().map(|entry| yaml_string(entry)).collect::<Vec<_>>().join(", ")
+                self.values
+                    .iter()
+                    .map(|entry| yaml_string(entry))
+                    .collect::<Vec<_>>()
+                    .join(", ")
             );
         }
         write!(f, "{field}: {}", self.values.concat())
@@ -287,17 +326,29 @@ impl Remedy {
         Self::set(description, [])
     }
 
-    pub fn set(description: impl Into<String>, settings: impl IntoIterator<Item = Setting>) -> Self {
-        Self { description: description.into(), settings: settings.into_iter().collect(), command: None }
+    pub fn set(
+        description: impl Into<String>,
+        settings: impl IntoIterator<Item = Setting>,
+    ) -> Self {
+        Self {
+            description: description.into(),
+            settings: settings.into_iter().collect(),
+            command: None,
+        }
     }
 
     pub fn run(description: impl Into<String>, command: String) -> Self {
-        Self { command: Some(command), ..Self::manual(description) }
+        Self {
+            command: Some(command),
+            ..Self::manual(description)
+        }
     }
 
     /// Whether the preview itself can take the remedy, so that it needs no new one.
     pub fn keeps_preview(&self) -> bool {
-        self.settings.iter().all(|setting| setting.field.is_mutable())
+        self.settings
+            .iter()
+            .all(|setting| setting.field.is_mutable())
     }
 }
 
@@ -310,30 +361,53 @@ impl fmt::Display for Remedy {
         } else if settings.is_empty() {
             write!(f, "{}", self.description)
         } else if self.keeps_preview() {
-            write!(f, "to {}, set spec.{}", self.description, settings.join(" and spec."))
+            write!(
+                f,
+                "to {}, set spec.{}",
+                self.description,
+                settings.join(" and spec.")
+            )
         } else {
-            write!(f, "to {}, create a DLQReplay with {}", self.description, settings.join(" and "))
+            write!(
+                f,
+                "to {}, create a DLQReplay with {}",
+                self.description,
+                settings.join(" and ")
+            )
         }
     }
 }
 
 /// Formats offsets of the dead-letter topic as the plugin's flags take them: `0@3-7,1@2`.
 pub fn addresses(offsets: &[PartitionRanges]) -> String {
-    let ranges =
-        offsets.iter().flat_map(|entry| entry.ranges.split(',').map(|range| format!("{}@{range}", entry.partition)));
+    let ranges = offsets.iter().flat_map(|entry| {
+        entry
+            .ranges
+            .split(',')
+            .map(|range| format!("{}@{range}", entry.partition))
+    });
     ranges.collect::<Vec<_>>().join(",")
 }
 
 fn yaml_string(text: &str) -> String {
-    let is_keyword =
-        ["true", "false", "null", "yes", "no", "on", "off", "y", "n"].contains(&text.to_lowercase().as_str());
-    let is_plain =
-        text.starts_with(char::is_alphabetic) && text.chars().all(|c| c.is_alphanumeric() || "-_.*".contains(c));
-    if is_plain && !is_keyword { text.into() } else { json!(text).to_string() }
+    let is_keyword = ["true", "false", "null", "yes", "no", "on", "off", "y", "n"]
+        .contains(&text.to_lowercase().as_str());
+    let is_plain = text.starts_with(char::is_alphabetic)
+        && text
+            .chars()
+            .all(|c| c.is_alphanumeric() || "-_.*".contains(c));
+    if is_plain && !is_keyword {
+        text.into()
+    } else {
+        json!(text).to_string()
+    }
 }
 
 fn kebab_case(name: &str) -> String {
-    let separated: String = name.chars().flat_map(|c| c.is_uppercase().then_some('-').into_iter().chain([c])).collect();
+    let separated: String = name
+        .chars()
+        .flat_map(|c| c.is_uppercase().then_some('-').into_iter().chain([c]))
+        .collect();
     separated.trim_start_matches('-').to_lowercase()
 }
 
@@ -343,9 +417,16 @@ mod tests {
 
     #[test]
     fn status_names_fields_and_the_plugin_flags() {
-        let offsets = vec![PartitionRanges { partition: 2, ranges: "0-2,7".into() }];
+        let offsets = vec![PartitionRanges {
+            partition: 2,
+            ranges: "0-2,7".into(),
+        }];
         let table = [
-            (SpecField::OnUnsendable.to("Skip"), "set spec.onUnsendable: Skip", "--skip-unsendable"),
+            (
+                SpecField::OnUnsendable.to("Skip"),
+                "set spec.onUnsendable: Skip",
+                "--skip-unsendable",
+            ),
             (
                 SpecField::AllowOtherReaders.to_all(["cache-*", "-a b", "no"].map(String::from)),
                 r#"set spec.allowOtherReaders: [cache-*, "-a b", "no"]"#,
@@ -356,23 +437,41 @@ mod tests {
                 "create a DLQReplay with strategy: AllAtOnce",
                 "--strategy all-at-once",
             ),
-            (SpecField::TargetTopic.to_choose(), "create a DLQReplay with target.topic", "--to TOPIC"),
             (
-                Setting { offsets, ..SpecField::ExcludeOffsets.to_choose() },
+                SpecField::TargetTopic.to_choose(),
+                "create a DLQReplay with target.topic",
+                "--to TOPIC",
+            ),
+            (
+                Setting {
+                    offsets,
+                    ..SpecField::ExcludeOffsets.to_choose()
+                },
                 r#"create a DLQReplay with selection.excludeOffsets: [{partition: 2, ranges: "0-2,7"}]"#,
                 "--exclude 2@0-2,2@7",
             ),
         ];
         for (setting, status, flags) in table {
             assert_eq!(setting.as_flags(), flags);
-            assert_eq!(Remedy::set("go on", [setting]).to_string(), format!("to go on, {status}"));
+            assert_eq!(
+                Remedy::set("go on", [setting]).to_string(),
+                format!("to go on, {status}")
+            );
         }
     }
 
     #[test]
     fn field_of_a_newer_operator_still_parses() {
-        for (path, field) in [("target.keyHash", SpecField::KeyHash), ("target.future", SpecField::Unknown)] {
-            assert_eq!(serde_json::from_value::<Setting>(json!({"field": path})).unwrap().field, field);
+        for (path, field) in [
+            ("target.keyHash", SpecField::KeyHash),
+            ("target.future", SpecField::Unknown),
+        ] {
+            assert_eq!(
+                serde_json::from_value::<Setting>(json!({"field": path}))
+                    .unwrap()
+                    .field,
+                field
+            );
         }
     }
 }

@@ -7,17 +7,23 @@ use crate::replay_topic::depends_on_source;
 use crate::{Condition, conditions};
 
 pub fn conditions(replay: &DLQReplay) -> &[Condition] {
-    replay.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default()
+    replay
+        .status
+        .as_ref()
+        .map(|status| status.conditions.as_slice())
+        .unwrap_or_default()
 }
 
-/// Returns `None` if the replay has not been reconciled yet, or if the reason comes from a newer operator.
+/// Returns `None` if the replay has not been reconciled yet, or if the reason comes from a newer
+/// operator.
 pub fn reason(replay: &DLQReplay) -> Option<Reason> {
     outcome::reason_of(conditions(replay))
 }
 
 /// Returns the message of the Succeeded condition.
 pub fn message(replay: &DLQReplay) -> &str {
-    conditions::find(conditions(replay), conditions::SUCCEEDED).map_or("", |condition| &condition.message)
+    conditions::find(conditions(replay), conditions::SUCCEEDED)
+        .map_or("", |condition| &condition.message)
 }
 
 pub fn is_finished(replay: &DLQReplay) -> bool {
@@ -26,12 +32,16 @@ pub fn is_finished(replay: &DLQReplay) -> bool {
 
 /// Returns whether the replay has finished with returned messages that it did not tolerate.
 pub fn has_stopped_with_returns(replay: &DLQReplay) -> bool {
-    is_finished(replay) && progress(replay).returned > 0 && reason(replay) != Some(Reason::WithinTolerance)
+    is_finished(replay)
+        && progress(replay).returned > 0
+        && reason(replay) != Some(Reason::WithinTolerance)
 }
 
-/// Like [`has_stopped_with_returns`], but tolerated returns do not explain a stop for another reason.
+/// Like [`has_stopped_with_returns`], but tolerated returns do not explain a stop for another
+/// reason.
 pub fn was_stopped_by_returns(replay: &DLQReplay) -> bool {
-    let is_cause = reason(replay) == Some(Reason::MessagesReturned) || replay.spec.canary.max_returned.is_zero();
+    let is_cause = reason(replay) == Some(Reason::MessagesReturned)
+        || replay.spec.canary.max_returned.is_zero();
     is_cause && has_stopped_with_returns(replay)
 }
 
@@ -39,7 +49,9 @@ pub fn was_stopped_by_returns(replay: &DLQReplay) -> bool {
 pub fn unconfirmed(replay: &DLQReplay) -> i64 {
     let progress = progress(replay);
     // Older operators report only these two parts.
-    progress.unconfirmed.unwrap_or(progress.uncertain + progress.expired)
+    progress
+        .unconfirmed
+        .unwrap_or(progress.uncertain + progress.expired)
 }
 
 pub fn preview(replay: &DLQReplay) -> Option<&Preview> {
@@ -52,35 +64,55 @@ pub fn settlement_report(replay: &DLQReplay) -> Option<&SettlementReport> {
 
 /// Returns the step timeout for the rest, if a step timed out because the group lags.
 pub fn longer_step_timeout(replay: &DLQReplay) -> Option<i32> {
-    let has_timed_out = matches!(reason(replay), Some(Reason::NoneSettled | Reason::Unsettled | Reason::SettledLate));
-    Some(settlement_report(replay)?.lag.filter(|_| has_timed_out)?.step_timeout_seconds)
+    let has_timed_out = matches!(
+        reason(replay),
+        Some(Reason::NoneSettled | Reason::Unsettled | Reason::SettledLate)
+    );
+    Some(
+        settlement_report(replay)?
+            .lag
+            .filter(|_| has_timed_out)?
+            .step_timeout_seconds,
+    )
 }
 
 pub fn progress(replay: &DLQReplay) -> Progress {
-    replay.status.as_ref().and_then(|status| status.progress.clone()).unwrap_or_default()
+    replay
+        .status
+        .as_ref()
+        .and_then(|status| status.progress.clone())
+        .unwrap_or_default()
 }
 
-/// Whether the replay sends messages whose dead letters name no position. It skips those that have no target.
+/// Whether the replay sends messages whose dead letters name no position. It skips those that have
+/// no target.
 pub fn lacks_coordinates(replay: &DLQReplay) -> bool {
-    let Some(preview) = preview(replay) else { return false };
-    let has_one_replay_topic = preview.replay_topic.as_deref().is_some_and(|name| !depends_on_source(name));
-    let all_have_topics =
-        !preview.problems.iter().any(|problem| problem.subtype == Some(ProblemSubtype::NoCoordinates.to_string()));
+    let Some(preview) = preview(replay) else {
+        return false;
+    };
+    let has_one_replay_topic = preview
+        .replay_topic
+        .as_deref()
+        .is_some_and(|name| !depends_on_source(name));
+    let all_have_topics = !preview
+        .problems
+        .iter()
+        .any(|problem| problem.subtype == Some(ProblemSubtype::NoCoordinates.to_string()));
     (target_topic(replay).is_some() || has_one_replay_topic || all_have_topics)
         && preview.without_coordinates.unwrap_or(0) > 0
 }
 
-/// Whether messages have returned that may be new ones now. Without coordinates, nothing links them to the replay.
+/// Whether messages have returned that may be new ones now. Without coordinates, nothing links them
+/// to the replay.
 pub fn has_returned_as_new(replay: &DLQReplay) -> bool {
-    let is_elsewhere = replay
-        .status
-        .as_ref()
-        .is_some_and(|status| !status.returned.is_empty() && status.returned.iter().all(|entry| entry.topic.is_some()));
+    let is_elsewhere = replay.status.as_ref().is_some_and(|status| {
+        !status.returned.is_empty() && status.returned.iter().all(|entry| entry.topic.is_some())
+    });
     lacks_coordinates(replay) && progress(replay).returned > 0 && !is_elsewhere
 }
 
-/// Whether the replay closes its messages although it names a target, because its own group settles them. Older operators
-/// closed only those without a source.
+/// Whether the replay closes its messages although it names a target, because its own group settles
+/// them. Older operators closed only those without a source.
 pub fn target_closes_messages(replay: &DLQReplay) -> bool {
     settlement_report(replay).is_some_and(|report| report.by_own_group)
         || preview(replay).is_some_and(|preview| {
@@ -88,7 +120,8 @@ pub fn target_closes_messages(replay: &DLQReplay) -> bool {
         })
 }
 
-/// Formats the returned messages in the replay's own queue for `--message`. The status lists only the first ones.
+/// Formats the returned messages in the replay's own queue for `--message`. The status lists only
+/// the first ones.
 pub fn returned_addresses(replay: &DLQReplay) -> Vec<String> {
     let entries = replay.status.iter().flat_map(|status| &status.returned);
     let here = entries.filter(|entry| is_open_here(replay, entry));
@@ -97,8 +130,8 @@ pub fn returned_addresses(replay: &DLQReplay) -> Vec<String> {
         .collect()
 }
 
-/// Returns the partition and offset of a returned message in the replay's own queue. If the message returned to another
-/// queue, this is its original dead letter.
+/// Returns the partition and offset of a returned message in the replay's own queue. If the message
+/// returned to another queue, this is its original dead letter.
 pub fn returned_dead_letter(replay: &DLQReplay, returned: &Returned) -> (i32, i64) {
     if is_in_same_queue(replay, returned) {
         (returned.dead_letter_partition, returned.dead_letter_offset)
@@ -115,7 +148,11 @@ pub fn is_open_here(replay: &DLQReplay, returned: &Returned) -> bool {
 pub fn is_in_same_queue(replay: &DLQReplay, returned: &Returned) -> bool {
     // Older operators do not set `inSameQueue`.
     let went_to_source = || {
-        replay.spec.target.as_ref().is_none_or(|target| target.topic.is_none() && target.group_id.is_none())
+        replay
+            .spec
+            .target
+            .as_ref()
+            .is_none_or(|target| target.topic.is_none() && target.group_id.is_none())
             && preview(replay).is_some_and(|preview| preview.quotes.is_none())
     };
     returned.in_same_queue.unwrap_or_else(went_to_source)
@@ -123,7 +160,11 @@ pub fn is_in_same_queue(replay: &DLQReplay, returned: &Returned) -> bool {
 
 /// Returns the message without advice. That of an older operator includes it.
 pub fn cause(replay: &DLQReplay) -> &str {
-    replay.status.as_ref().and_then(|status| status.cause.as_deref()).unwrap_or(message(replay))
+    replay
+        .status
+        .as_ref()
+        .and_then(|status| status.cause.as_deref())
+        .unwrap_or(message(replay))
 }
 
 pub fn target_topic(replay: &DLQReplay) -> Option<&str> {
@@ -132,7 +173,9 @@ pub fn target_topic(replay: &DLQReplay) -> Option<&str> {
 
 /// Formats the dead letters of the messages that were sent but not seen to settle, for `--message`.
 pub fn unsettled_addresses(replay: &DLQReplay) -> String {
-    let Some(status) = &replay.status else { return String::new() };
+    let Some(status) = &replay.status else {
+        return String::new();
+    };
     super::addresses(&[&status.unsettled[..], &status.uncertain, &status.expired].concat())
 }
 
@@ -145,14 +188,18 @@ pub enum ReturnedFilter {
     Addresses(String),
 }
 
-/// `selection.returned` also matches messages that returned from an earlier replay and that this one never sent. Returns `None` if
-/// there may be such messages, and the status does not list all of this replay's.
+/// `selection.returned` also matches messages that returned from an earlier replay and that this
+/// one never sent. Returns `None` if there may be such messages, and the status does not list all
+/// of this replay's.
 pub fn returned_filter(replay: &DLQReplay) -> Option<ReturnedFilter> {
     let earlier = preview(replay).and_then(|preview| preview.already_replayed.as_ref());
     let progress = progress(replay);
-    if earlier.is_none_or(|earlier| earlier.messages == 0) || progress.remaining + progress.skipped == 0 {
+    if earlier.is_none_or(|earlier| earlier.messages == 0)
+        || progress.remaining + progress.skipped == 0
+    {
         return Some(ReturnedFilter::Returned);
     }
     let addresses = returned_addresses(replay);
-    (addresses.len() as i64 == progress.returned).then(|| ReturnedFilter::Addresses(addresses.join(",")))
+    (addresses.len() as i64 == progress.returned)
+        .then(|| ReturnedFilter::Addresses(addresses.join(",")))
 }

@@ -9,7 +9,8 @@ use serde_json::Value;
 /// The version of the filters that this build applies, as in `status.preview.selectionVersion`.
 pub const SELECTION_VERSION: i32 = 4;
 
-/// The fields that version 2 added. An older operator ignores them, and so would send messages that they exclude.
+/// The fields that version 2 added. An older operator ignores them, and so would send messages that
+/// they exclude.
 const VERSION_2_FIELDS: [&str; 9] = [
     "sourceOffsets",
     "excludeSourceOffsets",
@@ -22,24 +23,28 @@ const VERSION_2_FIELDS: [&str; 9] = [
     "minAttempts",
 ];
 
-/// A CEL rule for a DLQReplay that forbids acting on a preview from an operator that ignored one of its filters.
+/// A CEL rule for a DLQReplay that forbids acting on a preview from an operator that ignored one of
+/// its filters.
 pub(super) fn applied_selection_rule() -> String {
-    let uses_version_2 = VERSION_2_FIELDS.map(|field| format!("has(self.spec.selection.{field})")).join(" || ");
+    let uses_version_2 = VERSION_2_FIELDS
+        .map(|field| format!("has(self.spec.selection.{field})"))
+        .join(" || ");
     format!(
-        "self.spec.action == 'Preview' || !has(self.spec.selection) || !has(self.status) || !has(self.status.preview) \
-         || (has(self.status.preview.selectionVersion) ? self.status.preview.selectionVersion : 1) \
-         >= (has(self.spec.selection.state) || has(self.spec.selection.dismissedBy) ? 4 \
-         : (has(self.spec.selection.skipRepublished) ? 3 : (({uses_version_2}) ? 2 : 1)))"
+        "self.spec.action == 'Preview' || !has(self.spec.selection) || !has(self.status) || \
+         !has(self.status.preview) || (has(self.status.preview.selectionVersion) ? \
+         self.status.preview.selectionVersion : 1) >= (has(self.spec.selection.state) || \
+         has(self.spec.selection.dismissedBy) ? 4 : (has(self.spec.selection.skipRepublished) ? 3 \
+         : (({uses_version_2}) ? 2 : 1)))"
     )
 }
 
-/// Filters that a message must all match. A list matches if any entry does, except for where, contains and headers, in
-/// which every entry must match.
+/// Filters that a message must all match. A list matches if any entry does, except for where,
+/// contains and headers, in which every entry must match.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Selection {
-    /// Offsets in the dead-letter topic. Example: [{partition: 0, ranges: "0-99,120"}]. If sourceOffsets is set too, a message
-    /// must match one of the two.
+    /// Offsets in the dead-letter topic. Example: [{partition: 0, ranges: "0-99,120"}]. If
+    /// sourceOffsets is set too, a message must match one of the two.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -55,8 +60,9 @@ pub struct Selection {
     )]
     pub exclude_offsets: Vec<PartitionRanges>,
 
-    /// Offsets in the source topics, as a consumer's log shows them. Example: [{topic: orders, partition: 1, ranges: "81"}]. A
-    /// message matches by the record that a producer first wrote, or by the replayed record that failed.
+    /// Offsets in the source topics, as a consumer's log shows them. Example: [{topic: orders,
+    /// partition: 1, ranges: "81"}]. A message matches by the record that a producer first wrote,
+    /// or by the replayed record that failed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -72,8 +78,9 @@ pub struct Selection {
     )]
     pub exclude_source_offsets: Vec<SourceRanges>,
 
-    /// Select only what an earlier DLQReplay left: the messages that it did not send, and those that returned from it. Give its
-    /// name or UID; it may already be deleted. Nothing else is inherited, so repeat its target if it had one.
+    /// Select only what an earlier DLQReplay left: the messages that it did not send, and those
+    /// that returned from it. Give its name or UID; it may already be deleted. Nothing else is
+    /// inherited, so repeat its target if it had one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::ResourceName>")]
     pub remainder_of: Option<String>,
@@ -82,16 +89,19 @@ pub struct Selection {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub returned: Option<bool>,
 
-    /// Select only unconfirmed messages, which may or may not have been processed. They count as open, and a default
-    /// selection leaves them out, because consumers may receive them a second time.
+    /// Select only unconfirmed messages, which may or may not have been processed. They count as
+    /// open, and a default selection leaves them out, because consumers may receive them a second
+    /// time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unconfirmed: bool,
 
-    /// Leave out messages whose key has a newer record in the source topic. This reads the source to its end.
+    /// Leave out messages whose key has a newer record in the source topic. This reads the source
+    /// to its end.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skip_superseded: bool,
 
-    /// Leave out messages of which the source topic has a later copy, as after a script resent them. This reads the source to its end.
+    /// Leave out messages of which the source topic has a later copy, as after a script resent
+    /// them. This reads the source to its end.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skip_republished: bool,
 
@@ -100,7 +110,8 @@ pub struct Selection {
     #[schemars(length(min = 1, max = 8), extend("x-kubernetes-list-type" = "set"))]
     pub causes: Vec<Cause>,
 
-    /// Conditions on the decoded message, in a subset of jq. All must be true. Example: ['.total.currency == "CHF"'].
+    /// Conditions on the decoded message, in a subset of jq. All must be true. Example:
+    /// ['.total.currency == "CHF"'].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 16),
@@ -109,8 +120,8 @@ pub struct Selection {
     )]
     pub r#where: Vec<String>,
 
-    /// Texts that must all occur in the value, the key or a header as Redrive displays them, ignoring case and the whitespace
-    /// around punctuation. Example: ['"iban": null'].
+    /// Texts that must all occur in the value, the key or a header as Redrive displays them,
+    /// ignoring case and the whitespace around punctuation. Example: ['"iban": null'].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         with = "Vec<schema::Text>",
@@ -119,14 +130,15 @@ pub struct Selection {
     )]
     pub contains: Vec<String>,
 
-    /// Text to find in the raw bytes of the value, the key or a header value. The search ignores case, and also looks inside JSON
-    /// escapes and common encodings. Unlike contains, it decodes no Avro or Protobuf, and whitespace must match.
+    /// Text to find in the raw bytes of the value, the key or a header value. The search ignores
+    /// case, and also looks inside JSON escapes and common encodings. Unlike contains, it decodes
+    /// no Avro or Protobuf, and whitespace must match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "schema::Text", extend("minLength" = 1, "maxLength" = 256))]
     pub payload_contains: Option<String>,
 
-    /// Text to find in the broker's error message (the __dlq.errors.message header), or in an application's exception class,
-    /// message or stack trace, ignoring case.
+    /// Text to find in the broker's error message (the __dlq.errors.message header), or in an
+    /// application's exception class, message or stack trace, ignoring case.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub error_contains: Option<String>,
@@ -141,12 +153,14 @@ pub struct Selection {
     #[schemars(range(min = 1, max = 32767))]
     pub min_deliveries: Option<i32>,
 
-    /// Exclude messages that were already replayed and dead-lettered again at least this many times.
+    /// Exclude messages that were already replayed and dead-lettered again at least this many
+    /// times.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 32767))]
     pub max_attempts: Option<i32>,
 
-    /// Select only messages that were replayed and dead-lettered again at least this many times, such as parked ones.
+    /// Select only messages that were replayed and dead-lettered again at least this many times,
+    /// such as parked ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 32767))]
     pub min_attempts: Option<i32>,
@@ -173,7 +187,8 @@ pub struct Selection {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dead_lettered: Option<Period>,
 
-    /// Record keys, as Redrive displays them or in the encoding given by keyEncoding. Example: ["cust-3", "4711", "0x00ff"].
+    /// Record keys, as Redrive displays them or in the encoding given by keyEncoding. Example:
+    /// ["cust-3", "4711", "0x00ff"].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         with = "Vec<schema::Text>",
@@ -194,7 +209,8 @@ pub struct Selection {
     )]
     pub headers: Vec<HeaderMatch>,
 
-    /// Also select messages that were already replayed to this target or dismissed. Consumers then receive them a second time.
+    /// Also select messages that were already replayed to this target or dismissed. Consumers then
+    /// receive them a second time.
     #[serde(default)]
     pub include_replayed: bool,
 
@@ -202,13 +218,14 @@ pub struct Selection {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state: Option<ClosedState>,
 
-    /// Select only the messages that this dismissal closed, and that are still dismissed. Give its name or UID; it may already
-    /// be deleted.
+    /// Select only the messages that this dismissal closed, and that are still dismissed. Give its
+    /// name or UID; it may already be deleted.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::ResourceName>")]
     pub dismissed_by: Option<String>,
 
-    /// Maximum number of messages to select. Within a source partition, the lowest offsets come first.
+    /// Maximum number of messages to select. Within a source partition, the lowest offsets come
+    /// first.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1000000000))]
     pub limit: Option<i32>,
@@ -229,7 +246,14 @@ impl Selection {
             return 3;
         }
         let fields = serde_json::json!(self);
-        if VERSION_2_FIELDS.iter().any(|field| fields.get(field).is_some()) { 2 } else { 1 }
+        if VERSION_2_FIELDS
+            .iter()
+            .any(|field| fields.get(field).is_some())
+        {
+            2
+        } else {
+            1
+        }
     }
 
     /// Whether the selection may send messages that were sent before and have not returned.
@@ -244,7 +268,8 @@ impl Selection {
 
     /// The only state that the selection takes, if that is a closed one.
     pub fn closed_state(&self) -> Option<ClosedState> {
-        self.state.or(self.dismissed_by.as_ref().map(|_| ClosedState::Dismissed))
+        self.state
+            .or(self.dismissed_by.as_ref().map(|_| ClosedState::Dismissed))
     }
 }
 
@@ -288,7 +313,11 @@ pub struct PartitionRanges {
 }
 
 fn text_or_number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
-    Value::deserialize(deserializer).map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+    Value::deserialize(deserializer).map(|value| {
+        value
+            .as_str()
+            .map_or_else(|| value.to_string(), str::to_owned)
+    })
 }
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -301,7 +330,18 @@ pub enum KeyEncoding {
 
 /// Why a message was dead-lettered.
 #[derive(
-    JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display,
+    JsonSchema,
+    Serialize,
+    Deserialize,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    strum::Display,
 )]
 pub enum Cause {
     /// The consumer rejected it.
@@ -322,12 +362,14 @@ pub enum Cause {
 #[x_kube(validation = Rule::new("[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))")
     .message("from and until must be before the year 9999; omit until for an open-ended range"))]
 pub struct Period {
-    /// Start of the range, inclusive, with a time zone. Example: 2026-12-24T19:00:00Z. If omitted, there is no lower bound.
+    /// Start of the range, inclusive, with a time zone. Example: 2026-12-24T19:00:00Z. If omitted,
+    /// there is no lower bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::TypedTime>")]
     pub from: Option<Time>,
 
-    /// End of the range, exclusive, with a time zone. Example: 2026-12-24T21:00:00+01:00. If omitted, there is no upper bound.
+    /// End of the range, exclusive, with a time zone. Example: 2026-12-24T21:00:00+01:00. If
+    /// omitted, there is no upper bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::TypedTime>")]
     pub until: Option<Time>,

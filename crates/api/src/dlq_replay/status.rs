@@ -22,8 +22,8 @@ pub struct DLQReplayStatus {
     #[schemars(range(min = -1))]
     pub observed_generation: Option<i64>,
 
-    /// Previewed reports whether the preview is ready. Succeeded summarizes the replay; Complete, Failed, Finished, Reconciling,
-    /// Stalled, Suspended and Interrupted are derived from it.
+    /// Previewed reports whether the preview is ready. Succeeded summarizes the replay; Complete,
+    /// Failed, Finished, Reconciling, Stalled, Suspended and Interrupted are derived from it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         with = "Vec<schema::StatusCondition>",
@@ -75,12 +75,13 @@ pub struct DLQReplayStatus {
     )]
     pub sent: Vec<PartitionRanges>,
 
-    /// Whether the sent list is truncated. The ledger always has the full list. Omitted while this is unknown.
+    /// Whether the sent list is truncated. The ledger always has the full list. Omitted while this
+    /// is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent_truncated: Option<bool>,
 
-    /// Offsets of dead letters whose transaction was aborted. Consumers with read_uncommitted may have received them, so they
-    /// are sent again only with selection.includeReplayed.
+    /// Offsets of dead letters whose transaction was aborted. Consumers with read_uncommitted may
+    /// have received them, so they are sent again only with selection.includeReplayed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -88,7 +89,8 @@ pub struct DLQReplayStatus {
     )]
     pub uncertain: Vec<PartitionRanges>,
 
-    /// Offsets of dead letters whose transaction outcome is not known yet. No replay selects them until it is.
+    /// Offsets of dead letters whose transaction outcome is not known yet. No replay selects them
+    /// until it is.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -96,7 +98,8 @@ pub struct DLQReplayStatus {
     )]
     pub in_doubt: Vec<PartitionRanges>,
 
-    /// Offsets of dead letters that were skipped because the broker rejected their records. The list may be incomplete.
+    /// Offsets of dead letters that were skipped because the broker rejected their records. The
+    /// list may be incomplete.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -109,7 +112,8 @@ pub struct DLQReplayStatus {
     #[schemars(length(min = 1, max = 50), extend("x-kubernetes-list-type" = "atomic"))]
     pub returned: Vec<Returned>,
 
-    /// Dead-letter offsets of the messages in progress.unsettled. Set once the replay has finished. A long list is truncated.
+    /// Dead-letter offsets of the messages in progress.unsettled. Set once the replay has finished.
+    /// A long list is truncated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -117,7 +121,8 @@ pub struct DLQReplayStatus {
     )]
     pub unsettled: Vec<PartitionRanges>,
 
-    /// Dead-letter offsets of the messages in progress.expired. Set once the replay has finished. A long list is truncated.
+    /// Dead-letter offsets of the messages in progress.expired. Set once the replay has finished. A
+    /// long list is truncated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -125,25 +130,30 @@ pub struct DLQReplayStatus {
     )]
     pub expired: Vec<PartitionRanges>,
 
-    /// Tracking of messages that could still settle or return when the replay finished. Omitted if there is nothing to report.
+    /// Tracking of messages that could still settle or return when the replay finished. Omitted if
+    /// there is nothing to report.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub watch: Option<Watch>,
 
-    /// Where the replay looked for failures, and what that proves. Omitted without a settling group.
+    /// Where the replay looked for failures, and what that proves. Omitted without a settling
+    /// group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub settlement: Option<SettlementReport>,
 
-    /// The later DLQReplay that took over the messages that this one left. The counts in progress do not change with it.
+    /// The later DLQReplay that took over the messages that this one left. The counts in progress
+    /// do not change with it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub continued_by: Option<String>,
 
-    /// The message of Succeeded without its advice, or while a step runs, without its counts. It is set if the two differ.
+    /// The message of Succeeded without its advice, or while a step runs, without its counts. It is
+    /// set if the two differ.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 4096))]
     pub cause: Option<String>,
 
-    /// The problems that blocked the replay when it was started. They can differ from those of the preview.
+    /// The problems that blocked the replay when it was started. They can differ from those of the
+    /// preview.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 100), extend("x-kubernetes-list-type" = "atomic"))]
     pub problems: Vec<super::Problem>,
@@ -158,8 +168,8 @@ pub struct DLQReplayStatus {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct SettlementReport {
-    /// Confirmed: every failure would have been seen. NoFailureSeen: one could have gone unnoticed. For a share group, it is omitted
-    /// unless it is NoFailureSeen.
+    /// Confirmed: every failure would have been seen. NoFailureSeen: one could have gone unnoticed.
+    /// For a share group, it is omitted unless it is NoFailureSeen.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub strength: Option<SettlementStrength>,
 
@@ -173,7 +183,8 @@ pub struct SettlementReport {
     #[schemars(length(max = 1024))]
     pub blind_spot: Option<String>,
 
-    /// A topic with a new record that may or may not be the failure of a sent message. That message is unconfirmed.
+    /// A topic with a new record that may or may not be the failure of a sent message. That message
+    /// is unconfirmed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 249))]
     pub ambiguous_topic: Option<String>,
@@ -214,7 +225,8 @@ impl SettlementReport {
     pub fn ambiguity(&self) -> Option<String> {
         let topic = self.ambiguous_topic.as_ref()?;
         Some(format!(
-            "a new record in {topic} may be the failure of a sent message, but does not identify it for certain"
+            "a new record in {topic} may be the failure of a sent message, but does not identify \
+             it for certain"
         ))
     }
 }
@@ -234,7 +246,10 @@ pub struct Lag {
 
 impl Lag {
     pub fn describe(self, group: &str) -> String {
-        format!("group {group} is working, but lags {} behind the sent messages", counted(self.records, "record"))
+        format!(
+            "group {group} is working, but lags {} behind the sent messages",
+            counted(self.records, "record")
+        )
     }
 }
 
@@ -242,7 +257,8 @@ impl Lag {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Watch {
-    /// True while messages can still settle or return and the status is kept up to date. False once the status is final.
+    /// True while messages can still settle or return and the status is kept up to date. False once
+    /// the status is final.
     pub active: bool,
 
     /// The message that the replay reported when it stopped.
@@ -254,12 +270,14 @@ pub struct Watch {
     #[schemars(length(max = 1024))]
     pub doubt: Option<String>,
 
-    /// The group's start offset moved past messages while the group may have had no members, so they may have been skipped.
+    /// The group's start offset moved past messages while the group may have had no members, so
+    /// they may have been skipped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub group_was_empty: bool,
 
-    /// The group's epoch, while it has no members and has passed none of the unsettled messages. After a restart, an
-    /// unchanged epoch shows the operator that no consumer can have received them in the meantime.
+    /// The group's epoch, while it has no members and has passed none of the unsettled messages.
+    /// After a restart, an unchanged epoch shows the operator that no consumer can have received
+    /// them in the meantime.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub idle_group_epoch: Option<i32>,
@@ -298,7 +316,8 @@ pub struct Progress {
     #[schemars(range(min = 0))]
     pub settled: i64,
 
-    /// Sent messages that have not been seen to settle or return, and are not unconfirmed. Set once the replay has finished.
+    /// Sent messages that have not been seen to settle or return, and are not unconfirmed. Set once
+    /// the replay has finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub unsettled: Option<i64>,
@@ -307,8 +326,8 @@ pub struct Progress {
     #[schemars(range(min = 0))]
     pub expired: i64,
 
-    /// Messages that were sent but may never have been processed, including uncertain and expired ones. They stay open.
-    /// Omitted if there are none.
+    /// Messages that were sent but may never have been processed, including uncertain and expired
+    /// ones. They stay open. Omitted if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub unconfirmed: Option<i64>,
@@ -317,8 +336,8 @@ pub struct Progress {
     #[schemars(range(min = 0))]
     pub returned: i64,
 
-    /// Messages skipped because compaction removed them, because a newer dead letter of the same message is selected, or
-    /// because they cannot be sent and onUnsendable is Skip.
+    /// Messages skipped because compaction removed them, because a newer dead letter of the same
+    /// message is selected, or because they cannot be sent and onUnsendable is Skip.
     #[schemars(range(min = 0))]
     pub skipped: i64,
 
@@ -388,11 +407,13 @@ pub struct Step {
 /// How a step ended.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepVerdict {
-    /// The group processed all of its messages, except for any that returned within canary.maxReturned.
+    /// The group processed all of its messages, except for any that returned within
+    /// canary.maxReturned.
     Settled,
     /// The group processed some of its messages before the timeout.
     PartlySettled,
-    /// More messages were dead-lettered again than canary.maxReturned allows, or all of the step's were.
+    /// More messages were dead-lettered again than canary.maxReturned allows, or all of the step's
+    /// were.
     Returned,
     /// The group processed none of its messages before the timeout.
     NoneSettled,
@@ -441,7 +462,8 @@ pub struct Returned {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub queue: Option<DlqRef>,
 
-    /// No queue shows the new dead letter, so the message is open here under the one that was replayed.
+    /// No queue shows the new dead letter, so the message is open here under the one that was
+    /// replayed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub taken_back: bool,
 

@@ -5,7 +5,8 @@ use serde_json::Value;
 use std::fmt;
 use std::str::FromStr;
 
-/// A percentage applies to at least this many messages, so that one early return does not exceed a small one.
+/// A percentage applies to at least this many messages, so that one early return does not exceed a
+/// small one.
 const MIN_BASE: u64 = 100;
 const MAX_COUNT: u32 = 1_000_000_000;
 
@@ -18,7 +19,10 @@ pub enum Tolerance {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("write a count such as 20, or a percentage up to 100 with at most two decimals, such as 5% or 0.5%")]
+#[error(
+    "write a count such as 20, or a percentage up to 100 with at most two decimals, such as 5% or \
+     0.5%"
+)]
 pub struct ParseToleranceError;
 
 impl Default for Tolerance {
@@ -52,7 +56,10 @@ impl FromStr for Tolerance {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let text = text.trim();
         let Some(percentage) = text.strip_suffix('%') else {
-            return digits(text).filter(|count| *count <= MAX_COUNT).map(Self::Count).ok_or(ParseToleranceError);
+            return digits(text)
+                .filter(|count| *count <= MAX_COUNT)
+                .map(Self::Count)
+                .ok_or(ParseToleranceError);
         };
         let percentage = percentage.trim_end();
         let (whole, decimals) = percentage.split_once('.').unwrap_or((percentage, "0"));
@@ -60,13 +67,20 @@ impl FromStr for Tolerance {
             return Err(ParseToleranceError);
         }
         let points = digits(&format!("{whole}{decimals:0<2}"));
-        points.filter(|points| *points <= 10_000).map(Self::BasisPoints).ok_or(ParseToleranceError)
+        points
+            .filter(|points| *points <= 10_000)
+            .map(Self::BasisPoints)
+            .ok_or(ParseToleranceError)
     }
 }
 
 /// Unlike `str::parse`, this refuses a sign.
 fn digits(text: &str) -> Option<u32> {
-    if text.bytes().all(|byte| byte.is_ascii_digit()) { text.parse().ok() } else { None }
+    if text.bytes().all(|byte| byte.is_ascii_digit()) {
+        text.parse().ok()
+    } else {
+        None
+    }
 }
 
 impl fmt::Display for Tolerance {
@@ -90,7 +104,10 @@ impl Serialize for Tolerance {
 impl<'de> Deserialize<'de> for Tolerance {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let value = Value::deserialize(deserializer)?;
-        value.as_str().map_or_else(|| value.to_string().parse(), str::parse).map_err(de::Error::custom)
+        value
+            .as_str()
+            .map_or_else(|| value.to_string().parse(), str::parse)
+            .map_err(de::Error::custom)
     }
 }
 
@@ -100,24 +117,58 @@ mod tests {
 
     #[test]
     fn parses_counts_and_percentages() {
-        for (text, shown) in [("20", "20"), (" 5 % ", "5%"), ("0.5%", "0.5%"), ("2.25%", "2.25%"), ("100%", "100%")] {
-            assert_eq!(text.parse::<Tolerance>().map(|tolerance| tolerance.to_string()).as_deref(), Ok(shown));
+        for (text, shown) in [
+            ("20", "20"),
+            (" 5 % ", "5%"),
+            ("0.5%", "0.5%"),
+            ("2.25%", "2.25%"),
+            ("100%", "100%"),
+        ] {
+            assert_eq!(
+                text.parse::<Tolerance>()
+                    .map(|tolerance| tolerance.to_string())
+                    .as_deref(),
+                Ok(shown)
+            );
         }
-        for text in ["", "%", "-1", "+1", "0.05", "101%", "0.001%", "5.%", ".5%", "five", "1000000001", "5%%"] {
-            assert_eq!(text.parse::<Tolerance>(), Err(ParseToleranceError), "{text}");
+        for text in [
+            "",
+            "%",
+            "-1",
+            "+1",
+            "0.05",
+            "101%",
+            "0.001%",
+            "5.%",
+            ".5%",
+            "five",
+            "1000000001",
+            "5%%",
+        ] {
+            assert_eq!(
+                text.parse::<Tolerance>(),
+                Err(ParseToleranceError),
+                "{text}"
+            );
         }
     }
 
     #[test]
     fn every_percentage_survives_a_round_trip() {
         for tolerance in (0..=10_000).map(Tolerance::BasisPoints) {
-            assert_eq!(serde_json::from_value::<Tolerance>(serde_json::json!(tolerance)).ok(), Some(tolerance));
+            assert_eq!(
+                serde_json::from_value::<Tolerance>(serde_json::json!(tolerance)).ok(),
+                Some(tolerance)
+            );
         }
     }
 
     #[test]
     fn percentage_applies_to_at_least_100_messages() {
-        assert_eq!([10, 100, 119, 1000].map(|sent| Tolerance::BasisPoints(500).allowed(sent)), [5, 5, 5, 50]);
+        assert_eq!(
+            [10, 100, 119, 1000].map(|sent| Tolerance::BasisPoints(500).allowed(sent)),
+            [5, 5, 5, 50]
+        );
         assert_eq!(Tolerance::Count(3).allowed(1000), 3);
     }
 }

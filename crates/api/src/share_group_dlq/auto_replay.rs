@@ -6,42 +6,52 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// Label on a DLQReplay that the operator created for `spec.autoReplay`. Its value numbers the runs of a queue.
+/// Label on a DLQReplay that the operator created for `spec.autoReplay`. Its value numbers the runs
+/// of a queue.
 pub const AUTO_REPLAY_RUN: &str = "redrive.dev/auto-replay-run";
 
 /// The upper bound of `spec.autoReplay.maxAttempts`.
 pub const MAX_AUTO_ATTEMPTS: u32 = 100;
 
 /// The fields of [`AutoReplaySelection`].
-const SUPPORTED_FILTERS: [&str; 5] = ["causes", "sourceTopics", "sourcePartitions", "errorContains", "minDeliveries"];
+const SUPPORTED_FILTERS: [&str; 5] = [
+    "causes",
+    "sourceTopics",
+    "sourcePartitions",
+    "errorContains",
+    "minDeliveries",
+];
 
 /// Replays failed messages automatically, with exponential backoff.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = tolerate_returns_by_default, transform = check_delays, transform = reject_switches)]
 pub struct AutoReplay {
-    /// How long a message waits after it fails, such as 30s or 5m. Its wait doubles with each attempt. At most one replay
-    /// starts in this time.
+    /// How long a message waits after it fails, such as 30s or 5m. Its wait doubles with each
+    /// attempt. At most one replay starts in this time.
     #[serde(default = "default_delay")]
     #[schemars(with = "schema::Duration")]
     pub delay: Delay,
 
-    /// Upper limit of the delay, at most 168h. While over 5% of the traffic fails, a message's last attempt waits this long.
+    /// Upper limit of the delay, at most 168h. While over 5% of the traffic fails, a message's last
+    /// attempt waits this long.
     #[serde(default = "default_max_delay")]
     #[schemars(with = "schema::Duration")]
     pub max_delay: Delay,
 
-    /// A message that has returned from this many replays is parked: it stays open until a user replays or dismisses it.
+    /// A message that has returned from this many replays is parked: it stays open until a user
+    /// replays or dismisses it.
     #[serde(default = "default_max_attempts")]
     #[schemars(with = "i32", range(min = 1, max = MAX_AUTO_ATTEMPTS))]
     pub max_attempts: u32,
 
-    /// Also retries the unconfirmed messages whose only doubt is that the group may have processed them already. Set this if
-    /// the consumer is idempotent.
+    /// Also retries the unconfirmed messages whose only doubt is that the group may have processed
+    /// them already. Set this if the consumer is idempotent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub retry_unconfirmed: bool,
 
-    /// Filters that a message must all match. causes defaults to [DeliveryLimit], because a reject is the consumer's verdict.
+    /// Filters that a message must all match. causes defaults to [DeliveryLimit], because a reject
+    /// is the consumer's verdict.
     #[serde(default)]
     #[schemars(schema_with = "selection_schema")]
     pub selection: AutoReplaySelection,
@@ -55,8 +65,8 @@ pub struct AutoReplay {
     #[schemars(range(min = 1, max = 1000000))]
     pub messages_per_second: i32,
 
-    /// Other groups that are allowed to receive the replayed messages. Any other group that reads a source topic blocks
-    /// automatic replay. A trailing * matches a prefix.
+    /// Other groups that are allowed to receive the replayed messages. Any other group that reads a
+    /// source topic blocks automatic replay. A trailing * matches a prefix.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<schema::GroupId>", length(min = 1, max = 64), extend("x-kubernetes-list-type" = "set"))]
     pub allow_other_readers: Vec<String>,
@@ -70,7 +80,10 @@ impl AutoReplay {
 
     /// Returns the selection of a DLQReplay or DLQQuery that matches the parked messages.
     pub fn parked(&self) -> Selection {
-        Selection { min_attempts: Some(self.max_attempts.cast_signed()), ..self.selection.to_selection() }
+        Selection {
+            min_attempts: Some(self.max_attempts.cast_signed()),
+            ..self.selection.to_selection()
+        }
     }
 }
 
@@ -88,30 +101,46 @@ fn default_max_attempts() -> u32 {
 
 /// With 100%, only a step of five or more that returns entirely stops a replay.
 fn default_canary() -> Canary {
-    Canary { max_returned: Tolerance::BasisPoints(10_000), ..Canary::default() }
+    Canary {
+        max_returned: Tolerance::BasisPoints(10_000),
+        ..Canary::default()
+    }
 }
 
 fn check_delays(schema: &mut Schema) {
-    // The fields' own pattern reports a malformed duration, on which these rules would add only conversion errors.
+    // The fields' own pattern reports a malformed duration, on which these rules would add only
+    // conversion errors.
     let rule = |check: &str, field: &str, message: &str| {
-        let is_malformed = "[self.delay, self.maxDelay].exists(text, !text.matches('^([0-9]+[hms])+$'))";
+        let is_malformed =
+            "[self.delay, self.maxDelay].exists(text, !text.matches('^([0-9]+[hms])+$'))";
         json!({"rule": format!("{is_malformed} || {check}"), "fieldPath": field, "message": message})
     };
     let rules = [
-        rule("duration(self.delay) >= duration('1s')", ".delay", "delay must be at least 1s"),
+        rule(
+            "duration(self.delay) >= duration('1s')",
+            ".delay",
+            "delay must be at least 1s",
+        ),
         rule(
             "duration(self.maxDelay) >= duration(self.delay)",
             ".maxDelay",
             "maxDelay must be at least delay; they default to 1h and 1m",
         ),
-        rule("duration(self.maxDelay) <= duration('168h')", ".maxDelay", "maxDelay must be at most 168h"),
+        rule(
+            "duration(self.maxDelay) <= duration('168h')",
+            ".maxDelay",
+            "maxDelay must be at most 168h",
+        ),
     ];
     schema.insert("x-kubernetes-validations".into(), json!(rules));
 }
 
-/// The API server may drop an unknown field with only a warning, so `enabled: false` would turn automatic replay on.
+/// The API server may drop an unknown field with only a warning, so `enabled: false` would turn
+/// automatic replay on.
 fn reject_switches(schema: &mut Schema) {
-    let Some(properties) = schema.get_mut("properties").and_then(Value::as_object_mut) else { return };
+    let Some(properties) = schema.get_mut("properties").and_then(Value::as_object_mut) else {
+        return;
+    };
     let message = "to turn automatic replay off, remove autoReplay, or set spec.suspend";
     for name in ["enabled", "suspend"] {
         let field = json!({
@@ -123,19 +152,22 @@ fn reject_switches(schema: &mut Schema) {
     }
 }
 
-/// Without this, setting any other field of `canary` would reset the tolerance to a DLQReplay's default of 0.
+/// Without this, setting any other field of `canary` would reset the tolerance to a DLQReplay's
+/// default of 0.
 fn tolerate_returns_by_default(schema: &mut Schema) {
     if let Some(field) = schema.pointer_mut("/properties/canary/properties/maxReturned") {
         field["default"] = json!(default_canary().max_returned);
         field["description"] = json!(
-            "How many messages may be dead-lettered again before a replay stops: a count such as 20, or a percentage such as 5%. \
-             With a percentage, the replay also stops once five or more messages in a row have returned as whole steps, \
-             unless the group has just processed more live records than that."
+            "How many messages may be dead-lettered again before a replay stops: a count such as \
+             20, or a percentage such as 5%. With a percentage, the replay also stops once five \
+             or more messages in a row have returned as whole steps, unless the group has just \
+             processed more live records than that."
         );
     }
 }
 
-/// The filters of a [`Selection`] that need only the dead letter, so that counting the waiting messages reads no payloads.
+/// The filters of a [`Selection`] that need only the dead letter, so that counting the waiting
+/// messages reads no payloads.
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[serde(rename_all = "camelCase")]
 pub struct AutoReplaySelection {
@@ -154,9 +186,19 @@ pub struct AutoReplaySelection {
 impl AutoReplaySelection {
     /// Fills in the default cause.
     pub fn to_selection(&self) -> Selection {
-        let Self { causes, source_topics, source_partitions, error_contains, min_deliveries } = self.clone();
+        let Self {
+            causes,
+            source_topics,
+            source_partitions,
+            error_contains,
+            min_deliveries,
+        } = self.clone();
         Selection {
-            causes: if causes.is_empty() { vec![Cause::DeliveryLimit] } else { causes },
+            causes: if causes.is_empty() {
+                vec![Cause::DeliveryLimit]
+            } else {
+                causes
+            },
             source_topics,
             source_partitions,
             error_contains,
@@ -166,18 +208,33 @@ impl AutoReplaySelection {
     }
 }
 
-/// Declares the other filters of a DLQReplay in order to reject them. The API server may drop an unknown field with only a
-/// warning, and a policy that lost a filter would send more than its author intended.
+/// Declares the other filters of a DLQReplay in order to reject them. The API server may drop an
+/// unknown field with only a warning, and a policy that lost a filter would send more than its
+/// author intended.
 fn selection_schema(generator: &mut SchemaGenerator) -> Schema {
     let mut schema = Selection::json_schema(generator);
-    let message = format!("automatic replay filters only by {}", SUPPORTED_FILTERS.join(", "));
-    for (name, field) in schema.get_mut("properties").and_then(Value::as_object_mut).into_iter().flatten() {
+    let message = format!(
+        "automatic replay filters only by {}",
+        SUPPORTED_FILTERS.join(", ")
+    );
+    for (name, field) in schema
+        .get_mut("properties")
+        .and_then(Value::as_object_mut)
+        .into_iter()
+        .flatten()
+    {
         if let Some(keywords) = field.as_object_mut()
             && !SUPPORTED_FILTERS.contains(&name.as_str())
         {
             keywords.remove("default");
-            keywords.insert("description".into(), json!("Not allowed in automatic replay."));
-            keywords.insert("x-kubernetes-validations".into(), json!([{"rule": "false", "message": message}]));
+            keywords.insert(
+                "description".into(),
+                json!("Not allowed in automatic replay."),
+            );
+            keywords.insert(
+                "x-kubernetes-validations".into(),
+                json!([{"rule": "false", "message": message}]),
+            );
         }
     }
     schema

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct AutoReplayStatus {
-    /// One of Idle, Scheduled, StillFailing, BackingOff, Running, WaitingForReplay, Counting, Blocked, NoConsumer,
-    /// WaitingForConsumer, ReplayPaused, QueueNotReady and Suspended.
+    /// One of Idle, Scheduled, StillFailing, BackingOff, Running, WaitingForReplay, Counting,
+    /// Blocked, NoConsumer, WaitingForConsumer, ReplayPaused, QueueNotReady and Suspended.
     #[schemars(with = "String", length(min = 1, max = 64))]
     pub state: AutoReplayState,
 
@@ -27,7 +27,8 @@ pub struct AutoReplayStatus {
     #[schemars(range(min = 0))]
     pub waiting: i64,
 
-    /// The waiting messages whose key has an earlier one that has returned from a replay. Omitted if there are none.
+    /// The waiting messages whose key has an earlier one that has returned from a replay. Omitted
+    /// if there are none.
     #[serde(default, skip_serializing_if = "is_zero")]
     #[schemars(range(min = 0))]
     pub behind_returned: i64,
@@ -51,7 +52,8 @@ pub struct AutoReplayStatus {
     #[schemars(length(min = 1, max = 100), extend("x-kubernetes-list-type" = "atomic"))]
     pub holds: Vec<Hold>,
 
-    /// Open messages that do not match the selection, and wait for a user. Excludes unconfirmed and lost ones.
+    /// Open messages that do not match the selection, and wait for a user. Excludes unconfirmed and
+    /// lost ones.
     #[schemars(range(min = 0))]
     pub outside_selection: i64,
 
@@ -60,7 +62,8 @@ pub struct AutoReplayStatus {
     #[schemars(with = "Option<schema::DateTime>")]
     pub oldest_manual_time: Option<Time>,
 
-    /// When a message will have been due, or the consumer awaited, for maxDelay. Waiting behind its key does not count.
+    /// When a message will have been due, or the consumer awaited, for maxDelay. Waiting behind its
+    /// key does not count.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub overdue_time: Option<Time>,
@@ -75,11 +78,13 @@ pub struct AutoReplayStatus {
     #[schemars(with = "Option<i32>", range(min = 1))]
     pub next_attempt: Option<u32>,
 
-    /// Replays that have stopped early since one last delivered a message. A change to the spec resets this.
+    /// Replays that have stopped early since one last delivered a message. A change to the spec
+    /// resets this.
     #[schemars(with = "i32", range(min = 0))]
     pub stopped_runs: u32,
 
-    /// The preview problem or the reason that blocked the last replay. It stays set until a replay gets past it.
+    /// The preview problem or the reason that blocked the last replay. It stays set until a replay
+    /// gets past it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub blocked_by: Option<String>,
@@ -94,7 +99,8 @@ fn is_zero(count: &i64) -> bool {
 }
 
 impl AutoReplayStatus {
-    /// Whether waiting messages will not be sent until a user acts. This stays true while a blocked replay is retried.
+    /// Whether waiting messages will not be sent until a user acts. This stays true while a blocked
+    /// replay is retried.
     pub fn is_blocked(&self) -> bool {
         use AutoReplayState::{Blocked, NoConsumer, ReplayPaused, Suspended};
         match self.state {
@@ -115,7 +121,8 @@ pub enum AutoReplayState {
     Scheduled,
     /// The group fails most of its traffic, so only probes are sent.
     StillFailing,
-    /// The last replay's messages returned, and there is no traffic to judge by, so only probes are sent.
+    /// The last replay's messages returned, and there is no traffic to judge by, so only probes are
+    /// sent.
     BackingOff,
     Running,
     /// A user's replay goes first.

@@ -1,7 +1,8 @@
 //! Kafka configs as users write them in YAML: strings, numbers and booleans.
 //!
-//! No schema type covers all three, and CEL rules cannot see untyped values. The API server therefore rejects only the
-//! configs that Redrive sets itself, and the operator reports other mistakes.
+//! No schema type covers all three, and CEL rules cannot see untyped values. The API server
+//! therefore rejects only the configs that Redrive sets itself, and the operator reports other
+//! mistakes.
 
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer};
@@ -16,8 +17,14 @@ pub fn topic_schema(_: &mut SchemaGenerator) -> Schema {
 }
 
 pub fn group_schema(_: &mut SchemaGenerator) -> Schema {
-    let reserved = ["errors.deadletterqueue.topic.name", "errors.deadletterqueue.copy.record.enable"];
-    schema_without(&reserved, "Redrive sets errors.deadletterqueue.* from topic and copyRecords; remove it")
+    let reserved = [
+        "errors.deadletterqueue.topic.name",
+        "errors.deadletterqueue.copy.record.enable",
+    ];
+    schema_without(
+        &reserved,
+        "Redrive sets errors.deadletterqueue.* from topic and copyRecords; remove it",
+    )
 }
 
 fn schema_without(reserved: &[&str], message: &str) -> Schema {
@@ -25,7 +32,10 @@ fn schema_without(reserved: &[&str], message: &str) -> Schema {
         "type": "string", "maxLength": 1024, "description": "Not allowed, because Redrive sets this config itself.",
         "x-kubernetes-validations": [{"rule": "false", "message": message}],
     });
-    let properties: Map<_, _> = reserved.iter().map(|name| ((*name).to_owned(), forbidden.clone())).collect();
+    let properties: Map<_, _> = reserved
+        .iter()
+        .map(|name| ((*name).to_owned(), forbidden.clone()))
+        .collect();
     // Server-side apply turns a map into null when its last entry is removed.
     json_schema!({
         "type": "object", "nullable": true, "maxProperties": 64,
@@ -33,16 +43,27 @@ fn schema_without(reserved: &[&str], message: &str) -> Schema {
     })
 }
 
-/// Deserializes the values into the strings that Kafka expects. A config with a null value is treated as absent.
-pub fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String, String>, D::Error> {
-    let configs = Option::<BTreeMap<String, Option<Value>>>::deserialize(deserializer)?.unwrap_or_default();
-    Ok(configs.into_iter().filter_map(|(name, value)| Some((name, to_config_value(value?)))).collect())
+/// Deserializes the values into the strings that Kafka expects. A config with a null value is
+/// treated as absent.
+pub fn read<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<BTreeMap<String, String>, D::Error> {
+    let configs =
+        Option::<BTreeMap<String, Option<Value>>>::deserialize(deserializer)?.unwrap_or_default();
+    Ok(configs
+        .into_iter()
+        .filter_map(|(name, value)| Some((name, to_config_value(value?))))
+        .collect())
 }
 
 fn to_config_value(value: Value) -> String {
     match value {
         Value::String(text) => text,
-        Value::Array(items) => items.into_iter().map(to_config_value).collect::<Vec<_>>().join(","),
+        Value::Array(items) => items
+            .into_iter()
+            .map(to_config_value)
+            .collect::<Vec<_>>()
+            .join(","),
         other => other.to_string(),
     }
 }

@@ -39,8 +39,12 @@ impl Serialize for Delay {
 
 impl<'de> Deserialize<'de> for Delay {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let duration: SignedDuration = String::deserialize(deserializer)?.parse().map_err(de::Error::custom)?;
-        u32::try_from(duration.as_secs()).map(Self::from_secs).map_err(de::Error::custom)
+        let duration: SignedDuration = String::deserialize(deserializer)?
+            .parse()
+            .map_err(de::Error::custom)?;
+        u32::try_from(duration.as_secs())
+            .map(Self::from_secs)
+            .map_err(de::Error::custom)
     }
 }
 
@@ -51,15 +55,29 @@ mod tests {
 
     #[test]
     fn round_trips() {
-        for (text, seconds, written) in [("90s", 90, "1m30s"), ("1h30m", 5400, "1h30m"), ("168h", 604_800, "168h")] {
+        for (text, seconds, written) in [
+            ("90s", 90, "1m30s"),
+            ("1h30m", 5400, "1h30m"),
+            ("168h", 604_800, "168h"),
+        ] {
             let delay: Delay = serde_json::from_value(json!(text)).expect(text);
-            assert_eq!((delay, json!(delay)), (Delay::from_secs(seconds), json!(written)));
+            assert_eq!(
+                (delay, json!(delay)),
+                (Delay::from_secs(seconds), json!(written))
+            );
         }
     }
 
     #[test]
     fn doubling_is_capped() {
-        let doubled = |times| Delay::from_secs(60).doubled(times, Delay::from_secs(3600)).seconds;
-        assert_eq!([0, 1, 5, 6, u32::MAX].map(doubled), [60, 120, 1920, 3600, 3600]);
+        let doubled = |times| {
+            Delay::from_secs(60)
+                .doubled(times, Delay::from_secs(3600))
+                .seconds
+        };
+        assert_eq!(
+            [0, 1, 5, 6, u32::MAX].map(doubled),
+            [60, 120, 1920, 3600, 3600]
+        );
     }
 }

@@ -17,8 +17,9 @@ use std::collections::BTreeMap;
 #[x_kube(validation = Rule::new("!has(self.sasl) || self.sasl.mechanism != 'AWS_MSK_IAM' || has(self.tls)")
     .message("AWS_MSK_IAM needs TLS; add tls: {}"))]
 pub struct Kafka {
-    /// Bootstrap brokers, separated by commas, spaces or line breaks. Example: kafka-0:9092, kafka-1:9092. A prefix such as
-    /// SASL_SSL:// is ignored, because tls and sasl determine the protocol.
+    /// Bootstrap brokers, separated by commas, spaces or line breaks. Example: kafka-0:9092,
+    /// kafka-1:9092. A prefix such as SASL_SSL:// is ignored, because tls and sasl determine the
+    /// protocol.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 4096))]
     #[x_kube(validation = Rule::new(r"self.matches('^[,\\s\\pZ]*(([a-zA-Z0-9_-]+://)?([a-zA-Z0-9._-]+|\\[[0-9a-fA-F:.]+\\]):[0-9]+([,\\s\\pZ]+|$))+$') && !self.matches('https?://')")
@@ -27,21 +28,23 @@ pub struct Kafka {
         .message("each port in bootstrapServers must be a number from 1 to 65535"))]
     pub bootstrap_servers: Option<String>,
 
-    /// A Strimzi Kafka resource to connect to. Redrive trusts the listener's certificates unless tls specifies a CA.
+    /// A Strimzi Kafka resource to connect to. Redrive trusts the listener's certificates unless
+    /// tls specifies a CA.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub strimzi_cluster: Option<StrimziCluster>,
 
-    /// A Secret of type servicebinding.io/kafka in this namespace, such as one written by Strimzi's KafkaAccess. It includes
-    /// the TLS and SASL settings.
+    /// A Secret of type servicebinding.io/kafka in this namespace, such as one written by Strimzi's
+    /// KafkaAccess. It includes the TLS and SASL settings.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub binding_secret: Option<BindingSecret>,
 
-    /// TLS settings. Set to {} to use TLS with the system's root CAs. If omitted, the connection is plaintext or, with
-    /// strimziCluster, follows the listener's setting.
+    /// TLS settings. Set to {} to use TLS with the system's root CAs. If omitted, the connection is
+    /// plaintext or, with strimziCluster, follows the listener's setting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls: Option<Tls>,
 
-    /// SASL authentication. If omitted, the connection is anonymous or authenticated by the client certificate.
+    /// SASL authentication. If omitted, the connection is anonymous or authenticated by the client
+    /// certificate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sasl: Option<Sasl>,
 }
@@ -54,10 +57,14 @@ pub struct StrimziCluster {
     #[schemars(with = "schema::ResourceName")]
     pub name: String,
 
-    /// Namespace of the Kafka resource. Defaults to this namespace. A Kafka in another namespace must list this one in its
-    /// redrive.dev/allowed-namespaces annotation. Secrets and KafkaTopics are always in this namespace.
+    /// Namespace of the Kafka resource. Defaults to this namespace. A Kafka in another namespace
+    /// must list this one in its redrive.dev/allowed-namespaces annotation. Secrets and KafkaTopics
+    /// are always in this namespace.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 63), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    #[schemars(
+        length(min = 1, max = 63),
+        regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$")
+    )]
     pub namespace: Option<String>,
 
     /// Name of the listener to use. Can be omitted if the Kafka has exactly one internal listener.
@@ -96,7 +103,8 @@ pub struct CaSecret {
     #[schemars(with = "schema::ResourceName")]
     pub name: String,
 
-    /// Secret key that holds the certificates. Defaults to all keys ending in .crt or, if there are none, in .pem or .cer.
+    /// Secret key that holds the certificates. Defaults to all keys ending in .crt or, if there are
+    /// none, in .pem or .cer.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::SecretKey>")]
     pub key: Option<String>,
@@ -110,12 +118,14 @@ pub struct ClientSecret {
     #[schemars(with = "schema::ResourceName")]
     pub name: String,
 
-    /// Secret key that holds the certificate. In a Secret of type kubernetes.io/tls, tls.crt is found automatically.
+    /// Secret key that holds the certificate. In a Secret of type kubernetes.io/tls, tls.crt is
+    /// found automatically.
     #[serde(default = "user_crt")]
     #[schemars(with = "schema::SecretKey")]
     pub cert_key: String,
 
-    /// Secret key that holds the private key. In a Secret of type kubernetes.io/tls, tls.key is found automatically.
+    /// Secret key that holds the private key. In a Secret of type kubernetes.io/tls, tls.key is
+    /// found automatically.
     #[serde(default = "user_key")]
     #[schemars(with = "schema::SecretKey")]
     pub key_key: String,
@@ -140,13 +150,14 @@ pub struct Sasl {
     /// SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or AWS_MSK_IAM.
     pub mechanism: SaslMechanism,
 
-    /// Secret with the username and password or, for OAUTHBEARER, the client ID and client secret. For AWS_MSK_IAM, it has the
-    /// keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.
+    /// Secret with the username and password or, for OAUTHBEARER, the client ID and client secret.
+    /// For AWS_MSK_IAM, it has the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally
+    /// AWS_SESSION_TOKEN.
     #[serde(default, skip_serializing_if = "SaslSecret::is_unset")]
     pub secret: SaslSecret,
 
-    /// A ServiceAccount in this namespace whose tokens replace the Secret. Both the operator and whoever sets or changes kafka
-    /// need the verb create on its serviceaccounts/token.
+    /// A ServiceAccount in this namespace whose tokens replace the Secret. Both the operator and
+    /// whoever sets or changes kafka need the verb create on its serviceaccounts/token.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service_account: Option<ServiceAccountLogin>,
 
@@ -167,8 +178,8 @@ pub struct ServiceAccountLogin {
     #[schemars(with = "schema::ResourceName")]
     pub name: String,
 
-    /// The audience of the token that is sent as the OAuth client assertion. It must be one of the operator's
-    /// --assertion-audiences, and defaults to the first.
+    /// The audience of the token that is sent as the OAuth client assertion. It must be one of the
+    /// operator's --assertion-audiences, and defaults to the first.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub audience: Option<String>,
@@ -180,12 +191,19 @@ pub struct ServiceAccountLogin {
 pub struct Aws {
     /// The cluster's region. Defaults to the one in the name of the first bootstrap server.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 32), regex(pattern = "^(write a region like eu-west-1){0}[a-z]+(-[a-z]+)+-[0-9]+$"))]
+    #[schemars(
+        length(max = 32),
+        regex(pattern = "^(write a region like eu-west-1){0}[a-z]+(-[a-z]+)+-[0-9]+$")
+    )]
     pub region: Option<String>,
 
-    /// The IAM role that the ServiceAccount assumes. Defaults to its annotation eks.amazonaws.com/role-arn.
+    /// The IAM role that the ServiceAccount assumes. Defaults to its annotation
+    /// eks.amazonaws.com/role-arn.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 2048), regex(pattern = "^arn:aws[a-z-]*:iam::[0-9]{12}:role/[!-~]+$"))]
+    #[schemars(
+        length(max = 2048),
+        regex(pattern = "^arn:aws[a-z-]*:iam::[0-9]{12}:role/[!-~]+$")
+    )]
     pub role_arn: Option<String>,
 }
 
@@ -214,8 +232,8 @@ pub struct Oauth {
     #[schemars(length(min = 1, max = 1024))]
     pub audience: Option<String>,
 
-    /// SASL extensions to send to the brokers with the token (KIP-342), at most 16. Confluent Cloud needs logicalCluster and
-    /// identityPoolId.
+    /// SASL extensions to send to the brokers with the token (KIP-342), at most 16. Confluent Cloud
+    /// needs logicalCluster and identityPoolId.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("minProperties" = 1, "maxProperties" = 16, "additionalProperties" = {"type": "string", "minLength": 1, "maxLength": 1024}))]
     #[x_kube(validation = Rule::new("self.all(name, name.matches('^[A-Za-z]+$') && name != 'auth')")

@@ -1,4 +1,5 @@
-//! ShareGroupDLQ: a share group's dead-letter topic and the group configs that send dead letters to it (KIP-1191).
+//! ShareGroupDLQ: a share group's dead-letter topic and the group configs that send dead letters to
+//! it (KIP-1191).
 
 mod auto_replay;
 mod auto_replay_status;
@@ -75,43 +76,52 @@ pub struct ShareGroupDLQSpec {
         .reason(Reason::FieldValueForbidden))]
     pub topic: TopicSpec,
 
-    /// Embed the original key and value in each dead letter, so that a message can be read and replayed after its source
-    /// topic has deleted it. A message larger than max.message.bytes of the dead-letter topic is not embedded. Redrive sizes
-    /// the topics it creates for the largest source message; for other topics, the Degraded condition warns if the limit is
-    /// too low.
+    /// Embed the original key and value in each dead letter, so that a message can be read and
+    /// replayed after its source topic has deleted it. A message larger than max.message.bytes of
+    /// the dead-letter topic is not embedded. Redrive sizes the topics it creates for the largest
+    /// source message; for other topics, the Degraded condition warns if the limit is too low.
     #[serde(default)]
     pub copy_records: bool,
 
-    /// Additional share group configs, at most 64. Example: {share.delivery.count.limit: 3}. Removing an entry resets that
-    /// config to its default. The GroupConfigured condition reports configs that Kafka rejects.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty", deserialize_with = "configs::read")]
+    /// Additional share group configs, at most 64. Example: {share.delivery.count.limit: 3}.
+    /// Removing an entry resets that config to its default. The GroupConfigured condition reports
+    /// configs that Kafka rejects.
+    #[serde(
+        default,
+        skip_serializing_if = "BTreeMap::is_empty",
+        deserialize_with = "configs::read"
+    )]
     #[schemars(schema_with = "configs::group_schema")]
     pub group_config: BTreeMap<String, String>,
 
-    /// Where to find the schemas of Avro and Protobuf messages, in order to display and filter them, and which values to mask.
-    /// JSON and text need no schemas. A replay without filters sends the original bytes and needs none either.
+    /// Where to find the schemas of Avro and Protobuf messages, in order to display and filter
+    /// them, and which values to mask. JSON and text need no schemas. A replay without filters
+    /// sends the original bytes and needs none either.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payload: Option<PayloadSpec>,
 
-    /// A topic that only this group reads, besides its source topics. Replays then go there by default, so that no other group
-    /// receives them. The consumers must subscribe to it.
+    /// A topic that only this group reads, besides its source topics. Replays then go there by
+    /// default, so that no other group receives them. The consumers must subscribe to it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replay_topic: Option<ReplayTopic>,
 
-    /// Replay failed messages automatically, with exponential backoff. If omitted, only users start replays. While it is set,
-    /// any change to the spec requires the verbs replay and publish.
+    /// Replay failed messages automatically, with exponential backoff. If omitted, only users start
+    /// replays. While it is set, any change to the spec requires the verbs replay and publish.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auto_replay: Option<Box<AutoReplay>>,
 
-    /// Make replays wait until a second person with the verb approve has approved them. Weakening it requires that verb, and so does
-    /// setting or changing autoReplay, whose replays do not wait.
+    /// Make replays wait until a second person with the verb approve has approved them. Weakening
+    /// it requires that verb, and so does setting or changing autoReplay, whose replays do not
+    /// wait.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub approval: Option<Approval>,
 
-    /// What happens in Kafka when this object is deleted. Retain keeps the topic and the group configs. Delete resets the
-    /// group configs and deletes the topic with all its dead letters, provided that Redrive created or adopted it and nothing
-    /// else uses it. With topic.provisioner KafkaTopic, Delete deletes the KafkaTopic if Redrive created it. Delete waits while
-    /// Kafka is unreachable (Ready reason DeletionBlocked); set the annotation redrive.dev/orphan: "true" to skip the cleanup.
+    /// What happens in Kafka when this object is deleted. Retain keeps the topic and the group
+    /// configs. Delete resets the group configs and deletes the topic with all its dead letters,
+    /// provided that Redrive created or adopted it and nothing else uses it. With topic.provisioner
+    /// KafkaTopic, Delete deletes the KafkaTopic if Redrive created it. Delete waits while Kafka is
+    /// unreachable (Ready reason DeletionBlocked); set the annotation redrive.dev/orphan: "true" to
+    /// skip the cleanup.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
 
@@ -123,7 +133,10 @@ pub struct ShareGroupDLQSpec {
 impl ShareGroupDLQ {
     /// Returns the conditions, which are empty before the first reconcile.
     pub fn conditions(&self) -> &[Condition] {
-        self.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default()
+        self.status
+            .as_ref()
+            .map(|status| status.conditions.as_slice())
+            .unwrap_or_default()
     }
 
     /// See [`ShareGroupDLQStatus::retained_by`].
@@ -133,7 +146,11 @@ impl ShareGroupDLQ {
 
     /// Clones the object with a different status.
     pub fn with_status(&self, status: ShareGroupDLQStatus) -> Self {
-        Self { metadata: self.metadata.clone(), spec: self.spec.clone(), status: Some(status) }
+        Self {
+            metadata: self.metadata.clone(),
+            spec: self.spec.clone(),
+            status: Some(status),
+        }
     }
 }
 
@@ -141,40 +158,50 @@ impl ShareGroupDLQ {
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct TopicSpec {
-    /// Name of the topic. It must start with the brokers' prefix for dead-letter topics. Defaults to that prefix followed by
-    /// groupId, such as dlq.orders. Immutable, except that an omitted name can later be set to the name in use.
+    /// Name of the topic. It must start with the brokers' prefix for dead-letter topics. Defaults
+    /// to that prefix followed by groupId, such as dlq.orders. Immutable, except that an omitted
+    /// name can later be set to the name in use.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::TopicName>")]
     pub name: Option<String>,
 
     /// When to create a missing topic. FollowBroker creates it only if the broker config
-    /// errors.deadletterqueue.auto.create.topics.enable is true. Always ignores that config. Never waits for you to create it.
+    /// errors.deadletterqueue.auto.create.topics.enable is true. Always ignores that config. Never
+    /// waits for you to create it.
     #[serde(default)]
     pub create: CreatePolicy,
 
-    /// Allow Redrive to modify an existing topic so that it can serve as the dead-letter topic. Once Redrive has modified it,
-    /// deletionPolicy Delete also deletes it.
+    /// Allow Redrive to modify an existing topic so that it can serve as the dead-letter topic.
+    /// Once Redrive has modified it, deletionPolicy Delete also deletes it.
     #[serde(default)]
     pub adopt: bool,
 
-    /// How the topic is created and updated. Admin uses Kafka's Admin API. KafkaTopic writes a KafkaTopic resource in this
-    /// namespace for Strimzi's Topic Operator, and requires kafka.strimziCluster.
+    /// How the topic is created and updated. Admin uses Kafka's Admin API. KafkaTopic writes a
+    /// KafkaTopic resource in this namespace for Strimzi's Topic Operator, and requires
+    /// kafka.strimziCluster.
     #[serde(default)]
     pub provisioner: Provisioner,
 
-    /// Number of partitions. It can be increased but not decreased. Defaults to the brokers' setting.
+    /// Number of partitions. It can be increased but not decreased. Defaults to the brokers'
+    /// setting.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 100000))]
     pub partitions: Option<i32>,
 
-    /// Replication factor. On an existing topic it is checked but never changed. Defaults to the brokers' setting.
+    /// Replication factor. On an existing topic it is checked but never changed. Defaults to the
+    /// brokers' setting.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 32767))]
     pub replication_factor: Option<i32>,
 
-    /// Additional topic configs, at most 64. Example: {retention.ms: 1209600000}. Removing an entry resets that config to its
-    /// default. cleanup.policy must not include compact, because a compacted topic rejects dead letters.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty", deserialize_with = "configs::read")]
+    /// Additional topic configs, at most 64. Example: {retention.ms: 1209600000}. Removing an entry
+    /// resets that config to its default. cleanup.policy must not include compact, because a
+    /// compacted topic rejects dead letters.
+    #[serde(
+        default,
+        skip_serializing_if = "BTreeMap::is_empty",
+        deserialize_with = "configs::read"
+    )]
     #[schemars(schema_with = "configs::topic_schema")]
     pub config: BTreeMap<String, String>,
 }

@@ -13,7 +13,8 @@ pub struct PayloadSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub schema_registry: Option<SchemaRegistry>,
 
-    /// Schemas for records that carry no schema ID, at most 32: one for a topic's values and one for its keys.
+    /// Schemas for records that carry no schema ID, at most 32: one for a topic's values and one
+    /// for its keys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 32),
@@ -21,13 +22,14 @@ pub struct PayloadSpec {
     )]
     pub schemas: Vec<TopicSchema>,
 
-    /// Values to hide from everyone who reads messages, at most 64. Replays still send them. Once there is a mask, removing it or
-    /// changing how messages are decoded requires the verb unmask.
+    /// Values to hide from everyone who reads messages, at most 64. Replays still send them. Once
+    /// there is a mask, removing it or changing how messages are decoded requires the verb unmask.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 64), extend("x-kubernetes-list-type" = "atomic"))]
     pub mask: Vec<Mask>,
 
-    /// The fields that a list of messages shows, at most 8. Example: [.orderId, .total.amount]. Defaults to those of the findings.
+    /// The fields that a list of messages shows, at most 8. Example: [.orderId, .total.amount].
+    /// Defaults to those of the findings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 8), inner(length(min = 1, max = 256), pattern(r"^(write a field like .orderId){0}[.$(]")), extend("x-kubernetes-list-type" = "atomic"))]
     pub columns: Vec<String>,
@@ -39,7 +41,8 @@ pub struct PayloadSpec {
 #[x_kube(validation = Rule::new("has(self.pattern) ? !has(self.path) && !has(self.field) : has(self.path) != has(self.field)")
     .message("set either path, such as .card.pan, or field, such as pan, or pattern, such as CardNumber"))]
 pub struct Mask {
-    /// A path such as .payment.card.pan, .items[].iban, $key or $headers.authorization, in any letter case.
+    /// A path such as .payment.card.pan, .items[].iban, $key or $headers.authorization, in any
+    /// letter case.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::MaskPath>")]
     pub path: Option<String>,
@@ -49,7 +52,8 @@ pub struct Mask {
     #[schemars(with = "Option<schema::MaskField>")]
     pub field: Option<String>,
 
-    /// CardNumber or Email. It hides such values wherever they are: in any field, in the key, in a header or in free text.
+    /// CardNumber or Email. It hides such values wherever they are: in any field, in the key, in a
+    /// header or in free text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pattern: Option<MaskPattern>,
 
@@ -59,7 +63,9 @@ pub struct Mask {
     pub keep_last: Option<i32>,
 }
 
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[derive(
+    JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr,
+)]
 pub enum MaskPattern {
     CardNumber,
     Email,
@@ -68,7 +74,11 @@ pub enum MaskPattern {
 impl Mask {
     /// The path, the field or the pattern.
     pub fn target(&self) -> &str {
-        self.path.as_deref().or(self.field.as_deref()).or(self.pattern.map(Into::into)).unwrap_or_default()
+        self.path
+            .as_deref()
+            .or(self.field.as_deref())
+            .or(self.pattern.map(Into::into))
+            .unwrap_or_default()
     }
 
     /// Whether one of the `masks` has the same target, and shows no more of it.
@@ -97,14 +107,15 @@ impl Mask {
     .message("oauth needs secret, with the client ID as username and the client secret as password")
     .field_path(".secret"))]
 pub struct SchemaRegistry {
-    /// Base URL of the registry's API, such as https://registry.example:8081. For Apicurio, end it with /apis/registry/v2 or
-    /// /apis/registry/v3.
+    /// Base URL of the registry's API, such as https://registry.example:8081. For Apicurio, end it
+    /// with /apis/registry/v2 or /apis/registry/v3.
     #[schemars(length(min = 1, max = 2048))]
     #[x_kube(validation = Rule::new(r"self.matches('^https?://[^/@?#,\\s]+(/[^?#,\\s]*)?$')")
         .message("url must be one http or https URL without a username or a query, such as https://registry.example:8081; credentials belong in secret"))]
     pub url: String,
 
-    /// Secret with a username and password, or with a bearer token. If omitted, requests are anonymous.
+    /// Secret with a username and password, or with a bearer token. If omitted, requests are
+    /// anonymous.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secret: Option<RegistrySecret>,
 
@@ -116,13 +127,14 @@ pub struct SchemaRegistry {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client_secret: Option<ClientSecret>,
 
-    /// Obtain bearer tokens with the client ID and client secret in secret. For Confluent Cloud, set the extensions
-    /// logicalCluster and identityPoolId.
+    /// Obtain bearer tokens with the client ID and client secret in secret. For Confluent Cloud,
+    /// set the extensions logicalCluster and identityPoolId.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub oauth: Option<Oauth>,
 
-    /// What the ID at the start of a key or value means to Apicurio, which numbers schemas in two ways. Auto reads 4 bytes as
-    /// a content ID and 8 bytes as a global ID, as the serializers do by default. ContentId and GlobalId apply to both widths.
+    /// What the ID at the start of a key or value means to Apicurio, which numbers schemas in two
+    /// ways. Auto reads 4 bytes as a content ID and 8 bytes as a global ID, as the serializers do
+    /// by default. ContentId and GlobalId apply to both widths.
     #[serde(default)]
     pub id_type: IdType,
 }
@@ -171,10 +183,12 @@ pub struct TopicSchema {
     #[serde(default)]
     pub part: RecordPart,
 
-    /// ConfigMap in this namespace that holds .avsc files, .proto files or a Protobuf descriptor set.
+    /// ConfigMap in this namespace that holds .avsc files, .proto files or a Protobuf descriptor
+    /// set.
     pub config_map: SchemaConfigMap,
 
-    /// Full name of the Protobuf message or Avro record, such as shop.Order. Can be omitted if there is only one candidate.
+    /// Full name of the Protobuf message or Avro record, such as shop.Order. Can be omitted if
+    /// there is only one candidate.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512))]
     pub message_type: Option<String>,
@@ -195,8 +209,8 @@ pub struct SchemaConfigMap {
     #[schemars(with = "schema::ResourceName")]
     pub name: String,
 
-    /// The key of the schema file, if the ConfigMap holds several. The other files of the same format provide its imports and
-    /// named types.
+    /// The key of the schema file, if the ConfigMap holds several. The other files of the same
+    /// format provide its imports and named types.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::SecretKey>")]
     pub key: Option<String>,

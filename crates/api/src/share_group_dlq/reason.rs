@@ -40,7 +40,8 @@ pub enum DlqReason {
     TopicOperatorSilent,
     /// Strimzi's Topic Operator reports that the KafkaTopic is not ready.
     TopicOperatorRefused,
-    /// Another client keeps reverting a dead-letter config that Redrive restores. Also a reason of GroupConfigured.
+    /// Another client keeps reverting a dead-letter config that Redrive restores. Also a reason of
+    /// GroupConfigured.
     ConfigReverted,
     // GroupConfigured
     Enforced,
@@ -101,7 +102,8 @@ pub enum DlqReason {
     DeadLetterCycle,
     SharedTopic,
     BacklogExpiresSoon,
-    /// Open messages can't be replayed, because their original records are gone and their dead letters have no payload.
+    /// Open messages can't be replayed, because their original records are gone and their dead
+    /// letters have no payload.
     MessagesLost,
     /// A source topic has a shorter retention than the dead-letter topic, and `copyRecords` is off.
     SourceExpiresFirst,
@@ -135,17 +137,23 @@ pub enum DlqReason {
 }
 
 impl DlqReason {
-    /// How the `MessagesLost` warning begins. Degraded has one warning on each line but only the first one's reason, so a
-    /// client that reports lost messages itself recognizes the line by this text.
+    /// How the `MessagesLost` warning begins. Degraded has one warning on each line but only the
+    /// first one's reason, so a client that reports lost messages itself recognizes the line by
+    /// this text.
     pub const MESSAGES_LOST_PREFIX: &str = "some open messages cannot be replayed";
 
-    /// Warnings that become the reason of Ready while it is True, so that `kubectl get` shows them. The topic and group
-    /// match the spec, but the queue may still not work.
-    pub const SEVERE_WARNINGS: [Self; 4] =
-        [Self::BrokersNotAuthorized, Self::InternalTopicMissing, Self::GroupNotSeen, Self::LedgerUnavailable];
+    /// Warnings that become the reason of Ready while it is True, so that `kubectl get` shows them.
+    /// The topic and group match the spec, but the queue may still not work.
+    pub const SEVERE_WARNINGS: [Self; 4] = [
+        Self::BrokersNotAuthorized,
+        Self::InternalTopicMissing,
+        Self::GroupNotSeen,
+        Self::LedgerUnavailable,
+    ];
 
-    /// Reasons that mean a broker drops or may drop dead letters, so a message that fails is lost. `UnderReplicated` is not
-    /// listed because its effect depends on the partition and the duration; a replay checks that itself.
+    /// Reasons that mean a broker drops or may drop dead letters, so a message that fails is lost.
+    /// `UnderReplicated` is not listed because its effect depends on the partition and the
+    /// duration; a replay checks that itself.
     pub const DATA_LOSS: [Self; 12] = [
         Self::ShareVersionTooLow,
         Self::PrefixMismatch,
@@ -161,8 +169,12 @@ impl DlqReason {
         Self::TopicOperatorRefused,
     ];
 
-    /// Returns whether a condition's reason is `ConfigReverted` or one of [`Self::DATA_LOSS`], whose length is released.
+    /// Returns whether a condition's reason is `ConfigReverted` or one of [`Self::DATA_LOSS`],
+    /// whose length is released.
     pub fn is_data_loss(reason: &str) -> bool {
-        Self::DATA_LOSS.iter().chain(&[Self::ConfigReverted]).any(|loss| loss.to_string() == reason)
+        Self::DATA_LOSS
+            .iter()
+            .chain(&[Self::ConfigReverted])
+            .any(|loss| loss.to_string() == reason)
     }
 }

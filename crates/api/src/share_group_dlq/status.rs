@@ -15,8 +15,8 @@ pub struct ShareGroupDLQStatus {
     #[schemars(range(min = -1))]
     pub observed_generation: Option<i64>,
 
-    /// The condition types are Supported, TopicReady, GroupConfigured, Ready, Replayable, Suspended, Degraded, Reconciling and Stalled.
-    /// With spec.payload, there is also SchemasReady.
+    /// The condition types are Supported, TopicReady, GroupConfigured, Ready, Replayable,
+    /// Suspended, Degraded, Reconciling and Stalled. With spec.payload, there is also SchemasReady.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         with = "Vec<schema::StatusCondition>",
@@ -41,7 +41,8 @@ pub struct ShareGroupDLQStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auto_replay: Option<Box<AutoReplayStatus>>,
 
-    /// The topics that spec.replayTopic stands for. The Replayable condition is False until each exists and the group reads it.
+    /// The topics that spec.replayTopic stands for. The Replayable condition is False until each
+    /// exists and the group reads it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 100),
@@ -49,8 +50,9 @@ pub struct ShareGroupDLQStatus {
     )]
     pub replay_topics: Vec<ReplayTopicStatus>,
 
-    /// The topics that the group reads or has read. A dead letter identifies its source topic only by name, and a recreated
-    /// topic restarts at offset 0, so a replay uses these topic IDs to detect recreation.
+    /// The topics that the group reads or has read. A dead letter identifies its source topic only
+    /// by name, and a recreated topic restarts at offset 0, so a replay uses these topic IDs to
+    /// detect recreation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 100),
@@ -58,7 +60,8 @@ pub struct ShareGroupDLQStatus {
     )]
     pub sources: Vec<SourceStatus>,
 
-    /// Names of the group configs set from spec.groupConfig. Redrive resets each one when it is removed from the spec.
+    /// Names of the group configs set from spec.groupConfig. Redrive resets each one when it is
+    /// removed from the spec.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 256),
@@ -67,8 +70,9 @@ pub struct ShareGroupDLQStatus {
     )]
     pub group_configs: Vec<String>,
 
-    /// An older ShareGroupDLQ with deletionPolicy Retain that manages or managed the same group and topic. Its policy still
-    /// applies after it is deleted, so deleting this object removes nothing from Kafka.
+    /// An older ShareGroupDLQ with deletionPolicy Retain that manages or managed the same group and
+    /// topic. Its policy still applies after it is deleted, so deleting this object removes nothing
+    /// from Kafka.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 317))]
     pub retained_by: Option<String>,
@@ -88,8 +92,8 @@ pub struct BrokerStatus {
     #[schemars(range(min = 0, max = 32767))]
     pub share_version: Option<i32>,
 
-    /// Required prefix of dead-letter topic names: the broker config errors.deadletterqueue.topic.name.prefix, or the
-    /// operator's prefix if that is empty.
+    /// Required prefix of dead-letter topic names: the broker config
+    /// errors.deadletterqueue.topic.name.prefix, or the operator's prefix if that is empty.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 249))]
     pub topic_name_prefix: Option<String>,
@@ -98,20 +102,29 @@ pub struct BrokerStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auto_create_topics: Option<bool>,
 
-    /// Topic ID of the ledger, as kafka-topics.sh prints it. It is recorded when the ledger is first seen, and changes only
-    /// when you accept another ledger with the annotation redrive.dev/accept-ledger.
+    /// Topic ID of the ledger, as kafka-topics.sh prints it. It is recorded when the ledger is
+    /// first seen, and changes only when you accept another ledger with the annotation
+    /// redrive.dev/accept-ledger.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub ledger_topic_id: Option<String>,
 
-    /// Share groups in the cluster that have neither a dead-letter topic nor a ShareGroupDLQ, and therefore drop failed
-    /// messages. Lists the first 20 by name, among the groups that the operator is authorized to describe.
-    #[serde(default, rename = "groupsWithoutDLQ", skip_serializing_if = "Vec::is_empty")]
+    /// Share groups in the cluster that have neither a dead-letter topic nor a ShareGroupDLQ, and
+    /// therefore drop failed messages. Lists the first 20 by name, among the groups that the
+    /// operator is authorized to describe.
+    #[serde(
+        default,
+        rename = "groupsWithoutDLQ",
+        skip_serializing_if = "Vec::is_empty"
+    )]
     #[schemars(length(min = 1, max = 20), inner(length(min = 1, max = 249)), extend("x-kubernetes-list-type" = "atomic"))]
     pub groups_without_dlq: Vec<String>,
 
     /// The number of such groups, including those that the list omits.
-    #[serde(rename = "groupsWithoutDLQCount", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        rename = "groupsWithoutDLQCount",
+        skip_serializing_if = "Option::is_none"
+    )]
     #[schemars(range(min = 0))]
     pub groups_without_dlq_count: Option<i32>,
 }
@@ -139,11 +152,13 @@ pub struct TopicStatus {
     #[schemars(range(min = 0))]
     pub replication_factor: Option<i32>,
 
-    /// Created: Redrive created the topic. Adopted: Redrive modified an existing topic. Existing: Redrive uses it unmodified.
+    /// Created: Redrive created the topic. Adopted: Redrive modified an existing topic. Existing:
+    /// Redrive uses it unmodified.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub origin: Option<TopicOrigin>,
 
-    /// Names of the topic configs set from spec.topic.config. Redrive resets each one when it is removed from the spec.
+    /// Names of the topic configs set from spec.topic.config. Redrive resets each one when it is
+    /// removed from the spec.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 128),
@@ -212,13 +227,14 @@ pub struct EarlierTopic {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Backlog {
-    /// Total dead letters in the topic, including replayed ones, duplicates and those of other groups. Only retention removes
-    /// dead letters; a replay does not.
+    /// Total dead letters in the topic, including replayed ones, duplicates and those of other
+    /// groups. Only retention removes dead letters; a replay does not.
     #[schemars(range(min = 0))]
     pub messages: i64,
 
-    /// Open messages: those neither replayed to their source topic nor dismissed, including unconfirmed and lost ones. A message
-    /// with several dead letters counts once. Omitted while the ledger cannot be read.
+    /// Open messages: those neither replayed to their source topic nor dismissed, including
+    /// unconfirmed and lost ones. A message with several dead letters counts once. Omitted while
+    /// the ledger cannot be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub not_replayed: Option<i64>,
@@ -228,15 +244,18 @@ pub struct Backlog {
     #[schemars(range(min = 0))]
     pub unconfirmed: Option<i64>,
 
-    /// Open messages whose original record is gone and whose dead letter has no payload. Omitted if there are none.
+    /// Open messages whose original record is gone and whose dead letter has no payload. Omitted if
+    /// there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub lost: Option<i64>,
-    /// Messages that were sent and have neither settled nor returned yet. They are not open. Omitted if there are none.
+    /// Messages that were sent and have neither settled nor returned yet. They are not open.
+    /// Omitted if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub unsettled: Option<i64>,
-    /// Records that cannot be counted until an open transaction on the topic ends. Omitted if there are none.
+    /// Records that cannot be counted until an open transaction on the topic ends. Omitted if there
+    /// are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub held_back: Option<i64>,
@@ -244,7 +263,8 @@ pub struct Backlog {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub unowned: Option<i64>,
-    /// Messages that Kafka deleted while they were open. Omitted from seven days after lastExpiredTime.
+    /// Messages that Kafka deleted while they were open. Omitted from seven days after
+    /// lastExpiredTime.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub expired: Option<i64>,
@@ -252,16 +272,19 @@ pub struct Backlog {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub last_expired_time: Option<Time>,
-    /// Where the open dead letters are, in up to 256 partitions. Redrive uses this to notice their deletion, even after a restart.
+    /// Where the open dead letters are, in up to 256 partitions. Redrive uses this to notice their
+    /// deletion, even after a restart.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 256), extend("x-kubernetes-list-type" = "atomic"))]
     pub open_ranges: Vec<OpenRange>,
-    /// Deleted dead letters that a running replay may still send. They count as expired only if it does not.
+    /// Deleted dead letters that a running replay may still send. They count as expired only if it
+    /// does not.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 1000), extend("x-kubernetes-list-type" = "atomic"))]
     pub deleted_during_replay: Vec<crate::PartitionRanges>,
 
-    /// True while the operator is still counting, as after a restart. The numbers of open messages may then be out of date.
+    /// True while the operator is still counting, as after a restart. The numbers of open messages
+    /// may then be out of date.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub provisional: bool,
 
@@ -270,13 +293,14 @@ pub struct Backlog {
     #[schemars(with = "Option<schema::DateTime>")]
     pub oldest_open_time: Option<Time>,
 
-    /// The earliest time at which retention.ms makes an open message impossible to replay. Omitted if no open message can be
-    /// replayed or retention is unlimited.
+    /// The earliest time at which retention.ms makes an open message impossible to replay. Omitted
+    /// if no open message can be replayed or retention is unlimited.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub expiry_time: Option<Time>,
 
-    /// The topic whose retention sets expiryTime: the dead-letter topic, or a source topic if no payload is embedded.
+    /// The topic whose retention sets expiryTime: the dead-letter topic, or a source topic if no
+    /// payload is embedded.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 249))]
     pub expiry_topic: Option<String>,
@@ -286,8 +310,8 @@ pub struct Backlog {
     #[schemars(length(max = 249))]
     pub size_limited_topic: Option<String>,
 
-    /// True if dead letters keep the timestamp of the original record, as in Kafka Connect and Kafka Streams. The times here
-    /// then say when messages were produced, not when they failed.
+    /// True if dead letters keep the timestamp of the original record, as in Kafka Connect and
+    /// Kafka Streams. The times here then say when messages were produced, not when they failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub original_timestamps: bool,
 
@@ -306,7 +330,8 @@ pub struct Backlog {
     #[schemars(with = "Option<schema::DateTime>")]
     pub newest_time: Option<Time>,
 
-    /// Number of open dead letters over the last day, oldest first, with one entry for each hour in which it changed.
+    /// Number of open dead letters over the last day, oldest first, with one entry for each hour in
+    /// which it changed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 25), extend("x-kubernetes-list-type" = "atomic"))]
     pub trend: Vec<TrendPoint>,

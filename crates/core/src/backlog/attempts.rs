@@ -18,7 +18,8 @@ use std::sync::Arc;
 /// The API's limit for the partitions of a selection.
 const MAX_PARTITIONS: usize = 1000;
 
-/// What a queue's automatic replay needs to know of its open messages. It is empty for a queue without one.
+/// What a queue's automatic replay needs to know of its open messages. It is empty for a queue
+/// without one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Attempts {
     /// The first [`MAX_MESSAGES`] selected dead letters, sorted.
@@ -30,7 +31,8 @@ pub struct Attempts {
     oldest_other: Option<Millis>,
 }
 
-/// Dead letters of one partition that share a description to save memory. They have no keys, and wait for the newest of them.
+/// Dead letters of one partition that share a description to save memory. They have no keys, and
+/// wait for the newest of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Overflow {
     shared: Failure,
@@ -40,7 +42,10 @@ struct Overflow {
 impl Attempts {
     pub fn new(mut failures: Vec<Failure>) -> Self {
         failures.sort_unstable();
-        Self { failures: failures.into(), ..Self::default() }
+        Self {
+            failures: failures.into(),
+            ..Self::default()
+        }
     }
 }
 
@@ -56,7 +61,13 @@ pub struct AttemptTally {
 impl AttemptTally {
     #[cfg(test)]
     pub fn of_first_failure(offset: i64) -> Self {
-        Self { failures: vec![Failure { offset, ..Failure::default() }], ..Self::default() }
+        Self {
+            failures: vec![Failure {
+                offset,
+                ..Failure::default()
+            }],
+            ..Self::default()
+        }
     }
 
     /// `message` must be open.
@@ -65,21 +76,33 @@ impl AttemptTally {
             self.failures.push(Failure::new(message, candidate));
         } else {
             keep_oldest(&mut self.oldest_other, message.first_failed_at());
-            self.others.extend(candidate.is_tracked.then(|| Failure::new(message, candidate)));
+            self.others.extend(
+                candidate
+                    .is_tracked
+                    .then(|| Failure::new(message, candidate)),
+            );
         }
     }
 
     pub fn has_fewer_than(&self, attempts: u32) -> bool {
-        self.failures.iter().any(|failure| failure.attempts < attempts)
+        self.failures
+            .iter()
+            .any(|failure| failure.attempts < attempts)
     }
 
     /// Estimates the memory in bytes.
     pub fn size(&self) -> usize {
-        let overflow = self.overflow.iter().map(|overflow| size_of::<Overflow>() + overflow.offsets.size());
-        overflow.sum::<usize>() + size_of_val(self.failures.as_slice()) + size_of_val(self.others.as_slice())
+        let overflow = self
+            .overflow
+            .iter()
+            .map(|overflow| size_of::<Overflow>() + overflow.offsets.size());
+        overflow.sum::<usize>()
+            + size_of_val(self.failures.as_slice())
+            + size_of_val(self.others.as_slice())
     }
 
-    /// Forgets the details of all but the first [`MAX_MESSAGES`] dead letters, so that a huge queue can still be counted.
+    /// Forgets the details of all but the first [`MAX_MESSAGES`] dead letters, so that a huge queue
+    /// can still be counted.
     pub fn limit<'a>(tallies: impl Iterator<Item = &'a mut Self>) {
         let (mut room, mut room_for_others) = (MAX_MESSAGES, MAX_MESSAGES);
         for tally in tallies {
@@ -97,12 +120,19 @@ impl AttemptTally {
 
     fn add_overflow(&mut self, failure: Failure) {
         let kind = |failure: &Failure| (failure.attempts, failure.is_unconfirmed);
-        match self.overflow.iter_mut().find(|overflow| kind(&overflow.shared) == kind(&failure)) {
+        match self
+            .overflow
+            .iter_mut()
+            .find(|overflow| kind(&overflow.shared) == kind(&failure))
+        {
             Some(Overflow { shared, offsets }) => {
                 shared.failed_at = shared.failed_at.max(failure.failed_at);
                 offsets.insert(failure.offset);
             }
-            None => self.overflow.push(Overflow { shared: failure, offsets: OffsetSet::from_iter([failure.offset]) }),
+            None => self.overflow.push(Overflow {
+                shared: failure,
+                offsets: OffsetSet::from_iter([failure.offset]),
+            }),
         }
     }
 
@@ -110,7 +140,11 @@ impl AttemptTally {
         self.failures.extend(&other.failures);
         self.others.extend(&other.others);
         self.overflow.extend_from_slice(&other.overflow);
-        self.oldest_other = self.oldest_other.into_iter().chain(other.oldest_other).min();
+        self.oldest_other = self
+            .oldest_other
+            .into_iter()
+            .chain(other.oldest_other)
+            .min();
     }
 
     pub fn add_up<'a>(tallies: impl Iterator<Item = &'a Self>) -> Attempts {
@@ -132,7 +166,10 @@ pub fn ranges_within(dead_letters: &PartitionSets, mut bytes_left: usize) -> Vec
         let (ranges, _) = offsets.ranges_within(bytes_left);
         bytes_left = bytes_left.saturating_sub(ranges.len());
         if !ranges.is_empty() {
-            list.push(PartitionRanges { partition: *partition, ranges });
+            list.push(PartitionRanges {
+                partition: *partition,
+                ranges,
+            });
         }
     }
     list
@@ -140,7 +177,9 @@ pub fn ranges_within(dead_letters: &PartitionSets, mut bytes_left: usize) -> Vec
 
 /// Reads a list that the operator wrote to a status. A partition with invalid ranges is left out.
 pub fn parse_offsets(list: &[PartitionRanges]) -> PartitionSets {
-    list.iter().filter_map(|entry| Some((entry.partition, OffsetSet::parse(&entry.ranges).ok()?))).collect()
+    list.iter()
+        .filter_map(|entry| Some((entry.partition, OffsetSet::parse(&entry.ranges).ok()?)))
+        .collect()
 }
 
 #[cfg(test)]
@@ -150,15 +189,28 @@ mod tests {
     #[test]
     fn messages_past_the_limit_of_keys_are_still_retried() {
         let last = MAX_MESSAGES as i64;
-        let failures = (0..=last).map(|offset| Failure { sequence: offset, offset, ..Failure::default() });
-        let mut tally = AttemptTally { failures: failures.collect(), ..AttemptTally::default() };
+        let failures = (0..=last).map(|offset| Failure {
+            sequence: offset,
+            offset,
+            ..Failure::default()
+        });
+        let mut tally = AttemptTally {
+            failures: failures.collect(),
+            ..AttemptTally::default()
+        };
         AttemptTally::limit([&mut tally].into_iter());
         let attempts = AttemptTally::add_up([&tally].into_iter());
         assert_eq!(attempts.failures.len(), MAX_MESSAGES);
 
         let policy = serde_json::from_str("{}").expect("a policy");
         let all_but_last = PartitionSets::from_pairs((0..last).map(|offset| (0, offset)));
-        let waiting: Vec<_> = attempts.waiting(&policy, &all_but_last).map(|message| message.failure.offset).collect();
-        assert_eq!((waiting, attempts.split(&policy, &all_but_last).waiting), (vec![last], 1));
+        let waiting: Vec<_> = attempts
+            .waiting(&policy, &all_but_last)
+            .map(|message| message.failure.offset)
+            .collect();
+        assert_eq!(
+            (waiting, attempts.split(&policy, &all_but_last).waiting),
+            (vec![last], 1)
+        );
     }
 }

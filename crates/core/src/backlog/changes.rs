@@ -9,7 +9,8 @@ use crate::time::Millis;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Compaction removes records without moving any offset, so the only way to notice is to fetch them again.
+/// Compaction removes records without moving any offset, so the only way to notice is to fetch them
+/// again.
 pub const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_secs(600);
 /// A replay can stay suspended for days, during which the oldest times would be wrong.
 const MAX_ESTIMATE_AGE: Millis = 600_000;
@@ -25,7 +26,10 @@ struct Revision {
 impl Revision {
     fn new(replay: &ReplayHistory) -> Self {
         Self {
-            sent: replay.sent_moves().map(|(sent, ..)| sent.dlq_offsets.len()).sum(),
+            sent: replay
+                .sent_moves()
+                .map(|(sent, ..)| sent.dlq_offsets.len())
+                .sum(),
             other_entries: replay.uncertain.len() + replay.dismissed.len() + replay.reopened.len(),
             unconfirmed_at: replay.unconfirmed.as_ref().map(|entry| entry.at),
         }
@@ -45,13 +49,18 @@ impl Revisions {
         let checkpoint = history.checkpoint();
         let replays = history.candidates_since(&checkpoint).into_iter().flatten();
         let replays = replays.filter(|replay| replay.is_for_group(group) && !is_copying(replay));
-        let replays = replays.map(|replay| (replay.start().uid.clone(), Revision::new(&replay))).collect();
-        Self { checkpoint, replays }
+        let replays = replays
+            .map(|replay| (replay.start().uid.clone(), Revision::new(&replay)))
+            .collect();
+        Self {
+            checkpoint,
+            replays,
+        }
     }
 }
 
-/// A copy to another topic leaves its messages open, so it takes effect only when it ends. Otherwise each count would read
-/// everything that it has sent so far.
+/// A copy to another topic leaves its messages open, so it takes effect only when it ends.
+/// Otherwise each count would read everything that it has sent so far.
 fn is_copying(replay: &StartedReplay) -> bool {
     replay.end.is_none() && !replay.start().closes_messages()
 }
@@ -76,9 +85,20 @@ pub struct LedgerChanges<'a> {
 
 impl<'a> LedgerChanges<'a> {
     /// Returns `None` if so much has happened that some of it is already evicted.
-    pub fn new(history: &History, group: &str, before: &Revisions, lineage: Option<&'a Lineage>) -> Option<Self> {
-        let mut changes = Self { lineage, ..Self::default() };
-        for replay in history.candidates_since(&before.checkpoint)?.filter(|replay| replay.is_for_group(group)) {
+    pub fn new(
+        history: &History,
+        group: &str,
+        before: &Revisions,
+        lineage: Option<&'a Lineage>,
+    ) -> Option<Self> {
+        let mut changes = Self {
+            lineage,
+            ..Self::default()
+        };
+        for replay in history
+            .candidates_since(&before.checkpoint)?
+            .filter(|replay| replay.is_for_group(group))
+        {
             changes.is_ongoing |= replay.end.is_none();
             if is_copying(&replay) {
                 changes.is_copying = true;
@@ -107,7 +127,12 @@ impl<'a> LedgerChanges<'a> {
 
     fn add_handled(&mut self, replay: &StartedReplay) {
         let (sent, dismissed) = (replay.sent(), replay.dismissed());
-        for handled in [&sent, &dismissed, &replay.uncertain_offsets(), &replay.start().redundant] {
+        for handled in [
+            &sent,
+            &dismissed,
+            &replay.uncertain_offsets(),
+            &replay.start().redundant,
+        ] {
             self.handled_dead_letters.add(handled);
         }
         self.sent.add(&sent);
@@ -120,9 +145,12 @@ impl<'a> LedgerChanges<'a> {
     /// Returns those of the `sent` and `dismissed` dead letters whose state may have changed.
     pub fn outdated(&self, partition: i32, sent: &OffsetSet, dismissed: &OffsetSet) -> OffsetSet {
         let mut outdated = OffsetSet::new();
-        for (closed, changed) in
-            [(sent, &self.open_again), (sent, &self.dismissed), (dismissed, &self.open_again), (dismissed, &self.sent)]
-        {
+        for (closed, changed) in [
+            (sent, &self.open_again),
+            (sent, &self.dismissed),
+            (dismissed, &self.open_again),
+            (dismissed, &self.sent),
+        ] {
             if let Some(changed) = changed.get(&partition) {
                 outdated.union_with(&closed.intersection(changed));
             }
@@ -131,7 +159,10 @@ impl<'a> LedgerChanges<'a> {
     }
 
     pub fn handled_among(&self, partition: i32, offsets: &OffsetSet) -> OffsetSet {
-        self.handled_dead_letters.get(&partition).map(|handled| offsets.intersection(handled)).unwrap_or_default()
+        self.handled_dead_letters
+            .get(&partition)
+            .map(|handled| offsets.intersection(handled))
+            .unwrap_or_default()
     }
 
     /// Whether it is time to replace the chunk's estimate.
@@ -149,20 +180,38 @@ impl<'a> LedgerChanges<'a> {
             || open_again.is_some_and(|offsets| !offsets.within(span.from, span.until).is_empty())
             || chunk.open_sets().iter().any(|open| {
                 open.may_include(&self.handled_messages)
-                    || self.lineage.is_some_and(|lineage| lineage.wrote_any(open.positions()))
+                    || self
+                        .lineage
+                        .is_some_and(|lineage| lineage.wrote_any(open.positions()))
             })
     }
 }
 
-/// Whether Kafka may have deleted a dead letter or a needed original of the chunk since it was scanned.
-pub fn has_lost_records(chunk: &Chunk, dlq: &LogRange, topics: &BTreeMap<String, TopicInfo>, now: Millis) -> bool {
-    if chunk.dead_letters.first().is_some_and(|first| first < dlq.start) {
+/// Whether Kafka may have deleted a dead letter or a needed original of the chunk since it was
+/// scanned.
+pub fn has_lost_records(
+    chunk: &Chunk,
+    dlq: &LogRange,
+    topics: &BTreeMap<String, TopicInfo>,
+    now: Millis,
+) -> bool {
+    if chunk
+        .dead_letters
+        .first()
+        .is_some_and(|first| first < dlq.start)
+    {
         return true;
     }
     let age = Duration::from_millis(u64::try_from(now - chunk.scanned_at).unwrap_or(0));
     chunk.needed_originals.iter().any(|(at, offsets)| {
-        let Some(topic) = topics.get(at.topic) else { return true };
-        let start = topic.log_ranges.get(&at.partition).map_or(i64::MAX, |log| log.start);
-        offsets.first().is_some_and(|first| first < start) || (topic.is_compacted() && age > COMPACTION_CHECK_INTERVAL)
+        let Some(topic) = topics.get(at.topic) else {
+            return true;
+        };
+        let start = topic
+            .log_ranges
+            .get(&at.partition)
+            .map_or(i64::MAX, |log| log.start);
+        offsets.first().is_some_and(|first| first < start)
+            || (topic.is_compacted() && age > COMPACTION_CHECK_INTERVAL)
     })
 }

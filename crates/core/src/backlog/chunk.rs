@@ -25,12 +25,14 @@ pub struct Chunk {
     pub is_estimate: bool,
     /// Whether a message was being sent when it was read, which hid its lasting state.
     pub has_in_doubt: bool,
-    /// A message in `pending` counts as neither of the other two. An unconfirmed one can be lost too.
+    /// A message in `pending` counts as neither of the other two. An unconfirmed one can be lost
+    /// too.
     pub pending: MessageSet,
     pub unconfirmed: MessageSet,
     pub lost: MessageSet,
     pub dead_letters: OffsetSet,
-    /// The sources and origins of the open dead letters and the duplicates, with nil IDs. New evidence names such records.
+    /// The sources and origins of the open dead letters and the duplicates, with nil IDs. New
+    /// evidence names such records.
     pub watched_records: PositionSet,
     pub unconfirmed_dead_letters: OffsetSet,
     /// The records without which an open message can't be sent unchanged.
@@ -82,9 +84,13 @@ impl Chunk {
             self.note_failed_record(dead_letter.source.record());
         }
         if message.state.is_open() || matches!(message.state, State::Duplicate(_)) {
-            let origin = message.replayed.as_ref().map(|replayed| &replayed.origin.at);
+            let origin = message
+                .replayed
+                .as_ref()
+                .map(|replayed| &replayed.origin.at);
             for record in origin.into_iter().chain([dead_letter.source.record()]) {
-                self.watched_records.insert(Position::new(record, TopicId::nil()));
+                self.watched_records
+                    .insert(Position::new(record, TopicId::nil()));
             }
         }
         if !message.is_counted() {
@@ -129,13 +135,21 @@ impl Chunk {
         self.unconfirmed.add(&next.unconfirmed);
         self.lost.add(&next.lost);
         self.dead_letters.union_with(&next.dead_letters);
-        self.unconfirmed_dead_letters.union_with(&next.unconfirmed_dead_letters);
-        next.needed_originals.iter().for_each(|(at, offsets)| self.needed_originals.add(at, offsets));
-        next.failed.iter().for_each(|(at, offsets)| self.failed.add(at, offsets));
+        self.unconfirmed_dead_letters
+            .union_with(&next.unconfirmed_dead_letters);
+        next.needed_originals
+            .iter()
+            .for_each(|(at, offsets)| self.needed_originals.add(at, offsets));
+        next.failed
+            .iter()
+            .for_each(|(at, offsets)| self.failed.add(at, offsets));
         self.oldest_failure = oldest(self.oldest_failure, next.oldest_failure);
         self.oldest_sendable = oldest(self.oldest_sendable, next.oldest_sendable);
         self.attempts.merge(&next.attempts);
-        self.first_unreadable = self.first_unreadable.take().or_else(|| next.first_unreadable.clone());
+        self.first_unreadable = self
+            .first_unreadable
+            .take()
+            .or_else(|| next.first_unreadable.clone());
     }
 
     /// Returns what stays true of the chunk if its unclosed dead letters are read again.
@@ -143,17 +157,25 @@ impl Chunk {
         let mut closed = self.closed.clone();
         closed.unclosed = OffsetSet::new();
         let failed = self.failed.clone();
-        Self { closed, failed, ..Self::new(self.span, scanned_at) }
+        Self {
+            closed,
+            failed,
+            ..Self::new(self.span, scanned_at)
+        }
     }
 
-    /// Removes the messages that were closed, if that is possible without reading anything. A replay closes whole chunks, and
-    /// reading the one that it is working on after each batch would cost more than the replay itself.
+    /// Removes the messages that were closed, if that is possible without reading anything. A
+    /// replay closes whole chunks, and reading the one that it is working on after each batch would
+    /// cost more than the replay itself.
     pub fn remove_closed(&mut self, changes: &LedgerChanges<'_>) {
         let open = self.dead_letters.intersection(&self.closed.unclosed);
         if open.is_empty() {
             let has_duplicates = !self.closed.unclosed.is_empty();
-            let watched_records =
-                if has_duplicates { std::mem::take(&mut self.watched_records) } else { PositionSet::default() };
+            let watched_records = if has_duplicates {
+                std::mem::take(&mut self.watched_records)
+            } else {
+                PositionSet::default()
+            };
             *self = Self {
                 closed: std::mem::take(&mut self.closed),
                 failed: std::mem::take(&mut self.failed),
@@ -167,7 +189,10 @@ impl Chunk {
         let is_simple = self.pending.count() == self.dead_letters.len()
             && self.unconfirmed.count() + self.lost.count() == 0
             && self.attempts.size() == 0;
-        if changes.is_ongoing && is_simple && (MIN_OPEN_TO_ESTIMATE..self.dead_letters.len()).contains(&open.len()) {
+        if changes.is_ongoing
+            && is_simple
+            && (MIN_OPEN_TO_ESTIMATE..self.dead_letters.len()).contains(&open.len())
+        {
             let pending = self.pending.without(&changes.handled_messages);
             if pending.count() == open.len() {
                 (self.pending, self.dead_letters, self.is_estimate) = (pending, open, true);
@@ -179,8 +204,14 @@ impl Chunk {
     pub fn size(&self) -> usize {
         let messages: usize = self.open_sets().iter().map(|set| set.size()).sum();
         let dead_letters = self.dead_letters.size() + self.unconfirmed_dead_letters.size();
-        let records = self.needed_originals.size() + self.failed.size() + self.watched_records.size();
-        size_of::<Self>() + messages + dead_letters + records + self.closed.size() + self.attempts.size()
+        let records =
+            self.needed_originals.size() + self.failed.size() + self.watched_records.size();
+        size_of::<Self>()
+            + messages
+            + dead_letters
+            + records
+            + self.closed.size()
+            + self.attempts.size()
     }
 
     pub fn open_sets(&self) -> [&MessageSet; 3] {
@@ -202,13 +233,26 @@ mod tests {
     #[test]
     fn failed_records_survive_appending_and_closing() {
         let chunk = |from, source| {
-            let mut chunk = Chunk::new(Span { partition: 0, from, until: from + 1 }, 0);
+            let mut chunk = Chunk::new(
+                Span {
+                    partition: 0,
+                    from,
+                    until: from + 1,
+                },
+                0,
+            );
             chunk.note_failed_record(&Coordinates::new("orders", 0, source));
             chunk
         };
         let mut both = chunk(0, 7);
         both.append(&chunk(1, 9));
         both.remove_closed(&LedgerChanges::default());
-        assert_eq!(both.failed.iter().map(|(_, offsets)| offsets.to_ranges()).collect::<Vec<_>>(), ["7,9"]);
+        assert_eq!(
+            both.failed
+                .iter()
+                .map(|(_, offsets)| offsets.to_ranges())
+                .collect::<Vec<_>>(),
+            ["7,9"]
+        );
     }
 }

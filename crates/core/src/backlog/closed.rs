@@ -1,4 +1,5 @@
-//! Sorts the offsets of a chunk into those that must be read again when something changes, and those that need not be. Pure.
+//! Sorts the offsets of a chunk into those that must be read again when something changes, and
+//! those that need not be. Pure.
 
 use super::changes::LedgerChanges;
 use crate::kafka::Span;
@@ -22,7 +23,12 @@ pub struct Closed {
 
 impl Closed {
     pub fn close(&mut self, offset: i64, action: &Action) {
-        if action.kind == ActionKind::Dismissed { &mut self.dismissed } else { &mut self.sent }.insert(offset);
+        if action.kind == ActionKind::Dismissed {
+            &mut self.dismissed
+        } else {
+            &mut self.sent
+        }
+        .insert(offset);
         if self.latest.is_none_or(|(at, _)| at < action.at) {
             self.latest = Some((action.at, offset));
         }
@@ -64,17 +70,32 @@ impl Closed {
         }
         let partition = span.partition;
         all.sent.partition_mut(partition).union_with(&self.sent);
-        all.dismissed.partition_mut(partition).union_with(&self.dismissed);
-        all.of_other_groups.partition_mut(partition).union_with(&self.of_other_groups);
+        all.dismissed
+            .partition_mut(partition)
+            .union_with(&self.dismissed);
+        all.of_other_groups
+            .partition_mut(partition)
+            .union_with(&self.of_other_groups);
         let mut skippable = OffsetSet::new();
         skippable.insert_range(span.from..=span.until - 1);
         skippable.subtract(&self.unclosed);
-        all.skippable.partition_mut(partition).union_with(&skippable);
-        all.latest.extend(self.latest.map(|(at, offset)| (at, partition, offset)));
+        all.skippable
+            .partition_mut(partition)
+            .union_with(&skippable);
+        all.latest
+            .extend(self.latest.map(|(at, offset)| (at, partition, offset)));
     }
 
     /// Estimates the memory in bytes.
     pub fn size(&self) -> usize {
-        [&self.sent, &self.dismissed, &self.of_other_groups, &self.unclosed].map(OffsetSet::size).iter().sum()
+        [
+            &self.sent,
+            &self.dismissed,
+            &self.of_other_groups,
+            &self.unclosed,
+        ]
+        .map(OffsetSet::size)
+        .iter()
+        .sum()
     }
 }

@@ -27,7 +27,11 @@ impl ClosedIndex {
         };
         let mut closed = self.closed.clone();
         for (partition, skippable) in &mut closed.skippable {
-            skippable.subtract(&changes.outdated(*partition, &closed.sent[partition], &closed.dismissed[partition]));
+            skippable.subtract(&changes.outdated(
+                *partition,
+                &closed.sent[partition],
+                &closed.dismissed[partition],
+            ));
         }
         closed.skippable.subtract(&past.history.in_doubt(group));
         closed

@@ -29,16 +29,18 @@ use std::sync::Arc;
 
 /// A chunk covers at most this many offsets, and starts at a multiple of it or at the log start.
 const CHUNK_OFFSETS: i64 = 50_000;
-/// The unclosed dead letters of a smaller last chunk are simply read again with the ones after it, unless the queue has
-/// automatic replay, where dead letters never stop arriving.
+/// The unclosed dead letters of a smaller last chunk are simply read again with the ones after it,
+/// unless the queue has automatic replay, where dead letters never stop arriving.
 const MIN_CHUNK_OFFSETS: i64 = 1000;
 /// The newest chunks of a partition that may stay apart because their messages will be retried.
 const MAX_RETRIED_CHUNKS: usize = 32;
-/// Older ones are joined up to this many open dead letters, which is what retrying one message can cause to be read again.
+/// Older ones are joined up to this many open dead letters, which is what retrying one message can
+/// cause to be read again.
 const RETRIED_CHUNK_SIZE: i64 = 100;
 /// One read covers at most this many offsets, after which other queues get a turn.
 const OFFSETS_PER_READ: i64 = 200_000;
-/// Counting stops once the chunks of one queue take this much memory, and resumes when messages are closed or expire.
+/// Counting stops once the chunks of one queue take this much memory, and resumes when messages are
+/// closed or expire.
 const MAX_BYTES: usize = 64 << 20;
 
 #[derive(Default)]
@@ -73,9 +75,12 @@ impl Counter {
     ) -> Result<Arc<OpenMessages>, ScanError> {
         let admin = &queue.admin;
         let name = &queue.dead_letter_topic;
-        // The dead-letter topic comes first, so that the source logs and the ledger are at least as new as its dead letters.
+        // The dead-letter topic comes first, so that the source logs and the ledger are at least as
+        // new as its dead letters.
         let mut topics = look_up(admin, &BTreeSet::from([name.clone()])).await?;
-        let Some((dlq_id, log)) = topics.get(name).and_then(|info| Some((info.found()?.id, info.log_ranges.clone())))
+        let Some((dlq_id, log)) = topics
+            .get(name)
+            .and_then(|info| Some((info.found()?.id, info.log_ranges.clone())))
         else {
             return Err(ScanError::DeadLetterTopicNotFound {
                 topic: name.clone(),
@@ -89,10 +94,20 @@ impl Counter {
             self.reset(Basis::default());
             OpenMessages::default()
         } else {
-            self.count_log(queue, (dlq_id, &log), topics, ledger_topic, backlogs).await?
+            self.count_log(queue, (dlq_id, &log), topics, ledger_topic, backlogs)
+                .await?
         };
-        let log_starts = log.iter().map(|(partition, range)| (*partition, range.start)).collect();
-        Ok(Arc::new(OpenMessages { held_back, is_held_back_for_long, dlq_id, log_starts, ..open }))
+        let log_starts = log
+            .iter()
+            .map(|(partition, range)| (*partition, range.start))
+            .collect();
+        Ok(Arc::new(OpenMessages {
+            held_back,
+            is_held_back_for_long,
+            dlq_id,
+            log_starts,
+            ..open
+        }))
     }
 
     async fn count_log(
@@ -111,7 +126,12 @@ impl Counter {
                 Some(topic) => Ledger::find(admin, topic).await?,
                 None => None,
             };
-            Recorded::read(&scope, dlq_id, queue.read_ledger_promptly(ledger.as_ref()).await?).await
+            Recorded::read(
+                &scope,
+                dlq_id,
+                queue.read_ledger_promptly(ledger.as_ref()).await?,
+            )
+            .await
         };
         let (sources, recorded) = tokio::try_join!(look_up(admin, &source_names), read_past)?;
         topics.extend(sources);
@@ -119,15 +139,29 @@ impl Counter {
         let redeliveries = tracker.read(queue, &recorded, log).await?;
         let past = Past::new(recorded, redeliveries);
 
-        self.set_basis(Basis { dlq_id, ledger: past.ledger, sources: source_basis(queue, &topics) });
+        self.set_basis(Basis {
+            dlq_id,
+            ledger: past.ledger,
+            sources: source_basis(queue, &topics),
+        });
         self.mark_outdated(&past, queue, log, &topics);
         let mut classifier = Classifier::new(&scope, &past);
         classifier.topics = topics;
         classifier.traces_first_failure = true;
-        let auto_replay = queue.auto_replay.as_ref().map(|policy| Matcher::new(Some(&policy.selection.to_selection())));
+        let auto_replay = queue
+            .auto_replay
+            .as_ref()
+            .map(|policy| Matcher::new(Some(&policy.selection.to_selection())));
         let auto_replay = auto_replay.transpose()?;
-        let max_attempts = queue.auto_replay.as_ref().map_or(0, |policy| policy.max_attempts);
-        let chunk_offsets = if auto_replay.is_some() { RETRIED_CHUNK_SIZE } else { CHUNK_OFFSETS };
+        let max_attempts = queue
+            .auto_replay
+            .as_ref()
+            .map_or(0, |policy| policy.max_attempts);
+        let chunk_offsets = if auto_replay.is_some() {
+            RETRIED_CHUNK_SIZE
+        } else {
+            CHUNK_OFFSETS
+        };
         loop {
             self.merge_chunks(max_attempts);
             let (chunks, spans) = self.next_read(log, chunk_offsets);
@@ -135,10 +169,14 @@ impl Counter {
                 break;
             }
             self.check_size(MAX_BYTES)?;
-            for ReadChunk { chunk, other_owners, copied } in
-                read_chunks(&mut classifier, chunks, spans, auto_replay.as_ref()).await?
+            for ReadChunk {
+                chunk,
+                other_owners,
+                copied,
+            } in read_chunks(&mut classifier, chunks, spans, auto_replay.as_ref()).await?
             {
-                // Without the whole ledger, a dead letter that was sent could pass for a copied one.
+                // Without the whole ledger, a dead letter that was sent could pass for a copied
+                // one.
                 if ledger_topic.is_some() && !past.is_provisional {
                     tracker.add_copied(copied);
                 }
@@ -153,14 +191,21 @@ impl Counter {
             tracker.traffic.add_count(log, &open.failed, &past.lineage);
         }
         let unsettled = past.history.unsettled(&queue.group).count();
-        Ok(OpenMessages { unsettled, is_provisional: past.is_provisional, ..open })
+        Ok(OpenMessages {
+            unsettled,
+            is_provisional: past.is_provisional,
+            ..open
+        })
     }
 
     fn insert(&mut self, chunk: Chunk, other_owners: &OtherOwners) {
         let key = (chunk.span.partition, chunk.span.from);
         self.chunks.insert(key, chunk);
         if other_owners.count() > 0 {
-            self.other_owners.entry(key).or_default().merge(other_owners);
+            self.other_owners
+                .entry(key)
+                .or_default()
+                .merge(other_owners);
         }
     }
 
@@ -170,18 +215,34 @@ impl Counter {
         for chunk in self.chunks.values() {
             chunk.closed.add_to(chunk.span, &mut closed);
         }
-        ClosedIndex { dlq_id: self.basis.dlq_id, ledger: self.basis.ledger, revisions: self.revisions.clone(), closed }
+        ClosedIndex {
+            dlq_id: self.basis.dlq_id,
+            ledger: self.basis.ledger,
+            revisions: self.revisions.clone(),
+            closed,
+        }
     }
 
-    /// Returns the chunks to fill next, and the offsets to read for them. Outdated chunks come before new ones.
-    fn next_read(&self, log: &BTreeMap<i32, LogRange>, chunk_offsets: i64) -> (Vec<Chunk>, Vec<Span>) {
+    /// Returns the chunks to fill next, and the offsets to read for them. Outdated chunks come
+    /// before new ones.
+    fn next_read(
+        &self,
+        log: &BTreeMap<i32, LogRange>,
+        chunk_offsets: i64,
+    ) -> (Vec<Chunk>, Vec<Span>) {
         let (mut chunks, mut spans) = (Vec::new(), Vec::new());
         for chunk in self.chunks.values().filter(|chunk| chunk.is_outdated) {
             if length(&spans) >= OFFSETS_PER_READ {
                 break;
             }
             let partition = chunk.span.partition;
-            spans.extend(runs(partition, &chunk.closed.unclosed.within(log[&partition].start, i64::MAX)));
+            spans.extend(runs(
+                partition,
+                &chunk
+                    .closed
+                    .unclosed
+                    .within(log[&partition].start, i64::MAX),
+            ));
             chunks.push(chunk.without_unclosed(now()));
         }
         if chunks.is_empty() {
@@ -192,23 +253,36 @@ impl Counter {
     }
 
     fn reset(&mut self, basis: Basis) {
-        *self = Self { basis, transactions: std::mem::take(&mut self.transactions), ..Self::default() };
+        *self = Self {
+            basis,
+            transactions: std::mem::take(&mut self.transactions),
+            ..Self::default()
+        };
     }
 
     fn check_size(&self, max_bytes: usize) -> Result<(), ScanError> {
-        let sizes = self.chunks.values().map(Chunk::size).chain(self.other_owners.values().map(OtherOwners::size));
+        let sizes = self
+            .chunks
+            .values()
+            .map(Chunk::size)
+            .chain(self.other_owners.values().map(OtherOwners::size));
         if sizes.sum::<usize>() > max_bytes {
-            return Err(ScanError::TooManyToCount { mebibytes: max_bytes >> 20 });
+            return Err(ScanError::TooManyToCount {
+                mebibytes: max_bytes >> 20,
+            });
         }
         Ok(())
     }
 
-    /// Joins neighbors. A queue that grows steadily would otherwise gain a chunk with every count, and small chunks take several
-    /// times more memory for each message.
+    /// Joins neighbors. A queue that grows steadily would otherwise gain a chunk with every count,
+    /// and small chunks take several times more memory for each message.
     fn merge_chunks(&mut self, max_attempts: u32) {
         let mut unmerged = std::mem::take(&mut self.chunks);
         while let Some((key @ (partition, from), chunk)) = unmerged.pop_first() {
-            let is_recent = unmerged.range(..=(partition, i64::MAX)).nth(MAX_RETRIED_CHUNKS).is_none();
+            let is_recent = unmerged
+                .range(..=(partition, i64::MAX))
+                .nth(MAX_RETRIED_CHUNKS)
+                .is_none();
             if let Some((previous_key, previous)) = self.chunks.iter_mut().next_back()
                 && (previous.span.partition, previous.span.until) == key
                 && from % CHUNK_OFFSETS != 0
@@ -216,7 +290,10 @@ impl Counter {
             {
                 previous.append(&chunk);
                 if let Some(owners) = self.other_owners.remove(&key) {
-                    self.other_owners.entry(*previous_key).or_default().merge(&owners);
+                    self.other_owners
+                        .entry(*previous_key)
+                        .or_default()
+                        .merge(&owners);
                 }
             } else {
                 self.chunks.insert(key, chunk);
@@ -225,8 +302,17 @@ impl Counter {
     }
 
     fn source_names(&self, queue: &Queue) -> BTreeSet<String> {
-        let needed = self.chunks.values().flat_map(|chunk| chunk.needed_originals.iter()).map(|(at, _)| at.topic);
-        let names: BTreeSet<_> = queue.sources.iter().map(|source| source.topic.as_str()).chain(needed).collect();
+        let needed = self
+            .chunks
+            .values()
+            .flat_map(|chunk| chunk.needed_originals.iter())
+            .map(|(at, _)| at.topic);
+        let names: BTreeSet<_> = queue
+            .sources
+            .iter()
+            .map(|source| source.topic.as_str())
+            .chain(needed)
+            .collect();
         names.into_iter().map(str::to_owned).collect()
     }
 
@@ -247,9 +333,15 @@ impl Counter {
     ) {
         let group = &queue.group;
         self.chunks.retain(|(partition, from), chunk| {
-            // The dead letters of other groups are only counted, so a deletion among them needs a new read.
-            let until = if self.other_owners.contains_key(&(*partition, *from)) { from + 1 } else { chunk.span.until };
-            log.get(partition).is_some_and(|log| log.start < until && chunk.span.until <= log.end)
+            // The dead letters of other groups are only counted, so a deletion among them needs a
+            // new read.
+            let until = if self.other_owners.contains_key(&(*partition, *from)) {
+                from + 1
+            } else {
+                chunk.span.until
+            };
+            log.get(partition)
+                .is_some_and(|log| log.start < until && chunk.span.until <= log.end)
         });
         let lineage = (past.lineage.revision() != self.lineage_revision).then_some(&*past.lineage);
         let changes = if self.chunks.is_empty() {
@@ -263,18 +355,27 @@ impl Counter {
         let changes = changes.unwrap_or_default();
         let evidence = Changes::between(&self.redeliveries, &past.redeliveries);
         for chunk in self.chunks.values_mut() {
-            let Span { partition, from, until } = chunk.span;
-            chunk.is_outdated |= chunk.closed.update(partition, &changes, |offset| past.closed_by(partition, offset));
+            let Span {
+                partition,
+                from,
+                until,
+            } = chunk.span;
+            chunk.is_outdated |= chunk.closed.update(partition, &changes, |offset| {
+                past.closed_by(partition, offset)
+            });
             chunk.remove_closed(&changes);
             let log = &log[&partition];
-            let has_grown = until - from < MIN_CHUNK_OFFSETS && until % CHUNK_OFFSETS != 0 && until < log.end;
-            chunk.is_outdated |= evidence.affect(partition, &chunk.closed.unclosed, &chunk.watched_records)
-                || (has_grown && queue.auto_replay.is_none())
-                || changes.end_estimate(chunk, now())
-                || changes.affect(chunk)
-                || changes::has_lost_records(chunk, log, topics, now());
+            let has_grown =
+                until - from < MIN_CHUNK_OFFSETS && until % CHUNK_OFFSETS != 0 && until < log.end;
+            chunk.is_outdated |=
+                evidence.affect(partition, &chunk.closed.unclosed, &chunk.watched_records)
+                    || (has_grown && queue.auto_replay.is_none())
+                    || changes.end_estimate(chunk, now())
+                    || changes.affect(chunk)
+                    || changes::has_lost_records(chunk, log, topics, now());
         }
-        self.other_owners.retain(|key, _| self.chunks.contains_key(key));
+        self.other_owners
+            .retain(|key, _| self.chunks.contains_key(key));
         self.revisions = Revisions::new(&past.history, group).into();
         self.lineage_revision = past.lineage.revision();
         self.redeliveries = past.redeliveries.clone();
@@ -285,15 +386,26 @@ impl Counter {
         let mut spans = Vec::new();
         let mut total = 0;
         for (&partition, range) in log {
-            let counted = self.chunks.range((partition, 0)..=(partition, i64::MAX)).map(|(_, chunk)| chunk.span);
+            let counted = self
+                .chunks
+                .range((partition, 0)..=(partition, i64::MAX))
+                .map(|(_, chunk)| chunk.span);
             let mut from = range.start;
-            for next in counted.chain([Span { partition, from: range.end, until: range.end }]) {
+            for next in counted.chain([Span {
+                partition,
+                from: range.end,
+                until: range.end,
+            }]) {
                 while from < next.from {
                     if total >= OFFSETS_PER_READ {
                         return spans;
                     }
                     let until = next.from.min((from / chunk_offsets + 1) * chunk_offsets);
-                    spans.push(Span { partition, from, until });
+                    spans.push(Span {
+                        partition,
+                        from,
+                        until,
+                    });
                     total += until - from;
                     from = until;
                 }
@@ -303,22 +415,35 @@ impl Counter {
         spans
     }
 
-    async fn add_up(&mut self, queue: &Queue, topics: &BTreeMap<String, TopicInfo>) -> Result<OpenMessages, ScanError> {
+    async fn add_up(
+        &mut self,
+        queue: &Queue,
+        topics: &BTreeMap<String, TopicInfo>,
+    ) -> Result<OpenMessages, ScanError> {
         let chunks = || self.chunks.values();
         let mut open = OpenMessages::default();
         let mut needed = PositionSet::default();
         for chunk in chunks().filter(|chunk| !chunk.dead_letters.is_empty()) {
             open.messages.add(&chunk.pending);
-            open.dead_letters.partition_mut(chunk.span.partition).union_with(&chunk.dead_letters);
+            open.dead_letters
+                .partition_mut(chunk.span.partition)
+                .union_with(&chunk.dead_letters);
             if !chunk.unconfirmed_dead_letters.is_empty() {
                 open.unconfirmed_dead_letters
                     .partition_mut(chunk.span.partition)
                     .union_with(&chunk.unconfirmed_dead_letters);
             }
-            chunk.needed_originals.iter().for_each(|(at, offsets)| needed.add(at, offsets));
+            chunk
+                .needed_originals
+                .iter()
+                .for_each(|(at, offsets)| needed.add(at, offsets));
         }
-        chunks().flat_map(|chunk| chunk.failed.iter()).for_each(|(at, offsets)| open.failed.add(at, offsets));
-        self.other_owners.values().for_each(|owners| open.other_owners.merge(owners));
+        chunks()
+            .flat_map(|chunk| chunk.failed.iter())
+            .for_each(|(at, offsets)| open.failed.add(at, offsets));
+        self.other_owners
+            .values()
+            .for_each(|owners| open.other_owners.merge(owners));
         open.pending = open.messages.count();
         let unconfirmed = union(chunks().map(|chunk| &chunk.unconfirmed));
         let lost = union(chunks().map(|chunk| &chunk.lost));
@@ -334,24 +459,38 @@ impl Counter {
         let oldest_dead_letter = chunks().filter_map(|chunk| chunk.oldest_sendable).min();
 
         self.original_times.update(&queue.settings, &needed).await?;
-        let records =
-            self.original_times.iter().chain(oldest_dead_letter.map(|time| (queue.dead_letter_topic.as_str(), time)));
+        let records = self
+            .original_times
+            .iter()
+            .chain(oldest_dead_letter.map(|time| (queue.dead_letter_topic.as_str(), time)));
         open.deadline = deadline::earliest(records.clone(), topics);
         let mut names = records.map(|(topic, _)| topic);
-        open.size_limited_topic =
-            names.find(|name| topics.get(*name).is_some_and(deadline::is_size_limited)).map(str::to_owned);
+        open.size_limited_topic = names
+            .find(|name| topics.get(*name).is_some_and(deadline::is_size_limited))
+            .map(str::to_owned);
         Ok(open)
     }
 }
 
-/// A run has every chunk read again from which it takes a message, so those that will be retried stay small.
+/// A run has every chunk read again from which it takes a message, so those that will be retried
+/// stay small.
 fn stay_apart(chunks: [&Chunk; 2], is_recent: bool, max_attempts: u32) -> bool {
-    let is_large = chunks.iter().map(|chunk| chunk.dead_letters.len()).sum::<u64>() > RETRIED_CHUNK_SIZE as u64;
+    let is_large = chunks
+        .iter()
+        .map(|chunk| chunk.dead_letters.len())
+        .sum::<u64>()
+        > RETRIED_CHUNK_SIZE as u64;
     chunks.iter().any(|chunk| chunk.is_outdated)
-        || ((is_recent || is_large) && chunks.iter().any(|chunk| chunk.attempts.has_fewer_than(max_attempts)))
+        || ((is_recent || is_large)
+            && chunks
+                .iter()
+                .any(|chunk| chunk.attempts.has_fewer_than(max_attempts)))
 }
 
-fn source_basis(queue: &Queue, topics: &BTreeMap<String, TopicInfo>) -> Vec<(String, Option<TopicId>, bool)> {
+fn source_basis(
+    queue: &Queue,
+    topics: &BTreeMap<String, TopicInfo>,
+) -> Vec<(String, Option<TopicId>, bool)> {
     let basis = queue.sources.iter().map(|source| {
         let info = topics.get(&source.topic);
         (
@@ -377,13 +516,25 @@ mod tests {
     fn growing_queue_keeps_one_chunk_for_each_range() {
         let mut counter = Counter::default();
         for from in (0..60_000).step_by(2000) {
-            let mut chunk = Chunk::new(Span { partition: 0, from, until: from + 2000 }, 0);
+            let mut chunk = Chunk::new(
+                Span {
+                    partition: 0,
+                    from,
+                    until: from + 2000,
+                },
+                0,
+            );
             chunk.dead_letters.insert(from);
-            counter.chunks.insert((chunk.span.partition, chunk.span.from), chunk);
+            counter
+                .chunks
+                .insert((chunk.span.partition, chunk.span.from), chunk);
         }
         counter.merge_chunks(0);
-        let chunks: Vec<_> =
-            counter.chunks.values().map(|chunk| (chunk.span.until, chunk.dead_letters.len())).collect();
+        let chunks: Vec<_> = counter
+            .chunks
+            .values()
+            .map(|chunk| (chunk.span.until, chunk.dead_letters.len()))
+            .collect();
         assert_eq!(chunks, [(50_000, 25), (60_000, 5)]);
     }
 
@@ -391,42 +542,92 @@ mod tests {
     fn retried_chunks_stay_small_in_a_long_outage() {
         let mut counter = Counter::default();
         for offset in 0..1000 + MAX_RETRIED_CHUNKS as i64 + 1 {
-            let mut chunk = Chunk::new(Span { partition: 0, from: offset, until: offset + 1 }, 0);
+            let mut chunk = Chunk::new(
+                Span {
+                    partition: 0,
+                    from: offset,
+                    until: offset + 1,
+                },
+                0,
+            );
             chunk.dead_letters.insert(offset);
             chunk.attempts = AttemptTally::of_first_failure(offset);
             counter.insert(chunk, &OtherOwners::default());
         }
         counter.merge_chunks(5);
-        let sizes: Vec<_> = counter.chunks.values().map(|chunk| chunk.dead_letters.len()).collect();
-        assert_eq!(sizes, [vec![100; 10], vec![1; MAX_RETRIED_CHUNKS + 1]].concat());
+        let sizes: Vec<_> = counter
+            .chunks
+            .values()
+            .map(|chunk| chunk.dead_letters.len())
+            .collect();
+        assert_eq!(
+            sizes,
+            [vec![100; 10], vec![1; MAX_RETRIED_CHUNKS + 1]].concat()
+        );
     }
 
     #[test]
     fn only_uncounted_ranges_are_read() {
         let mut counter = Counter::default();
         for (from, until) in [(0, 50_000), (100_000, 110_000)] {
-            counter.chunks.insert((0, from), Chunk::new(Span { partition: 0, from, until }, 0));
+            counter.chunks.insert(
+                (0, from),
+                Chunk::new(
+                    Span {
+                        partition: 0,
+                        from,
+                        until,
+                    },
+                    0,
+                ),
+            );
         }
-        let range = |start, end| LogRange { start, end, stable: end };
-        let log = BTreeMap::from([(0, range(7, 160_000)), (1, range(5, 5)), (2, range(40_000, 900_000))]);
+        let range = |start, end| LogRange {
+            start,
+            end,
+            stable: end,
+        };
+        let log = BTreeMap::from([
+            (0, range(7, 160_000)),
+            (1, range(5, 5)),
+            (2, range(40_000, 900_000)),
+        ]);
         let spans: Vec<_> = counter
             .next_spans(&log, CHUNK_OFFSETS)
             .iter()
             .map(|span| (span.partition, span.from, span.until))
             .collect();
-        let first = [(0, 50_000, 100_000), (0, 110_000, 150_000), (0, 150_000, 160_000), (2, 40_000, 50_000)];
-        assert_eq!(spans, [&first[..], &[(2, 50_000, 100_000), (2, 100_000, 150_000)]].concat());
+        let first = [
+            (0, 50_000, 100_000),
+            (0, 110_000, 150_000),
+            (0, 150_000, 160_000),
+            (2, 40_000, 50_000),
+        ];
+        assert_eq!(
+            spans,
+            [&first[..], &[(2, 50_000, 100_000), (2, 100_000, 150_000)]].concat()
+        );
     }
 
     #[test]
     fn counting_stops_at_the_memory_limit() {
         let mut counter = Counter::default();
-        let mut chunk = Chunk::new(Span { partition: 0, from: 0, until: CHUNK_OFFSETS }, 0);
+        let mut chunk = Chunk::new(
+            Span {
+                partition: 0,
+                from: 0,
+                until: CHUNK_OFFSETS,
+            },
+            0,
+        );
         for offset in 0..CHUNK_OFFSETS {
             chunk.note_failed_record(&crate::kafka::Coordinates::new("orders", 0, offset << 16));
         }
         counter.chunks.insert((0, 0), chunk);
         assert!(counter.check_size(MAX_BYTES).is_ok());
-        assert!(matches!(counter.check_size(100_000), Err(ScanError::TooManyToCount { .. })));
+        assert!(matches!(
+            counter.check_size(100_000),
+            Err(ScanError::TooManyToCount { .. })
+        ));
     }
 }

@@ -21,19 +21,29 @@ pub struct Deadline {
     pub retention: Millis,
 }
 
-/// The timestamp of the first needed original in each source partition. Kafka deletes a log from its start, so no other needed
-/// record can go before that one.
+/// The timestamp of the first needed original in each source partition. Kafka deletes a log from
+/// its start, so no other needed record can go before that one.
 #[derive(Default)]
 pub struct OriginalTimes(BTreeMap<Coordinates, Millis>);
 
 impl OriginalTimes {
-    pub async fn update(&mut self, settings: &Settings, needed: &PositionSet) -> Result<(), ScanError> {
-        let firsts =
-            needed.iter().filter_map(|(at, offsets)| Some(Coordinates::new(at.topic, at.partition, offsets.first()?)));
+    pub async fn update(
+        &mut self,
+        settings: &Settings,
+        needed: &PositionSet,
+    ) -> Result<(), ScanError> {
+        let firsts = needed.iter().filter_map(|(at, offsets)| {
+            Some(Coordinates::new(at.topic, at.partition, offsets.first()?))
+        });
         let firsts: BTreeSet<_> = firsts.collect();
         self.0.retain(|at, _| firsts.contains(at));
-        let new: Vec<_> = firsts.iter().filter(|at| !self.0.contains_key(*at)).collect();
-        let fetched = Fetcher::new(settings).fetch_as(new, |record, _| record.timestamp).await?;
+        let new: Vec<_> = firsts
+            .iter()
+            .filter(|at| !self.0.contains_key(*at))
+            .collect();
+        let fetched = Fetcher::new(settings)
+            .fetch_as(new, |record, _| record.timestamp)
+            .await?;
         self.0.extend(fetched.iter().map(|(at, time)| (at, *time)));
         Ok(())
     }
@@ -49,15 +59,30 @@ pub fn earliest<'a>(
     topics: &BTreeMap<String, TopicInfo>,
 ) -> Option<Deadline> {
     let deadline = |(topic, time): (&str, Millis)| {
-        let retention = topics.get(topic)?.retention().filter(|retention| *retention < UNLIMITED_RETENTION)?;
-        Some(Deadline { at: time.checked_add(retention)?, topic: topic.to_owned(), retention })
+        let retention = topics
+            .get(topic)?
+            .retention()
+            .filter(|retention| *retention < UNLIMITED_RETENTION)?;
+        Some(Deadline {
+            at: time.checked_add(retention)?,
+            topic: topic.to_owned(),
+            retention,
+        })
     };
-    records.filter(|(_, time)| *time >= 0).filter_map(deadline).min_by_key(|deadline| deadline.at)
+    records
+        .filter(|(_, time)| *time >= 0)
+        .filter_map(deadline)
+        .min_by_key(|deadline| deadline.at)
 }
 
 pub fn is_size_limited(topic: &TopicInfo) -> bool {
-    let deletes = topic.value(config::CLEANUP).is_some_and(|policy| policy.contains("delete"));
-    deletes && topic.number("retention.bytes").is_some_and(|bytes| bytes >= 0)
+    let deletes = topic
+        .value(config::CLEANUP)
+        .is_some_and(|policy| policy.contains("delete"));
+    deletes
+        && topic
+            .number("retention.bytes")
+            .is_some_and(|bytes| bytes >= 0)
 }
 
 #[cfg(test)]
@@ -68,7 +93,14 @@ mod tests {
     #[test]
     fn deadline_is_set_by_the_topic_that_deletes_first() {
         let topic = |name: &str, policy, retention| {
-            (name.to_owned(), topic_info(name, 0..9, &[(config::CLEANUP, policy), (config::RETENTION, retention)]))
+            (
+                name.to_owned(),
+                topic_info(
+                    name,
+                    0..9,
+                    &[(config::CLEANUP, policy), (config::RETENTION, retention)],
+                ),
+            )
         };
         let topics = BTreeMap::from([
             topic("dlq", "delete", "7000"),
@@ -79,9 +111,17 @@ mod tests {
         let deadline = |records: &[(&str, Millis)]| {
             earliest(records.iter().copied(), &topics).map(|found| (found.topic, found.at))
         };
-        assert_eq!(deadline(&[("dlq", 500), ("short", 400)]), Some(("short".into(), 1400)));
         assert_eq!(
-            deadline(&[("dlq", 500), ("forever", 1), ("compacted", 1), ("short", -1)]),
+            deadline(&[("dlq", 500), ("short", 400)]),
+            Some(("short".into(), 1400))
+        );
+        assert_eq!(
+            deadline(&[
+                ("dlq", 500),
+                ("forever", 1),
+                ("compacted", 1),
+                ("short", -1)
+            ]),
             Some(("dlq".into(), 7500))
         );
         assert_eq!(deadline(&[("forever", 1)]), None);

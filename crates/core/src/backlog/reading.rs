@@ -41,29 +41,50 @@ pub async fn read_chunks(
     let keyed = |chunk: Chunk| {
         (
             (chunk.span.partition, chunk.span.from),
-            ReadChunk { chunk, other_owners: OtherOwners::default(), copied: Copied::default() },
+            ReadChunk {
+                chunk,
+                other_owners: OtherOwners::default(),
+                copied: Copied::default(),
+            },
         )
     };
     let mut chunks = Chunks(chunks.into_iter().map(keyed).collect());
     let mut stream = DeadLetterStream::new(scope, spans, Order::ByPartition);
-    while let Some(batch) = stream.next_batch(|record, parsed| chunks.keep_own(scope.group, record, parsed)).await? {
+    while let Some(batch) = stream
+        .next_batch(|record, parsed| chunks.keep_own(scope.group, record, parsed))
+        .await?
+    {
         let (dead_letters, records): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
         let links = classifier.load_links(&dead_letters).await?;
         let unclosed = dead_letters.into_iter().zip(records);
-        let (dead_letters, records): (Vec<_>, Vec<_>) =
-            unclosed.filter(|(dead_letter, _)| chunks.note_unclosed(classifier.sources(), links, dead_letter)).unzip();
+        let (dead_letters, records): (Vec<_>, Vec<_>) = unclosed
+            .filter(|(dead_letter, _)| {
+                chunks.note_unclosed(classifier.sources(), links, dead_letter)
+            })
+            .unzip();
 
         let loaded = classifier.load(&dead_letters).await?;
-        let needs_fingerprints = dead_letters.iter().any(|dead_letter| dead_letter.has_payload);
-        let options = SummaryOptions { fingerprint: needs_fingerprints, hashes: false, max_bytes: usize::MAX };
+        let needs_fingerprints = dead_letters
+            .iter()
+            .any(|dead_letter| dead_letter.has_payload);
+        let options = SummaryOptions {
+            fingerprint: needs_fingerprints,
+            hashes: false,
+            max_bytes: usize::MAX,
+        };
         let summarize = |record: &Record| RecordSummary::new(record, None, options);
         let fetch = Candidate::fetch(auto_replay, classifier.scope.tracks_all_keys, &dead_letters);
-        let originals = classifier.fetch_originals(loaded, &dead_letters, fetch, summarize).await?;
+        let originals = classifier
+            .fetch_originals(loaded, &dead_letters, fetch, summarize)
+            .await?;
         let embedded = |index: usize| Some(fingerprint(&records[index]));
-        let messages = classifier.classify(loaded, dead_letters, embedded, &originals, fetch).await?;
+        let messages = classifier
+            .classify(loaded, dead_letters, embedded, &originals, fetch)
+            .await?;
         for (message, record) in messages.iter().zip(&records) {
-            let candidate =
-                auto_replay.map(|selection| Candidate::new(selection, classifier, message, record, &originals));
+            let candidate = auto_replay.map(|selection| {
+                Candidate::new(selection, classifier, message, record, &originals)
+            });
             if let Some(read) = chunks.at(record.partition, record.offset) {
                 read.chunk.add(message, candidate);
                 note_copied(&mut read.copied, message, classifier.past);
@@ -73,12 +94,18 @@ pub async fn read_chunks(
     Ok(chunks.0.into_values().collect())
 }
 
-/// A replay records what it closes, but a duplicate can also arrive later, and version 0.1 recorded none.
+/// A replay records what it closes, but a duplicate can also arrive later, and version 0.1 recorded
+/// none.
 fn note_copied(copied: &mut Copied, message: &Message, past: &Past) {
     let id = message.dead_letter.id();
-    if let State::Duplicate(DuplicateOf::Copy(CopyId { dlq_id, dead_letter })) = message.state
+    if let State::Duplicate(DuplicateOf::Copy(CopyId {
+        dlq_id,
+        dead_letter,
+    })) = message.state
         && dlq_id == past.dlq_id
-        && past.closed_by(dead_letter.partition, dead_letter.offset).is_some()
+        && past
+            .closed_by(dead_letter.partition, dead_letter.offset)
+            .is_some()
     {
         id.add_to(&mut copied.closed);
     }
@@ -89,12 +116,24 @@ fn note_copied(copied: &mut Copied, message: &Message, past: &Past) {
 
 impl Chunks {
     fn at(&mut self, partition: i32, offset: i64) -> Option<&mut ReadChunk> {
-        self.0.range_mut((partition, 0)..=(partition, offset)).next_back().map(|(_, read)| read)
+        self.0
+            .range_mut((partition, 0)..=(partition, offset))
+            .next_back()
+            .map(|(_, read)| read)
     }
 
     /// Returns the dead letters of `group`, and notes all other records.
-    fn keep_own(&mut self, group: &str, record: Record, parsed: Parsed) -> Option<(DeadLetter, Record)> {
-        let ReadChunk { chunk, other_owners, .. } = self.at(record.partition, record.offset)?;
+    fn keep_own(
+        &mut self,
+        group: &str,
+        record: Record,
+        parsed: Parsed,
+    ) -> Option<(DeadLetter, Record)> {
+        let ReadChunk {
+            chunk,
+            other_owners,
+            ..
+        } = self.at(record.partition, record.offset)?;
         match parsed {
             Ok(dead_letter) if dead_letter.group == group => return Some((dead_letter, record)),
             Ok(other) => {
@@ -103,18 +142,29 @@ impl Chunks {
             }
             Err(error) => {
                 chunk.closed.unclosed.insert(record.offset);
-                chunk
-                    .first_unreadable
-                    .get_or_insert_with(|| format!("{}@{}: {error}", record.partition, record.offset));
+                chunk.first_unreadable.get_or_insert_with(|| {
+                    format!("{}@{}: {error}", record.partition, record.offset)
+                });
             }
         }
         None
     }
 
     /// Notes whether the dead letter is closed. Only the others have to be classified.
-    fn note_unclosed(&mut self, sources: Sources<'_>, links: Links<'_>, dead_letter: &DeadLetter) -> bool {
-        let Some(ReadChunk { chunk, .. }) = self.at(dead_letter.partition, dead_letter.offset) else { return false };
-        let Some(action) = sources.past.closed_by(dead_letter.partition, dead_letter.offset) else {
+    fn note_unclosed(
+        &mut self,
+        sources: Sources<'_>,
+        links: Links<'_>,
+        dead_letter: &DeadLetter,
+    ) -> bool {
+        let Some(ReadChunk { chunk, .. }) = self.at(dead_letter.partition, dead_letter.offset)
+        else {
+            return false;
+        };
+        let Some(action) = sources
+            .past
+            .closed_by(dead_letter.partition, dead_letter.offset)
+        else {
             chunk.closed.unclosed.insert(dead_letter.offset);
             return true;
         };

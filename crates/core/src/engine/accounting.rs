@@ -1,5 +1,5 @@
-//! Tracks which messages of one replay are sent, uncertain or returned. Everything here comes from the ledger or a
-//! dead-letter topic, so a new owner reaches the same result.
+//! Tracks which messages of one replay are sent, uncertain or returned. Everything here comes from
+//! the ledger or a dead-letter topic, so a new owner reaches the same result.
 
 use super::canary::PriorProgress;
 use super::settle::checkpoint::{checkpointed_messages, recorded_settlement};
@@ -42,24 +42,42 @@ pub struct Account {
 
 impl Account {
     pub fn new(selected: PartitionSets, skipped: PartitionSets) -> Self {
-        Self { selected, skipped, ..Self::default() }
+        Self {
+            selected,
+            skipped,
+            ..Self::default()
+        }
     }
 
-    /// Updates the account from the ledger and returns the committed moves that it did not have yet.
-    pub fn update_from_ledger<'h>(&mut self, history: &'h ReplayHistory, index: &mut SentIndex) -> Vec<&'h Move> {
+    /// Updates the account from the ledger and returns the committed moves that it did not have
+    /// yet.
+    pub fn update_from_ledger<'h>(
+        &mut self,
+        history: &'h ReplayHistory,
+        index: &mut SentIndex,
+    ) -> Vec<&'h Move> {
         self.in_doubt = PartitionSets::new();
         let contains = |sets: &PartitionSets, sent_move: &Move| {
-            sent_move.dlq_offsets.iter().all(|offset| sets.contains(sent_move.dlq_partition, offset))
+            sent_move
+                .dlq_offsets
+                .iter()
+                .all(|offset| sets.contains(sent_move.dlq_partition, offset))
         };
         let moves = history.outcomes.iter().flat_map(|outcome| &outcome.moves);
-        let new_moves: Vec<_> = moves.filter(|sent_move| !contains(&self.sent, sent_move)).collect();
+        let new_moves: Vec<_> = moves
+            .filter(|sent_move| !contains(&self.sent, sent_move))
+            .collect();
         for sent_move in &new_moves {
             self.add_sent(sent_move);
             index.add(sent_move);
         }
         // An uncertain message never settles, but it can return.
-        let previously_uncertain = std::mem::replace(&mut self.uncertain, history.uncertain_offsets());
-        let uncertain = history.uncertain.iter().flat_map(|uncertain| &uncertain.moves);
+        let previously_uncertain =
+            std::mem::replace(&mut self.uncertain, history.uncertain_offsets());
+        let uncertain = history
+            .uncertain
+            .iter()
+            .flat_map(|uncertain| &uncertain.moves);
         uncertain
             .filter(|sent_move| !contains(&previously_uncertain, sent_move))
             .for_each(|sent_move| index.add(sent_move));
@@ -79,14 +97,17 @@ impl Account {
     }
 
     pub fn add_sent(&mut self, sent_move: &Move) {
-        self.sent.partition_mut(sent_move.dlq_partition).union_with(&sent_move.dlq_offsets);
+        self.sent
+            .partition_mut(sent_move.dlq_partition)
+            .union_with(&sent_move.dlq_offsets);
     }
 
     pub fn add_skipped(&mut self, skipped: &PartitionSets) {
         self.skipped.add(skipped);
     }
 
-    /// Counts each message once, even if it returns more than once. Returns the new ones that no queue shows.
+    /// Counts each message once, even if it returns more than once. Returns the new ones that no
+    /// queue shows.
     pub fn add_returned(&mut self, mut returned: Vec<Returned>) -> PartitionSets {
         // Of several dead letters of one failure, one that a queue shows decides.
         returned.sort_by_key(|message| message.open_in == OpenIn::ReplayedDeadLetter);
@@ -129,8 +150,9 @@ impl Account {
         offsets
     }
 
-    /// What the ledger must list as unconfirmed given the `found` messages, or `None` if it lists exactly that. A message
-    /// leaves the list only by returning, so an owner that knows less than its predecessor cannot shrink it.
+    /// What the ledger must list as unconfirmed given the `found` messages, or `None` if it lists
+    /// exactly that. A message leaves the list only by returning, so an owner that knows less than
+    /// its predecessor cannot shrink it.
     pub fn revised_unconfirmed(&self, found: &UnconfirmedMessages) -> Option<UnconfirmedMessages> {
         let mut revised = self.unconfirmed.clone();
         revised.add(found);
@@ -149,21 +171,41 @@ impl Account {
     /// The messages that still have to be sent, dismissed or reopened.
     pub fn remaining(&self) -> PartitionSets {
         let mut remaining = self.selected.clone();
-        let handled = [&self.sent, &self.uncertain, &self.in_doubt, &self.skipped, &self.dismissed, &self.reopened];
-        handled.into_iter().for_each(|handled| remaining.subtract(handled));
+        let handled = [
+            &self.sent,
+            &self.uncertain,
+            &self.in_doubt,
+            &self.skipped,
+            &self.dismissed,
+            &self.reopened,
+        ];
+        handled
+            .into_iter()
+            .for_each(|handled| remaining.subtract(handled));
         remaining
     }
 
-    /// The progress of earlier owners. `skipped_at_start` counts the messages already known to be unsendable at the start.
+    /// The progress of earlier owners. `skipped_at_start` counts the messages already known to be
+    /// unsendable at the start.
     pub fn prior_progress(&self, history: &ReplayHistory, skipped_at_start: u64) -> PriorProgress {
         let sent_in_last_step = history.intent.as_ref().map_or(0, |intent| {
-            let outcomes = history.outcomes.iter().filter(|outcome| outcome.step == intent.step);
-            outcomes.flat_map(|outcome| &outcome.moves).map(|sent_move| sent_move.dlq_offsets.len()).sum()
+            let outcomes = history
+                .outcomes
+                .iter()
+                .filter(|outcome| outcome.step == intent.step);
+            outcomes
+                .flat_map(|outcome| &outcome.moves)
+                .map(|sent_move| sent_move.dlq_offsets.len())
+                .sum()
         });
         PriorProgress {
             sent: self.sent.count(),
-            left_out: self.uncertain.count() + self.skipped.count().saturating_sub(skipped_at_start),
-            last_step: history.intent.as_ref().map(|intent| (intent.step, intent.size)),
+            left_out: self.uncertain.count()
+                + self.skipped.count().saturating_sub(skipped_at_start),
+            last_step: history
+                .intent
+                .as_ref()
+                .map(|intent| (intent.step, intent.size)),
             sent_in_last_step,
         }
     }
@@ -173,22 +215,31 @@ impl Account {
 pub fn target_offsets<'m>(
     moves: impl IntoIterator<Item = &'m Move>,
 ) -> impl Iterator<Item = (TopicPartition, &'m OffsetSet)> {
-    moves.into_iter().map(|sent_move| (sent_move.target.clone(), &sent_move.target_offsets))
+    moves
+        .into_iter()
+        .map(|sent_move| (sent_move.target.clone(), &sent_move.target_offsets))
 }
 
 /// The dead letters of the moves.
 pub fn dead_letters<'m>(moves: impl IntoIterator<Item = &'m Move>) -> PartitionSets {
     let mut offsets = PartitionSets::new();
     for sent_move in moves {
-        offsets.partition_mut(sent_move.dlq_partition).union_with(&sent_move.dlq_offsets);
+        offsets
+            .partition_mut(sent_move.dlq_partition)
+            .union_with(&sent_move.dlq_offsets);
     }
     offsets
 }
 
-/// The first unused batch number. An outcome that reused a number would replace the earlier one in the ledger, and that
-/// batch's messages would be sent again.
+/// The first unused batch number. An outcome that reused a number would replace the earlier one in
+/// the ledger, and that batch's messages would be sent again.
 pub fn next_batch_number(history: &ReplayHistory) -> u32 {
-    history.outcomes.iter().map(|outcome| outcome.batch + 1).max().unwrap_or(0)
+    history
+        .outcomes
+        .iter()
+        .map(|outcome| outcome.batch + 1)
+        .max()
+        .unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -203,9 +254,17 @@ mod tests {
     /// The account of a new owner whose ledger lists 0-3 as expired and `returned` as returned.
     fn restored(returned: PartitionSets) -> Account {
         let mut history = ReplayHistory::default();
-        history.unconfirmed = Some(Unconfirmed { expired: sets(0, 4), ..Unconfirmed::default() });
-        history.intent =
-            Some(Intent { settled: Some(Settled { returned, ..Settled::default() }), ..Intent::default() });
+        history.unconfirmed = Some(Unconfirmed {
+            expired: sets(0, 4),
+            ..Unconfirmed::default()
+        });
+        history.intent = Some(Intent {
+            settled: Some(Settled {
+                returned,
+                ..Settled::default()
+            }),
+            ..Intent::default()
+        });
         let mut account = Account::new(sets(0, 10), PartitionSets::new());
         account.update_from_ledger(&history, &mut SentIndex::default());
         account
@@ -214,11 +273,18 @@ mod tests {
     #[test]
     fn new_owner_only_adds_to_the_unconfirmed_messages() {
         let account = restored(PartitionSets::new());
-        assert_eq!(account.revised_unconfirmed(&UnconfirmedMessages::default()), None);
+        assert_eq!(
+            account.revised_unconfirmed(&UnconfirmedMessages::default()),
+            None
+        );
         let revised = account.revised_unconfirmed(&UnconfirmedMessages::skipped(sets(4, 6)));
         assert_eq!(
             revised,
-            Some(UnconfirmedMessages { expired: sets(0, 4), skipped: sets(4, 6), ..Default::default() })
+            Some(UnconfirmedMessages {
+                expired: sets(0, 4),
+                skipped: sets(4, 6),
+                ..Default::default()
+            })
         );
     }
 
@@ -228,7 +294,11 @@ mod tests {
         let revised = account.revised_unconfirmed(&UnconfirmedMessages::skipped(sets(4, 6)));
         assert_eq!(
             revised,
-            Some(UnconfirmedMessages { expired: sets(0, 3), skipped: sets(5, 6), ..Default::default() })
+            Some(UnconfirmedMessages {
+                expired: sets(0, 3),
+                skipped: sets(5, 6),
+                ..Default::default()
+            })
         );
         account.uncertain = sets(4, 7);
         assert_eq!((account.returned(), account.unconfirmed_count()), (2, 5));

@@ -1,10 +1,12 @@
-//! The canary state machine, which decides when to start the next step and when to stop. It has no I/O and no clock.
+//! The canary state machine, which decides when to start the next step and when to stop. It has no
+//! I/O and no clock.
 //!
-//! By default it sends ten messages and waits for them to settle. It stops if more return than it tolerates or none settles,
-//! and otherwise doubles the step size up to a cap. `AllAtOnce` is the same machine with a single step that contains everything.
+//! By default it sends ten messages and waits for them to settle. It stops if more return than it
+//! tolerates or none settles, and otherwise doubles the step size up to a cap. `AllAtOnce` is the
+//! same machine with a single step that contains everything.
 //!
-//! The caller passes an observation to `next`, performs the returned action, reports the result through a `record_*` method,
-//! and repeats.
+//! The caller passes an observation to `next`, performs the returned action, reports the result
+//! through a `record_*` method, and repeats.
 
 pub mod consumer_wait;
 pub mod step_size;
@@ -23,19 +25,22 @@ use crate::time::Millis;
 pub struct Policy {
     pub initial_step: u64,
     pub max_step: u64,
-    /// How many live records a healthy group had just processed when an automatic run began, and otherwise 0. A step that
-    /// settles lets the next be this large, and fewer returns in a row do not show that the consumer is broken.
+    /// How many live records a healthy group had just processed when an automatic run began, and
+    /// otherwise 0. A step that settles lets the next be this large, and fewer returns in a row do
+    /// not show that the consumer is broken.
     pub recent_successes: u64,
     /// How long a step may take to settle after its last acknowledged send.
     pub step_timeout: Millis,
-    /// The delivery limit times the lock duration. A message that crashes its consumer takes this long to return, so a partly
-    /// settled step is not trusted any earlier.
+    /// The delivery limit times the lock duration. A message that crashes its consumer takes this
+    /// long to return, so a partly settled step is not trusted any earlier.
     pub redelivery_time: Millis,
-    /// Whether a step that only partly settles ends the replay, because one stuck message blocks its whole partition.
+    /// Whether a step that only partly settles ends the replay, because one stuck message blocks
+    /// its whole partition.
     pub needs_whole_step: bool,
     /// Whether to send everything in one step instead of in growing steps.
     pub all_at_once: bool,
-    /// The maximum number of records per partition in one transaction. `None` if no share group reads the target.
+    /// The maximum number of records per partition in one transaction. `None` if no share group
+    /// reads the target.
     pub max_per_partition: Option<usize>,
     /// How many messages may return without stopping the replay.
     pub max_returned: Tolerance,
@@ -57,12 +62,14 @@ pub struct Observation {
     pub returned_in_step: u64,
     /// The settlement state of the current step.
     pub current: Settlement,
-    /// The settlement state of all earlier steps. The rest of a partly settled step may settle later, or never.
+    /// The settlement state of all earlier steps. The rest of a partly settled step may settle
+    /// later, or never.
     pub earlier: Settlement,
-    /// Whether the dead-letter topic and the group are configured correctly. While they are not, a failed message could be
-    /// lost, so nothing is sent or judged.
+    /// Whether the dead-letter topic and the group are configured correctly. While they are not, a
+    /// failed message could be lost, so nothing is sent or judged.
     pub dlq_ready: bool,
-    /// Whether the time since the last poll is added to the step's deadline, because Kafka or a consumer was unavailable.
+    /// Whether the time since the last poll is added to the step's deadline, because Kafka or a
+    /// consumer was unavailable.
     pub extends_deadline: bool,
 }
 
@@ -72,8 +79,8 @@ pub enum Phase {
     BetweenSteps,
     /// The step's messages are being sent.
     Sending,
-    /// The step is fully sent. `last_observation` is the time of the last poll, which is used to extend the deadline by any
-    /// time in which nothing could be judged.
+    /// The step is fully sent. `last_observation` is the time of the last poll, which is used to
+    /// extend the deadline by any time in which nothing could be judged.
     Settling {
         deadline: Millis,
         last_observation: Millis,
@@ -110,7 +117,8 @@ pub struct Step {
     pub started_at: Millis,
     pub deadline: Option<Millis>,
     pub end: Option<StepVerdict>,
-    /// The step settled while the group may have been empty. That is weaker evidence, so the next step is no larger.
+    /// The step settled while the group may have been empty. That is weaker evidence, so the next
+    /// step is no larger.
     pub group_was_empty: bool,
 }
 
@@ -169,13 +177,18 @@ pub struct Canary {
     left_out: u64,
     /// The number and size of a step that an earlier owner started without sending anything.
     unsent_step: Option<(u32, u64)>,
-    /// The messages of the latest consecutive steps that returned entirely. Small steps count together.
+    /// The messages of the latest consecutive steps that returned entirely. Small steps count
+    /// together.
     returned_in_a_row: u64,
 }
 
 impl Canary {
     pub fn new(policy: Policy, selected: u64, has_settling_group: bool) -> Self {
-        let phase = if selected == 0 { Phase::Finished(Verdict::AllSettled) } else { Phase::BetweenSteps };
+        let phase = if selected == 0 {
+            Phase::Finished(Verdict::AllSettled)
+        } else {
+            Phase::BetweenSteps
+        };
         Self {
             policy,
             selected,
@@ -189,26 +202,46 @@ impl Canary {
         }
     }
 
-    /// Continues where another owner stopped. The unsent messages of its last step go to later steps, so that no step exceeds
-    /// its allowed size. `AllAtOnce` has only one step, which continues.
-    pub fn resume(policy: Policy, selected: u64, has_settling_group: bool, prior: PriorProgress, now: Millis) -> Self {
+    /// Continues where another owner stopped. The unsent messages of its last step go to later
+    /// steps, so that no step exceeds its allowed size. `AllAtOnce` has only one step, which
+    /// continues.
+    pub fn resume(
+        policy: Policy,
+        selected: u64,
+        has_settling_group: bool,
+        prior: PriorProgress,
+        now: Millis,
+    ) -> Self {
         let mut canary = Self::new(policy, selected, has_settling_group);
         canary.sent = prior.sent;
         canary.left_out = prior.left_out;
-        let Some((number, size)) = prior.last_step else { return canary };
+        let Some((number, size)) = prior.last_step else {
+            return canary;
+        };
         if selected == 0 || number == 0 {
             return canary;
         }
         let sent = prior.sent_in_last_step;
         if policy.all_at_once {
             let left_out = prior.left_out;
-            canary.step = Some(Step { sent: prior.sent, left_out, ..Step::begin(number, selected, now) });
+            canary.step = Some(Step {
+                sent: prior.sent,
+                left_out,
+                ..Step::begin(number, selected, now)
+            });
             canary.phase = Phase::Sending;
             canary.record_batch(0, 0, now);
         } else if sent > 0 {
             let deadline = now + policy.step_timeout;
-            canary.step = Some(Step { sent, deadline: Some(deadline), ..Step::begin(number, sent, now) });
-            canary.phase = Phase::Settling { deadline, last_observation: now };
+            canary.step = Some(Step {
+                sent,
+                deadline: Some(deadline),
+                ..Step::begin(number, sent, now)
+            });
+            canary.phase = Phase::Settling {
+                deadline,
+                last_observation: now,
+            };
         } else {
             canary.unsent_step = Some((number, size));
         }
@@ -251,20 +284,25 @@ impl Canary {
         if observation.current.expired + observation.earlier.expired > 0 {
             return self.finish(Verdict::Expired, Some(StepVerdict::Expired));
         }
-        // A replay in one step needs no confirmation to keep sending. A consumer that uses assign() never gives one.
+        // A replay in one step needs no confirmation to keep sending. A consumer that uses assign()
+        // never gives one.
         let needs_confirmation = !self.policy.all_at_once || !matches!(self.phase, Phase::Sending);
         if needs_confirmation && observation.current.skipped + observation.earlier.skipped > 0 {
             return self.finish(Verdict::Unconfirmed, Some(StepVerdict::Stopped));
         }
         if observation.current.cause == Cause::MembersLeft {
-            return self.finish(Verdict::Unsettled(Cause::MembersLeft), Some(StepVerdict::Stopped));
+            return self.finish(
+                Verdict::Unsettled(Cause::MembersLeft),
+                Some(StepVerdict::Stopped),
+            );
         }
         match self.phase.clone() {
             Phase::BetweenSteps => self.between_steps(observation, request),
             Phase::Sending => self.sending(observation, request),
-            Phase::Settling { deadline, last_observation } => {
-                self.settling(observation, request, deadline, last_observation, now)
-            }
+            Phase::Settling {
+                deadline,
+                last_observation,
+            } => self.settling(observation, request, deadline, last_observation, now),
             Phase::Finished(verdict) => Action::Finish(verdict),
         }
     }
@@ -276,21 +314,28 @@ impl Canary {
         self.unsent_step = None;
     }
 
-    /// Counts a committed batch. `left_out` counts its messages that were unsendable or became uncertain.
+    /// Counts a committed batch. `left_out` counts its messages that were unsendable or became
+    /// uncertain.
     pub fn record_batch(&mut self, sent: u64, left_out: u64, now: Millis) {
         self.sent += sent;
         self.left_out += left_out;
-        let Some(step) = self.step.as_mut().filter(|step| step.end.is_none()) else { return };
+        let Some(step) = self.step.as_mut().filter(|step| step.end.is_none()) else {
+            return;
+        };
         step.sent += sent;
         step.left_out += left_out;
         if step.unsent_count() == 0 {
             let deadline = now + self.policy.step_timeout;
             step.deadline = Some(deadline);
-            self.phase = Phase::Settling { deadline, last_observation: now };
+            self.phase = Phase::Settling {
+                deadline,
+                last_observation: now,
+            };
         }
     }
 
-    /// Ends the current step with the given verdict and settled count, because the replay stops early.
+    /// Ends the current step with the given verdict and settled count, because the replay stops
+    /// early.
     pub fn abort_step(&mut self, settled: u64, step_verdict: StepVerdict) {
         if let Some(step) = self.step.as_mut().filter(|step| step.end.is_none()) {
             step.settled = settled.min(step.sent);
@@ -310,11 +355,23 @@ impl Canary {
     fn returns(&self, observation: &Observation) -> Returns {
         let current = &observation.current;
         let is_step_sent = matches!(self.phase, Phase::Settling { .. });
-        let has_step_failed =
-            is_step_sent && current.settled + current.pending + current.expired + current.skipped == 0;
-        let failed_step = if has_step_failed { self.returned_in_a_row + observation.returned_in_step } else { 0 };
-        let failed_step = if failed_step > self.policy.recent_successes { failed_step } else { 0 };
-        Returns { sent: self.sent, returned: observation.returned, failed_step }
+        let has_step_failed = is_step_sent
+            && current.settled + current.pending + current.expired + current.skipped == 0;
+        let failed_step = if has_step_failed {
+            self.returned_in_a_row + observation.returned_in_step
+        } else {
+            0
+        };
+        let failed_step = if failed_step > self.policy.recent_successes {
+            failed_step
+        } else {
+            0
+        };
+        Returns {
+            sent: self.sent,
+            returned: observation.returned,
+            failed_step,
+        }
     }
 
     fn between_steps(&mut self, observation: &Observation, request: Request) -> Action {
@@ -333,8 +390,13 @@ impl Canary {
             return Action::Hold;
         }
         let number = self.step.as_ref().map_or(1, |step| step.number + 1);
-        let (number, size) = self.unsent_step.unwrap_or_else(|| (number, self.next_size()));
-        Action::BeginStep { number, size: size.min(self.remaining()).max(1) }
+        let (number, size) = self
+            .unsent_step
+            .unwrap_or_else(|| (number, self.next_size()));
+        Action::BeginStep {
+            number,
+            size: size.min(self.remaining()).max(1),
+        }
     }
 
     fn next_size(&self) -> u64 {
@@ -356,7 +418,9 @@ impl Canary {
         if !observation.dlq_ready {
             return Action::Hold;
         }
-        Action::Send { at_most: self.step.as_ref().map_or(0, Step::unsent_count) }
+        Action::Send {
+            at_most: self.step.as_ref().map_or(0, Step::unsent_count),
+        }
     }
 
     fn settling(
@@ -370,28 +434,50 @@ impl Canary {
         if !self.has_settling_group {
             return self.finish(Verdict::SentWithoutCheck, Some(StepVerdict::Unchecked));
         }
-        let watch = if request.suspend { Action::Pause } else { Action::Watch };
+        let watch = if request.suspend {
+            Action::Pause
+        } else {
+            Action::Watch
+        };
         if observation.dlq_ready && observation.current.pending == 0 {
-            let has_only_returns = observation.current.settled == 0 && observation.returned_in_step > 0;
-            let step_verdict = if has_only_returns { StepVerdict::Returned } else { StepVerdict::Settled };
+            let has_only_returns =
+                observation.current.settled == 0 && observation.returned_in_step > 0;
+            let step_verdict = if has_only_returns {
+                StepVerdict::Returned
+            } else {
+                StepVerdict::Settled
+            };
             return self.close_step(step_verdict, observation, request);
         }
         if !observation.dlq_ready || observation.extends_deadline {
-            // Time in which a failure could have been lost, or nothing was observed, does not count against the deadline.
-            let action = if observation.dlq_ready { watch } else { Action::Hold };
+            // Time in which a failure could have been lost, or nothing was observed, does not count
+            // against the deadline.
+            let action = if observation.dlq_ready {
+                watch
+            } else {
+                Action::Hold
+            };
             return self.keep_waiting(deadline + (now - last_observation).max(0), now, action);
         }
-        // Confirming settlement takes two polls, so the first poll after the deadline must not time the step out.
+        // Confirming settlement takes two polls, so the first poll after the deadline must not time
+        // the step out.
         if last_observation < deadline {
             return self.keep_waiting(deadline, now, watch);
         }
         self.timed_out(observation, request, deadline, now)
     }
 
-    fn timed_out(&mut self, observation: &Observation, request: Request, deadline: Millis, now: Millis) -> Action {
+    fn timed_out(
+        &mut self,
+        observation: &Observation,
+        request: Request,
+        deadline: Millis,
+        now: Millis,
+    ) -> Action {
         let settlement = &observation.current;
         let trusted_at = deadline - self.policy.step_timeout + self.policy.redelivery_time;
-        // A message that keeps being redelivered hides the progress behind it until it returns, which may be tolerated.
+        // A message that keeps being redelivered hides the progress behind it until it returns,
+        // which may be tolerated.
         let awaits_tolerated_return = !self.policy.max_returned.is_zero()
             && !settlement.none_processed
             && !settlement.cause.invalidates_offsets()
@@ -405,30 +491,52 @@ impl Canary {
             return self.finish(verdict, Some(StepVerdict::NoneSettled));
         }
         if now < trusted_at {
-            let action = if request.suspend { Action::Pause } else { Action::Watch };
-            self.phase = Phase::Settling { deadline, last_observation: now };
+            let action = if request.suspend {
+                Action::Pause
+            } else {
+                Action::Watch
+            };
+            self.phase = Phase::Settling {
+                deadline,
+                last_observation: now,
+            };
             if let Some(step) = &mut self.step {
                 step.deadline = Some(trusted_at);
             }
             return action;
         }
         if self.remaining() == 0 || self.policy.needs_whole_step {
-            return self.finish(Verdict::Unsettled(settlement.cause.clone()), Some(StepVerdict::PartlySettled));
+            return self.finish(
+                Verdict::Unsettled(settlement.cause.clone()),
+                Some(StepVerdict::PartlySettled),
+            );
         }
         self.close_step(StepVerdict::PartlySettled, observation, request)
     }
 
     fn keep_waiting(&mut self, deadline: Millis, now: Millis, action: Action) -> Action {
-        self.phase = Phase::Settling { deadline, last_observation: now };
+        self.phase = Phase::Settling {
+            deadline,
+            last_observation: now,
+        };
         if let Some(step) = &mut self.step {
             step.deadline = Some(deadline);
         }
         action
     }
 
-    fn close_step(&mut self, step_verdict: StepVerdict, observation: &Observation, request: Request) -> Action {
+    fn close_step(
+        &mut self,
+        step_verdict: StepVerdict,
+        observation: &Observation,
+        request: Request,
+    ) -> Action {
         let has_failed = step_verdict == StepVerdict::Returned;
-        self.returned_in_a_row = if has_failed { self.returned_in_a_row + observation.returned_in_step } else { 0 };
+        self.returned_in_a_row = if has_failed {
+            self.returned_in_a_row + observation.returned_in_step
+        } else {
+            0
+        };
         self.end_step(step_verdict);
         self.phase = Phase::BetweenSteps;
         self.between_steps(observation, request)

@@ -16,7 +16,8 @@ pub struct StepCounts {
     pub report: Option<SettlementReport>,
 }
 
-/// The sent messages that have neither settled nor returned, identified by their dead-letter offsets.
+/// The sent messages that have neither settled nor returned, identified by their dead-letter
+/// offsets.
 #[derive(Clone, Debug, Default)]
 pub struct Outstanding {
     /// Excludes the messages that the ledger lists as unconfirmed.

@@ -1,5 +1,6 @@
-//! Dismisses or reopens the frozen selection. Both only mark the messages in the ledger, and nothing is sent. Each ledger entry
-//! is self-contained, so after a crash the next owner continues with the remaining messages.
+//! Dismisses or reopens the frozen selection. Both only mark the messages in the ledger, and
+//! nothing is sent. Each ledger entry is self-contained, so after a crash the next owner continues
+//! with the remaining messages.
 
 use super::send::dead_letters::{DeadLetterReader, PendingDeadLetter};
 use super::steps::POLL_INTERVAL;
@@ -49,11 +50,17 @@ impl Run {
     pub(super) async fn dismiss_next(&mut self) -> Result<(), RunError> {
         let requests = *self.requests.borrow_and_update();
         let reopens = self.job.start.reopens;
-        let Wording { working, done, participle, effect } = if reopens { REOPENING } else { DISMISSAL };
+        let Wording {
+            working,
+            done,
+            participle,
+            effect,
+        } = if reopens { REOPENING } else { DISMISSAL };
         let count = self.account.dismissed.count() + self.account.reopened.count();
         let selected = self.account.selected.count();
         if requests.cancel {
-            let message = format!("cancelled: {count} of {selected} {participle}; the others are untouched");
+            let message =
+                format!("cancelled: {count} of {selected} {participle}; the others are untouched");
             self.end_with(Reason::Cancelled, message);
             return Ok(());
         }
@@ -63,9 +70,16 @@ impl Run {
             self.sleep(POLL_INTERVAL).await;
             return Ok(());
         }
-        self.publish(working, format!("{count} of {selected} {participle}; nothing is sent"));
-        let Some(replaced) = self.replaced.clone() else { return self.load_evidence().await };
-        let Some(dismissing) = self.phase.dismissal_mut() else { return Ok(()) };
+        self.publish(
+            working,
+            format!("{count} of {selected} {participle}; nothing is sent"),
+        );
+        let Some(replaced) = self.replaced.clone() else {
+            return self.load_evidence().await;
+        };
+        let Some(dismissing) = self.phase.dismissal_mut() else {
+            return Ok(());
+        };
         let operation = self.progress.begin_operation("reading the dead letters");
         while dismissing.reader.read_step(MAX_PER_ENTRY).await? {
             self.progress.note_response();
@@ -76,7 +90,9 @@ impl Run {
             return Ok(());
         }
         if pending.is_empty() {
-            let message = format!("{count} <message is|messages are> {participle}: nothing is sent, and {effect}");
+            let message = format!(
+                "{count} <message is|messages are> {participle}: nothing is sent, and {effect}"
+            );
             self.end_with(done, pluralize(count, &message));
             return Ok(());
         }
@@ -88,10 +104,14 @@ impl Run {
             self.record(vec![LedgerEntry::Reopened(entry)]).await?;
             self.account.reopened.add(&marked);
         } else {
-            let mut entries = replaced.entries_for(
-                pending.iter().map(|pending| DeadLetterId { partition: pending.partition, offset: pending.offset }),
-            );
-            entries.push((self.job.queue.dead_letter_topic_id, LedgerEntry::Dismissed(entry)));
+            let mut entries = replaced.entries_for(pending.iter().map(|pending| DeadLetterId {
+                partition: pending.partition,
+                offset: pending.offset,
+            }));
+            entries.push((
+                self.job.queue.dead_letter_topic_id,
+                LedgerEntry::Dismissed(entry),
+            ));
             self.record_for_topics(entries).await?;
             self.account.dismissed.add(&marked);
         }
@@ -106,7 +126,13 @@ impl Run {
 fn dismissal_entry(uid: &str, number: u32, pending: &[PendingDeadLetter]) -> Dismissed {
     let mut by_source = BTreeMap::new();
     let mut gone = PartitionSets::new();
-    for PendingDeadLetter { partition, offset, parsed, .. } in pending {
+    for PendingDeadLetter {
+        partition,
+        offset,
+        parsed,
+        ..
+    } in pending
+    {
         let Ok(parsed) = parsed else {
             gone.insert(*partition, *offset);
             continue;
@@ -116,8 +142,9 @@ fn dismissal_entry(uid: &str, number: u32, pending: &[PendingDeadLetter]) -> Dis
         let source_id = dead_letter.source_id;
         let origin = dead_letter.replayed_from.as_deref();
         let origin_key = origin.map(|origin| (&origin.at.topic, origin.at.partition, origin.id));
-        let dismissal =
-            by_source.entry((*partition, source.clone(), source_id, origin_key)).or_insert_with(|| Dismissal {
+        let dismissal = by_source
+            .entry((*partition, source.clone(), source_id, origin_key))
+            .or_insert_with(|| Dismissal {
                 dlq_partition: *partition,
                 dlq_offsets: OffsetSet::default(),
                 source,
@@ -129,9 +156,17 @@ fn dismissal_entry(uid: &str, number: u32, pending: &[PendingDeadLetter]) -> Dis
             origins.offsets.insert(origin.at.offset);
         }
         dismissal.dlq_offsets.insert(*offset);
-        dismissal.source_offsets.insert(parsed.dead_letter.source.record().offset);
+        dismissal
+            .source_offsets
+            .insert(parsed.dead_letter.source.record().offset);
     }
-    Dismissed { uid: uid.into(), number, dismissals: by_source.into_values().collect(), gone, at: now() }
+    Dismissed {
+        uid: uid.into(),
+        number,
+        dismissals: by_source.into_values().collect(),
+        gone,
+        at: now(),
+    }
 }
 
 #[cfg(test)]
@@ -147,8 +182,12 @@ mod tests {
     fn pending(offset: i64, source: Option<(i32, i64)>) -> PendingDeadLetter {
         let parsed = source.map(|(partition, source_offset)| {
             let source = Coordinates::new("orders", partition, source_offset);
-            let dead_letter = SelectedDeadLetter::new(0, offset, Source::Known(source), TopicId::from_u128(4));
-            ParsedDeadLetter { dead_letter: Arc::new(dead_letter), claim: Default::default() }
+            let dead_letter =
+                SelectedDeadLetter::new(0, offset, Source::Known(source), TopicId::from_u128(4));
+            ParsedDeadLetter {
+                dead_letter: Arc::new(dead_letter),
+                claim: Default::default(),
+            }
         });
         PendingDeadLetter {
             partition: 0,
@@ -160,13 +199,30 @@ mod tests {
 
     #[test]
     fn entry_groups_dead_letters_by_source() {
-        let dead_letters =
-            [pending(0, Some((1, 30))), pending(1, Some((2, 7))), pending(2, Some((1, 9))), pending(3, None)];
+        let dead_letters = [
+            pending(0, Some((1, 30))),
+            pending(1, Some((2, 7))),
+            pending(2, Some((1, 9))),
+            pending(3, None),
+        ];
         let entry = dismissal_entry("u", 5, &dead_letters);
         assert_eq!((entry.number, entry.dismissals.len()), (5, 2));
         let first = &entry.dismissals[0];
-        assert_eq!((&first.source, first.source_id), (&TopicPartition::new("orders", 1), TopicId::from_u128(4)));
-        assert_eq!((first.dlq_offsets.to_ranges(), first.source_offsets.to_ranges()), ("0,2".into(), "9,30".into()));
-        assert_eq!(entry.dlq_offsets()[&0].to_ranges(), "0-3", "a deleted dead letter counts as dismissed");
+        assert_eq!(
+            (&first.source, first.source_id),
+            (&TopicPartition::new("orders", 1), TopicId::from_u128(4))
+        );
+        assert_eq!(
+            (
+                first.dlq_offsets.to_ranges(),
+                first.source_offsets.to_ranges()
+            ),
+            ("0,2".into(), "9,30".into())
+        );
+        assert_eq!(
+            entry.dlq_offsets()[&0].to_ranges(),
+            "0-3",
+            "a deleted dead letter counts as dismissed"
+        );
     }
 }

@@ -30,7 +30,8 @@ pub enum RunError {
     Evidence(Box<ScanError>),
     #[error("{}", unsendable::explain(messages))]
     Unsendable { messages: Vec<Unsendable> },
-    /// A broker rejected one record of a batch. The run continues at once, to identify the record and skip it or fail.
+    /// A broker rejected one record of a batch. The run continues at once, to identify the record
+    /// and skip it or fail.
     #[error("a broker rejected a record")]
     RecordRejected,
     #[error("the records sent to {topic} are missing: the topic was deleted or recreated")]
@@ -61,10 +62,14 @@ pub enum ErrorAction {
 impl RunError {
     /// The cause and remedy to report if a missing ACL on the transactional ID prevents fencing.
     pub fn not_fenceable_message(&self) -> Option<String> {
-        let Self::Ownership(OwnershipError::Send(error)) = self else { return None };
+        let Self::Ownership(OwnershipError::Send(error)) = self else {
+            return None;
+        };
         let transactional_id = error.denied_transactional_id()?;
         Some(format!(
-            "NotFenceable: not authorized to use the transactional id {transactional_id}, so nothing is sent; grant Write and Describe on its prefix to the queue's Kafka user, or set the operator's --transactional-id-prefix"
+            "NotFenceable: not authorized to use the transactional id {transactional_id}, so \
+             nothing is sent; grant Write and Describe on its prefix to the queue's Kafka user, \
+             or set the operator's --transactional-id-prefix"
         ))
     }
 
@@ -73,7 +78,9 @@ impl RunError {
         match self {
             Self::Watch(WatchError::TopicLost { topic })
             | Self::DeadLetters(ReadDeadLettersError::TopicGone { topic })
-            | Self::Batch(BuildBatchError::ReadDeadLetters(ReadDeadLettersError::TopicGone { topic }))
+            | Self::Batch(BuildBatchError::ReadDeadLetters(ReadDeadLettersError::TopicGone {
+                topic,
+            }))
             | Self::Ownership(OwnershipError::TargetLost { topic })
             | Self::RecordsLost { topic } => Some(topic),
             _ => None,
@@ -82,7 +89,8 @@ impl RunError {
 
     /// Whether the cause lies in the queue's permissions or schemas, rather than in reaching Kafka.
     pub fn is_about_queue(&self) -> bool {
-        self.kind() == ErrorKind::Denied || matches!(self, Self::Batch(BuildBatchError::LoadSchemas(_)))
+        self.kind() == ErrorKind::Denied
+            || matches!(self, Self::Batch(BuildBatchError::LoadSchemas(_)))
     }
 
     pub fn kind(&self) -> ErrorKind {
@@ -97,14 +105,15 @@ impl RunError {
                 _ => ErrorKind::Transient,
             },
             Self::RecordRejected => ErrorKind::Transient,
-            Self::Routing(_) | Self::Unsendable { .. } | Self::RecordsLost { .. } | Self::LedgerLost { .. } => {
-                ErrorKind::Terminal
-            }
+            Self::Routing(_)
+            | Self::Unsendable { .. }
+            | Self::RecordsLost { .. }
+            | Self::LedgerLost { .. } => ErrorKind::Terminal,
         }
     }
 
-    /// A failed read is retried even if Kafka considers the error terminal, because waiting is always safe and a user can fix
-    /// the cause. Only the errors listed here end the replay.
+    /// A failed read is retried even if Kafka considers the error terminal, because waiting is
+    /// always safe and a user can fix the cause. Only the errors listed here end the replay.
     pub fn action(&self) -> ErrorAction {
         use ErrorAction::{End, RetryLater, RetryNow};
         match self {
@@ -115,7 +124,9 @@ impl RunError {
             Self::LedgerLost { .. } => End(Reason::LedgerLost),
             Self::Routing(_) | Self::Unsendable { .. } => End(Reason::Failed),
             Self::RecordRejected => RetryNow,
-            Self::Watch(_) | Self::DeadLetters(_) | Self::Batch(_) | Self::Evidence(_) => RetryLater,
+            Self::Watch(_) | Self::DeadLetters(_) | Self::Batch(_) | Self::Evidence(_) => {
+                RetryLater
+            }
         }
     }
 }
@@ -123,7 +134,9 @@ impl RunError {
 fn ownership_action(error: &OwnershipError) -> ErrorAction {
     match error {
         OwnershipError::LeaseLost | OwnershipError::StaleTerm { .. } => ErrorAction::LostLease,
-        OwnershipError::OtherInstallation { .. } | OwnershipError::PrefixChanged(_) => ErrorAction::End(Reason::Failed),
+        OwnershipError::OtherInstallation { .. } | OwnershipError::PrefixChanged(_) => {
+            ErrorAction::End(Reason::Failed)
+        }
         OwnershipError::TargetLost { .. } => ErrorAction::End(Reason::TargetChanged),
         OwnershipError::Send(error) => match error.rejection() {
             // The broker would reject the same records again.
@@ -132,10 +145,12 @@ fn ownership_action(error: &OwnershipError) -> ErrorAction {
             // A missing ACL can be granted again.
             Some(Rejection::Permission) | None => ErrorAction::RetryLater,
         },
-        OwnershipError::Ledger(LedgerError::Recreated { .. }) => ErrorAction::End(Reason::LedgerLost),
-        OwnershipError::ClaimNotVisible | OwnershipError::Ledger(_) | OwnershipError::Recovery(_) => {
-            ErrorAction::RetryLater
+        OwnershipError::Ledger(LedgerError::Recreated { .. }) => {
+            ErrorAction::End(Reason::LedgerLost)
         }
+        OwnershipError::ClaimNotVisible
+        | OwnershipError::Ledger(_)
+        | OwnershipError::Recovery(_) => ErrorAction::RetryLater,
     }
 }
 
@@ -213,5 +228,9 @@ fn ledger_error_kind(error: &LedgerError) -> ErrorKind {
 
 /// Classifies a broker's error for one partition of a ListOffsets request.
 fn offset_error_kind(error: &BrokerError) -> ErrorKind {
-    if error.is_not_authorized() { ErrorKind::Denied } else { ErrorKind::Transient }
+    if error.is_not_authorized() {
+        ErrorKind::Denied
+    } else {
+        ErrorKind::Transient
+    }
 }

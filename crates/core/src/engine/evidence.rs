@@ -1,4 +1,5 @@
-//! Connects a running replay to the evidence about its messages, which can grow after the selection is frozen.
+//! Connects a running replay to the evidence about its messages, which can grow after the selection
+//! is frozen.
 
 use super::Job;
 use crate::error::ScanError;
@@ -18,7 +19,8 @@ use crate::scan::classifier::Classifier;
 use crate::scan::replaced::Replaced;
 use std::sync::Arc;
 
-/// Must run before the first batch. It makes no request for a new replay that has selected no copies.
+/// Must run before the first batch. It makes no request for a new replay that has selected no
+/// copies.
 pub async fn load(job: &Job) -> Result<Replaced, ScanError> {
     let queue = &connected_queue(job);
     let dlq_id = job.queue.dead_letter_topic_id;
@@ -26,13 +28,18 @@ pub async fn load(job: &Job) -> Result<Replaced, ScanError> {
     if job.is_started
         && let Some(topic) = own_topic(job, queue).await?
     {
-        let recorded = Recorded::read(&Scope::new(queue), dlq_id, job.queue.read_ledger().await?).await?;
+        let recorded =
+            Recorded::read(&Scope::new(queue), dlq_id, job.queue.read_ledger().await?).await?;
         job.tracker.read(queue, &recorded, &topic.log).await?;
     }
 
     let copies = job.tracker.latest().copies.clone();
     let selected = copies.selected(dlq_id, &job.start.selected);
-    let closes_messages = if job.start.dismisses { !job.start.reopens } else { job.start.closes_messages() };
+    let closes_messages = if job.start.dismisses {
+        !job.start.reopens
+    } else {
+        job.start.closes_messages()
+    };
     if closes_messages
         && !selected.is_empty()
         && let Some(topic) = own_topic(job, queue).await?
@@ -42,13 +49,20 @@ pub async fn load(job: &Job) -> Result<Replaced, ScanError> {
     Ok(Replaced::default())
 }
 
-/// Whether any message of the batch may have reached the group since the preview. A user who asked to resend messages has
-/// already accepted duplicates.
-pub async fn is_redelivered(job: &Job, batch: &[Arc<SelectedDeadLetter>]) -> Result<bool, ScanError> {
+/// Whether any message of the batch may have reached the group since the preview. A user who asked
+/// to resend messages has already accepted duplicates.
+pub async fn is_redelivered(
+    job: &Job,
+    batch: &[Arc<SelectedDeadLetter>],
+) -> Result<bool, ScanError> {
     let redeliveries = job.tracker.latest();
-    let concerned = batch.iter().filter(|selected| !job.include_replayed && redeliveries.may_concern(selected));
+    let concerned = batch
+        .iter()
+        .filter(|selected| !job.include_replayed && redeliveries.may_concern(selected));
     let concerned: Vec<_> = concerned
-        .map(|selected| Coordinates::new(&job.dead_letter_topic, selected.partition, selected.offset))
+        .map(|selected| {
+            Coordinates::new(&job.dead_letter_topic, selected.partition, selected.offset)
+        })
         .collect();
     if concerned.is_empty() {
         return Ok(false);
@@ -57,28 +71,52 @@ pub async fn is_redelivered(job: &Job, batch: &[Arc<SelectedDeadLetter>]) -> Res
     let queue = &connected_queue(job);
     let format = &queue.format;
     let fetcher = format.fetcher(Fetcher::new(&queue.settings));
-    let mut fetched =
-        fetcher.fetch_as(&concerned, |record, _| Some((format.parse(&record).ok()?, fingerprint(&record)))).await?;
+    let mut fetched = fetcher
+        .fetch_as(&concerned, |record, _| {
+            Some((format.parse(&record).ok()?, fingerprint(&record)))
+        })
+        .await?;
     // Nothing can clear the message of a dead letter that has just been deleted.
-    let Some(dead_letters) = concerned.iter().map(|at| fetched.take(at)?).collect() else { return Ok(true) };
+    let Some(dead_letters) = concerned.iter().map(|at| fetched.take(at)?).collect() else {
+        return Ok(true);
+    };
 
     let scope = scope_of_preview(job, queue);
-    let mut recorded = Recorded::read(&scope, job.queue.dead_letter_topic_id, job.queue.read_ledger().await?).await?;
+    let mut recorded = Recorded::read(
+        &scope,
+        job.queue.dead_letter_topic_id,
+        job.queue.read_ledger().await?,
+    )
+    .await?;
     recorded.index.clear_in_doubt();
     let past = Past::new(recorded, job.tracker.latest());
-    let messages = Classifier::new(&scope, &past).classify_only(dead_letters).await?;
-    let mut doubtful = messages.iter().filter(|message| message.state != State::Pending);
-    Ok(doubtful.any(|message| !job.retries_unconfirmed() || Retry::of(message) != Retry::MayDuplicate))
+    let messages = Classifier::new(&scope, &past)
+        .classify_only(dead_letters)
+        .await?;
+    let mut doubtful = messages
+        .iter()
+        .filter(|message| message.state != State::Pending);
+    Ok(doubtful
+        .any(|message| !job.retries_unconfirmed() || Retry::of(message) != Retry::MayDuplicate))
 }
 
 fn scope_of_preview<'a>(job: &'a Job, queue: &'a Queue) -> Scope<'a> {
     let send = SendOptions {
         replay: &job.route.provenance.replay,
         routing: Routing::default(),
-        copies_to: job.start.destination.topic.as_deref().filter(|_| !job.start.is_settled_by_own_group()),
+        copies_to: job
+            .start
+            .destination
+            .topic
+            .as_deref()
+            .filter(|_| !job.start.is_settled_by_own_group()),
         forwards_error_headers: false,
     };
-    Scope { trusted_sources: &job.trusted_sources, send: Some(send), ..Scope::new(queue) }
+    Scope {
+        trusted_sources: &job.trusted_sources,
+        send: Some(send),
+        ..Scope::new(queue)
+    }
 }
 
 /// The credentials may have changed since the replay started.
@@ -91,12 +129,21 @@ fn connected_queue(job: &Job) -> Queue {
     }
 }
 
-/// Returns `None` if the topic was deleted or recreated, which ends the replay when it reads its dead letters.
+/// Returns `None` if the topic was deleted or recreated, which ends the replay when it reads its
+/// dead letters.
 async fn own_topic(job: &Job, queue: &Queue) -> Result<Option<GroupTopic>, ScanError> {
     let topic = match find_dead_letter_topic(&Scope::new(queue)).await {
         Ok(topic) if topic.id == job.queue.dead_letter_topic_id => topic,
-        Ok(_) | Err(ScanError::DeadLetterTopicNotFound { lookup: Some(TopicLookup::Missing), .. }) => return Ok(None),
+        Ok(_)
+        | Err(ScanError::DeadLetterTopicNotFound {
+            lookup: Some(TopicLookup::Missing),
+            ..
+        }) => return Ok(None),
         Err(error) => return Err(error),
     };
-    Ok(Some(GroupTopic::own(queue, topic.id, dead_letter_log(&Scope::new(queue), &topic).await?)))
+    Ok(Some(GroupTopic::own(
+        queue,
+        topic.id,
+        dead_letter_log(&Scope::new(queue), &topic).await?,
+    )))
 }

@@ -50,7 +50,8 @@ pub struct Job {
     pub prior_progress: (Account, SentIndex),
     /// Whether an earlier owner already recorded the start of this replay in the ledger.
     pub is_started: bool,
-    /// Whether an earlier owner reported the replay as cancelled and stopped before it learned the outcome of its last batch.
+    /// Whether an earlier owner reported the replay as cancelled and stopped before it learned the
+    /// outcome of its last batch.
     pub is_cancelled: bool,
     /// Whether a new owner may resume the replay after an interruption.
     pub resume_on_interruption: bool,
@@ -60,7 +61,8 @@ pub struct Job {
     pub skip_unsendable: bool,
     pub include_replayed: bool,
     pub tracker: Arc<RedeliveryTracker>,
-    /// The queue as it was when the job was built, and `spec.trustSources`. A message is classified again with these.
+    /// The queue as it was when the job was built, and `spec.trustSources`. A message is classified
+    /// again with these.
     pub declared_queue: Queue,
     pub trusted_sources: Vec<String>,
     /// The records that earlier replays wrote, to find the origin of a returned message.
@@ -69,7 +71,8 @@ pub struct Job {
     pub earlier: Arc<ReplayIndex>,
     pub directory: Arc<dyn Directory>,
     pub memory: ClusterMemory,
-    /// The origins of all selected messages, if the scan has found them. They save a pass over the dead letters.
+    /// The origins of all selected messages, if the scan has found them. They save a pass over the
+    /// dead letters.
     pub origins: Option<PositionSet>,
 }
 
@@ -98,9 +101,15 @@ impl Job {
     /// The reason and message of a job that is about to start.
     pub fn first_status(&self) -> (Reason, &'static str) {
         if self.start.reopens {
-            (Reason::Reopening, "about to reopen the messages; nothing is sent")
+            (
+                Reason::Reopening,
+                "about to reopen the messages; nothing is sent",
+            )
         } else if self.start.dismisses {
-            (Reason::Dismissing, "about to mark the messages as handled; nothing is sent")
+            (
+                Reason::Dismissing,
+                "about to mark the messages as handled; nothing is sent",
+            )
         } else {
             (Reason::Sending, "preparing to send")
         }
@@ -110,13 +119,16 @@ impl Job {
         self.settling_group.as_ref().map(|group| group.kind)
     }
 
-    /// The rule for an application's commits, if a consumer group settles the messages of its queue.
+    /// The rule for an application's commits, if a consumer group settles the messages of its
+    /// queue.
     pub(super) fn commit_rule(&self) -> Option<&CommitRule> {
         self.settling_group.as_ref()?.commit_rule.as_deref()
     }
 
     pub(super) fn retry_topics(&self) -> &[RetryTopic] {
-        self.settling_group.as_ref().map_or(&[], |group| &group.retry_topics)
+        self.settling_group
+            .as_ref()
+            .map_or(&[], |group| &group.retry_topics)
     }
 
     pub(super) fn grace_period(&self) -> GracePeriod {
@@ -126,27 +138,36 @@ impl Job {
     /// The expected ID of every topic that must not be recreated during the replay.
     pub(super) fn topic_ids(&self) -> BTreeMap<String, TopicId> {
         let mut topics = self.route.ids.clone();
-        topics.insert(self.dead_letter_topic.clone(), self.queue.dead_letter_topic_id);
+        topics.insert(
+            self.dead_letter_topic.clone(),
+            self.queue.dead_letter_topic_id,
+        );
         topics
     }
 
-    /// Whether the replay relies on failed messages returning as dead letters. `AllAtOnce` does not require that of a share
-    /// group other than the one that produced the dead letters.
+    /// Whether the replay relies on failed messages returning as dead letters. `AllAtOnce` does not
+    /// require that of a share group other than the one that produced the dead letters.
     pub(super) fn relies_on_dead_letters(&self) -> bool {
-        let Some(settling_group) = &self.settling_group else { return false };
-        settling_group.kind == SettlingKind::Share && (settling_group.group == self.group || !self.policy.all_at_once)
+        let Some(settling_group) = &self.settling_group else {
+            return false;
+        };
+        settling_group.kind == SettlingKind::Share
+            && (settling_group.group == self.group || !self.policy.all_at_once)
     }
 
-    /// Describes a misconfiguration that this process has corrected after `since`. Until the correction, the brokers may have
-    /// dropped dead letters unnoticed.
+    /// Describes a misconfiguration that this process has corrected after `since`. Until the
+    /// correction, the brokers may have dropped dead letters unnoticed.
     pub(super) fn correction_since(&self, since: Millis) -> Option<String> {
         if self.relies_on_dead_letters()
             && let Some(settling_group) = &self.settling_group
-            && let Some(correction) = self.corrections.since(&self.cluster_id, &settling_group.group, since)
+            && let Some(correction) =
+                self.corrections
+                    .since(&self.cluster_id, &settling_group.group, since)
         {
             return Some(correction);
         }
-        self.corrections.since(&self.cluster_id, &self.dead_letter_topic, since)
+        self.corrections
+            .since(&self.cluster_id, &self.dead_letter_topic, since)
     }
 
     /// The topics that messages are sent to.
@@ -154,9 +175,14 @@ impl Job {
         self.start.targets()
     }
 
-    /// The topics in which a newer record of a message's key matters. A replay topic holds only old messages.
+    /// The topics in which a newer record of a message's key matters. A replay topic holds only old
+    /// messages.
     pub(super) fn live_topics(&self) -> BTreeSet<String> {
         let sources = &self.route.replay_topics;
-        if sources.is_empty() { self.targets() } else { sources.keys().cloned().collect() }
+        if sources.is_empty() {
+            self.targets()
+        } else {
+            sources.keys().cloned().collect()
+        }
     }
 }

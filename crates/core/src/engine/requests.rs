@@ -35,25 +35,37 @@ pub fn from_spec(spec: &DLQReplaySpec, dlq: DlqState) -> Requests {
     }
 }
 
-/// The Kafka cluster ID and the `spec.kafka` that was verified to reach it. `None` until the current spec has been verified.
+/// The Kafka cluster ID and the `spec.kafka` that was verified to reach it. `None` until the
+/// current spec has been verified.
 pub fn verified_connection(dlq: &dyn QueueResource) -> Option<(&str, &Kafka)> {
     let supported = conditions::find(dlq.conditions(), conditions::SUPPORTED)?;
-    let is_verified = supported.status == "True" && supported.observed_generation == dlq.object_meta().generation;
+    let is_verified =
+        supported.status == "True" && supported.observed_generation == dlq.object_meta().generation;
     let cluster = dlq.queue_status()?.broker.as_ref()?.cluster_id.as_deref()?;
     is_verified.then_some((cluster, dlq.kafka()))
 }
 
 /// Classifies the queue. `None` means that it was deleted.
 pub fn dlq_state(dlq: Option<&dyn QueueResource>) -> DlqState {
-    let Some(dlq) = dlq else { return DlqState::Deleted };
+    let Some(dlq) = dlq else {
+        return DlqState::Deleted;
+    };
     let conditions = dlq.conditions();
     let is_losing = |type_: &&str| {
-        let failed = conditions::find(conditions, type_).filter(|condition| condition.status == "False");
+        let failed =
+            conditions::find(conditions, type_).filter(|condition| condition.status == "False");
         failed.is_some_and(|condition| DlqReason::is_data_loss(&condition.reason))
     };
     if conditions::is_true(conditions, conditions::READY) {
         DlqState::Ready
-    } else if [conditions::SUPPORTED, conditions::TOPIC_READY, conditions::GROUP_CONFIGURED].iter().any(is_losing) {
+    } else if [
+        conditions::SUPPORTED,
+        conditions::TOPIC_READY,
+        conditions::GROUP_CONFIGURED,
+    ]
+    .iter()
+    .any(is_losing)
+    {
         DlqState::LosingDeadLetters
     } else {
         DlqState::Unknown
@@ -68,7 +80,10 @@ mod tests {
     use serde_json::json;
 
     fn dlq(type_: &str, ready: &str, reason: &str) -> ShareGroupDLQ {
-        let kafka = Kafka { bootstrap_servers: Some("kafka:9092".into()), ..Kafka::default() };
+        let kafka = Kafka {
+            bootstrap_servers: Some("kafka:9092".into()),
+            ..Kafka::default()
+        };
         let spec: ShareGroupDLQSpec =
             serde_json::from_value(json!({"kafka": kafka, "groupId": "orders"})).expect("a spec");
         let mut dlq = ShareGroupDLQ::new("orders", spec);
@@ -80,8 +95,14 @@ mod tests {
             observed_generation: None,
             last_transition_time: Time(Default::default()),
         };
-        let conditions = vec![condition("Ready", ready, reason), condition(type_, ready, reason)];
-        dlq.status = Some(ShareGroupDLQStatus { conditions, ..Default::default() });
+        let conditions = vec![
+            condition("Ready", ready, reason),
+            condition(type_, ready, reason),
+        ];
+        dlq.status = Some(ShareGroupDLQStatus {
+            conditions,
+            ..Default::default()
+        });
         dlq
     }
 
@@ -96,12 +117,21 @@ mod tests {
             ("Unknown", "KafkaUnreachable", DlqState::Unknown),
         ];
         for (ready, reason, expected) in rows {
-            assert_eq!(dlq_state(Some(&dlq("TopicReady", ready, reason))), expected, "{reason}");
+            assert_eq!(
+                dlq_state(Some(&dlq("TopicReady", ready, reason))),
+                expected,
+                "{reason}"
+            );
         }
-        for (reason, expected) in
-            [("ConfigReverted", DlqState::LosingDeadLetters), ("InvalidConfig", DlqState::Unknown)]
-        {
-            assert_eq!(dlq_state(Some(&dlq("GroupConfigured", "False", reason))), expected, "{reason}");
+        for (reason, expected) in [
+            ("ConfigReverted", DlqState::LosingDeadLetters),
+            ("InvalidConfig", DlqState::Unknown),
+        ] {
+            assert_eq!(
+                dlq_state(Some(&dlq("GroupConfigured", "False", reason))),
+                expected,
+                "{reason}"
+            );
         }
         assert_eq!(dlq_state(None), DlqState::Deleted);
     }

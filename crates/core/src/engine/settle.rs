@@ -1,6 +1,7 @@
 //! Decides whether the consumer has settled each replayed message, or whether it returned.
 //!
-//! `poll` does so while the replay is sending and `post_run` afterward. Both apply the rules in `offsets`.
+//! `poll` does so while the replay is sending and `post_run` afterward. Both apply the rules in
+//! `offsets`.
 
 pub(super) mod checkpoint;
 mod compaction;

@@ -6,7 +6,8 @@
 //!           └───────────────┘
 //! ```
 //!
-//! Ownership of the dead-letter topic is independent of the phase: a run can lose and regain its producer in any of them.
+//! Ownership of the dead-letter topic is independent of the phase: a run can lose and regain its
+//! producer in any of them.
 
 use super::dismiss::ActiveDismissal;
 use super::steps::ActiveSteps;
@@ -19,7 +20,8 @@ pub(super) enum Phase {
     Starting,
     Sending(Box<ActiveSteps>),
     Dismissing(Box<ActiveDismissal>),
-    /// The outcome is decided and nothing more is sent. `previous` supplies the counts for the final status.
+    /// The outcome is decided and nothing more is sent. `previous` supplies the counts for the
+    /// final status.
     Ending {
         ending: Ending,
         previous: Box<Phase>,
@@ -98,11 +100,16 @@ impl Phase {
         }
     }
 
-    /// Like `end`, for a replay whose end cannot or need not be written to the ledger, whichever outcome wins.
+    /// Like `end`, for a replay whose end cannot or need not be written to the ledger, whichever
+    /// outcome wins.
     pub fn end_without_ledger_entry(&mut self, reason: Reason, message: String) {
         match self.ending_mut() {
             Some(ending) => ending.needs_ledger_entry = false,
-            None => self.end(Ending { reason, message, needs_ledger_entry: false }),
+            None => self.end(Ending {
+                reason,
+                message,
+                needs_ledger_entry: false,
+            }),
         }
     }
 }
@@ -113,8 +120,16 @@ mod tests {
 
     #[test]
     fn first_outcome_wins() {
-        let ending = |reason| Ending { reason, message: String::new(), needs_ledger_entry: true };
-        let outcome = |phase: &Phase| phase.ending().map(|ending| (ending.reason, ending.needs_ledger_entry));
+        let ending = |reason| Ending {
+            reason,
+            message: String::new(),
+            needs_ledger_entry: true,
+        };
+        let outcome = |phase: &Phase| {
+            phase
+                .ending()
+                .map(|ending| (ending.reason, ending.needs_ledger_entry))
+        };
         let mut phase = Phase::Starting;
         phase.end(ending(Reason::Cancelled));
         phase.end(ending(Reason::Failed));

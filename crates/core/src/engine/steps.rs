@@ -1,4 +1,5 @@
-//! The state of a replay that is sending: its canary steps, the messages it watches, and the next batch.
+//! The state of a replay that is sending: its canary steps, the messages it watches, and the next
+//! batch.
 
 mod resume;
 mod tick;
@@ -33,8 +34,8 @@ use tokio::time::Instant;
 
 /// How often the progress of sent messages is polled.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// The poll interval grows by this much per watched partition. Each partition costs the group coordinator one state read,
-/// and it handles only a few thousand per second.
+/// The poll interval grows by this much per watched partition. Each partition costs the group
+/// coordinator one state read, and it handles only a few thousand per second.
 const POLL_INTERVAL_PER_PARTITION: Duration = Duration::from_millis(10);
 /// The maximum number of finished steps listed in the status.
 const MAX_LISTED_STEPS: usize = 20;
@@ -68,7 +69,8 @@ pub(super) struct ActiveSteps {
     pub taken_back: PartitionSets,
     pub lag_meter: LagMeter,
     pub builder: BatchBuilder,
-    /// For each target partition, a lower bound on the offset of any message that is still to be sent.
+    /// For each target partition, a lower bound on the offset of any message that is still to be
+    /// sent.
     pub target_ends: BTreeMap<TopicPartition, i64>,
     /// How many messages are covered by the recorded intent and not yet sent or skipped.
     pub intended: u64,
@@ -79,7 +81,8 @@ pub(super) struct ActiveSteps {
     pub recorded: RecordedState,
     /// How many messages to send one per batch, to find the one that a broker rejected.
     pub send_singly: u64,
-    /// A broker rejected one of these messages, so sending must stop. The targets' current limits may identify which one.
+    /// A broker rejected one of these messages, so sending must stop. The targets' current limits
+    /// may identify which one.
     pub suspects: Vec<Unsendable>,
     pub rate_limiter: RateLimiter,
     finished_steps: Vec<Step>,
@@ -87,7 +90,8 @@ pub(super) struct ActiveSteps {
     pub consumer_wait: ConsumerWait,
     pub marker_wait: MarkerWait,
     pub grace_period: GracePeriod,
-    /// Kafka could not be polled for a while, and that time does not count against the step's deadline.
+    /// Kafka could not be polled for a while, and that time does not count against the step's
+    /// deadline.
     pub missed_polls: bool,
     /// The previous poll was slow.
     pub was_slow: bool,
@@ -100,27 +104,47 @@ impl ActiveSteps {
         let baseline = sample(job, &BTreeSet::new()).await?;
         let returns = match &job.settling_group {
             Some(settling_group) => {
-                let mut topics: BTreeSet<_> = job.retry_topics().iter().map(|retry| retry.name.clone()).collect();
+                let mut topics: BTreeSet<_> = job
+                    .retry_topics()
+                    .iter()
+                    .map(|retry| retry.name.clone())
+                    .collect();
                 if settling_group.group == job.group {
                     topics.insert(job.dead_letter_topic.clone());
                 }
                 if !baseline.group.dead_letter_topic.is_empty() {
                     topics.insert(baseline.group.dead_letter_topic.clone());
                 }
-                let mut returns = ReturnWatcher::start(&job.queue.admin, &settling_group.group, &topics).await?;
+                let mut returns =
+                    ReturnWatcher::start(&job.queue.admin, &settling_group.group, &topics).await?;
                 returns.start_others(job).await?;
                 returns
             }
             None => ReturnWatcher::from_starts(&job.group, Vec::new()),
         };
-        let remaining = Account::new(job.start.selected.clone(), job.start.skipped.clone()).remaining();
+        let remaining =
+            Account::new(job.start.selected.clone(), job.start.skipped.clone()).remaining();
         let canary = Canary::new(job.policy, remaining.count(), job.settling_group.is_some());
         Ok(Self::new(job, canary, baseline, returns, remaining))
     }
 
-    fn new(job: &Job, canary: Canary, last_sample: Sample, returns: ReturnWatcher, remaining: PartitionSets) -> Self {
-        let fetcher = job.route.provenance.format.fetcher(Fetcher::new(&job.queue.settings));
-        let builder = BatchBuilder::new(fetcher, DeadLetterReader::new(job, remaining), BatchEditor::for_job(job));
+    fn new(
+        job: &Job,
+        canary: Canary,
+        last_sample: Sample,
+        returns: ReturnWatcher,
+        remaining: PartitionSets,
+    ) -> Self {
+        let fetcher = job
+            .route
+            .provenance
+            .format
+            .fetcher(Fetcher::new(&job.queue.settings));
+        let builder = BatchBuilder::new(
+            fetcher,
+            DeadLetterReader::new(job, remaining),
+            BatchEditor::for_job(job),
+        );
         Self {
             canary,
             clock: Clock::start(),
@@ -153,25 +177,44 @@ impl ActiveSteps {
         }
     }
 
-    /// Continues after a producer failure during which no other process owned the topic. `sent` holds the moves that committed
-    /// despite the failure, and `left_out` counts the messages that became uncertain or were skipped.
-    pub fn rejoin(&mut self, job: &Job, account: &Account, history: &ReplayHistory, sent: &[&Move], left_out: u64) {
+    /// Continues after a producer failure during which no other process owned the topic. `sent`
+    /// holds the moves that committed despite the failure, and `left_out` counts the messages that
+    /// became uncertain or were skipped.
+    pub fn rejoin(
+        &mut self,
+        job: &Job,
+        account: &Account,
+        history: &ReplayHistory,
+        sent: &[&Move],
+        left_out: u64,
+    ) {
         for (partition, offsets) in target_offsets(sent.iter().copied()) {
             self.watched.add(partition, offsets);
         }
-        let count = sent.iter().map(|sent_move| sent_move.dlq_offsets.len()).sum();
+        let count = sent
+            .iter()
+            .map(|sent_move| sent_move.dlq_offsets.len())
+            .sum();
         self.canary.record_batch(count, left_out, self.clock.now());
         self.intended = 0;
         self.recorded = RecordedState::default();
         self.rate_limiter.back_off();
         self.next_batch = next_batch_number(history).max(self.next_batch + 1);
-        self.builder.restart(&job.queue.settings, DeadLetterReader::new(job, account.remaining()));
+        self.builder.restart(
+            &job.queue.settings,
+            DeadLetterReader::new(job, account.remaining()),
+        );
         self.last_observation = None;
     }
 
     pub fn poll_interval(&self) -> Duration {
-        let partitions = self.watched.partitions().chain(self.earlier.partitions()).count();
-        POLL_INTERVAL.max(POLL_INTERVAL_PER_PARTITION * u32::try_from(partitions).unwrap_or(u32::MAX))
+        let partitions = self
+            .watched
+            .partitions()
+            .chain(self.earlier.partitions())
+            .count();
+        POLL_INTERVAL
+            .max(POLL_INTERVAL_PER_PARTITION * u32::try_from(partitions).unwrap_or(u32::MAX))
     }
 
     pub fn force_poll(&mut self) {
@@ -182,7 +225,8 @@ impl ActiveSteps {
         self.missed_polls = true;
     }
 
-    /// Closes the current step, if any, because the replay ends before the canary has a verdict for it.
+    /// Closes the current step, if any, because the replay ends before the canary has a verdict for
+    /// it.
     pub fn abort_step(&mut self, end: StepVerdict) {
         self.canary.abort_step(self.settlement.settled, end);
         self.archive_ended_step();
@@ -194,9 +238,12 @@ impl ActiveSteps {
 
     /// Set if the group has yet to reach the step, but is on its way.
     pub fn lag(&self, job: &Job) -> Option<Lag> {
-        let interval = job.commit_rule().map_or(0, |rule| i64::from(rule.interval_seconds) * 1000);
+        let interval = job
+            .commit_rule()
+            .map_or(0, |rule| i64::from(rule.interval_seconds) * 1000);
         let recently = (job.policy.step_timeout / 2).max(interval + interval / 4);
-        let is_only_cause = !self.last_sample.group.empty && !self.settlement.cause.invalidates_offsets();
+        let is_only_cause =
+            !self.last_sample.group.empty && !self.settlement.cause.invalidates_offsets();
         self.lag_meter.lag(recently).filter(|_| is_only_cause)
     }
 
@@ -204,7 +251,10 @@ impl ActiveSteps {
         let settled = self.settled();
         let expired = self.settlement.expired + self.earlier_settlement.expired;
         let skipped = self.settlement.skipped + self.earlier_settlement.skipped;
-        let report = self.returns.report(job).map(|report| SettlementReport { lag: self.lag(job), ..report });
+        let report = self.returns.report(job).map(|report| SettlementReport {
+            lag: self.lag(job),
+            ..report
+        });
         StepCounts {
             settled,
             expired,
@@ -220,7 +270,9 @@ impl ActiveSteps {
         let mut watched = self.earlier.clone();
         watched.merge(self.watched.clone());
         let causes = [&self.settlement.cause, &self.earlier_settlement.cause];
-        let doubt = watched.invalidation().or(causes.into_iter().find(|cause| cause.invalidates_offsets()));
+        let doubt = watched
+            .invalidation()
+            .or(causes.into_iter().find(|cause| cause.invalidates_offsets()));
         if self.canary.sent() != account.sent.count() {
             return None;
         }
@@ -237,17 +289,26 @@ impl ActiveSteps {
         })
     }
 
-    /// The messages that can no longer be confirmed. While the replay runs, a later poll may dispel a doubt that is not a
-    /// permanent invalidation. Once it ends, every doubt is permanent.
+    /// The messages that can no longer be confirmed. While the replay runs, a later poll may dispel
+    /// a doubt that is not a permanent invalidation. Once it ends, every doubt is permanent.
     pub fn unconfirmed(&self, index: &SentIndex, is_ending: bool) -> UnconfirmedMessages {
         let mut found = UnconfirmedMessages {
             ambiguous: self.returns.ambiguous().clone(),
             taken_back: self.taken_back.clone(),
             ..UnconfirmedMessages::default()
         };
-        for (watched, settlement) in [(&self.watched, &self.settlement), (&self.earlier, &self.earlier_settlement)] {
-            let is_in_doubt = watched.invalidation().is_some() || (is_ending && settlement.cause.invalidates_offsets());
-            found.add(&UnconfirmedMessages::find(watched, is_in_doubt, &self.last_sample, index));
+        for (watched, settlement) in [
+            (&self.watched, &self.settlement),
+            (&self.earlier, &self.earlier_settlement),
+        ] {
+            let is_in_doubt = watched.invalidation().is_some()
+                || (is_ending && settlement.cause.invalidates_offsets());
+            found.add(&UnconfirmedMessages::find(
+                watched,
+                is_in_doubt,
+                &self.last_sample,
+                index,
+            ));
         }
         found
     }
@@ -267,11 +328,21 @@ impl ActiveSteps {
     fn invalidation(&self) -> Option<Invalidation> {
         let step = self.canary.step()?;
         if let Some(cause) = self.watched.invalidation() {
-            return Some(Invalidation { step: step.number, cause: cause.to_string() });
+            return Some(Invalidation {
+                step: step.number,
+                cause: cause.to_string(),
+            });
         }
         let cause = self.earlier.invalidation()?;
-        let last_finished = if step.end.is_some() { step.number } else { step.number.saturating_sub(1) };
-        Some(Invalidation { step: last_finished, cause: cause.to_string() })
+        let last_finished = if step.end.is_some() {
+            step.number
+        } else {
+            step.number.saturating_sub(1)
+        };
+        Some(Invalidation {
+            step: last_finished,
+            cause: cause.to_string(),
+        })
     }
 
     /// Returns the settlement state for the next intent and marks it as recorded.
@@ -279,14 +350,24 @@ impl ActiveSteps {
         let settled = self.settled.clone();
         let invalidation = self.invalidation();
         let batches = settled.as_ref().map_or(0, |settled| settled.batches);
-        self.recorded = RecordedState { settled_batches: batches, invalidated: invalidation.is_some() };
+        self.recorded = RecordedState {
+            settled_batches: batches,
+            invalidated: invalidation.is_some(),
+        };
         (settled, invalidation)
     }
 
-    /// If the step has just ended, adds it to the finished steps and its messages to those of earlier steps.
+    /// If the step has just ended, adds it to the finished steps and its messages to those of
+    /// earlier steps.
     pub fn archive_ended_step(&mut self) {
-        let Some(step) = self.canary.step().filter(|step| step.end.is_some()) else { return };
-        if self.finished_steps.last().is_some_and(|last| last.number >= step.number) {
+        let Some(step) = self.canary.step().filter(|step| step.end.is_some()) else {
+            return;
+        };
+        if self
+            .finished_steps
+            .last()
+            .is_some_and(|last| last.number >= step.number)
+        {
             return;
         }
         tracing::info!(

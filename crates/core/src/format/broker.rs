@@ -1,6 +1,7 @@
 //! Parses the context headers of a share group's dead letter (KIP-1191).
 //!
-//! The broker writes six headers, all UTF-8 text, with numbers in decimal. It copies none of the original record's headers.
+//! The broker writes six headers, all UTF-8 text, with numbers in decimal. It copies none of the
+//! original record's headers.
 
 use super::{ParseDeadLetterError, check_offset};
 use crate::api::text::is_topic_name;
@@ -18,14 +19,16 @@ pub const OFFSET: &str = "__dlq.errors.offset";
 pub(super) const GROUP: &str = "__dlq.errors.group";
 const DELIVERY_COUNT: &str = "__dlq.errors.delivery.count";
 const MESSAGE: &str = "__dlq.errors.message";
-/// The KIP names these two headers, but no broker up to 4.4 writes them. They are read in case a later one does.
+/// The KIP names these two headers, but no broker up to 4.4 writes them. They are read in case a
+/// later one does.
 const EXCEPTION_CLASS: &str = "__dlq.errors.exception.class.name";
 const EXCEPTION_MESSAGE: &str = "__dlq.errors.exception.message";
 
 const REJECTED: &str = "Offset rejected by client.";
 const DELIVERY_LIMIT: &str = "Offset delivery count exceeded the threshold.";
 
-/// Limits the bytes of context headers held per dead letter. A broker writes about 200, plus the topic and group names.
+/// Limits the bytes of context headers held per dead letter. A broker writes about 200, plus the
+/// topic and group names.
 pub const MAX_CONTEXT_BYTES: usize = 4 << 10;
 /// Limits the bytes of a header value that an error message quotes.
 const MAX_QUOTED_BYTES: usize = 40;
@@ -56,10 +59,15 @@ pub fn parse(record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
     })
 }
 
-/// A broker copies a transaction marker like any record. Such a copy is never sent, and the source shows whether it was one.
+/// A broker copies a transaction marker like any record. Such a copy is never sent, and the source
+/// shows whether it was one.
 fn copies_marker(record: &Record) -> bool {
-    // The key is a version and the marker's type. The value is a version and the coordinator's epoch.
-    matches!((record.key.as_deref(), record.value.as_deref()), (Some([0, 0, 0, 0 | 1]), Some([0, 0, _, _, _, _])))
+    // The key is a version and the marker's type. The value is a version and the coordinator's
+    // epoch.
+    matches!(
+        (record.key.as_deref(), record.value.as_deref()),
+        (Some([0, 0, 0, 0 | 1]), Some([0, 0, _, _, _, _]))
+    )
 }
 
 /// The last value of each context header, collected in one pass.
@@ -98,7 +106,8 @@ impl<'r> ContextHeaders<'r> {
     }
 }
 
-/// Returns the cause and the broker's error text. Nearly every dead letter has one of two texts, which are not allocated.
+/// Returns the cause and the broker's error text. Nearly every dead letter has one of two texts,
+/// which are not allocated.
 fn cause(headers: &ContextHeaders<'_>) -> Result<(Cause, Cow<'static, str>), ParseDeadLetterError> {
     Ok(match message(headers)? {
         REJECTED => (Cause::Rejected, REJECTED.into()),
@@ -127,29 +136,48 @@ fn message<'r>(headers: &ContextHeaders<'r>) -> Result<&'r str, ParseDeadLetterE
     Ok("")
 }
 
-fn text<'r>(value: Value<'r>, header: &'static str) -> Result<Option<&'r str>, ParseDeadLetterError> {
-    value.map(str::from_utf8).transpose().map_err(|_| ParseDeadLetterError::InvalidUtf8(header))
+fn text<'r>(
+    value: Value<'r>,
+    header: &'static str,
+) -> Result<Option<&'r str>, ParseDeadLetterError> {
+    value
+        .map(str::from_utf8)
+        .transpose()
+        .map_err(|_| ParseDeadLetterError::InvalidUtf8(header))
 }
 
 fn name(value: Value<'_>, header: &'static str) -> Result<String, ParseDeadLetterError> {
     let name = required(text(value, header)?, header)?;
-    if name.is_empty() { Err(ParseDeadLetterError::EmptyHeader(header)) } else { Ok(name.to_owned()) }
+    if name.is_empty() {
+        Err(ParseDeadLetterError::EmptyHeader(header))
+    } else {
+        Ok(name.to_owned())
+    }
 }
 
 /// Rejects an invalid topic name, because no broker can have written it.
 fn topic(headers: &ContextHeaders<'_>) -> Result<String, ParseDeadLetterError> {
     let name = name(headers.topic, TOPIC)?;
-    if is_topic_name(&name) { Ok(name) } else { Err(ParseDeadLetterError::InvalidTopicName) }
+    if is_topic_name(&name) {
+        Ok(name)
+    } else {
+        Err(ParseDeadLetterError::InvalidTopicName)
+    }
 }
 
 fn number<N>(value: Value<'_>, header: &'static str) -> Result<Option<N>, ParseDeadLetterError>
 where
     N: std::str::FromStr + PartialOrd + Default,
 {
-    let Some(digits) = text(value, header)? else { return Ok(None) };
+    let Some(digits) = text(value, header)? else {
+        return Ok(None);
+    };
     match digits.parse::<N>() {
         Ok(number) if number >= N::default() => Ok(Some(number)),
-        _ => Err(ParseDeadLetterError::InvalidNumber { header, value: truncate(digits, MAX_QUOTED_BYTES) }),
+        _ => Err(ParseDeadLetterError::InvalidNumber {
+            header,
+            value: truncate(digits, MAX_QUOTED_BYTES),
+        }),
     }
 }
 
@@ -187,13 +215,24 @@ mod tests {
 
     fn without(key: &str) -> Record {
         Record {
-            headers: dead_letter().headers.iter().filter(|header| header.key != key.as_bytes()).collect(),
+            headers: dead_letter()
+                .headers
+                .iter()
+                .filter(|header| header.key != key.as_bytes())
+                .collect(),
             ..dead_letter()
         }
     }
 
     fn add(record: Record, key: &str, value: Option<&[u8]>) -> Record {
-        Record { headers: record.headers.iter().chain([Header::new(key, value)]).collect(), ..record }
+        Record {
+            headers: record
+                .headers
+                .iter()
+                .chain([Header::new(key, value)])
+                .collect(),
+            ..record
+        }
     }
 
     /// Appends a header, which overrides an earlier one with the same key.
@@ -226,14 +265,20 @@ mod tests {
     #[test]
     fn offset_that_no_log_can_have_is_rejected() {
         let parsed = parse(&with(OFFSET, Some(i64::MAX.to_string().as_bytes())));
-        assert_eq!(parsed.err(), Some(ParseDeadLetterError::OffsetTooLarge(OFFSET.into())));
+        assert_eq!(
+            parsed.err(),
+            Some(ParseDeadLetterError::OffsetTooLarge(OFFSET.into()))
+        );
     }
 
     #[test]
     fn error_text_determines_cause() {
         let cause = |text: &str| parse(&with(MESSAGE, Some(text.as_bytes()))).unwrap().cause;
         assert_eq!(cause("Offset rejected by client."), Cause::Rejected);
-        assert_eq!(cause("Offset delivery count exceeded the threshold."), Cause::DeliveryLimit);
+        assert_eq!(
+            cause("Offset delivery count exceeded the threshold."),
+            Cause::DeliveryLimit
+        );
         assert_eq!(cause("offset rejected by client"), Cause::Other);
     }
 
@@ -259,18 +304,33 @@ mod tests {
     fn error_names_malformed_header() {
         for header in [TOPIC, PARTITION, OFFSET, GROUP] {
             let record = without(header);
-            assert_eq!(parse(&record), Err(ParseDeadLetterError::MissingHeader(header)));
-            assert_eq!(parse(&with(header, None)), Err(ParseDeadLetterError::MissingHeader(header)));
+            assert_eq!(
+                parse(&record),
+                Err(ParseDeadLetterError::MissingHeader(header))
+            );
+            assert_eq!(
+                parse(&with(header, None)),
+                Err(ParseDeadLetterError::MissingHeader(header))
+            );
         }
         for header in [TOPIC, PARTITION, OFFSET, GROUP, DELIVERY_COUNT, MESSAGE] {
-            assert_eq!(parse(&with(header, Some(b"\xff"))), Err(ParseDeadLetterError::InvalidUtf8(header)));
+            assert_eq!(
+                parse(&with(header, Some(b"\xff"))),
+                Err(ParseDeadLetterError::InvalidUtf8(header))
+            );
         }
         for header in [TOPIC, GROUP] {
-            assert_eq!(parse(&with(header, Some(b""))), Err(ParseDeadLetterError::EmptyHeader(header)));
+            assert_eq!(
+                parse(&with(header, Some(b""))),
+                Err(ParseDeadLetterError::EmptyHeader(header))
+            );
         }
         for header in [PARTITION, OFFSET, DELIVERY_COUNT] {
             for value in ["", "-1", "x", "99999999999999999999"] {
-                let expected = ParseDeadLetterError::InvalidNumber { header, value: value.into() };
+                let expected = ParseDeadLetterError::InvalidNumber {
+                    header,
+                    value: value.into(),
+                };
                 assert_eq!(parse(&with(header, Some(value.as_bytes()))), Err(expected));
             }
         }
@@ -279,8 +339,16 @@ mod tests {
     #[test]
     fn huge_header_is_truncated() {
         let huge = "€".repeat(100_000);
-        assert_eq!(parse(&with(MESSAGE, Some(huge.as_bytes()))).unwrap().message, "€".repeat(1366) + "…");
-        let expected = ParseDeadLetterError::InvalidNumber { header: OFFSET, value: "€".repeat(14) + "…" };
+        assert_eq!(
+            parse(&with(MESSAGE, Some(huge.as_bytes())))
+                .unwrap()
+                .message,
+            "€".repeat(1366) + "…"
+        );
+        let expected = ParseDeadLetterError::InvalidNumber {
+            header: OFFSET,
+            value: "€".repeat(14) + "…",
+        };
         assert_eq!(parse(&with(OFFSET, Some(huge.as_bytes()))), Err(expected));
     }
 
@@ -301,7 +369,11 @@ mod tests {
     fn rejects_invalid_topic_name() {
         for name in ["x".repeat(250).as_str(), "or ders", "orders/1", "b\u{e4}r"] {
             let record = with(TOPIC, Some(name.as_bytes()));
-            assert_eq!(parse(&record), Err(ParseDeadLetterError::InvalidTopicName), "{name}");
+            assert_eq!(
+                parse(&record),
+                Err(ParseDeadLetterError::InvalidTopicName),
+                "{name}"
+            );
         }
     }
 }

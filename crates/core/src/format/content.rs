@@ -1,7 +1,8 @@
 //! Compares a record with a copy that an application has written. Pure.
 //!
-//! JSON counts by its value: layout, escapes, the order of members and the notation of numbers make no difference, and neither
-//! do null members, which serializers add and drop. A search hashes every record of a topic, so no tree is built.
+//! JSON counts by its value: layout, escapes, the order of members and the notation of numbers make
+//! no difference, and neither do null members, which serializers add and drop. A search hashes
+//! every record of a topic, so no tree is built.
 
 use crate::kafka::record::Record;
 use foldhash::quality::FixedState;
@@ -19,18 +20,33 @@ pub struct ContentHash(u64);
 impl ContentHash {
     pub fn new(bytes: &[u8]) -> Self {
         let mut json = Json(bytes);
-        let by_value = if matches!(json.peek(), Some(b'{' | b'[' | b'"')) { json.value(0) } else { None };
-        Self(by_value.filter(|_| json.peek().is_none()).unwrap_or_else(|| hash(bytes)))
+        let by_value = if matches!(json.peek(), Some(b'{' | b'[' | b'"')) {
+            json.value(0)
+        } else {
+            None
+        };
+        Self(
+            by_value
+                .filter(|_| json.peek().is_none())
+                .unwrap_or_else(|| hash(bytes)),
+        )
     }
 
     /// A tombstone has only its key.
     pub fn of(record: &Record) -> Self {
-        record.value.as_deref().map_or_else(|| Self(hash(("tombstone", &record.key))), Self::new)
+        record
+            .value
+            .as_deref()
+            .map_or_else(|| Self(hash(("tombstone", &record.key))), Self::new)
     }
 
-    /// The hashes that a copy of the record can have. A writer that stores the value as text replaces bytes that are not UTF-8.
+    /// The hashes that a copy of the record can have. A writer that stores the value as text
+    /// replaces bytes that are not UTF-8.
     pub fn of_copies(record: &Record) -> impl Iterator<Item = Self> + use<> {
-        let binary = record.value.as_deref().filter(|value| str::from_utf8(value).is_err());
+        let binary = record
+            .value
+            .as_deref()
+            .filter(|value| str::from_utf8(value).is_err());
         let as_text = binary.map(|value| Self::new(String::from_utf8_lossy(value).as_bytes()));
         std::iter::once(Self::of(record)).chain(as_text)
     }
@@ -40,7 +56,8 @@ fn hash(value: impl Hash) -> u64 {
     FixedState::default().hash_one(value)
 }
 
-/// The unread rest of a text. The methods hash what they take from it, and return `None` if that is not JSON.
+/// The unread rest of a text. The methods hash what they take from it, and return `None` if that is
+/// not JSON.
 struct Json<'a>(&'a [u8]);
 
 impl<'a> Json<'a> {
@@ -49,9 +66,13 @@ impl<'a> Json<'a> {
             b'{' => self.object(depth + 1),
             b'[' => self.array(depth + 1),
             b'"' => self.string(),
-            _ => match self.take_while(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.')) {
+            _ => match self.take_while(|byte| {
+                byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.')
+            }) {
                 b"null" => Some(NULL),
-                word @ (b"true" | b"false" | b"NaN" | b"Infinity" | b"-Infinity") => Some(hash((b'w', word))),
+                word @ (b"true" | b"false" | b"NaN" | b"Infinity" | b"-Infinity") => {
+                    Some(hash((b'w', word)))
+                }
                 number => Json(number).number(),
             },
         }
@@ -73,7 +94,9 @@ impl<'a> Json<'a> {
 
     fn array(&mut self, depth: usize) -> Option<u64> {
         let mut chain = hash(b'[');
-        self.items(b']', |json| json.value(depth).map(|item| chain = hash((chain, item))))?;
+        self.items(b']', |json| {
+            json.value(depth).map(|item| chain = hash((chain, item)))
+        })?;
         Some(chain)
     }
 
@@ -95,7 +118,10 @@ impl<'a> Json<'a> {
             (Cow::Borrowed(&self.0[1..end]), end + 1)
         } else {
             let mut strings = serde_json::Deserializer::from_slice(self.0).into_iter::<String>();
-            (Cow::Owned(strings.next()?.ok()?.into_bytes()), strings.byte_offset())
+            (
+                Cow::Owned(strings.next()?.ok()?.into_bytes()),
+                strings.byte_offset(),
+            )
         };
         self.0 = &self.0[length..];
         Some(hash((b'"', &*text)))
@@ -104,8 +130,13 @@ impl<'a> Json<'a> {
     /// Hashes the significant digits and their power of ten, so no digit is rounded away.
     fn number(mut self) -> Option<u64> {
         let is_negative = self.skip(b'-').is_some();
-        let whole = Some(self.take_while(u8::is_ascii_digit)).filter(|digits| !digits.is_empty())?;
-        let fraction = if self.skip(b'.').is_some() { self.take_while(u8::is_ascii_digit) } else { &[] };
+        let whole =
+            Some(self.take_while(u8::is_ascii_digit)).filter(|digits| !digits.is_empty())?;
+        let fraction = if self.skip(b'.').is_some() {
+            self.take_while(u8::is_ascii_digit)
+        } else {
+            &[]
+        };
         let exponent: i32 = match self.0 {
             [] => 0,
             [b'e' | b'E', exponent @ ..] => str::from_utf8(exponent).ok()?.parse().ok()?,
@@ -113,11 +144,21 @@ impl<'a> Json<'a> {
         };
 
         let digits = || whole.iter().chain(fraction);
-        let Some(first) = digits().position(|digit| *digit != b'0') else { return Some(hash(b'0')) };
-        let end = whole.len() + fraction.len() - digits().rev().take_while(|digit| **digit == b'0').count();
+        let Some(first) = digits().position(|digit| *digit != b'0') else {
+            return Some(hash(b'0'));
+        };
+        let end = whole.len() + fraction.len()
+            - digits().rev().take_while(|digit| **digit == b'0').count();
         let mut hasher = FixedState::default().build_hasher();
-        (is_negative, i64::from(exponent) + whole.len() as i64 - first as i64).hash(&mut hasher);
-        digits().take(end).skip(first).for_each(|digit| hasher.write_u8(*digit));
+        (
+            is_negative,
+            i64::from(exponent) + whole.len() as i64 - first as i64,
+        )
+            .hash(&mut hasher);
+        digits()
+            .take(end)
+            .skip(first)
+            .for_each(|digit| hasher.write_u8(*digit));
         Some(hasher.finish())
     }
 
@@ -131,7 +172,9 @@ impl<'a> Json<'a> {
     }
 
     fn take_while(&mut self, is_wanted: impl Fn(&u8) -> bool) -> &'a [u8] {
-        let (taken, rest) = self.0.split_at(self.0.iter().take_while(|byte| is_wanted(byte)).count());
+        let (taken, rest) = self
+            .0
+            .split_at(self.0.iter().take_while(|byte| is_wanted(byte)).count());
         self.0 = rest;
         taken
     }
@@ -150,11 +193,17 @@ mod tests {
 
     #[test]
     fn json_counts_by_its_exact_value() {
-        assert_eq!(of(r#"{"a": 1.0, "b": ["\u00e9"], "c": null}"#), of(r#"{"b":["é"],"a":1}"#));
+        assert_eq!(
+            of(r#"{"a": 1.0, "b": ["\u00e9"], "c": null}"#),
+            of(r#"{"b":["é"],"a":1}"#)
+        );
         assert_eq!(of("[1200, 0.050, -0.0]"), of("[1.2E+3, 5e-2, 0]"));
         for [first, second] in [
             ["[9007199254740993]", "[9007199254740992]"],
-            ["[123456789012345678901234567891]", "[123456789012345678901234567892]"],
+            [
+                "[123456789012345678901234567891]",
+                "[123456789012345678901234567892]",
+            ],
             ["[0.10000000000000000001]", "[0.1]"],
             ["[10]", "[1]"],
             ["[1]", r#"["1"]"#],

@@ -17,7 +17,10 @@ impl<'j> Object<'j> {
     }
 
     pub fn parse(text: &'j str) -> Option<Self> {
-        let mut rest = text.trim_ascii_start().strip_prefix('{')?.trim_ascii_start();
+        let mut rest = text
+            .trim_ascii_start()
+            .strip_prefix('{')?
+            .trim_ascii_start();
         let mut members = Vec::new();
         while !rest.starts_with('}') {
             if !members.is_empty() {
@@ -30,13 +33,16 @@ impl<'j> Object<'j> {
         (rest.trim_ascii_end() == "}").then_some(Self { text, members })
     }
 
-    /// Looks up a path such as `.error.message`. A name may contain dots, and the last of a repeated name counts.
+    /// Looks up a path such as `.error.message`. A name may contain dots, and the last of a
+    /// repeated name counts.
     pub fn get(&self, path: &str) -> Option<&'j str> {
         let path = path.strip_prefix('.')?;
-        self.members.iter().rev().find_map(|(name, value)| match path.strip_prefix(name.as_str())? {
-            "" => Some(*value),
-            rest if rest.starts_with('.') => Self::parse(value)?.get(rest),
-            _ => None,
+        self.members.iter().rev().find_map(|(name, value)| {
+            match path.strip_prefix(name.as_str())? {
+                "" => Some(*value),
+                rest if rest.starts_with('.') => Self::parse(value)?.get(rest),
+                _ => None,
+            }
         })
     }
 
@@ -49,7 +55,10 @@ impl<'j> Object<'j> {
             (FieldEncoding::String, json) => string(json)?.into_bytes(),
             (FieldEncoding::Base64, json) => {
                 let text = string(json)?.replace(['\r', '\n'], "");
-                STANDARD_PAD_INDIFFERENT.decode(&text).or_else(|_| URL_SAFE_PAD_INDIFFERENT.decode(&text)).ok()?
+                STANDARD_PAD_INDIFFERENT
+                    .decode(&text)
+                    .or_else(|_| URL_SAFE_PAD_INDIFFERENT.decode(&text))
+                    .ok()?
             }
         };
         Some(Some(bytes))
@@ -68,7 +77,13 @@ impl<'j> Object<'j> {
         }
         // The name of the first member starts at the first quote.
         let rest = rest.trim_start();
-        Some([&self.text[..self.text.find('"')?], rest.strip_prefix(',').unwrap_or(rest).trim_start()].concat())
+        Some(
+            [
+                &self.text[..self.text.find('"')?],
+                rest.strip_prefix(',').unwrap_or(rest).trim_start(),
+            ]
+            .concat(),
+        )
     }
 }
 
@@ -100,21 +115,44 @@ mod tests {
 
     #[test]
     fn finds_nested_dotted_and_repeated_names() {
-        let object = Object::parse(r#"{"a": {"b": 1.50}, "kafka.topic": "t", "a.c": 2, "n": 1, "n": 3}"#).unwrap();
-        let found = [".a.b", ".kafka.topic", ".a.c", ".n", ".a.x", ".kafka", "a"].map(|path| object.get(path));
-        assert_eq!(found, [Some("1.50"), Some("\"t\""), Some("2"), Some("3"), None, None, None]);
+        let object =
+            Object::parse(r#"{"a": {"b": 1.50}, "kafka.topic": "t", "a.c": 2, "n": 1, "n": 3}"#)
+                .unwrap();
+        let found = [".a.b", ".kafka.topic", ".a.c", ".n", ".a.x", ".kafka", "a"]
+            .map(|path| object.get(path));
+        assert_eq!(
+            found,
+            [
+                Some("1.50"),
+                Some("\"t\""),
+                Some("2"),
+                Some("3"),
+                None,
+                None,
+                None
+            ]
+        );
     }
 
     #[test]
     fn deep_nesting_needs_no_stack() {
-        let text = format!(r#"{{"payload": {}{}, "offset": 7}}"#, "[".repeat(500_000), "]".repeat(500_000));
+        let text = format!(
+            r#"{{"payload": {}{}, "offset": 7}}"#,
+            "[".repeat(500_000),
+            "]".repeat(500_000)
+        );
         assert_eq!(Object::parse(&text).unwrap().get(".offset"), Some("7"));
     }
 
     fn any_json() -> impl Strategy<Value = Value> {
-        let leaf = prop_oneof![any::<i64>().prop_map(Value::from), ".{0,12}".prop_map(Value::from), Just(json!(true))];
+        let leaf = prop_oneof![
+            any::<i64>().prop_map(Value::from),
+            ".{0,12}".prop_map(Value::from),
+            Just(json!(true))
+        ];
         leaf.prop_recursive(3, 16, 4, |inner| {
-            prop::collection::btree_map("[a-z\"{},]{1,4}", inner, 0..4).prop_map(|members| json!(members))
+            prop::collection::btree_map("[a-z\"{},]{1,4}", inner, 0..4)
+                .prop_map(|members| json!(members))
         })
     }
 

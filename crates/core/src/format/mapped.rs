@@ -7,8 +7,8 @@ use super::envelope::{self, Payload};
 use super::{Exception, ParseDeadLetterError, check_offset};
 use crate::api::text::is_topic_name;
 use crate::api::{
-    ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, HeaderMapping, NumberEncoding, NumberHeader, Pick,
-    ReplayTopic, TopicHeader,
+    ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, HeaderMapping, NumberEncoding,
+    NumberHeader, Pick, ReplayTopic, TopicHeader,
 };
 use crate::format::is_internal_topic;
 use crate::kafka::Coordinates;
@@ -24,8 +24,8 @@ const MAX_OWNER_BYTES: usize = 249;
 /// Limits the sets of headers that are parsed in one record.
 const MAX_NAMED_FAILURES: usize = 8;
 
-/// Spring and Cloud Stream record the original's timestamp beside its offset. The offset header selects a row, so that a custom
-/// mapping of their headers gets the timestamp too.
+/// Spring and Cloud Stream record the original's timestamp beside its offset. The offset header
+/// selects a row, so that a custom mapping of their headers gets the timestamp too.
 static TIMESTAMP_HEADERS: [TimestampHeaders; 3] = [
     TimestampHeaders {
         offset: "kafka_dlt-original-offset",
@@ -78,31 +78,45 @@ impl MappedFormat {
         if !declared.is_empty() {
             declared.extend(spec.retry_topics.iter().map(|retry| retry.name.clone()));
         }
-        let (prefixes, names): (Vec<_>, Vec<_>) =
-            mapping.strip.iter().partition(|entry| entry.ends_with(['*', '-', '_', '.']));
-        let numbers = [&mapping.partition, &mapping.offset].into_iter().flatten().map(|number| &number.header);
+        let (prefixes, names): (Vec<_>, Vec<_>) = mapping
+            .strip
+            .iter()
+            .partition(|entry| entry.ends_with(['*', '-', '_', '.']));
+        let numbers = [&mapping.partition, &mapping.offset]
+            .into_iter()
+            .flatten()
+            .map(|number| &number.header);
         let mapped = (mapping.topic.iter().flat_map(|topic| &topic.header))
             .chain(numbers)
             .chain(mapping.owner.iter().map(|owner| &owner.header))
             .chain(error_headers(&mapping));
         let mut context_names: Vec<_> = names.into_iter().chain(mapped).cloned().collect();
         let offset = mapping.offset.as_ref().map(|offset| offset.header.as_str());
-        let timestamp_headers = TIMESTAMP_HEADERS.iter().find(|headers| Some(headers.offset) == offset);
-        // Left on a replayed record, the old timestamp could end up beside the position of its next failure.
+        let timestamp_headers = TIMESTAMP_HEADERS
+            .iter()
+            .find(|headers| Some(headers.offset) == offset);
+        // Left on a replayed record, the old timestamp could end up beside the position of its next
+        // failure.
         if let Some(headers) = timestamp_headers {
             context_names.extend([headers.timestamp.to_owned(), headers.kind.to_owned()]);
         }
         Self {
             name: spec.format,
             topic: spec.topic.name.clone(),
-            is_masked: spec.payload.as_ref().is_some_and(|payload| !payload.mask.is_empty()),
+            is_masked: spec
+                .payload
+                .as_ref()
+                .is_some_and(|payload| !payload.mask.is_empty()),
             are_copies_recognizable: false,
             group: spec.group_id.clone(),
             declared,
             replay_topic: spec.replay_topic.clone(),
             timestamp_headers,
             context_names,
-            context_prefixes: prefixes.into_iter().map(|prefix| prefix.trim_end_matches('*').to_owned()).collect(),
+            context_prefixes: prefixes
+                .into_iter()
+                .map(|prefix| prefix.trim_end_matches('*').to_owned())
+                .collect(),
             mapping,
         }
     }
@@ -112,15 +126,23 @@ impl MappedFormat {
     }
 
     pub fn unmasked(&self) -> Self {
-        Self { is_masked: false, ..self.clone() }
+        Self {
+            is_masked: false,
+            ..self.clone()
+        }
     }
 
     pub fn with_recognizable_copies(&self, are_copies_recognizable: bool) -> Self {
-        Self { are_copies_recognizable, ..self.clone() }
+        Self {
+            are_copies_recognizable,
+            ..self.clone()
+        }
     }
 
     pub fn is_context_header(&self, key: &[u8]) -> bool {
-        self.context_prefixes.iter().any(|prefix| key.starts_with(prefix.as_bytes()))
+        self.context_prefixes
+            .iter()
+            .any(|prefix| key.starts_with(prefix.as_bytes()))
             || self.context_names.iter().any(|name| key == name.as_bytes())
     }
 
@@ -130,15 +152,27 @@ impl MappedFormat {
 
     pub fn parse(&self, record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
         let headers = self.headers(record);
-        let payload = self.mapping.envelope.as_ref().and_then(|_| Payload::of(record)).unwrap_or(Payload::Intact);
+        let payload = self
+            .mapping
+            .envelope
+            .as_ref()
+            .and_then(|_| Payload::of(record))
+            .unwrap_or(Payload::Intact);
         if payload == Payload::NotAnEnvelope {
             return Err(ParseDeadLetterError::NotAnEnvelope);
         }
         let source = match self.position(&headers)? {
             Some(position) => Source::Known(position),
             None if payload == Payload::Missing => {
-                let field = self.mapping.envelope.as_ref().and_then(|envelope| envelope.value.as_ref());
-                return Err(mismatch(field.map_or(".", |field| &field.path), "is missing or has another encoding"));
+                let field = self
+                    .mapping
+                    .envelope
+                    .as_ref()
+                    .and_then(|envelope| envelope.value.as_ref());
+                return Err(mismatch(
+                    field.map_or(".", |field| &field.path),
+                    "is missing or has another encoding",
+                ));
             }
             None => Source::Unknown {
                 dead_letter: Coordinates::new(&self.topic, record.partition, record.offset),
@@ -147,14 +181,19 @@ impl MappedFormat {
         };
         let is_intact = payload == Payload::Intact;
         let original_timestamp = self.original_timestamp(&headers);
-        // A custom writer may choose its own key. The timestamp's type shows that Spring wrote it, even if the timestamp is unusable.
-        let keeps_key = self.timestamp_headers.is_some_and(|names| headers.count(names.kind) > 0)
+        // A custom writer may choose its own key. The timestamp's type shows that Spring wrote it,
+        // even if the timestamp is unusable.
+        let keeps_key = self
+            .timestamp_headers
+            .is_some_and(|names| headers.count(names.kind) > 0)
             || self.name == DeadLetterFormat::SmallRye;
         Ok(DeadLetter {
             partition: record.partition,
             offset: record.offset,
             timestamp: record.timestamp,
-            group: self.reader_of_other_topic(&headers, &source).unwrap_or_else(|| self.owner(&headers)),
+            group: self
+                .reader_of_other_topic(&headers, &source)
+                .unwrap_or_else(|| self.owner(&headers)),
             source,
             original_timestamp,
             text_key: if keeps_key { text_key(record) } else { None },
@@ -165,7 +204,8 @@ impl MappedFormat {
             has_payload: record.key.is_some() || record.value.is_some(),
             is_exact: is_intact && self.mapping.copy.is_trusted(),
             has_exact_value: is_intact
-                && (self.mapping.copy.is_trusted() || self.mapping.copy == CopyFidelity::ExactValue),
+                && (self.mapping.copy.is_trusted()
+                    || self.mapping.copy == CopyFidelity::ExactValue),
         })
     }
 
@@ -173,7 +213,9 @@ impl MappedFormat {
         let mut headers = self.headers(record);
         let mut failures = Vec::new();
         for _ in 0..MAX_NAMED_FAILURES {
-            let Ok(Some(position)) = self.position(&headers) else { break };
+            let Ok(Some(position)) = self.position(&headers) else {
+                break;
+            };
             if self.owner(&headers) == self.group {
                 failures.push(position);
             }
@@ -202,18 +244,24 @@ impl MappedFormat {
     fn find_exception<'r>(&self, headers: &NewestFirst<'r>) -> Exception<'r> {
         let error = &self.mapping.error;
         let first = |names: &[String]| names.iter().find_map(|name| headers.get(name));
-        Exception::new(first(&error.class), first(&error.message), first(&error.trace))
+        Exception::new(
+            first(&error.class),
+            first(&error.message),
+            first(&error.trace),
+        )
     }
 
-    /// Returns `None` unless the timestamp certainly belongs to the record that the position names. A wrong one would make a
-    /// healthy original look like another record.
+    /// Returns `None` unless the timestamp certainly belongs to the record that the position names.
+    /// A wrong one would make a healthy original look like another record.
     fn original_timestamp(&self, headers: &NewestFirst<'_>) -> Option<Millis> {
         let names = self.timestamp_headers?;
-        // If only some failures recorded a timestamp, the newest one may belong to an earlier position.
+        // If only some failures recorded a timestamp, the newest one may belong to an earlier
+        // position.
         if headers.count(names.timestamp) != headers.count(names.offset) {
             return None;
         }
-        // Spring's handlers for Streams record the event time that the application extracted, with no type.
+        // Spring's handlers for Streams record the event time that the application extracted, with
+        // no type.
         if !matches!(headers.get(names.kind)?, b"CreateTime" | b"LogAppendTime") {
             return None;
         }
@@ -223,39 +271,69 @@ impl MappedFormat {
 
     /// Returns the queue's group, or else a name that differs from it.
     fn owner(&self, headers: &NewestFirst<'_>) -> String {
-        let Some(owner) = &self.mapping.owner else { return self.group.clone() };
+        let Some(owner) = &self.mapping.owner else {
+            return self.group.clone();
+        };
         let expected = owner.value.as_ref().unwrap_or(&self.group);
         match headers.get(&owner.header) {
             Some(name) if name != expected.as_bytes() => {
-                let name = format!("{:?}", String::from_utf8_lossy(&name[..name.len().min(MAX_OWNER_BYTES)]));
-                if name == self.group { format!("{name} ") } else { name }
+                let name = format!(
+                    "{:?}",
+                    String::from_utf8_lossy(&name[..name.len().min(MAX_OWNER_BYTES)])
+                );
+                if name == self.group {
+                    format!("{name} ")
+                } else {
+                    name
+                }
             }
             _ => self.group.clone(),
         }
     }
 
-    /// Without an owner, the source topic tells apart the applications that share a dead-letter topic.
+    /// Without an owner, the source topic tells apart the applications that share a dead-letter
+    /// topic.
     fn reader_of_other_topic(&self, headers: &NewestFirst<'_>, source: &Source) -> Option<String> {
         let topic = source.topic().filter(|_| !self.declared.is_empty())?;
-        let has_owner = self.mapping.owner.as_ref().is_some_and(|owner| headers.get(&owner.header).is_some());
+        let has_owner = self
+            .mapping
+            .owner
+            .as_ref()
+            .is_some_and(|owner| headers.get(&owner.header).is_some());
         let is_declared = |declared: &String| {
-            topic.strip_prefix(declared.as_str()).is_some_and(|rest| rest.is_empty() || rest.starts_with("-retry"))
+            topic
+                .strip_prefix(declared.as_str())
+                .is_some_and(|rest| rest.is_empty() || rest.starts_with("-retry"))
         };
         let is_own = self.declared.iter().any(is_declared)
             || is_internal_topic(topic, Some(&self.group))
-            || self.replay_topic.as_ref().is_some_and(|replay_topic| replay_topic.matches(topic));
+            || self
+                .replay_topic
+                .as_ref()
+                .is_some_and(|replay_topic| replay_topic.matches(topic));
         (!has_owner && !is_own).then(|| super::reader_of(topic))
     }
 
     pub fn names_owner(&self, record: &Record, group: &str) -> Answer {
-        let Some(owner) = &self.mapping.owner else { return Answer::Unknown };
-        let Some(name) = self.headers(record).get(&owner.header) else { return Answer::Unknown };
+        let Some(owner) = &self.mapping.owner else {
+            return Answer::Unknown;
+        };
+        let Some(name) = self.headers(record).get(&owner.header) else {
+            return Answer::Unknown;
+        };
         let alias = owner.value.as_ref().map(String::as_bytes);
         if group == self.group {
-            return if name == alias.unwrap_or(group.as_bytes()) { Answer::Yes } else { Answer::No };
+            return if name == alias.unwrap_or(group.as_bytes()) {
+                Answer::Yes
+            } else {
+                Answer::No
+            };
         }
         let is_connect = self.name == DeadLetterFormat::Connect;
-        let expected = group.strip_prefix("connect-").filter(|_| is_connect).unwrap_or(group);
+        let expected = group
+            .strip_prefix("connect-")
+            .filter(|_| is_connect)
+            .unwrap_or(group);
         if name == expected.as_bytes() {
             Answer::Yes
         } else if alias == Some(name) && !is_connect {
@@ -267,8 +345,16 @@ impl MappedFormat {
     }
 
     /// Returns `None` for a dead letter without coordinates.
-    fn position(&self, headers: &NewestFirst<'_>) -> Result<Option<Coordinates>, ParseDeadLetterError> {
-        let HeaderMapping { topic: Some(topic), partition: Some(partition), offset: Some(offset), .. } = &self.mapping
+    fn position(
+        &self,
+        headers: &NewestFirst<'_>,
+    ) -> Result<Option<Coordinates>, ParseDeadLetterError> {
+        let HeaderMapping {
+            topic: Some(topic),
+            partition: Some(partition),
+            offset: Some(offset),
+            ..
+        } = &self.mapping
         else {
             return Ok(None);
         };
@@ -277,21 +363,41 @@ impl MappedFormat {
         }
         let topic = self.source_topic(topic, headers)?;
         let number = headers.number(partition)?;
-        let number = i32::try_from(number).map_err(|_| mismatch(&partition.header, "is too large for a partition"))?;
-        Ok(Some(Coordinates::new(topic, number, check_offset(&offset.header, headers.number(offset)?)?)))
+        let number = i32::try_from(number)
+            .map_err(|_| mismatch(&partition.header, "is too large for a partition"))?;
+        Ok(Some(Coordinates::new(
+            topic,
+            number,
+            check_offset(&offset.header, headers.number(offset)?)?,
+        )))
     }
 
-    /// Returns the source topic of a dead letter without a position. A replay topic stands for its source.
-    fn topic_alone<'a>(&'a self, headers: &NewestFirst<'a>) -> Result<Option<&'a str>, ParseDeadLetterError> {
-        let Some(topic) = &self.mapping.topic else { return Ok(None) };
-        let is_missing = topic.header.as_ref().is_some_and(|name| headers.get(name).is_none());
+    /// Returns the source topic of a dead letter without a position. A replay topic stands for its
+    /// source.
+    fn topic_alone<'a>(
+        &'a self,
+        headers: &NewestFirst<'a>,
+    ) -> Result<Option<&'a str>, ParseDeadLetterError> {
+        let Some(topic) = &self.mapping.topic else {
+            return Ok(None);
+        };
+        let is_missing = topic
+            .header
+            .as_ref()
+            .is_some_and(|name| headers.get(name).is_none());
         if is_missing && (self.mapping.position_optional || topic.default.is_some()) {
             return Ok(topic.default.as_deref());
         }
         let name = self.source_topic(topic, headers)?;
-        let pattern = self.replay_topic.as_ref().and_then(|replay_topic| replay_topic.name.split_once("{topic}"));
-        let source = pattern.and_then(|(prefix, suffix)| name.strip_prefix(prefix)?.strip_suffix(suffix));
-        Ok(Some(source.filter(|source| !source.is_empty()).unwrap_or(name)))
+        let pattern = self
+            .replay_topic
+            .as_ref()
+            .and_then(|replay_topic| replay_topic.name.split_once("{topic}"));
+        let source =
+            pattern.and_then(|(prefix, suffix)| name.strip_prefix(prefix)?.strip_suffix(suffix));
+        Ok(Some(
+            source.filter(|source| !source.is_empty()).unwrap_or(name),
+        ))
     }
 
     fn source_topic<'a>(
@@ -304,7 +410,8 @@ impl MappedFormat {
             Some(fixed) => fixed,
             None => {
                 let text = str::from_utf8(headers.required(header)?).unwrap_or_default();
-                text.strip_prefix(topic.trim_prefix.as_deref().unwrap_or_default()).unwrap_or(text)
+                text.strip_prefix(topic.trim_prefix.as_deref().unwrap_or_default())
+                    .unwrap_or(text)
             }
         };
         if !is_topic_name(name) {
@@ -322,12 +429,16 @@ fn error_headers(mapping: &HeaderMapping) -> impl Iterator<Item = &String> {
     error.class.iter().chain(&error.message).chain(&error.trace)
 }
 
-/// A record's headers. Frameworks add another set each time that a record fails with the previous one still on it.
+/// A record's headers. Frameworks add another set each time that a record fails with the previous
+/// one still on it.
 struct NewestFirst<'r>(Vec<Header<'r>>);
 
 impl<'r> NewestFirst<'r> {
     fn get(&self, name: &str) -> Option<&'r [u8]> {
-        self.0.iter().find(|header| header.key == name.as_bytes())?.value
+        self.0
+            .iter()
+            .find(|header| header.key == name.as_bytes())?
+            .value
     }
 
     /// Removes the newest header of each name, which leaves those of the previous failure in front.
@@ -337,15 +448,22 @@ impl<'r> NewestFirst<'r> {
     }
 
     fn count(&self, name: &str) -> usize {
-        self.0.iter().filter(|header| header.key == name.as_bytes()).count()
+        self.0
+            .iter()
+            .filter(|header| header.key == name.as_bytes())
+            .count()
     }
 
     fn required(&self, name: &str) -> Result<&'r [u8], ParseDeadLetterError> {
-        self.get(name).ok_or_else(|| mismatch(name, "is missing or null"))
+        self.get(name)
+            .ok_or_else(|| mismatch(name, "is missing or null"))
     }
 
     /// The encoding is never guessed from the length, because the text `1234` has four bytes too.
-    fn number(&self, NumberHeader { header, encoding }: &NumberHeader) -> Result<i64, ParseDeadLetterError> {
+    fn number(
+        &self,
+        NumberHeader { header, encoding }: &NumberHeader,
+    ) -> Result<i64, ParseDeadLetterError> {
         let bytes = self.required(header)?;
         let problem = match encoding {
             NumberEncoding::Text => "is not a non-negative decimal number",
@@ -369,7 +487,13 @@ pub fn number(bytes: &[u8], encoding: NumberEncoding) -> Option<i64> {
 
 fn mismatch(name: &str, problem: &'static str) -> ParseDeadLetterError {
     if name.starts_with('.') {
-        return ParseDeadLetterError::FieldMismatch { path: name.into(), problem };
+        return ParseDeadLetterError::FieldMismatch {
+            path: name.into(),
+            problem,
+        };
     }
-    ParseDeadLetterError::Mismatch { header: name.into(), problem }
+    ParseDeadLetterError::Mismatch {
+        header: name.into(),
+        problem,
+    }
 }

@@ -1,7 +1,7 @@
 //! A compact set of messages, in which several dead letters of one message count once. Pure.
 //!
-//! If it is unknown which topic of a name a dead letter comes from, two messages can have had its coordinates. The fingerprints
-//! of their embedded payloads distinguish them.
+//! If it is unknown which topic of a name a dead letter comes from, two messages can have had its
+//! coordinates. The fingerprints of their embedded payloads distinguish them.
 
 use super::resolve::{Fingerprint, VALUE_PART};
 use crate::ledger::{PartitionMap, Position, PositionSet};
@@ -20,7 +20,10 @@ impl MessageSet {
     pub fn insert(&mut self, message: &Message) -> bool {
         let position = message.identity();
         match word(position, message.embedded.as_ref()) {
-            Some(word) => self.fingerprints.get_or_default(position.partition()).insert(word),
+            Some(word) => self
+                .fingerprints
+                .get_or_default(position.partition())
+                .insert(word),
             None => self.positions.insert(position),
         }
     }
@@ -28,7 +31,10 @@ impl MessageSet {
     pub fn contains(&self, message: &Message) -> bool {
         let position = message.identity();
         match word(position, message.embedded.as_ref()) {
-            Some(word) => self.fingerprints.get(position.partition()).is_some_and(|words| words.contains(&word)),
+            Some(word) => self
+                .fingerprints
+                .get(position.partition())
+                .is_some_and(|words| words.contains(&word)),
             None => self.positions.contains(position),
         }
     }
@@ -42,7 +48,8 @@ impl MessageSet {
     pub fn may_include(&self, positions: &PositionSet) -> bool {
         let mut partitions = self.fingerprints.iter();
         self.positions.may_overlap(positions)
-            || partitions.any(|(at, _)| positions.of_any_id(at.topic, at.partition).next().is_some())
+            || partitions
+                .any(|(at, _)| positions.of_any_id(at.topic, at.partition).next().is_some())
     }
 
     pub fn add(&mut self, other: &Self) {
@@ -57,7 +64,10 @@ impl MessageSet {
     /// Returns the messages that are not at these positions.
     pub fn without(&self, positions: &PositionSet) -> Self {
         let mut rest = self.clone();
-        for (partition, offsets) in positions.iter().filter(|(partition, _)| self.positions.get(*partition).is_some()) {
+        for (partition, offsets) in positions
+            .iter()
+            .filter(|(partition, _)| self.positions.get(*partition).is_some())
+        {
             rest.positions.get_or_default(partition).subtract(offsets);
         }
         rest
@@ -65,7 +75,11 @@ impl MessageSet {
 
     /// Estimates the memory in bytes.
     pub fn size(&self) -> usize {
-        let words: usize = self.fingerprints.iter().map(|(_, words)| words.capacity()).sum();
+        let words: usize = self
+            .fingerprints
+            .iter()
+            .map(|(_, words)| words.capacity())
+            .sum();
         self.positions.size() + words * (size_of::<u64>() + 1)
     }
 
@@ -77,7 +91,10 @@ impl MessageSet {
     pub fn count_without(&self, other: &Self) -> u64 {
         let mut count = 0;
         for (partition, offsets) in self.positions.iter() {
-            count += other.positions.get(partition).map_or(offsets.len(), |others| offsets.len_without(others));
+            count += other
+                .positions
+                .get(partition)
+                .map_or(offsets.len(), |others| offsets.len_without(others));
         }
         for (partition, words) in self.fingerprints.iter() {
             let others = other.fingerprints.get(partition);
@@ -87,15 +104,16 @@ impl MessageSet {
     }
 }
 
-/// Returns `None` if the position alone identifies the message. The fingerprint is a cryptographic hash, so 64 bits of it make a
-/// collision unlikely even among hundreds of millions of messages.
+/// Returns `None` if the position alone identifies the message. The fingerprint is a cryptographic
+/// hash, so 64 bits of it make a collision unlikely even among hundreds of millions of messages.
 fn word(position: Position<'_>, embedded: Option<&Fingerprint>) -> Option<u64> {
     if !position.id.is_nil() {
         return None;
     }
     let fingerprint = embedded?;
     Some(
-        u64::from_le_bytes(std::array::from_fn(|index| fingerprint[index] ^ fingerprint[VALUE_PART + index]))
-            ^ position.offset.cast_unsigned(),
+        u64::from_le_bytes(std::array::from_fn(|index| {
+            fingerprint[index] ^ fingerprint[VALUE_PART + index]
+        })) ^ position.offset.cast_unsigned(),
     )
 }

@@ -38,11 +38,19 @@ pub struct Lookups(pub(crate) BTreeMap<DeadLetterId, Lookup>);
 
 impl Lookups {
     pub fn original(&self, dead_letter: DeadLetterId) -> Result<&Original, Miss> {
-        self.0.get(&dead_letter).ok_or(Miss::PastLimit)?.original.as_ref().map_err(|miss| *miss)
+        self.0
+            .get(&dead_letter)
+            .ok_or(Miss::PastLimit)?
+            .original
+            .as_ref()
+            .map_err(|miss| *miss)
     }
 
     pub fn originals(&self) -> impl Iterator<Item = &Coordinates> {
-        self.0.values().flat_map(|lookup| &lookup.original).map(|original| &original.at)
+        self.0
+            .values()
+            .flat_map(|lookup| &lookup.original)
+            .map(|original| &original.at)
     }
 
     pub fn returned(&self, dead_letter: DeadLetterId) -> Option<&Return> {

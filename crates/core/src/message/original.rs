@@ -1,4 +1,5 @@
-//! Is this the record that failed? The position in a dead letter is only a claim, so it is checked against the rest. Pure.
+//! Is this the record that failed? The position in a dead letter is only a claim, so it is checked
+//! against the rest. Pure.
 
 use super::Answer;
 use crate::ledger::dead_letter::DeadLetter;
@@ -26,18 +27,27 @@ impl PositionClaim {
             text_key: dead_letter.text_key,
             embedded,
             is_exact: dead_letter.is_exact,
-            // The search has compared the values, and the copy of a returned message can be an edited one.
+            // The search has compared the values, and the copy of a returned message can be an
+            // edited one.
             has_exact_value: dead_letter.has_exact_value && !dead_letter.source.is_found(),
         }
     }
 
     /// Previews, queries, the open count and replays all decide with this function.
     ///
-    /// Only equal bytes prove the claim, because neighbors can share a key and a timestamp. Different bytes contradict it only
-    /// if the copy is exact, because serializing it again can change the value, and any key that is not plain text.
+    /// Only equal bytes prove the claim, because neighbors can share a key and a timestamp.
+    /// Different bytes contradict it only if the copy is exact, because serializing it again can
+    /// change the value, and any key that is not plain text.
     pub fn check(&self, record: &RecordInfo) -> Answer {
-        let has_other_key = self.text_key.zip(record.text_key).is_some_and(|(claimed, found)| claimed != found);
-        if has_other_key || self.timestamp.is_some_and(|timestamp| timestamp != record.timestamp) {
+        let has_other_key = self
+            .text_key
+            .zip(record.text_key)
+            .is_some_and(|(claimed, found)| claimed != found);
+        if has_other_key
+            || self
+                .timestamp
+                .is_some_and(|timestamp| timestamp != record.timestamp)
+        {
             return Answer::No;
         }
         match (self.embedded, record.fingerprint) {

@@ -1,7 +1,8 @@
 //! Does the group still need the message?
 //!
-//! It may not if it has received the message again since the failure, and has not failed on it again. That happens after a
-//! rewind, through another replay, or when a script resends a dead letter.
+//! It may not if it has received the message again since the failure, and has not failed on it
+//! again. That happens after a rewind, through another replay, or when a script resends a dead
+//! letter.
 
 mod changes;
 mod copies;
@@ -36,10 +37,12 @@ pub struct Redelivery {
     pub replay: Option<String>,
 }
 
-/// Everything that is known about how a queue's messages reached its group again. Clones share the parts that rarely change.
+/// Everything that is known about how a queue's messages reached its group again. Clones share the
+/// parts that rarely change.
 #[derive(Clone, Debug, Default)]
 pub struct Redeliveries {
-    /// The records that have a dead letter. That does not name their topic's ID, so the IDs are nil.
+    /// The records that have a dead letter. That does not name their topic's ID, so the IDs are
+    /// nil.
     pub failed: PositionSet,
     /// The copies whose dead letters Kafka still holds.
     pub copies: Arc<Copies>,
@@ -64,13 +67,24 @@ impl Redeliveries {
             return copies::doubt(message.dead_letter.source.record().clone());
         }
 
-        let taken_back_at = message.taken_back_by().map(|action| action.replay.started_at);
-        let last_sent_at = message.replayed.as_ref().map(|replayed| replayed.replay.started_at).max(taken_back_at);
-        let delivery = self.deliveries.of(message.identity(), &self.failed, last_sent_at);
-        delivery.or_else(|| self.rewind_of(message.source(), message.origin(), id)).map_or(Need::Yes, Need::Unknown)
+        let taken_back_at = message
+            .taken_back_by()
+            .map(|action| action.replay.started_at);
+        let last_sent_at = message
+            .replayed
+            .as_ref()
+            .map(|replayed| replayed.replay.started_at)
+            .max(taken_back_at);
+        let delivery = self
+            .deliveries
+            .of(message.identity(), &self.failed, last_sent_at);
+        delivery
+            .or_else(|| self.rewind_of(message.source(), message.origin(), id))
+            .map_or(Need::Yes, Need::Unknown)
     }
 
-    /// A quick filter, for a caller that would have to read the dead letter. If it is false, the group needs the message.
+    /// A quick filter, for a caller that would have to read the dead letter. If it is false, the
+    /// group needs the message.
     pub fn may_concern(&self, selected: &SelectedDeadLetter) -> bool {
         let source = Position::new(selected.source.record(), selected.source_id);
         let (origin, id) = (selected.origin(), selected.id());
@@ -93,15 +107,20 @@ impl Redeliveries {
 
     /// Ignores the positions from `end` on.
     pub fn highest_failure(&self, at: &TopicPartition, end: i64) -> Option<i64> {
-        self.failed.of_any_id(&at.topic, at.partition).find_map(|(_, offsets)| match offsets.last() {
-            Some(last) if last >= end => offsets.within(0, end).last(),
-            last => last,
-        })
+        self.failed
+            .of_any_id(&at.topic, at.partition)
+            .find_map(|(_, offsets)| match offsets.last() {
+                Some(last) if last >= end => offsets.within(0, end).last(),
+                last => last,
+            })
     }
 
     /// Counts the records of a partition that have a dead letter, from offset `first` on.
     pub fn count_failures(&self, topic: &str, partition: i32, first: i64) -> u64 {
-        self.failed.of_any_id(topic, partition).map(|(_, offsets)| offsets.len_within(first, i64::MAX)).sum()
+        self.failed
+            .of_any_id(topic, partition)
+            .map(|(_, offsets)| offsets.len_within(first, i64::MAX))
+            .sum()
     }
 
     /// The dead letters after the rewind must then be added again.
@@ -115,7 +134,9 @@ impl Redeliveries {
 
     /// Must see every dead letter of the group.
     pub fn add_failure(&mut self, dead_letter: &DeadLetter) {
-        let Some(source) = dead_letter.source.position().map(any_id) else { return };
+        let Some(source) = dead_letter.source.position().map(any_id) else {
+            return;
+        };
         self.failed.insert(source);
         for id in self.rewinds.preceding(source, dead_letter.id()) {
             self.failed_since_rewind.insert(Position { id, ..source });
@@ -128,23 +149,39 @@ impl Redeliveries {
 
     /// Returns what reading the dead letters and the replays again would not bring back.
     pub fn without_failures(&self) -> Self {
-        Self { rewinds: self.rewinds.clone(), copied: self.copied.clone(), ..Self::default() }
+        Self {
+            rewinds: self.rewinds.clone(),
+            copied: self.copied.clone(),
+            ..Self::default()
+        }
     }
 
-    /// A rewind over the origin also delivers a message that last failed in another partition, such as one of a replay topic.
-    fn rewind_of(&self, source: Position<'_>, origin: Position<'_>, id: DeadLetterId) -> Option<Redelivery> {
-        self.rewind_over(source, id)
-            .or_else(|| self.rewind_over(origin, id).filter(|_| origin.partition() != source.partition()))
+    /// A rewind over the origin also delivers a message that last failed in another partition, such
+    /// as one of a replay topic.
+    fn rewind_of(
+        &self,
+        source: Position<'_>,
+        origin: Position<'_>,
+        id: DeadLetterId,
+    ) -> Option<Redelivery> {
+        self.rewind_over(source, id).or_else(|| {
+            self.rewind_over(origin, id)
+                .filter(|_| origin.partition() != source.partition())
+        })
     }
 
-    /// A record without a topic ID never counts as having failed since. Its later failure is another message, so this one must
-    /// not be sent as well.
+    /// A record without a topic ID never counts as having failed since. Its later failure is
+    /// another message, so this one must not be sent as well.
     fn rewind_over(&self, record: Position<'_>, id: DeadLetterId) -> Option<Redelivery> {
         if !self.rewinds.covers(record, id) || self.failed_since_rewind.contains(record) {
             return None;
         }
         let record = Coordinates::new(record.topic, record.partition, record.offset);
-        Some(Redelivery { cause: RedeliveryCause::Rewound, record, replay: None })
+        Some(Redelivery {
+            cause: RedeliveryCause::Rewound,
+            record,
+            replay: None,
+        })
     }
 }
 

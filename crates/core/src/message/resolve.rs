@@ -1,9 +1,11 @@
-//! Decides whether a message is sent from its original record or from the payload embedded in its dead letter. Pure.
+//! Decides whether a message is sent from its original record or from the payload embedded in its
+//! dead letter. Pure.
 //!
-//! The position in a dead letter is only a claim. It holds another record if the topic was recreated, or copied to another
-//! cluster with shifted offsets. [`PositionClaim::check`] compares the record with the rest of the dead letter. A scan also
-//! uses the topic IDs that the ledger and the queue recorded earlier and, failing all that, the order of timestamps: a message
-//! is older than its dead letter unless a clock is wrong.
+//! The position in a dead letter is only a claim. It holds another record if the topic was
+//! recreated, or copied to another cluster with shifted offsets. [`PositionClaim::check`] compares
+//! the record with the rest of the dead letter. A scan also uses the topic IDs that the ledger and
+//! the queue recorded earlier and, failing all that, the order of timestamps: a message is older
+//! than its dead letter unless a clock is wrong.
 
 use super::timeline::Age;
 use crate::kafka::record::Record;
@@ -13,7 +15,8 @@ use crate::time::Millis;
 use sha2::{Digest, Sha256};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// The tolerated difference between the clocks of producers, brokers and the operator, in milliseconds.
+/// The tolerated difference between the clocks of producers, brokers and the operator, in
+/// milliseconds.
 pub const MAX_CLOCK_SKEW: Millis = 10_000;
 
 /// A hash that identifies a key and value without holding them in memory.
@@ -85,15 +88,17 @@ pub enum PayloadSource {
 }
 
 impl PositionClaim {
-    /// Resolves a message again when it is edited or sent, because the record may have changed since the scan.
-    /// `is_replaced` is the scan's result.
+    /// Resolves a message again when it is edited or sent, because the record may have changed
+    /// since the scan. `is_replaced` is the scan's result.
     pub fn resolve_again(&self, record: Option<&Record>, is_replaced: bool) -> Resolution {
         // Only a contradiction matters now, so the record is hashed only if that can show one.
-        let info = record.map(|record| RecordInfo::new(record, self.has_exact_value && self.embedded.is_some()));
+        let info = record
+            .map(|record| RecordInfo::new(record, self.has_exact_value && self.embedded.is_some()));
         self.choose_payload(info.as_ref(), is_replaced)
     }
 
-    /// `is_replaced` is set if other evidence shows that the position no longer refers to the message.
+    /// `is_replaced` is set if other evidence shows that the position no longer refers to the
+    /// message.
     fn choose_payload(&self, record: Option<&RecordInfo>, is_replaced: bool) -> Resolution {
         let is_original = record.map_or(Answer::Unknown, |record| self.check(record));
         let replaced = is_replaced || is_original == Answer::No;
@@ -104,7 +109,11 @@ impl PositionClaim {
         } else {
             PayloadSource::Unavailable
         };
-        Resolution { payload, replaced, is_original }
+        Resolution {
+            payload,
+            replaced,
+            is_original,
+        }
     }
 }
 
@@ -122,24 +131,40 @@ pub struct Resolution {
     pub payload: PayloadSource,
     /// The source coordinates no longer refer to this message.
     pub replaced: bool,
-    /// What the record at those coordinates shows. It is unknown if there is none, or if it was not read.
+    /// What the record at those coordinates shows. It is unknown if there is none, or if it was not
+    /// read.
     pub is_original: Answer,
 }
 
-/// Resolves a dead letter during a scan, given the record at its source coordinates. The order of timestamps counts as evidence
-/// only if neither the dead letter nor topic IDs say more.
-pub fn resolve(Evidence { timestamp, claim, age }: Evidence, record: Option<&RecordInfo>, now: Millis) -> Resolution {
-    // Right around a known recreation, a newer record is far more likely to be another message than a sign of clock skew.
-    let skew = if age == Age::DuringRecreation { 0 } else { MAX_CLOCK_SKEW };
+/// Resolves a dead letter during a scan, given the record at its source coordinates. The order of
+/// timestamps counts as evidence only if neither the dead letter nor topic IDs say more.
+pub fn resolve(
+    Evidence {
+        timestamp,
+        claim,
+        age,
+    }: Evidence,
+    record: Option<&RecordInfo>,
+    now: Millis,
+) -> Resolution {
+    // Right around a known recreation, a newer record is far more likely to be another message than
+    // a sign of clock skew.
+    let skew = if age == Age::DuringRecreation {
+        0
+    } else {
+        MAX_CLOCK_SKEW
+    };
     let is_too_new = age != Age::Current
         && claim.timestamp.is_none()
         && record.is_some_and(|record| {
-            claim.check(record) == Answer::Unknown && is_newer(record.timestamp, timestamp.saturating_add(skew), now)
+            claim.check(record) == Answer::Unknown
+                && is_newer(record.timestamp, timestamp.saturating_add(skew), now)
         });
     claim.choose_payload(record, age == Age::Earlier || is_too_new)
 }
 
-/// Whether a record is newer than the dead letter that names it. An impossible timestamp only shows that a clock is wrong.
+/// Whether a record is newer than the dead letter that names it. An impossible timestamp only shows
+/// that a clock is wrong.
 pub fn is_newer(record: Millis, dead_letter: Millis, now: Millis) -> bool {
     record > dead_letter && !is_implausible(record, now) && !is_too_early(dead_letter)
 }
@@ -154,15 +179,21 @@ pub fn is_implausible(time: Millis, now: Millis) -> bool {
     time > now + MAX_CLOCK_SKEW
 }
 
-/// Hashes a key that is plain text, such as `order-17`. A serializer may write JSON or a binary key differently, but not that.
+/// Hashes a key that is plain text, such as `order-17`. A serializer may write JSON or a binary key
+/// differently, but not that.
 pub fn text_key(record: &Record) -> Option<u64> {
     let key = record.key.as_deref()?;
-    if key.is_empty() || !key.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:/@".contains(byte)) {
+    if key.is_empty()
+        || !key
+            .iter()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"-_.:/@".contains(byte))
+    {
         return None;
     }
     // A UUID or a hex number may be written in another case.
     let mut hasher = DefaultHasher::new();
-    key.iter().for_each(|byte| hasher.write_u8(byte.to_ascii_lowercase()));
+    key.iter()
+        .for_each(|byte| hasher.write_u8(byte.to_ascii_lowercase()));
     Some(hasher.finish())
 }
 
@@ -199,15 +230,26 @@ mod tests {
     }
 
     fn reserialized(embedded: &str) -> PositionClaim {
-        PositionClaim { is_exact: false, has_exact_value: false, ..exact(Some(embedded)) }
+        PositionClaim {
+            is_exact: false,
+            has_exact_value: false,
+            ..exact(Some(embedded))
+        }
     }
 
     fn at(timestamp: Millis, claim: PositionClaim) -> PositionClaim {
-        PositionClaim { timestamp: Some(START + timestamp), ..claim }
+        PositionClaim {
+            timestamp: Some(START + timestamp),
+            ..claim
+        }
     }
 
     fn dead_letter(embedded: Option<&str>) -> Evidence {
-        Evidence { timestamp: START + 500_000, claim: exact(embedded), age: Age::Unknown }
+        Evidence {
+            timestamp: START + 500_000,
+            claim: exact(embedded),
+            age: Age::Unknown,
+        }
     }
 
     #[test]
@@ -236,57 +278,189 @@ mod tests {
     fn prefers_original_unless_replaced() {
         use PayloadSource::{Embedded, Original, Unavailable};
         let rows = [
-            (dead_letter(None), Some(record(499_000, "a")), Original, false),
-            (dead_letter(None), Some(record(505_000, "a")), Original, false),
-            (dead_letter(None), Some(record(511_000, "a")), Unavailable, true),
-            (dead_letter(None), Some(record(2_000_000, "a")), Original, false),
-            (Evidence { timestamp: 5, ..dead_letter(None) }, Some(record(499_000, "a")), Original, false),
-            (dead_letter(None), None, Unavailable, false),
-            (Evidence { age: Age::DuringRecreation, ..dead_letter(None) }, Some(record(499_000, "a")), Original, false),
             (
-                Evidence { age: Age::DuringRecreation, ..dead_letter(None) },
+                dead_letter(None),
+                Some(record(499_000, "a")),
+                Original,
+                false,
+            ),
+            (
+                dead_letter(None),
+                Some(record(505_000, "a")),
+                Original,
+                false,
+            ),
+            (
+                dead_letter(None),
+                Some(record(511_000, "a")),
+                Unavailable,
+                true,
+            ),
+            (
+                dead_letter(None),
+                Some(record(2_000_000, "a")),
+                Original,
+                false,
+            ),
+            (
+                Evidence {
+                    timestamp: 5,
+                    ..dead_letter(None)
+                },
+                Some(record(499_000, "a")),
+                Original,
+                false,
+            ),
+            (dead_letter(None), None, Unavailable, false),
+            (
+                Evidence {
+                    age: Age::DuringRecreation,
+                    ..dead_letter(None)
+                },
+                Some(record(499_000, "a")),
+                Original,
+                false,
+            ),
+            (
+                Evidence {
+                    age: Age::DuringRecreation,
+                    ..dead_letter(None)
+                },
                 Some(record(505_000, "a")),
                 Unavailable,
                 true,
             ),
-            (dead_letter(Some("a")), Some(record(499_000, "a")), Original, false),
-            (dead_letter(Some("a")), Some(record(499_000, "b")), Embedded, true),
-            (dead_letter(Some("a")), Some(record(511_000, "a")), Original, false),
-            (dead_letter(Some("a")), None, Embedded, false),
-            (Evidence { age: Age::Current, ..dead_letter(None) }, Some(record(511_000, "a")), Original, false),
-            (Evidence { age: Age::Current, ..dead_letter(Some("a")) }, Some(record(511_000, "b")), Embedded, true),
-            // A copy that was serialized again differs from its original, so only timestamps count.
-            (Evidence { claim: reserialized("a"), ..dead_letter(None) }, Some(record(499_000, "b")), Original, false),
-            (Evidence { claim: reserialized("a"), ..dead_letter(None) }, Some(record(511_000, "b")), Embedded, true),
-            // The recorded timestamp decides, whatever the producer's clock or the topic's ID suggests.
             (
-                Evidence { claim: at(511_000, reserialized("a")), ..dead_letter(None) },
+                dead_letter(Some("a")),
+                Some(record(499_000, "a")),
+                Original,
+                false,
+            ),
+            (
+                dead_letter(Some("a")),
+                Some(record(499_000, "b")),
+                Embedded,
+                true,
+            ),
+            (
+                dead_letter(Some("a")),
+                Some(record(511_000, "a")),
+                Original,
+                false,
+            ),
+            (dead_letter(Some("a")), None, Embedded, false),
+            (
+                Evidence {
+                    age: Age::Current,
+                    ..dead_letter(None)
+                },
+                Some(record(511_000, "a")),
+                Original,
+                false,
+            ),
+            (
+                Evidence {
+                    age: Age::Current,
+                    ..dead_letter(Some("a"))
+                },
+                Some(record(511_000, "b")),
+                Embedded,
+                true,
+            ),
+            // A copy that was serialized again differs from its original, so only timestamps count.
+            (
+                Evidence {
+                    claim: reserialized("a"),
+                    ..dead_letter(None)
+                },
+                Some(record(499_000, "b")),
+                Original,
+                false,
+            ),
+            (
+                Evidence {
+                    claim: reserialized("a"),
+                    ..dead_letter(None)
+                },
+                Some(record(511_000, "b")),
+                Embedded,
+                true,
+            ),
+            // The recorded timestamp decides, whatever the producer's clock or the topic's ID
+            // suggests.
+            (
+                Evidence {
+                    claim: at(511_000, reserialized("a")),
+                    ..dead_letter(None)
+                },
                 Some(record(511_000, "b")),
                 Original,
                 false,
             ),
             (
-                Evidence { claim: at(5, reserialized("a")), age: Age::Current, ..dead_letter(None) },
+                Evidence {
+                    claim: at(5, reserialized("a")),
+                    age: Age::Current,
+                    ..dead_letter(None)
+                },
                 Some(record(6, "b")),
                 Embedded,
                 true,
             ),
-            (Evidence { claim: at(5, exact(None)), ..dead_letter(None) }, Some(record(6, "b")), Unavailable, true),
-            (Evidence { age: Age::Earlier, ..dead_letter(None) }, Some(record(499_000, "a")), Unavailable, true),
-            (Evidence { age: Age::Earlier, ..dead_letter(Some("a")) }, None, Embedded, true),
+            (
+                Evidence {
+                    claim: at(5, exact(None)),
+                    ..dead_letter(None)
+                },
+                Some(record(6, "b")),
+                Unavailable,
+                true,
+            ),
+            (
+                Evidence {
+                    age: Age::Earlier,
+                    ..dead_letter(None)
+                },
+                Some(record(499_000, "a")),
+                Unavailable,
+                true,
+            ),
+            (
+                Evidence {
+                    age: Age::Earlier,
+                    ..dead_letter(Some("a"))
+                },
+                None,
+                Embedded,
+                true,
+            ),
         ];
         for (dead_letter, source, payload, replaced) in rows {
             let resolution = resolve(dead_letter, source.as_ref(), NOW);
-            assert_eq!((resolution.payload, resolution.replaced), (payload, replaced), "{dead_letter:?} {source:?}");
+            assert_eq!(
+                (resolution.payload, resolution.replaced),
+                (payload, replaced),
+                "{dead_letter:?} {source:?}"
+            );
         }
     }
 
     #[test]
     fn known_replacement_overrides_matching_content() {
         let content = Some("a");
-        let choose = |embedded, replaced| exact(embedded).choose_payload(Some(&record(0, "a")), replaced).payload;
-        assert_eq!([choose(content, false), choose(None, false)], [PayloadSource::Original; 2]);
-        assert_eq!([choose(content, true), choose(None, true)], [PayloadSource::Embedded, PayloadSource::Unavailable]);
+        let choose = |embedded, replaced| {
+            exact(embedded)
+                .choose_payload(Some(&record(0, "a")), replaced)
+                .payload
+        };
+        assert_eq!(
+            [choose(content, false), choose(None, false)],
+            [PayloadSource::Original; 2]
+        );
+        assert_eq!(
+            [choose(content, true), choose(None, true)],
+            [PayloadSource::Embedded, PayloadSource::Unavailable]
+        );
     }
 
     #[test]

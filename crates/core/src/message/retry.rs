@@ -5,7 +5,8 @@ use crate::api::dlq_query::RedeliveryCause::{Replayed, Rewound};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Retry {
-    /// It is sent once its backoff has passed, unless it has no attempts left or the run's preview holds it.
+    /// It is sent once its backoff has passed, unless it has no attempts left or the run's preview
+    /// holds it.
     Send,
     /// The group may have processed it already, so it is sent only with `retryUnconfirmed`.
     MayDuplicate,
@@ -20,7 +21,9 @@ impl Retry {
             _ if message.facts.is_lost => Self::Never,
             State::Pending => Self::Send,
             State::Unconfirmed(Doubt::Interrupted | Doubt::Expired) => Self::MayDuplicate,
-            State::Unconfirmed(Doubt::Redelivered(redelivery)) if matches!(redelivery.cause, Rewound | Replayed) => {
+            State::Unconfirmed(Doubt::Redelivered(redelivery))
+                if matches!(redelivery.cause, Rewound | Replayed) =>
+            {
                 Self::MayDuplicate
             }
             _ => Self::Never,

@@ -17,7 +17,8 @@ pub struct SelectedDeadLetter {
     pub replayed_from: Option<Box<Origin>>,
     /// Whether that record is in a replay topic.
     pub is_from_replay_topic: bool,
-    /// The attempt number that a replay would have: 1, unless the message was replayed before and returned.
+    /// The attempt number that a replay would have: 1, unless the message was replayed before and
+    /// returned.
     pub attempt: u32,
     /// The dead letter's context headers, if the replay forwards them.
     pub error_headers: Headers,
@@ -49,23 +50,33 @@ impl SelectedDeadLetter {
     /// See [`super::Message::main_topic`].
     pub fn main_topic(&self) -> &str {
         match &self.source {
-            Source::Unknown { topic: Some(topic), .. } => topic,
+            Source::Unknown {
+                topic: Some(topic), ..
+            } => topic,
             _ => &self.main_source().topic,
         }
     }
 
     pub fn id(&self) -> DeadLetterId {
-        DeadLetterId { partition: self.partition, offset: self.offset }
+        DeadLetterId {
+            partition: self.partition,
+            offset: self.offset,
+        }
     }
 
     /// The position by which a replay sorts.
     pub fn sort_position(&self) -> Position<'_> {
-        if self.source.is_found() { Position::new(self.source.stored_at(), self.source_id) } else { self.origin() }
+        if self.source.is_found() {
+            Position::new(self.source.stored_at(), self.source_id)
+        } else {
+            self.origin()
+        }
     }
 
     pub fn origin(&self) -> Position<'_> {
-        self.replayed_from
-            .as_ref()
-            .map_or(Position::new(self.source.record(), self.source_id), |origin| origin.position())
+        self.replayed_from.as_ref().map_or(
+            Position::new(self.source.record(), self.source_id),
+            |origin| origin.position(),
+        )
     }
 }

@@ -1,4 +1,5 @@
-//! Decides the state of a dead letter, and converts it to its public names. See docs/design/messages.md.
+//! Decides the state of a dead letter, and converts it to its public names. See
+//! docs/design/messages.md.
 
 use super::redeliveries::{CopyId, Need, Redelivery};
 use crate::api::ClosedState;
@@ -17,7 +18,8 @@ pub enum State {
     Dismissed,
     /// Another dead letter stands for the same message.
     Duplicate(DuplicateOf),
-    /// The offset holds no record. A lock that times out on a transaction marker produces such a dead letter.
+    /// The offset holds no record. A lock that times out on a transaction marker produces such a
+    /// dead letter.
     NotAMessage,
 }
 
@@ -48,7 +50,8 @@ pub enum DuplicateOf {
 #[derive(Clone, Debug, Default)]
 pub struct Evidence {
     pub is_in_doubt: bool,
-    /// The latest action on the message, through this dead letter or another, unless the message has returned since.
+    /// The latest action on the message, through this dead letter or another, unless the message
+    /// has returned since.
     pub action: Option<ActionKind>,
     /// Another queue of the group replayed the record that failed, and has taken the message back.
     pub is_open_elsewhere: bool,
@@ -60,19 +63,25 @@ pub struct Evidence {
     pub was_redundant: bool,
     /// If the source topic is unknown, the latest action on a message at the same coordinates.
     pub collision: Option<ActionKind>,
-    /// The record that failed may be a replayed one of an unknown message, which can have other dead letters.
+    /// The record that failed may be a replayed one of an unknown message, which can have other
+    /// dead letters.
     pub is_untraceable: bool,
     pub is_lost: bool,
     pub need: Need,
 }
 
-/// Counts, lists, previews, automatic replay and the check before each batch all decide with this function. What the ledger
-/// has recorded comes first, so that nothing that retention deletes can open a closed message.
+/// Counts, lists, previews, automatic replay and the check before each batch all decide with this
+/// function. What the ledger has recorded comes first, so that nothing that retention deletes can
+/// open a closed message.
 pub fn decide(evidence: Evidence) -> State {
     if evidence.is_in_doubt {
         return State::InDoubt;
     }
-    if let Some(state) = evidence.action.map(State::after).filter(|state| *state != State::Pending) {
+    if let Some(state) = evidence
+        .action
+        .map(State::after)
+        .filter(|state| *state != State::Pending)
+    {
         return state;
     }
     if evidence.need == Need::No(DuplicateOf::Closed) {
@@ -82,15 +91,23 @@ pub fn decide(evidence: Evidence) -> State {
         return State::Duplicate(DuplicateOf::OtherQueue);
     }
 
-    // A duplicate of an unconfirmed message must stay open, because it may outlive the message's other dead letter.
-    let is_redundant =
-        evidence.was_redundant && evidence.collision.is_none_or(|action| !State::after(action).is_open());
+    // A duplicate of an unconfirmed message must stay open, because it may outlive the message's
+    // other dead letter.
+    let is_redundant = evidence.was_redundant
+        && evidence
+            .collision
+            .is_none_or(|action| !State::after(action).is_open());
     if evidence.is_marker || (evidence.may_be_marker && is_redundant) {
         return State::NotAMessage;
     }
     if evidence.collision.is_some() {
-        // Sending it could duplicate a message and closing it could lose one, so without evidence the user decides.
-        return if is_redundant { State::Duplicate(DuplicateOf::Closed) } else { State::Unconfirmed(Doubt::Ambiguous) };
+        // Sending it could duplicate a message and closing it could lose one, so without evidence
+        // the user decides.
+        return if is_redundant {
+            State::Duplicate(DuplicateOf::Closed)
+        } else {
+            State::Unconfirmed(Doubt::Ambiguous)
+        };
     }
 
     // The remaining doubts prevent a second send, and a lost message cannot be sent at all.
@@ -138,7 +155,8 @@ impl State {
 
     /// Whether it is unconfirmed because of a copy that may differ.
     pub fn may_be_corrected(&self) -> bool {
-        self.redelivery().is_some_and(|redelivery| redelivery.cause == RedeliveryCause::Resent)
+        self.redelivery()
+            .is_some_and(|redelivery| redelivery.cause == RedeliveryCause::Resent)
     }
 
     /// Converts to the names in a query's answer.
@@ -148,7 +166,8 @@ impl State {
             Self::InDoubt => (MessageState::Uncertain, None),
             Self::Unconfirmed(doubt) => (MessageState::Uncertain, Some(doubt.to_answer())),
             Self::Sent | Self::Duplicate(_) => (MessageState::Replayed, None),
-            // The API has no state for an offset without a record, which needs no more attention than a dismissed message.
+            // The API has no state for an offset without a record, which needs no more attention
+            // than a dismissed message.
             Self::Dismissed | Self::NotAMessage => (MessageState::Dismissed, None),
         }
     }
@@ -185,27 +204,125 @@ mod tests {
         const AMBIGUOUS: State = State::Unconfirmed(Doubt::Ambiguous);
         const DUPLICATE: State = State::Duplicate(DuplicateOf::Closed);
         let none = Evidence::default;
-        let after = |action| Evidence { action: Some(action), ..none() };
+        let after = |action| Evidence {
+            action: Some(action),
+            ..none()
+        };
         let rows = [
             (none(), State::Pending),
-            (Evidence { is_lost: true, ..none() }, State::Pending),
-            (Evidence { is_lost: true, ..after(Sent) }, State::Sent),
+            (
+                Evidence {
+                    is_lost: true,
+                    ..none()
+                },
+                State::Pending,
+            ),
+            (
+                Evidence {
+                    is_lost: true,
+                    ..after(Sent)
+                },
+                State::Sent,
+            ),
             (after(TakenBack), State::Pending),
             (after(Dismissed), State::Dismissed),
-            (Evidence { was_redundant: true, ..after(Skipped) }, State::Unconfirmed(Doubt::Skipped)),
-            (Evidence { is_in_doubt: true, ..after(Sent) }, State::InDoubt),
-            (Evidence { is_marker: true, is_lost: true, ..none() }, State::NotAMessage),
-            (Evidence { may_be_marker: true, is_lost: true, ..none() }, State::Pending),
-            (Evidence { may_be_marker: true, was_redundant: true, ..none() }, State::NotAMessage),
-            (Evidence { was_redundant: true, ..none() }, State::Pending),
-            (Evidence { collision: Some(Sent), ..none() }, AMBIGUOUS),
-            (Evidence { collision: Some(Sent), was_redundant: true, ..none() }, DUPLICATE),
-            (Evidence { collision: Some(Skipped), was_redundant: true, ..none() }, AMBIGUOUS),
-            (Evidence { is_untraceable: true, ..none() }, AMBIGUOUS),
-            (Evidence { is_untraceable: true, is_lost: true, ..none() }, State::Pending),
-            (Evidence { is_untraceable: true, ..after(Sent) }, State::Sent),
             (
-                Evidence { need: Need::No(DuplicateOf::Closed), is_lost: true, collision: Some(Sent), ..none() },
+                Evidence {
+                    was_redundant: true,
+                    ..after(Skipped)
+                },
+                State::Unconfirmed(Doubt::Skipped),
+            ),
+            (
+                Evidence {
+                    is_in_doubt: true,
+                    ..after(Sent)
+                },
+                State::InDoubt,
+            ),
+            (
+                Evidence {
+                    is_marker: true,
+                    is_lost: true,
+                    ..none()
+                },
+                State::NotAMessage,
+            ),
+            (
+                Evidence {
+                    may_be_marker: true,
+                    is_lost: true,
+                    ..none()
+                },
+                State::Pending,
+            ),
+            (
+                Evidence {
+                    may_be_marker: true,
+                    was_redundant: true,
+                    ..none()
+                },
+                State::NotAMessage,
+            ),
+            (
+                Evidence {
+                    was_redundant: true,
+                    ..none()
+                },
+                State::Pending,
+            ),
+            (
+                Evidence {
+                    collision: Some(Sent),
+                    ..none()
+                },
+                AMBIGUOUS,
+            ),
+            (
+                Evidence {
+                    collision: Some(Sent),
+                    was_redundant: true,
+                    ..none()
+                },
+                DUPLICATE,
+            ),
+            (
+                Evidence {
+                    collision: Some(Skipped),
+                    was_redundant: true,
+                    ..none()
+                },
+                AMBIGUOUS,
+            ),
+            (
+                Evidence {
+                    is_untraceable: true,
+                    ..none()
+                },
+                AMBIGUOUS,
+            ),
+            (
+                Evidence {
+                    is_untraceable: true,
+                    is_lost: true,
+                    ..none()
+                },
+                State::Pending,
+            ),
+            (
+                Evidence {
+                    is_untraceable: true,
+                    ..after(Sent)
+                },
+                State::Sent,
+            ),
+            (
+                Evidence {
+                    need: Need::No(DuplicateOf::Closed),
+                    is_lost: true,
+                    collision: Some(Sent),
+                    ..none()
+                },
                 DUPLICATE,
             ),
         ];

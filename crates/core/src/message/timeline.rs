@@ -1,4 +1,5 @@
-//! Tracks which ID each source topic had when. A dead letter names its source topic but not the ID. Pure.
+//! Tracks which ID each source topic had when. A dead letter names its source topic but not the ID.
+//! Pure.
 
 use super::resolve::MAX_CLOCK_SKEW;
 use crate::api::SourceStatus;
@@ -30,24 +31,38 @@ pub enum Age {
     Current,
     /// An earlier topic still existed.
     Earlier,
-    /// The topic was recreated, and the dead letter was written after the old ID was last seen and before the new one was.
+    /// The topic was recreated, and the dead letter was written after the old ID was last seen and
+    /// before the new one was.
     DuringRecreation,
     Unknown,
 }
 
-/// Builds the timelines from the queue's status and from the IDs that replays recorded. `current` holds today's IDs.
+/// Builds the timelines from the queue's status and from the IDs that replays recorded. `current`
+/// holds today's IDs.
 pub fn build(
     sources: &[SourceStatus],
     history: &History,
     current: &BTreeMap<String, TopicId>,
 ) -> BTreeMap<String, Timeline> {
-    let new = |id: &TopicId| Timeline { current: Some(*id), ..Timeline::default() };
-    let mut timelines: BTreeMap<_, _> = current.iter().map(|(topic, id)| (topic.clone(), new(id))).collect();
+    let new = |id: &TopicId| Timeline {
+        current: Some(*id),
+        ..Timeline::default()
+    };
+    let mut timelines: BTreeMap<_, _> = current
+        .iter()
+        .map(|(topic, id)| (topic.clone(), new(id)))
+        .collect();
     for source in sources {
-        timelines.entry(source.topic.clone()).or_default().add_status(source);
+        timelines
+            .entry(source.topic.clone())
+            .or_default()
+            .add_status(source);
     }
     for (topic, id, at) in history.topic_ids() {
-        timelines.entry(topic.to_owned()).or_default().record_id(id, at);
+        timelines
+            .entry(topic.to_owned())
+            .or_default()
+            .record_id(id, at);
     }
     timelines
 }
@@ -95,11 +110,15 @@ impl Timeline {
         if self.earlier_until.is_some_and(|until| time <= until) {
             return Age::Earlier;
         }
-        let since = self.current.and_then(|id| self.periods.get(&id)).map(|(first, _)| *first);
+        let since = self
+            .current
+            .and_then(|id| self.periods.get(&id))
+            .map(|(first, _)| *first);
         if self.is_trusted || since.is_some_and(|since| time >= since + MAX_CLOCK_SKEW) {
             return Age::Current;
         }
-        if self.earlier_until.is_some() && since.is_none_or(|since| time < since + STATUS_PRECISION) {
+        if self.earlier_until.is_some() && since.is_none_or(|since| time < since + STATUS_PRECISION)
+        {
             return Age::DuringRecreation;
         }
         Age::Unknown
@@ -107,8 +126,13 @@ impl Timeline {
 
     /// Returns the ID of the earlier topic that certainly existed at this time, or nil.
     pub fn earlier_id_at(&self, time: Millis) -> TopicId {
-        let covers = |(first, last): (Millis, Millis)| (first + MAX_CLOCK_SKEW..=last - MAX_CLOCK_SKEW).contains(&time);
-        let earlier = self.periods.iter().find(|(id, period)| Some(**id) != self.current && covers(**period));
+        let covers = |(first, last): (Millis, Millis)| {
+            (first + MAX_CLOCK_SKEW..=last - MAX_CLOCK_SKEW).contains(&time)
+        };
+        let earlier = self
+            .periods
+            .iter()
+            .find(|(id, period)| Some(**id) != self.current && covers(**period));
         earlier.map_or(TopicId::nil(), |(id, _)| *id)
     }
 
@@ -116,16 +140,23 @@ impl Timeline {
     pub fn latest_id_at(&self, time: Millis) -> TopicId {
         let latest = self.periods.iter().max_by_key(|(_, (first, _))| *first);
         match latest {
-            Some((id, (first, _))) if time >= *first && self.current.is_none_or(|current| current == *id) => *id,
+            Some((id, (first, _)))
+                if time >= *first && self.current.is_none_or(|current| current == *id) =>
+            {
+                *id
+            }
             _ => TopicId::nil(),
         }
     }
 
-    /// Whether a dead letter of this time can come from the topic with `id`, which a replay dealt with at `handled_at`. It cannot
-    /// once another topic has taken the name. A nil ID stands for a topic that was already gone then.
+    /// Whether a dead letter of this time can come from the topic with `id`, which a replay dealt
+    /// with at `handled_at`. It cannot once another topic has taken the name. A nil ID stands for a
+    /// topic that was already gone then.
     pub fn may_have_had(&self, id: TopicId, handled_at: Millis, time: Millis) -> bool {
         let is_successor = |other: &TopicId, last: Millis| *other != id && last >= handled_at;
-        !self.periods.iter().any(|(other, (first, last))| is_successor(other, *last) && time > handled_at.max(*first))
+        !self.periods.iter().any(|(other, (first, last))| {
+            is_successor(other, *last) && time > handled_at.max(*first)
+        })
     }
 }
 
@@ -138,7 +169,10 @@ mod tests {
 
     /// The old topic was seen from second 100 to 200, and the new one since second 300.
     fn recreated() -> Timeline {
-        let mut timeline = Timeline { current: Some(NEW), ..Timeline::default() };
+        let mut timeline = Timeline {
+            current: Some(NEW),
+            ..Timeline::default()
+        };
         for (id, second) in [(OLD, 100), (NEW, 300), (OLD, 200)] {
             timeline.record_id(id, second * 1000);
         }
@@ -159,7 +193,11 @@ mod tests {
         for (second, age, earlier, latest) in rows {
             let timeline = recreated();
             let time = second * 1000;
-            let actual = (timeline.age(time), timeline.earlier_id_at(time), timeline.latest_id_at(time));
+            let actual = (
+                timeline.age(time),
+                timeline.earlier_id_at(time),
+                timeline.latest_id_at(time),
+            );
             assert_eq!(actual, (age, earlier, latest), "second {second}");
         }
     }
@@ -167,7 +205,13 @@ mod tests {
     #[test]
     fn topic_writes_no_dead_letters_once_its_successor_exists() {
         let timeline = recreated();
-        assert_eq!([250_000, 301_000].map(|time| timeline.may_have_had(OLD, 150_000, time)), [true, false]);
-        assert_eq!([149_000, 151_000].map(|time| timeline.may_have_had(TopicId::nil(), 150_000, time)), [true, false]);
+        assert_eq!(
+            [250_000, 301_000].map(|time| timeline.may_have_had(OLD, 150_000, time)),
+            [true, false]
+        );
+        assert_eq!(
+            [149_000, 151_000].map(|time| timeline.may_have_had(TopicId::nil(), 150_000, time)),
+            [true, false]
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! Keeps a queue's lookups, so that a query, a preview and its replay search only once for each dead letter.
+//! Keeps a queue's lookups, so that a query, a preview and its replay search only once for each
+//! dead letter.
 
 use super::choice::Wanted;
 use super::lookup::Sources;
@@ -35,7 +36,8 @@ pub struct Request<'a> {
     pub matcher: &'a Matcher,
     /// Whether dead letters that were replayed or dismissed may be selected.
     pub takes_closed: bool,
-    /// Whether to search again for what was past a limit. Only a new preview does, so that its replay finds the same.
+    /// Whether to search again for what was past a limit. Only a new preview does, so that its
+    /// replay finds the same.
     pub continues: bool,
 }
 
@@ -66,10 +68,16 @@ impl OriginalCache {
         self.state.lock().lookups.clone()
     }
 
-    /// Looks up the dead letters that are new. If the call is canceled, its search goes on for the next caller.
+    /// Looks up the dead letters that are new. If the call is canceled, its search goes on for the
+    /// next caller.
     pub async fn update(&self, request: Request<'_>) -> Result<Arc<Lookups>, ScanError> {
         let turn = self.turn.clone().lock_owned().await;
-        let sources = Sources::read(request.queue, request.past.dlq_id, request.past.timelines.clone()).await?;
+        let sources = Sources::read(
+            request.queue,
+            request.past.dlq_id,
+            request.past.timelines.clone(),
+        )
+        .await?;
         self.state.lock().prepare(&sources, &request);
         let wanted = self.read_wanted(&request).await?;
         if wanted.is_empty() {
@@ -79,21 +87,35 @@ impl OriginalCache {
         let state = self.state.clone();
         let (sender, receiver) = oneshot::channel();
         let search = task::spawn(async move {
-            let result = sources.look_up(&wanted).await.map(|lookups| state.lock().add(lookups));
+            let result = sources
+                .look_up(&wanted)
+                .await
+                .map(|lookups| state.lock().add(lookups));
             drop(turn);
             if let Err(Err(error)) = sender.send(result) {
                 tracing::warn!(%error, sources.queue.group, "cannot search for originals");
             }
         });
         search.detach();
-        receiver.await.expect("the search for originals has panicked")
+        receiver
+            .await
+            .expect("the search for originals has panicked")
     }
 
     /// Returns the oldest dead letters that need a lookup, as many as there is room for.
     async fn read_wanted(&self, request: &Request<'_>) -> Result<Vec<Wanted>, ScanError> {
-        let Request { queue, past, spans, matcher, .. } = *request;
-        let mut unread =
-            offsets_of(&if matcher.reads_only_addressed() { matcher.addressed(spans) } else { spans.to_vec() });
+        let Request {
+            queue,
+            past,
+            spans,
+            matcher,
+            ..
+        } = *request;
+        let mut unread = offsets_of(&if matcher.reads_only_addressed() {
+            matcher.addressed(spans)
+        } else {
+            spans.to_vec()
+        });
         unread.subtract(&self.state.lock().done);
         if !request.takes_closed {
             unread.subtract(&past.closed.skippable);
@@ -102,16 +124,25 @@ impl OriginalCache {
 
         let room = MAX_DEAD_LETTERS.saturating_sub(self.latest().0.len());
         let scope = Scope::new(queue);
-        let mut stream = DeadLetterStream::new(&scope, unread.runs_or_spans(MAX_SPANS), Order::ByTime);
+        let mut stream =
+            DeadLetterStream::new(&scope, unread.runs_or_spans(MAX_SPANS), Order::ByTime);
         let mut wanted = Vec::new();
         while wanted.len() < room {
             let batch = stream.next_batch(|record, parsed| match parsed {
-                Ok(dead_letter) if dead_letter.group == queue.group && !dead_letter.source.is_known() => {
-                    let is_wanted = dead_letter.id().is_in(&unread) && request.may_select(&dead_letter);
-                    is_wanted.then(|| describe(queue, &dead_letter, &record)).map(|wanted| (dead_letter, wanted))
+                Ok(dead_letter)
+                    if dead_letter.group == queue.group && !dead_letter.source.is_known() =>
+                {
+                    let is_wanted =
+                        dead_letter.id().is_in(&unread) && request.may_select(&dead_letter);
+                    is_wanted
+                        .then(|| describe(queue, &dead_letter, &record))
+                        .map(|wanted| (dead_letter, wanted))
                 }
                 _ => {
-                    self.state.lock().done.insert(record.partition, record.offset);
+                    self.state
+                        .lock()
+                        .done
+                        .insert(record.partition, record.offset);
                     None
                 }
             });
@@ -136,16 +167,26 @@ impl Request<'_> {
 impl State {
     /// Drops the lookups that no longer hold, and makes room.
     fn prepare(&mut self, sources: &Sources, request: &Request<'_>) {
-        let topic_ids = sources.topics.keys().map(|name| (name.clone(), sources.id_of(name))).collect();
+        let topic_ids = sources
+            .topics
+            .keys()
+            .map(|name| (name.clone(), sources.id_of(name)))
+            .collect();
         if self.topic_ids != topic_ids {
-            *self = Self { topic_ids, ..Self::default() };
+            *self = Self {
+                topic_ids,
+                ..Self::default()
+            };
         }
 
         let count = self.lookups.0.len();
         let mut dropped = Vec::new();
         for (&id, lookup) in &self.lookups.0 {
-            let is_past_limit = count >= MAX_DEAD_LETTERS || matches!(lookup.original, Err(Miss::PastLimit));
-            if (request.continues && is_past_limit) || (count >= MAX_DEAD_LETTERS / 10 && request.skips_as_closed(id)) {
+            let is_past_limit =
+                count >= MAX_DEAD_LETTERS || matches!(lookup.original, Err(Miss::PastLimit));
+            if (request.continues && is_past_limit)
+                || (count >= MAX_DEAD_LETTERS / 10 && request.skips_as_closed(id))
+            {
                 dropped.push(id);
             }
         }

@@ -1,7 +1,7 @@
 //! Looks up the originals of a set of dead letters in one search.
 //!
-//! A record that Redrive has sent is no candidate. It stands for the original that its replay recorded, and shows that a later
-//! dead letter with its value has returned.
+//! A record that Redrive has sent is no candidate. It stands for the original that its replay
+//! recorded, and shows that a later dead letter with its value has returned.
 
 use super::choice::Wanted;
 use super::retention::retained_since;
@@ -39,23 +39,45 @@ impl Sources {
         timelines: BTreeMap<String, Timeline>,
     ) -> Result<Self, ScanError> {
         let Queue { admin, group, .. } = queue;
-        // A consumer that commits only its successes has no offset on a topic whose messages all fail.
-        let (committed, assigned) =
-            tokio::try_join!(admin.consumer_group_offsets(group), admin.partition_owners(group))?;
+        // A consumer that commits only its successes has no offset on a topic whose messages all
+        // fail.
+        let (committed, assigned) = tokio::try_join!(
+            admin.consumer_group_offsets(group),
+            admin.partition_owners(group)
+        )?;
         let mut names = BTreeSet::from_iter(queue.declared_sources.iter().cloned());
         if names.is_empty() {
-            names.extend(committed.keys().chain(assigned.keys()).map(|partition| partition.topic.clone()));
+            names.extend(
+                committed
+                    .keys()
+                    .chain(assigned.keys())
+                    .map(|partition| partition.topic.clone()),
+            );
             names.extend(queue.sources.iter().map(|source| source.topic.clone()));
         }
-        names.retain(|name| *name != queue.dead_letter_topic && !queue.settlement.is_retry_topic(name));
-        Ok(Self { queue: queue.clone(), dlq_id, topics: look_up(admin, &names).await?, committed, timelines })
+        names.retain(|name| {
+            *name != queue.dead_letter_topic && !queue.settlement.is_retry_topic(name)
+        });
+        Ok(Self {
+            queue: queue.clone(),
+            dlq_id,
+            topics: look_up(admin, &names).await?,
+            committed,
+            timelines,
+        })
     }
 
     pub async fn look_up(&self, wanted: &[Wanted]) -> Result<Lookups, ScanError> {
-        let Queue { admin, settings, group, .. } = &self.queue;
+        let Queue {
+            admin,
+            settings,
+            group,
+            ..
+        } = &self.queue;
         let retained = retained_since(admin, &self.topics).await?;
         let topics = Vec::from_iter(self.topics.iter().filter(|(name, _)| {
-            self.queue.is_replay_topic(name) || wanted.iter().any(|wanted| wanted.may_come_from(name))
+            self.queue.is_replay_topic(name)
+                || wanted.iter().any(|wanted| wanted.may_come_from(name))
         }));
         let contents = Vec::from_iter(wanted.iter().map(|wanted| wanted.content));
         let mut search = Search::new(admin, settings, topics, &self.committed, contents);
@@ -65,9 +87,13 @@ impl Sources {
         let past_limit = search.read_around(&times, WINDOWS[0]).await?;
         self.replace_sends(&mut search, &mut sends).await?;
         for window in &WINDOWS[1..] {
-            let missing =
-                wanted.iter().filter(|wanted| self.choose(wanted, &search, &retained).err() == Some(Miss::NoMatch));
-            times = missing.map(|wanted| wanted.time).filter(|time| !past_limit.contains(time)).collect();
+            let missing = wanted.iter().filter(|wanted| {
+                self.choose(wanted, &search, &retained).err() == Some(Miss::NoMatch)
+            });
+            times = missing
+                .map(|wanted| wanted.time)
+                .filter(|time| !past_limit.contains(time))
+                .collect();
             if times.is_empty() {
                 break;
             }
@@ -84,12 +110,21 @@ impl Sources {
             };
             lookups.0.insert(
                 wanted.id,
-                Lookup { original, returned: last_send(wanted, &sends, search.candidates(wanted.content)) },
+                Lookup {
+                    original,
+                    returned: last_send(wanted, &sends, search.candidates(wanted.content)),
+                },
             );
             tokio::task::coop::consume_budget().await;
         }
         let (found, records) = (lookups.originals().count(), search.records_read());
-        tracing::info!(group, dead_letters = wanted.len(), found, records, "searched for originals");
+        tracing::info!(
+            group,
+            dead_letters = wanted.len(),
+            found,
+            records,
+            "searched for originals"
+        );
         Ok(lookups)
     }
 
@@ -107,42 +142,77 @@ impl Sources {
             if topic.is_read_denied() {
                 return Err(Miss::ReadDenied);
             }
-            let age = self.timelines.get(name).map(|timeline| timeline.age(wanted.time));
+            let age = self
+                .timelines
+                .get(name)
+                .map(|timeline| timeline.age(wanted.time));
             if matches!(age, Some(Age::Earlier | Age::DuringRecreation)) {
                 return Err(Miss::Deleted);
             }
-            since = since.max(retained.get(name)).max(search.compacted_until.get(name.as_str()));
+            since = since
+                .max(retained.get(name))
+                .max(search.compacted_until.get(name.as_str()));
         }
-        wanted.choose(&search.by_content[&wanted.content], since.copied().unwrap_or(Millis::MIN))
+        wanted.choose(
+            &search.by_content[&wanted.content],
+            since.copied().unwrap_or(Millis::MIN),
+        )
     }
 
-    /// Replaces the candidates that replays wrote with their originals. The ledger decides, because services forward headers. It is
-    /// read after the sources, so that it knows every send in them.
-    async fn replace_sends(&self, search: &mut Search<'_>, sends: &mut Sends) -> Result<(), ScanError> {
-        if !search.by_content.values().flat_map(|candidates| &candidates.list).any(|record| record.seems_replayed) {
+    /// Replaces the candidates that replays wrote with their originals. The ledger decides, because
+    /// services forward headers. It is read after the sources, so that it knows every send in them.
+    async fn replace_sends(
+        &self,
+        search: &mut Search<'_>,
+        sends: &mut Sends,
+    ) -> Result<(), ScanError> {
+        if !search
+            .by_content
+            .values()
+            .flat_map(|candidates| &candidates.list)
+            .any(|record| record.seems_replayed)
+        {
             return Ok(());
         }
         let queue = &self.queue;
-        let ledger =
-            queue.read_ledger(Ledger::find(&queue.admin, &queue.services().ledger.topic).await?.as_ref()).await?;
+        let ledger = queue
+            .read_ledger(
+                Ledger::find(&queue.admin, &queue.services().ledger.topic)
+                    .await?
+                    .as_ref(),
+            )
+            .await?;
         let (lineage, history) = (ledger.lineage(), ledger.history(self.dlq_id).await?);
 
         let mut originals = BTreeMap::<String, Vec<(ContentHash, Coordinates)>>::new();
         for (content, candidates) in &mut search.by_content {
-            let replayed = Vec::from_iter(candidates.list.extract_if(.., |record| record.seems_replayed));
+            let replayed = Vec::from_iter(
+                candidates
+                    .list
+                    .extract_if(.., |record| record.seems_replayed),
+            );
             for record in replayed {
                 let position = Position::new(&record.at, self.id_of(&record.at.topic));
                 let Some(link) = lineage.load(&[position]).await?.of(position) else {
-                    candidates.add(Candidate { seems_replayed: false, ..record });
+                    candidates.add(Candidate {
+                        seems_replayed: false,
+                        ..record
+                    });
                     continue;
                 };
                 if link.replay.group == queue.group && link.replay.dlq_id == self.dlq_id {
                     history.load_named(&link.replay.uid).await?;
                     if let Some(at) = self.recorded_original(&history, &link) {
-                        originals.entry(at.topic.clone()).or_default().push((*content, at));
+                        originals
+                            .entry(at.topic.clone())
+                            .or_default()
+                            .push((*content, at));
                     }
-                    let returned =
-                        Return { replay: link.replay.clone(), record: record.at.clone(), count: link.sent().attempt };
+                    let returned = Return {
+                        replay: link.replay.clone(),
+                        record: record.at.clone(),
+                        count: link.sent().attempt,
+                    };
                     sends.entry(*content).or_default().push((record, returned));
                 }
             }
@@ -151,10 +221,16 @@ impl Sources {
         let fetcher = Fetcher::new(&queue.settings);
         for (topic, originals) in &originals {
             let positions = Vec::from_iter(originals.iter().map(|(_, at)| at));
-            let fetched = fetcher.fetch_as(positions, |record, _| Candidate::new(topic, &record)).await?;
+            let fetched = fetcher
+                .fetch_as(positions, |record, _| Candidate::new(topic, &record))
+                .await?;
             for (content, at) in originals {
                 if let Some(original) = fetched.get(at) {
-                    search.by_content.entry(*content).or_default().add(original.clone());
+                    search
+                        .by_content
+                        .entry(*content)
+                        .or_default()
+                        .add(original.clone());
                 }
             }
         }
@@ -164,23 +240,45 @@ impl Sources {
     fn recorded_original(&self, history: &History, link: &Link) -> Option<Coordinates> {
         let (partition, offset) = link.dead_letter()?;
         let replay = history.started(&link.replay.uid)?;
-        let at = &replay.start().originals.get(DeadLetterId { partition, offset })?.at;
+        let at = &replay
+            .start()
+            .originals
+            .get(DeadLetterId { partition, offset })?
+            .at;
         (*replay.start().topics.get(&at.topic)? == self.id_of(&at.topic)).then(|| at.clone())
     }
 
     /// Returns nil for a topic that cannot be read.
     pub fn id_of(&self, name: &str) -> TopicId {
-        let topic = self.topics.get(name).filter(|topic| topic.is_readable()).and_then(TopicInfo::found);
+        let topic = self
+            .topics
+            .get(name)
+            .filter(|topic| topic.is_readable())
+            .and_then(TopicInfo::found);
         topic.map(|topic| topic.id).unwrap_or_default()
     }
 }
 
-/// Returns the latest send that the dead letter can have returned from, unless a newer record explains it too.
+/// Returns the latest send that the dead letter can have returned from, unless a newer record
+/// explains it too.
 fn last_send(wanted: &Wanted, sends: &Sends, candidates: &[Candidate]) -> Option<Return> {
     let DeadLetterId { partition, offset } = wanted.id;
-    let earlier = sends.get(&wanted.content)?.iter().filter(|(record, returned)| {
-        wanted.may_copy(record) && returned.replay.dlq_ends.get(&partition).is_some_and(|end| *end <= offset)
-    });
-    let (_, last) = earlier.max_by_key(|(_, returned)| (returned.replay.started_at, returned.count))?;
-    wanted.possible(candidates).iter().all(|record| record.timestamp <= last.replay.started_at).then(|| last.clone())
+    let earlier = sends
+        .get(&wanted.content)?
+        .iter()
+        .filter(|(record, returned)| {
+            wanted.may_copy(record)
+                && returned
+                    .replay
+                    .dlq_ends
+                    .get(&partition)
+                    .is_some_and(|end| *end <= offset)
+        });
+    let (_, last) =
+        earlier.max_by_key(|(_, returned)| (returned.replay.started_at, returned.count))?;
+    wanted
+        .possible(candidates)
+        .iter()
+        .all(|record| record.timestamp <= last.replay.started_at)
+        .then(|| last.clone())
 }

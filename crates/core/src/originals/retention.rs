@@ -1,4 +1,5 @@
-//! Estimates since when each source has kept all its records. Kafka does not say how old the deleted ones were.
+//! Estimates since when each source has kept all its records. Kafka does not say how old the
+//! deleted ones were.
 
 use crate::error::ScanError;
 use crate::kafka::TopicPartition;
@@ -22,28 +23,49 @@ pub async fn retained_since(
     }
 
     let mut first_times = Vec::new();
-    for (partition, first) in admin.batched_positions(trimmed, OffsetSpec::AtTime(0)).await? {
+    for (partition, first) in admin
+        .batched_positions(trimmed, OffsetSpec::AtTime(0))
+        .await?
+    {
         match first {
-            Ok(first) => first_times.push((partition.topic, if first.offset >= 0 { first.timestamp } else { now() })),
+            Ok(first) => first_times.push((
+                partition.topic,
+                if first.offset >= 0 {
+                    first.timestamp
+                } else {
+                    now()
+                },
+            )),
             Err(error) => return Err(ScanError::ReadOffsets { partition, error }),
         }
     }
     Ok(estimate(first_times, sources, now()))
 }
 
-/// A partition has everything since its first record. A quiet one has no old record to show more, so its retention time counts
-/// instead, but only as far back as another partition shows that the sources were not purged.
+/// A partition has everything since its first record. A quiet one has no old record to show more,
+/// so its retention time counts instead, but only as far back as another partition shows that the
+/// sources were not purged.
 fn estimate(
     first_times: Vec<(String, Millis)>,
     sources: &BTreeMap<String, TopicInfo>,
     now: Millis,
 ) -> BTreeMap<String, Millis> {
-    let oldest = first_times.iter().map(|(_, time)| *time).min().unwrap_or(now);
+    let oldest = first_times
+        .iter()
+        .map(|(_, time)| *time)
+        .min()
+        .unwrap_or(now);
     let mut by_topic = BTreeMap::new();
     for (name, first_time) in first_times {
         let topic = &sources[&name];
-        let retention = topic.retention().filter(|_| topic.number("retention.bytes").is_none_or(|bytes| bytes < 0));
-        let since = retention.map_or(first_time, |retention| (now - retention).clamp(oldest, first_time));
+        let retention = topic.retention().filter(|_| {
+            topic
+                .number("retention.bytes")
+                .is_none_or(|bytes| bytes < 0)
+        });
+        let since = retention.map_or(first_time, |retention| {
+            (now - retention).clamp(oldest, first_time)
+        });
         let latest = by_topic.entry(name).or_insert(since);
         *latest = since.max(*latest);
     }
@@ -58,9 +80,17 @@ mod tests {
     #[test]
     fn quiet_partition_differs_from_a_purged_or_full_one() {
         let since = |first_times: [Millis; 2], bytes| {
-            let configs = [("cleanup.policy", "delete"), ("retention.ms", "700"), ("retention.bytes", bytes)];
+            let configs = [
+                ("cleanup.policy", "delete"),
+                ("retention.ms", "700"),
+                ("retention.bytes", bytes),
+            ];
             let sources = BTreeMap::from([("orders".into(), topic_info("orders", 5..9, &configs))]);
-            estimate(first_times.map(|time| ("orders".into(), time)).into(), &sources, 1000)["orders"]
+            estimate(
+                first_times.map(|time| ("orders".into(), time)).into(),
+                &sources,
+                1000,
+            )["orders"]
         };
         assert_eq!(since([250, 990], "-1"), 300);
         assert_eq!(since([980, 990], "-1"), 980);

@@ -1,6 +1,8 @@
-//! Reads source topics around the times of some failures, and collects the records that have certain values.
+//! Reads source topics around the times of some failures, and collects the records that have
+//! certain values.
 //!
-//! No record is read twice. A consumer may lag, so the window grows for the failures that have no candidate yet.
+//! No record is read twice. A consumer may lag, so the window grows for the failures that have no
+//! candidate yet.
 
 use crate::error::ScanError;
 use crate::format::REDRIVE_PREFIX;
@@ -24,9 +26,11 @@ pub const MAX_RECORDS: u64 = 10_000_000;
 const MAX_BYTES: u64 = 16 << 30;
 /// A producer's clock may be this far ahead of the consumer's.
 const CLOCK_TOLERANCE: Millis = 2000;
-/// The failures are divided into at most this many periods, because each costs requests for its offsets.
+/// The failures are divided into at most this many periods, because each costs requests for its
+/// offsets.
 const MAX_PERIODS: usize = 32;
-/// Every value may have this many candidates. Further ones share [`SPARE_CANDIDATES`], up to [`MAX_CANDIDATES`] each.
+/// Every value may have this many candidates. Further ones share [`SPARE_CANDIDATES`], up to
+/// [`MAX_CANDIDATES`] each.
 const FREE_CANDIDATES: usize = 4;
 const SPARE_CANDIDATES: usize = 100_000;
 const MAX_CANDIDATES: usize = 1000;
@@ -37,18 +41,37 @@ const MINUTE: Millis = 60_000;
 pub struct Window {
     /// The time before it.
     pub time: Millis,
-    /// The offsets on each side of that, for all partitions together, because a producer can set any timestamp.
+    /// The offsets on each side of that, for all partitions together, because a producer can set
+    /// any timestamp.
     margin: i64,
 }
 
 /// It often holds the original, but is too short to show that no other record has its value.
-const GLANCE: Window = Window { time: 10_000, margin: 2000 };
+const GLANCE: Window = Window {
+    time: 10_000,
+    margin: 2000,
+};
 pub const WINDOWS: [Window; 5] = [
-    Window { time: 15 * MINUTE, margin: 100_000 },
-    Window { time: 60 * MINUTE, margin: 400_000 },
-    Window { time: 240 * MINUTE, margin: 1_600_000 },
-    Window { time: 1440 * MINUTE, margin: 1_600_000 },
-    Window { time: Millis::MAX, margin: MAX_RECORDS as i64 },
+    Window {
+        time: 15 * MINUTE,
+        margin: 100_000,
+    },
+    Window {
+        time: 60 * MINUTE,
+        margin: 400_000,
+    },
+    Window {
+        time: 240 * MINUTE,
+        margin: 1_600_000,
+    },
+    Window {
+        time: 1440 * MINUTE,
+        margin: 1_600_000,
+    },
+    Window {
+        time: Millis::MAX,
+        margin: MAX_RECORDS as i64,
+    },
 ];
 
 /// A source record that has a wanted value.
@@ -67,7 +90,11 @@ impl Candidate {
     pub fn new(topic: &str, record: &Record) -> Self {
         let mut hasher = DefaultHasher::new();
         (topic, &record.key, &record.value).hash(&mut hasher);
-        for header in record.headers.iter().filter(|header| !header.key.starts_with(REDRIVE_PREFIX)) {
+        for header in record
+            .headers
+            .iter()
+            .filter(|header| !header.key.starts_with(REDRIVE_PREFIX))
+        {
             (header.key, header.value).hash(&mut hasher);
         }
         Self {
@@ -128,25 +155,33 @@ impl<'a> Search<'a> {
         Self {
             admin,
             settings,
-            sources: readable.map(|(name, topic)| (name.as_str(), topic)).collect(),
+            sources: readable
+                .map(|(name, topic)| (name.as_str(), topic))
+                .collect(),
             committed,
             read: BTreeMap::new(),
             bytes: 0,
             spare_candidates: SPARE_CANDIDATES,
-            by_content: contents.into_iter().map(|content| (content, Candidates::default())).collect(),
+            by_content: contents
+                .into_iter()
+                .map(|content| (content, Candidates::default()))
+                .collect(),
             compacted_until: BTreeMap::new(),
         }
     }
 
     pub fn candidates(&self, content: ContentHash) -> &[Candidate] {
-        self.by_content.get(&content).map_or(&[], |candidates| &candidates.list)
+        self.by_content
+            .get(&content)
+            .map_or(&[], |candidates| &candidates.list)
     }
 
     pub fn records_read(&self) -> u64 {
         self.read.values().map(PartitionSets::count).sum()
     }
 
-    /// Reads until each failure has a candidate with one of its values, or the time is up. That proves nothing.
+    /// Reads until each failure has a candidate with one of its values, or the time is up. That
+    /// proves nothing.
     pub async fn find_likely(
         &mut self,
         failures: &[(Millis, Vec<ContentHash>)],
@@ -156,7 +191,11 @@ impl<'a> Search<'a> {
             for window in [GLANCE].into_iter().chain(WINDOWS) {
                 let mut times = BTreeSet::new();
                 for (time, contents) in failures {
-                    if contents.iter().flat_map(|content| self.candidates(*content)).all(|found| found.seems_replayed) {
+                    if contents
+                        .iter()
+                        .flat_map(|content| self.candidates(*content))
+                        .all(|found| found.seems_replayed)
+                    {
                         times.insert(*time);
                     }
                 }
@@ -167,7 +206,8 @@ impl<'a> Search<'a> {
         timeout(limit, search).await.unwrap_or(Ok(()))
     }
 
-    /// Reads the window of each failure, oldest first. Returns the failures whose window was past the limit.
+    /// Reads the window of each failure, oldest first. Returns the failures whose window was past
+    /// the limit.
     pub async fn read_around(
         &mut self,
         failures: &BTreeSet<Millis>,
@@ -176,7 +216,9 @@ impl<'a> Search<'a> {
         let mut unread = BTreeSet::new();
         for (first, last) in periods(failures, window.time) {
             let offsets = self.unread_offsets(first, last, window).await?;
-            let fits = self.records_read() + offsets.values().map(PartitionSets::count).sum::<u64>() <= MAX_RECORDS;
+            let fits = self.records_read()
+                + offsets.values().map(PartitionSets::count).sum::<u64>()
+                <= MAX_RECORDS;
             if fits {
                 for (topic, offsets) in offsets {
                     self.read_topic(topic, &offsets).await?;
@@ -207,9 +249,13 @@ impl<'a> Search<'a> {
             for (&partition, log) in &topic.log_ranges {
                 let at = TopicPartition::new(name, partition);
                 let mut offsets = OffsetSet::new();
-                offsets.insert_range((starts[&at] - margin).max(0)..=ends[&at].max(starts[&at]) + margin);
-                if let Some(&committed) =
-                    self.committed.get(&at).filter(|committed| (0..starts[&at]).contains(committed))
+                offsets.insert_range(
+                    (starts[&at] - margin).max(0)..=ends[&at].max(starts[&at]) + margin,
+                );
+                if let Some(&committed) = self
+                    .committed
+                    .get(&at)
+                    .filter(|committed| (0..starts[&at]).contains(committed))
                 {
                     offsets.insert_range((committed - margin).max(0)..=committed + margin);
                 }
@@ -227,12 +273,21 @@ impl<'a> Search<'a> {
         let mut offsets = BTreeMap::new();
         for (&name, topic) in &self.sources {
             offsets.extend(
-                topic.log_ranges.iter().map(|(partition, log)| (TopicPartition::new(name, *partition), log.end)),
+                topic
+                    .log_ranges
+                    .iter()
+                    .map(|(partition, log)| (TopicPartition::new(name, *partition), log.end)),
             );
         }
         let partitions = offsets.keys().cloned().collect();
-        for (partition, offset) in
-            self.admin.offsets(&partitions, OffsetSpec::AtTime(time.max(0)), Isolation::ReadUncommitted).await?
+        for (partition, offset) in self
+            .admin
+            .offsets(
+                &partitions,
+                OffsetSpec::AtTime(time.max(0)),
+                Isolation::ReadUncommitted,
+            )
+            .await?
         {
             match offset {
                 Ok(offset) => offsets.extend((offset >= 0).then_some((partition, offset))),
@@ -243,9 +298,23 @@ impl<'a> Search<'a> {
     }
 
     /// Includes uncommitted records, because a consumer may have failed on one.
-    async fn read_topic(&mut self, topic: &'a str, offsets: &PartitionSets) -> Result<(), ScanError> {
-        let spans = Vec::from_iter(offsets.iter().flat_map(|(partition, offsets)| runs(*partition, offsets)));
-        let mut reader = Reader::open(self.settings, topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
+    async fn read_topic(
+        &mut self,
+        topic: &'a str,
+        offsets: &PartitionSets,
+    ) -> Result<(), ScanError> {
+        let spans = Vec::from_iter(
+            offsets
+                .iter()
+                .flat_map(|(partition, offsets)| runs(*partition, offsets)),
+        );
+        let mut reader = Reader::open(
+            self.settings,
+            topic,
+            spans,
+            Isolation::ReadUncommitted,
+            Order::ByPartition,
+        );
         let is_compacted = self.sources[topic].is_compacted();
         let mut last_offsets = BTreeMap::new();
         while self.bytes <= MAX_BYTES
@@ -253,7 +322,10 @@ impl<'a> Search<'a> {
         {
             for record in batch? {
                 if is_compacted
-                    && last_offsets.insert(record.partition, record.offset).unwrap_or(-1) != record.offset - 1
+                    && last_offsets
+                        .insert(record.partition, record.offset)
+                        .unwrap_or(-1)
+                        != record.offset - 1
                     && offsets.contains(record.partition, record.offset - 1)
                 {
                     let until = self.compacted_until.entry(topic).or_default();
@@ -270,9 +342,13 @@ impl<'a> Search<'a> {
     fn visit(&mut self, topic: &str, record: &Record) {
         self.bytes += record.size() as u64;
         for content in ContentHash::of_copies(record) {
-            let Some(candidates) = self.by_content.get_mut(&content) else { continue };
+            let Some(candidates) = self.by_content.get_mut(&content) else {
+                continue;
+            };
             let needs_spare = candidates.list.len() >= FREE_CANDIDATES;
-            if needs_spare && (self.spare_candidates == 0 || candidates.list.len() >= MAX_CANDIDATES) {
+            if needs_spare
+                && (self.spare_candidates == 0 || candidates.list.len() >= MAX_CANDIDATES)
+            {
                 candidates.has_overflowed = true;
                 continue;
             }
@@ -282,7 +358,8 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Returns the first and the last time of each period. A period is longer than `length` only if there would be too many.
+/// Returns the first and the last time of each period. A period is longer than `length` only if
+/// there would be too many.
 fn periods(times: &BTreeSet<Millis>, length: Millis) -> Vec<(Millis, Millis)> {
     let mut periods: Vec<(Millis, Millis)> = Vec::new();
     for &time in times {
@@ -291,5 +368,9 @@ fn periods(times: &BTreeSet<Millis>, length: Millis) -> Vec<(Millis, Millis)> {
             _ => periods.push((time, time)),
         }
     }
-    if periods.len() > MAX_PERIODS { self::periods(times, length.saturating_mul(2)) } else { periods }
+    if periods.len() > MAX_PERIODS {
+        self::periods(times, length.saturating_mul(2))
+    } else {
+        periods
+    }
 }

@@ -1,6 +1,7 @@
 //! Finds rewinds by comparing samples of a group's offsets. Pure.
 //!
-//! A commit that only lags is no evidence, and a rewind that the group catches up on between two samples is invisible.
+//! A commit that only lags is no evidence, and a rewind that the group catches up on between two
+//! samples is invisible.
 
 use crate::kafka::TopicId;
 use crate::kafka::offset_set::PartitionSets;
@@ -24,18 +25,23 @@ pub struct PartitionSample {
     pub progress: Option<Progress>,
     /// The IDs of the members that may read the partition.
     pub members: Vec<String>,
-    /// Whether the partition certainly has no owner. A classic group also hides the owners that stay through a rebalance.
+    /// Whether the partition certainly has no owner. A classic group also hides the owners that
+    /// stay through a rebalance.
     pub is_revoked: bool,
     pub highest_failure: Option<i64>,
 }
 
 impl PartitionSample {
     fn is_stopped_at(&self, offset: i64) -> bool {
-        self.members.is_empty() && self.progress.is_some_and(|progress| progress.at_most == offset)
+        self.members.is_empty()
+            && self
+                .progress
+                .is_some_and(|progress| progress.at_most == offset)
     }
 }
 
-/// A share group's start offset trails, so its lag gives the bounds. For a consumer group, all three are the commit.
+/// A share group's start offset trails, so its lag gives the bounds. For a consumer group, all
+/// three are the commit.
 #[derive(Clone, Copy, Debug)]
 pub struct Progress {
     pub start: i64,
@@ -45,7 +51,11 @@ pub struct Progress {
 
 impl Progress {
     pub fn committed(offset: i64) -> Self {
-        Self { start: offset, at_least: offset, at_most: offset }
+        Self {
+            start: offset,
+            at_least: offset,
+            at_most: offset,
+        }
     }
 }
 
@@ -53,7 +63,8 @@ impl Progress {
 pub struct RewindDetector {
     partitions: BTreeMap<(TopicId, i32), PartitionState>,
     dead_letter_ends: BTreeMap<i32, i64>,
-    /// Those of the sample before. The latest may include a failure that came after the group's offsets were read.
+    /// Those of the sample before. The latest may include a failure that came after the group's
+    /// offsets were read.
     earlier_ends: BTreeMap<i32, i64>,
 }
 
@@ -71,10 +82,13 @@ struct PartitionState {
 
 impl RewindDetector {
     pub fn has_seen(&self, dead_letters: &PartitionSets) -> bool {
-        dead_letters.iter().all(|(partition, offsets)| offsets.last() < self.earlier_ends.get(partition).copied())
+        dead_letters
+            .iter()
+            .all(|(partition, offsets)| offsets.last() < self.earlier_ends.get(partition).copied())
     }
 
-    /// Returns the rewind since the previous sample, if there was one. A share group has no `commit_interval`.
+    /// Returns the rewind since the previous sample, if there was one. A share group has no
+    /// `commit_interval`.
     pub fn add(&mut self, sample: GroupSample, commit_interval: Option<Millis>) -> Option<Rewind> {
         self.earlier_ends = std::mem::replace(&mut self.dead_letter_ends, sample.dead_letter_ends);
         let mut rewind = Rewind::default();
@@ -87,7 +101,9 @@ impl RewindDetector {
                     .or_else(|| state.restarted_below(&current, sample.at - interval))
                     .filter(|first| current.highest_failure >= Some(*first)),
                 // Kafka resets a share group only while it is empty.
-                None => state.moved_back(&current).filter(|_| !state.has_kept_member(&current)),
+                None => state
+                    .moved_back(&current)
+                    .filter(|_| !state.has_kept_member(&current)),
             };
             if let Some(first) = first {
                 rewind.insert(id, partition, first);
@@ -96,15 +112,24 @@ impl RewindDetector {
             state.update(current, sample.at, commit_interval.is_some());
         }
 
-        // A rewind covers the failures before it. If the group has resumed, those since the previous sample may have come after it.
-        rewind.dead_letter_ends = if may_have_resumed { &self.earlier_ends } else { &self.dead_letter_ends }.clone();
+        // A rewind covers the failures before it. If the group has resumed, those since the
+        // previous sample may have come after it.
+        rewind.dead_letter_ends = if may_have_resumed {
+            &self.earlier_ends
+        } else {
+            &self.dead_letter_ends
+        }
+        .clone();
         (!rewind.offsets.is_empty()).then_some(rewind)
     }
 }
 
 impl PartitionState {
     fn has_kept_member(&self, current: &PartitionSample) -> bool {
-        current.members.iter().any(|member| self.members.contains(member))
+        current
+            .members
+            .iter()
+            .any(|member| self.members.contains(member))
     }
 
     fn has_restarted(&self, current: &PartitionSample) -> bool {
@@ -113,17 +138,28 @@ impl PartitionState {
 
     fn moved_back(&self, current: &PartitionSample) -> Option<i64> {
         let progress = current.progress?;
-        // After its offsets were deleted, a consumer starts where a setting says that Kafka does not report.
+        // After its offsets were deleted, a consumer starts where a setting says that Kafka does
+        // not report.
         if self.was_deleted {
             return Some(0);
         }
-        // A consumer that is already running again may have started anywhere below its current offset.
-        (progress.at_most < self.passed?).then(|| if self.has_restarted(current) { 0 } else { progress.start })
+        // A consumer that is already running again may have started anywhere below its current
+        // offset.
+        (progress.at_most < self.passed?).then(|| {
+            if self.has_restarted(current) {
+                0
+            } else {
+                progress.start
+            }
+        })
     }
 
-    /// A commit that has lagged since `overdue` is not coming. A more recent one is made when the consumer stops gracefully.
+    /// A commit that has lagged since `overdue` is not coming. A more recent one is made when the
+    /// consumer stops gracefully.
     fn restarted_below(&self, current: &PartitionSample, overdue: Millis) -> Option<i64> {
-        let since = self.behind_since.filter(|_| self.has_restarted(current) && !self.was_deleted)?;
+        let since = self
+            .behind_since
+            .filter(|_| self.has_restarted(current) && !self.was_deleted)?;
         let committed = if self.is_unassigned || since <= overdue {
             self.passed
         } else {
@@ -134,14 +170,22 @@ impl PartitionState {
 
     fn update(&mut self, current: PartitionSample, at: Millis, commits: bool) {
         self.is_unassigned = current.members.is_empty();
-        self.was_deleted =
-            commits && current.progress.is_none() && self.passed.is_some() && (self.was_deleted || self.is_unassigned);
+        self.was_deleted = commits
+            && current.progress.is_none()
+            && self.passed.is_some()
+            && (self.was_deleted || self.is_unassigned);
         let before = self.passed;
         if let Some(progress) = current.progress {
-            self.passed = before.filter(|passed| *passed <= progress.at_most).max(Some(progress.at_least));
+            self.passed = before
+                .filter(|passed| *passed <= progress.at_most)
+                .max(Some(progress.at_least));
         }
         let is_behind = current.highest_failure >= Some(self.passed.unwrap_or(0));
-        self.behind_since = is_behind.then(|| self.behind_since.filter(|_| self.passed == before).unwrap_or(at));
+        self.behind_since = is_behind.then(|| {
+            self.behind_since
+                .filter(|_| self.passed == before)
+                .unwrap_or(at)
+        });
         // A member that gets a revoked partition back starts from the commit, like a new one.
         if !self.is_unassigned || current.is_revoked {
             self.members = current.members;
@@ -153,7 +197,8 @@ impl PartitionState {
 mod tests {
     use super::*;
 
-    /// Returns the lowest offset that the group receives again. Record 5 has failed, and the samples are a second apart.
+    /// Returns the lowest offset that the group receives again. Record 5 has failed, and the
+    /// samples are a second apart.
     fn rewound_to(
         commit_interval: Option<Millis>,
         samples: impl IntoIterator<Item = (Option<Progress>, &'static str)>,
@@ -164,11 +209,22 @@ mod tests {
             let members = member.split_whitespace().map(str::to_owned).collect();
             let partitions = [(
                 (TopicId::max(), 0),
-                PartitionSample { progress, members, is_revoked: false, highest_failure: Some(5) },
+                PartitionSample {
+                    progress,
+                    members,
+                    is_revoked: false,
+                    highest_failure: Some(5),
+                },
             )]
             .into();
-            let rewind =
-                detector.add(GroupSample { at: second * 1000, partitions, ..GroupSample::default() }, commit_interval);
+            let rewind = detector.add(
+                GroupSample {
+                    at: second * 1000,
+                    partitions,
+                    ..GroupSample::default()
+                },
+                commit_interval,
+            );
             offsets.extend(rewind.map(|rewind| rewind.offsets[&TopicId::max()][&0]));
         }
         offsets.into_iter().min()
@@ -177,21 +233,71 @@ mod tests {
     #[test]
     fn consumer_group() {
         for (name, interval, samples, expected) in [
-            ("a restart past the failure", 0, vec![(9, "a"), (9, ""), (12, "b")], None),
+            (
+                "a restart past the failure",
+                0,
+                vec![(9, "a"), (9, ""), (12, "b")],
+                None,
+            ),
             ("a reset", 0, vec![(9, "a"), (3, ""), (9, "b")], Some(3)),
-            ("a reset that is seen late", 0, vec![(9, "a"), (7, "b")], Some(0)),
-            ("a seek that stays past the failure", 0, vec![(9, "a"), (7, "a")], None),
-            ("a commit that lags", 60_000, vec![(2, "a"), (2, ""), (2, "a"), (9, "a")], None),
-            ("a commit on shutdown", 60_000, vec![(2, "a"), (9, "b")], None),
-            ("a crash before the commit", 60_000, vec![(2, "a"), (2, "b")], Some(2)),
-            ("a listener that never commits its failure", 0, vec![(5, "a"), (9, "b")], Some(5)),
-            ("a stopped group that is moved past it", 0, vec![(5, ""), (9, ""), (9, "b")], None),
-            ("a deleted group", 0, vec![(9, "a"), (-1, ""), (9, "b")], Some(0)),
-            ("expired offsets on a quiet topic", 0, vec![(9, "a"), (-1, ""), (-1, "b")], None),
+            (
+                "a reset that is seen late",
+                0,
+                vec![(9, "a"), (7, "b")],
+                Some(0),
+            ),
+            (
+                "a seek that stays past the failure",
+                0,
+                vec![(9, "a"), (7, "a")],
+                None,
+            ),
+            (
+                "a commit that lags",
+                60_000,
+                vec![(2, "a"), (2, ""), (2, "a"), (9, "a")],
+                None,
+            ),
+            (
+                "a commit on shutdown",
+                60_000,
+                vec![(2, "a"), (9, "b")],
+                None,
+            ),
+            (
+                "a crash before the commit",
+                60_000,
+                vec![(2, "a"), (2, "b")],
+                Some(2),
+            ),
+            (
+                "a listener that never commits its failure",
+                0,
+                vec![(5, "a"), (9, "b")],
+                Some(5),
+            ),
+            (
+                "a stopped group that is moved past it",
+                0,
+                vec![(5, ""), (9, ""), (9, "b")],
+                None,
+            ),
+            (
+                "a deleted group",
+                0,
+                vec![(9, "a"), (-1, ""), (9, "b")],
+                Some(0),
+            ),
+            (
+                "expired offsets on a quiet topic",
+                0,
+                vec![(9, "a"), (-1, ""), (-1, "b")],
+                None,
+            ),
         ] {
-            let samples = samples
-                .into_iter()
-                .map(|(offset, member)| ((offset >= 0).then(|| Progress::committed(offset)), member));
+            let samples = samples.into_iter().map(|(offset, member)| {
+                ((offset >= 0).then(|| Progress::committed(offset)), member)
+            });
             assert_eq!(rewound_to(Some(interval), samples), expected, "{name}");
         }
     }
@@ -206,7 +312,11 @@ mod tests {
                 ..PartitionSample::default()
             };
             let partitions = [((TopicId::max(), 0), partition)].into();
-            GroupSample { partitions, dead_letter_ends: [(0, end)].into(), ..GroupSample::default() }
+            GroupSample {
+                partitions,
+                dead_letter_ends: [(0, end)].into(),
+                ..GroupSample::default()
+            }
         };
         for commit_interval in [None, Some(5000)] {
             for (member, covered) in [("", 2), ("b", 1)] {
@@ -220,9 +330,38 @@ mod tests {
 
     #[test]
     fn share_group_with_a_trailing_start_offset() {
-        let trailing = |at_least, at_most| Some(Progress { start: 0, at_least, at_most });
-        assert_eq!(rewound_to(None, [(trailing(9, 9), "a"), (trailing(0, 9), ""), (trailing(0, 9), "b")]), None);
-        assert_eq!(rewound_to(None, [(trailing(9, 9), "a"), (trailing(0, 9), ""), (trailing(0, 0), "")]), Some(0));
-        assert_eq!(rewound_to(None, [(trailing(9, 9), "a b"), (trailing(0, 8), "b")]), None);
+        let trailing = |at_least, at_most| {
+            Some(Progress {
+                start: 0,
+                at_least,
+                at_most,
+            })
+        };
+        assert_eq!(
+            rewound_to(
+                None,
+                [
+                    (trailing(9, 9), "a"),
+                    (trailing(0, 9), ""),
+                    (trailing(0, 9), "b")
+                ]
+            ),
+            None
+        );
+        assert_eq!(
+            rewound_to(
+                None,
+                [
+                    (trailing(9, 9), "a"),
+                    (trailing(0, 9), ""),
+                    (trailing(0, 0), "")
+                ]
+            ),
+            Some(0)
+        );
+        assert_eq!(
+            rewound_to(None, [(trailing(9, 9), "a b"), (trailing(0, 8), "b")]),
+            None
+        );
     }
 }

@@ -1,7 +1,8 @@
 //! Gathers the evidence that a queue's messages reached its group again, and keeps it up to date.
 //!
-//! A dead letter's state can depend on later ones, so this reads the dead-letter topic ahead of any scan: once, and then only
-//! what is new. What Kafka would forget applies at once in this process, and waits here until it is in the ledger.
+//! A dead letter's state can depend on later ones, so this reads the dead-letter topic ahead of any
+//! scan: once, and then only what is new. What Kafka would forget applies at once in this process,
+//! and waits here until it is in the ledger.
 
 mod index;
 mod sample;
@@ -27,7 +28,8 @@ use std::sync::Arc;
 #[derive(Default)]
 pub struct RedeliveryTracker {
     index: tokio::sync::Mutex<Index>,
-    /// The lock is held during a sample, because samples that overtake each other would look like a rewind.
+    /// The lock is held during a sample, because samples that overtake each other would look like a
+    /// rewind.
     detector: tokio::sync::Mutex<RewindDetector>,
     state: Mutex<State>,
     /// It uses the same samples.
@@ -36,7 +38,8 @@ pub struct RedeliveryTracker {
 
 #[derive(Default)]
 struct State {
-    /// The result of the last complete read and the rewinds since, for callers that cannot wait for the index.
+    /// The result of the last complete read and the rewinds since, for callers that cannot wait for
+    /// the index.
     latest: Arc<Redeliveries>,
     unindexed: Found,
     unrecorded: Found,
@@ -51,7 +54,8 @@ struct Found {
 }
 
 impl RedeliveryTracker {
-    /// Returns the evidence up to the end of `log`. If the call is canceled, the next one continues from where it stopped.
+    /// Returns the evidence up to the end of `log`. If the call is canceled, the next one continues
+    /// from where it stopped.
     pub async fn read(
         &self,
         queue: &Queue,
@@ -75,32 +79,50 @@ impl RedeliveryTracker {
         self.state.lock().latest.clone()
     }
 
-    /// Tracks these topics too. A queue's status lists a new source only later, and has room for only so many.
+    /// Tracks these topics too. A queue's status lists a new source only later, and has room for
+    /// only so many.
     pub fn set_sources(&self, topics: BTreeSet<String>) {
         self.state.lock().sources = topics;
     }
 
     fn sources(&self, queue: &Queue) -> BTreeSet<String> {
-        queue.sources.iter().map(|source| &source.topic).chain(&self.state.lock().sources).cloned().collect()
+        queue
+            .sources
+            .iter()
+            .map(|source| &source.topic)
+            .chain(&self.state.lock().sources)
+            .cloned()
+            .collect()
     }
 
-    /// Whether a sample has been taken since these dead letters were written. Only then does every rewind cover them.
+    /// Whether a sample has been taken since these dead letters were written. Only then does every
+    /// rewind cover them.
     pub async fn has_sampled(&self, dead_letters: &PartitionSets) -> bool {
         self.detector.lock().await.has_seen(dead_letters)
     }
 
-    /// Looks for a rewind since the last sample, and returns the offsets that the group has certainly passed. It writes nothing.
+    /// Looks for a rewind since the last sample, and returns the offsets that the group has
+    /// certainly passed. It writes nothing.
     pub async fn sample(&self, queue: &Queue) -> Result<ShareOffsets, AdminError> {
         let mut detector = self.detector.lock().await;
         let (sample, passed) = sample::read(queue, self.sources(queue), &self.latest()).await?;
         if let Some(sample) = sample.as_ref().filter(|_| queue.auto_replay.is_some())
-            && let Err(error) = self.traffic.add_sample(queue, &passed, sample.dead_letter_ends.clone()).await
+            && let Err(error) = self
+                .traffic
+                .add_sample(queue, &passed, sample.dead_letter_ends.clone())
+                .await
         {
             tracing::warn!(queue.group, %error, "cannot measure the traffic in the group's retry topics");
         }
 
-        let commit_interval = queue.settlement.commits().map(|rule| Millis::from(rule.interval_seconds) * 1000);
-        let topic_names = sample.as_ref().map(|sample| sample.topic_names.clone()).unwrap_or_default();
+        let commit_interval = queue
+            .settlement
+            .commits()
+            .map(|rule| Millis::from(rule.interval_seconds) * 1000);
+        let topic_names = sample
+            .as_ref()
+            .map(|sample| sample.topic_names.clone())
+            .unwrap_or_default();
         if let Some(rewind) = sample.and_then(|sample| detector.add(sample, commit_interval)) {
             log_rewind(&queue.group, &rewind, &topic_names, &self.latest());
             let mut state = self.state.lock();
@@ -119,8 +141,14 @@ impl RedeliveryTracker {
         state.unrecorded.copied.add(&copied);
     }
 
-    /// Takes the `failed` records from a count of the whole `log`, which saves a read when the first redelivery turns up.
-    pub fn add_counted(&self, dlq_id: TopicId, log: &BTreeMap<i32, LogRange>, failed: &PositionSet) {
+    /// Takes the `failed` records from a count of the whole `log`, which saves a read when the
+    /// first redelivery turns up.
+    pub fn add_counted(
+        &self,
+        dlq_id: TopicId,
+        log: &BTreeMap<i32, LogRange>,
+        failed: &PositionSet,
+    ) {
         if let Ok(mut index) = self.index.try_lock() {
             index.add_counted(dlq_id, log, failed);
         }
@@ -132,14 +160,24 @@ impl RedeliveryTracker {
         if found == Found::default() {
             return Ok(());
         }
-        let Some(ledger) = queue.intact_ledger().await? else { return Ok(()) };
+        let Some(ledger) = queue.intact_ledger().await? else {
+            return Ok(());
+        };
 
         let handle = queue.bind(ledger, dlq_id);
         for rewind in found.rewinds.missing_from(&RewindSet::default()) {
-            handle.append(Evidence::of_rewind(&queue.group, rewind, now())).await?;
+            handle
+                .append(Evidence::of_rewind(&queue.group, rewind, now()))
+                .await?;
         }
         if !found.copied.is_empty() {
-            handle.append(Evidence::of_copies(&queue.group, found.copied.clone(), now())).await?;
+            handle
+                .append(Evidence::of_copies(
+                    &queue.group,
+                    found.copied.clone(),
+                    now(),
+                ))
+                .await?;
         }
 
         let mut state = self.state.lock();
@@ -150,15 +188,27 @@ impl RedeliveryTracker {
     }
 }
 
-/// Logs a line for each topic, leaving out the partitions in which a `known` rewind covers the same dead letters.
-fn log_rewind(group: &str, rewind: &Rewind, topic_names: &BTreeMap<TopicId, String>, known: &Redeliveries) {
+/// Logs a line for each topic, leaving out the partitions in which a `known` rewind covers the same
+/// dead letters.
+fn log_rewind(
+    group: &str,
+    rewind: &Rewind,
+    topic_names: &BTreeMap<TopicId, String>,
+    known: &Redeliveries,
+) {
     let mut found = RewindSet::default();
     found.add(rewind);
 
-    for (id, offsets) in found.missing_from(known.rewinds()).into_iter().flat_map(|new| new.offsets) {
+    for (id, offsets) in found
+        .missing_from(known.rewinds())
+        .into_iter()
+        .flat_map(|new| new.offsets)
+    {
         let topic = topic_names.get(&id).map_or("", String::as_str);
-        let failed_records: u64 =
-            offsets.iter().map(|(partition, first)| known.count_failures(topic, *partition, *first)).sum();
+        let failed_records: u64 = offsets
+            .iter()
+            .map(|(partition, first)| known.count_failures(topic, *partition, *first))
+            .sum();
         tracing::info!(
             group,
             topic,

@@ -1,4 +1,5 @@
-//! Measures how much of a group's live traffic fails, from offsets alone. Replayed records are not live traffic.
+//! Measures how much of a group's live traffic fails, from offsets alone. Replayed records are not
+//! live traffic.
 
 mod intervals;
 
@@ -65,7 +66,11 @@ impl Traffic {
     }
 
     pub fn recent_successes(&self) -> u64 {
-        if self.is_healthy() { self.recent.records - self.recent.failed } else { 0 }
+        if self.is_healthy() {
+            self.recent.records - self.recent.failed
+        } else {
+            0
+        }
     }
 }
 
@@ -80,14 +85,26 @@ pub struct TrafficMeter {
 impl TrafficMeter {
     /// Returns `None` until the group has been sampled for long enough.
     pub fn measure(&self, queue: &Queue) -> Option<Traffic> {
-        let delay = Duration::from_millis(queue.auto_replay.as_ref()?.delay.as_millis().unsigned_abs());
-        let commit_interval = queue.settlement.commits().map_or(0, |rule| rule.interval_seconds.unsigned_abs());
-        let recent = (delay / 2).clamp(MIN_WINDOW, MAX_WINDOW) + Duration::from_secs(commit_interval.into());
-        self.intervals.lock().measure(recent, 10 * delay, Instant::now())
+        let delay =
+            Duration::from_millis(queue.auto_replay.as_ref()?.delay.as_millis().unsigned_abs());
+        let commit_interval = queue
+            .settlement
+            .commits()
+            .map_or(0, |rule| rule.interval_seconds.unsigned_abs());
+        let recent =
+            (delay / 2).clamp(MIN_WINDOW, MAX_WINDOW) + Duration::from_secs(commit_interval.into());
+        self.intervals
+            .lock()
+            .measure(recent, 10 * delay, Instant::now())
     }
 
     /// `failed` must hold the source record of every dead letter in `log`.
-    pub fn add_count(&self, log: &BTreeMap<i32, LogRange>, failed: &PositionSet, lineage: &Lineage) {
+    pub fn add_count(
+        &self,
+        log: &BTreeMap<i32, LogRange>,
+        failed: &PositionSet,
+        lineage: &Lineage,
+    ) {
         let mut intervals = self.intervals.lock();
         let mut replayed = BTreeMap::new();
         for (at, from) in intervals.first_unmeasured() {
@@ -97,8 +114,15 @@ impl TrafficMeter {
             }
             replayed.insert(at.clone(), offsets);
         }
-        let dead_letter_ends = log.iter().map(|(partition, range)| (*partition, range.end)).collect();
-        intervals.add_count(Count { dead_letter_ends, failed: failed.clone(), replayed });
+        let dead_letter_ends = log
+            .iter()
+            .map(|(partition, range)| (*partition, range.end))
+            .collect();
+        intervals.add_count(Count {
+            dead_letter_ends,
+            failed: failed.clone(),
+            replayed,
+        });
     }
 
     /// The `dead_letter_ends` must have been read after the offsets that the group has `passed`.
@@ -109,14 +133,31 @@ impl TrafficMeter {
         dead_letter_ends: BTreeMap<i32, i64>,
     ) -> Result<(), AdminError> {
         let retry_partitions = self.retry_partitions(queue, passed).await?;
-        let retry_ends = queue.admin.offsets(&retry_partitions, OffsetSpec::Latest, Isolation::ReadUncommitted).await?;
-        let live = passed.iter().filter(|(at, _)| !retry_partitions.contains(at));
-        let grace_period = queue.settlement.commits().map_or(0, |rule| rule.grace_period.unsigned_abs());
+        let retry_ends = queue
+            .admin
+            .offsets(
+                &retry_partitions,
+                OffsetSpec::Latest,
+                Isolation::ReadUncommitted,
+            )
+            .await?;
+        let live = passed
+            .iter()
+            .filter(|(at, _)| !retry_partitions.contains(at));
+        let grace_period = queue
+            .settlement
+            .commits()
+            .map_or(0, |rule| rule.grace_period.unsigned_abs());
         self.intervals.lock().add_sample(Sample {
             at: Instant::now(),
             grace_period: Duration::from_millis(grace_period),
-            passed: live.filter_map(|(at, offset)| Some((at.clone(), offset.start?))).collect(),
-            retry_ends: retry_ends.into_iter().filter_map(|(at, end)| Some((at, end.ok()?))).collect(),
+            passed: live
+                .filter_map(|(at, offset)| Some((at.clone(), offset.start?)))
+                .collect(),
+            retry_ends: retry_ends
+                .into_iter()
+                .filter_map(|(at, end)| Some((at, end.ok()?)))
+                .collect(),
             dead_letter_ends,
         });
         Ok(())
@@ -128,7 +169,11 @@ impl TrafficMeter {
         passed: &ShareOffsets,
     ) -> Result<BTreeSet<TopicPartition>, AdminError> {
         let mut partitions = BTreeSet::new();
-        let Some(rule) = queue.settlement.commits().filter(|rule| rule.order == CommitOrder::Chained) else {
+        let Some(rule) = queue
+            .settlement
+            .commits()
+            .filter(|rule| rule.order == CommitOrder::Chained)
+        else {
             return Ok(partitions);
         };
         if let Some((found_at, known)) = &*self.retry_partitions.lock()
@@ -138,10 +183,20 @@ impl TrafficMeter {
         }
 
         let sources = passed.keys().map(|at| at.topic.clone()).collect();
-        let retries = rule.retry_topics(&queue.admin, &queue.group, &sources).await?;
-        let topics = queue.admin.topics(&retries.into_iter().map(|retry| retry.name).collect()).await?;
+        let retries = rule
+            .retry_topics(&queue.admin, &queue.group, &sources)
+            .await?;
+        let topics = queue
+            .admin
+            .topics(&retries.into_iter().map(|retry| retry.name).collect())
+            .await?;
         for topic in topics.values().filter_map(|lookup| lookup.found()) {
-            partitions.extend(topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id)));
+            partitions.extend(
+                topic
+                    .partitions
+                    .iter()
+                    .map(|partition| TopicPartition::new(&topic.name, partition.id)),
+            );
         }
         *self.retry_partitions.lock() = Some((Instant::now(), partitions.clone()));
         Ok(partitions)

@@ -1,4 +1,5 @@
-//! Applies `spec.edit` to records. Previews, diffs and the engine all use [`Editor::apply`], so they agree on every byte.
+//! Applies `spec.edit` to records. Previews, diffs and the engine all use [`Editor::apply`], so
+//! they agree on every byte.
 
 #[cfg(test)]
 mod tests;
@@ -20,7 +21,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use uuid::Uuid;
 
-/// Records are edited in parallel tasks of this many. With the number of tasks, it bounds the results held in memory.
+/// Records are edited in parallel tasks of this many. With the number of tasks, it bounds the
+/// results held in memory.
 const RECORDS_PER_TASK: usize = 32;
 const MAX_TASKS: usize = 4;
 /// A task yields after a record of this size, so that it does not hold up a worker thread for long.
@@ -29,7 +31,8 @@ const LARGE_RECORD_BYTES: usize = 64 << 10;
 const MAX_PATHS: usize = 32;
 const MAX_WARNINGS: usize = 3;
 
-/// The key that new values are encrypted to. It exists only in the memory of one leader, for one term.
+/// The key that new values are encrypted to. It exists only in the memory of one leader, for one
+/// term.
 #[derive(Clone)]
 pub struct EditKey(Arc<AnswerKey>, Arc<OnceLock<Uuid>>);
 
@@ -44,8 +47,9 @@ impl EditKey {
         self.0.public()
     }
 
-    /// Returns what a new value must name in place of the [`queue_name`] if the queue has masks. It cannot be guessed, and only an
-    /// unmasked query returns it, so it shows that the value's author had the verb `unmask`.
+    /// Returns what a new value must name in place of the [`queue_name`] if the queue has masks. It
+    /// cannot be guessed, and only an unmasked query returns it, so it shows that the value's
+    /// author had the verb `unmask`.
     pub fn unmasked_name(&self, queue: &str) -> String {
         let secret = self.1.get_or_init(Uuid::new_v4);
         hex::encode(Sha256::digest(json!([queue, secret]).to_string()))
@@ -65,23 +69,28 @@ pub enum InvalidEdit {
     #[error(transparent)]
     Header(#[from] HeaderEditError),
     #[error(
-        "the new value cannot be decrypted, because the operator's leader has changed since it was submitted; nothing is sent. Edit the message again"
+        "the new value cannot be decrypted, because the operator's leader has changed since it \
+         was submitted; nothing is sent. Edit the message again"
     )]
     KeyLost,
     #[error(
-        "the new value was written for another queue, or the dead-letter topic was recreated; nothing is sent. Edit the message again"
+        "the new value was written for another queue, or the dead-letter topic was recreated; \
+         nothing is sent. Edit the message again"
     )]
     OtherQueue,
     #[error(
-        "the edit names {0}, which the queue masks; nothing is sent. Change only other fields, or replace a whole value: the command edit takes --unmask and --reason"
+        "the edit names {0}, which the queue masks; nothing is sent. Change only other fields, or \
+         replace a whole value: the command edit takes --unmask and --reason"
     )]
     Masked(String),
     #[error(
-        "the edit contains {HIDDEN}, which the consumer would get in place of a masked value; nothing is sent. Leave masked values out of the edit"
+        "the edit contains {HIDDEN}, which the consumer would get in place of a masked value; \
+         nothing is sent. Leave masked values out of the edit"
     )]
     Placeholder,
     #[error(
-        "the queue has masks, so replacing a whole value needs the verb unmask; nothing is sent. Use a rule, or unmask the message with --unmask and --reason"
+        "the queue has masks, so replacing a whole value needs the verb unmask; nothing is sent. \
+         Use a rule, or unmask the message with --unmask and --reason"
     )]
     NeedsUnmask,
 }
@@ -92,12 +101,15 @@ pub enum EditFailure {
     #[error(transparent)]
     Value(edit::Failure),
     #[error(
-        "it has {HIDDEN} where the original does not, which would replace a masked value. Start from the unmasked message"
+        "it has {HIDDEN} where the original does not, which would replace a masked value. Start \
+         from the unmasked message"
     )]
     Placeholder,
     #[error("the new value was written for another message")]
     OtherMessage,
-    #[error("the edit is no longer available, because the operator's leader or the CRD has changed")]
+    #[error(
+        "the edit is no longer available, because the operator's leader or the CRD has changed"
+    )]
     Unavailable,
 }
 
@@ -115,11 +127,18 @@ pub struct Editable {
 impl Editable {
     /// Whether the record is the result of an edit, or at least of a replay that had one.
     pub fn is_from_edit(&self) -> bool {
-        self.replay.as_ref().is_some_and(|replay| replay.edit_digest.is_some() || self.record.header(EDITED).is_some())
+        self.replay.as_ref().is_some_and(|replay| {
+            replay.edit_digest.is_some() || self.record.header(EDITED).is_some()
+        })
     }
 
     pub fn decode<'a>(&'a self, decoder: &'a Decoder) -> DecodedMessage<'a> {
-        let Record { key, value, headers, .. } = &self.record;
+        let Record {
+            key,
+            value,
+            headers,
+            ..
+        } = &self.record;
         let headers = headers.iter().map(|header| (header.key, header.value));
         decoder.message(&self.topic, key.as_deref(), value.as_deref(), headers)
     }
@@ -127,7 +146,8 @@ impl Editable {
 
 pub enum Applied {
     Unchanged,
-    /// The record returned from a replay with the same edit. Applying a rule twice could corrupt it.
+    /// The record returned from a replay with the same edit. Applying a rule twice could corrupt
+    /// it.
     AlreadyEdited,
     Changed(Record),
 }
@@ -168,17 +188,29 @@ impl Editor {
     }
 
     /// `queue` is the [`queue_name`].
-    pub fn new(spec: &api::Edit, key: &EditKey, queue: &str, masks: &Masks) -> Result<Self, InvalidEdit> {
+    pub fn new(
+        spec: &api::Edit,
+        key: &EditKey,
+        queue: &str,
+        masks: &Masks,
+    ) -> Result<Self, InvalidEdit> {
         let rules = Self::validate(spec)?;
         if let Some(path) = rules.masked_path(masks) {
             return Err(InvalidEdit::Masked(path.redacted()));
         }
-        let mut headers = spec.set_headers.iter().map(|header| &header.name).chain(&spec.remove_headers);
+        let mut headers = spec
+            .set_headers
+            .iter()
+            .map(|header| &header.name)
+            .chain(&spec.remove_headers);
         if let Some(name) = headers.find(|name| masks.covers_header(name)) {
             return Err(InvalidEdit::Masked(format!("the header {name}")));
         }
         // A user may have pasted a value as it is displayed.
-        let mut typed = spec.rules.iter().chain(spec.set_headers.iter().map(|header| &header.value));
+        let mut typed = spec
+            .rules
+            .iter()
+            .chain(spec.set_headers.iter().map(|header| &header.value));
         if !masks.is_empty() && typed.any(|text| text.contains(HIDDEN)) {
             return Err(InvalidEdit::Placeholder);
         }
@@ -187,10 +219,16 @@ impl Editor {
         let new_value = spec.sealed_value.as_ref().map(open).transpose()?;
         let salted = new_value.as_ref().map(|new| [&new.salt, &new.document]);
         let normalized = edit::normalize(&spec.rules);
-        let digest = Sha256::digest(json!([salted, normalized, spec.set_headers, spec.remove_headers]).to_string());
+        let digest = Sha256::digest(
+            json!([salted, normalized, spec.set_headers, spec.remove_headers]).to_string(),
+        );
         let value = match new_value {
-            Some(new) if new.queue == queue && !masks.is_empty() => return Err(InvalidEdit::NeedsUnmask),
-            Some(new) if new.queue == queue || new.queue == key.unmasked_name(queue) => ValueChange::Replace(new),
+            Some(new) if new.queue == queue && !masks.is_empty() => {
+                return Err(InvalidEdit::NeedsUnmask);
+            }
+            Some(new) if new.queue == queue || new.queue == key.unmasked_name(queue) => {
+                ValueChange::Replace(new)
+            }
             Some(_) => return Err(InvalidEdit::OtherQueue),
             None if spec.rules.is_empty() => ValueChange::Keep,
             None => ValueChange::Rules(rules),
@@ -204,7 +242,8 @@ impl Editor {
         })
     }
 
-    /// Stands in for the edit of a started replay that this process cannot reproduce. It fails every message.
+    /// Stands in for the edit of a started replay that this process cannot reproduce. It fails
+    /// every message.
     pub fn unavailable(digest: &str) -> Self {
         Self {
             digest: digest.into(),
@@ -220,7 +259,11 @@ impl Editor {
     }
 
     pub fn rules(&self) -> Option<&edit::Edit> {
-        if let ValueChange::Rules(rules) = &self.value { Some(rules) } else { None }
+        if let ValueChange::Rules(rules) = &self.value {
+            Some(rules)
+        } else {
+            None
+        }
     }
 
     /// Returns `None` if nothing changes.
@@ -229,14 +272,36 @@ impl Editor {
     }
 
     pub fn findings(&self) -> SharedFindings {
-        let headers = self.set_headers.iter().map(|header| &header.name).chain(&self.remove_headers);
-        let paths = headers.map(|name| format!("$headers[{}]", redrive_payload::quote(name))).collect();
-        Arc::new(Findings { typos: self.rules().map(edit::TypoCheck::new), paths, ..Findings::default() }.into())
+        let headers = self
+            .set_headers
+            .iter()
+            .map(|header| &header.name)
+            .chain(&self.remove_headers);
+        let paths = headers
+            .map(|name| format!("$headers[{}]", redrive_payload::quote(name)))
+            .collect();
+        Arc::new(
+            Findings {
+                typos: self.rules().map(edit::TypoCheck::new),
+                paths,
+                ..Findings::default()
+            }
+            .into(),
+        )
     }
 
-    fn apply_rules(&self, rules: &edit::Edit, real: &DecodedMessage<'_>, findings: Option<&SharedFindings>) -> Outcome {
+    fn apply_rules(
+        &self,
+        rules: &edit::Edit,
+        real: &DecodedMessage<'_>,
+        findings: Option<&SharedFindings>,
+    ) -> Outcome {
         self.masks.read(real, |shown| {
-            let outcome = if shown.is_masked() { rules.apply_masked(shown, real) } else { rules.apply(real) };
+            let outcome = if shown.is_masked() {
+                rules.apply_masked(shown, real)
+            } else {
+                rules.apply(real)
+            };
             if let Some(findings) = findings
                 && let Some(typos) = &mut findings.lock().typos
             {
@@ -257,11 +322,17 @@ impl Editor {
         }
         let outcome = match &self.value {
             ValueChange::Keep => Outcome::Unchanged,
-            ValueChange::Rules(rules) => self.apply_rules(rules, &editable.decode(decoder), findings),
+            ValueChange::Rules(rules) => {
+                self.apply_rules(rules, &editable.decode(decoder), findings)
+            }
             ValueChange::Replace(new) if (new.partition, new.offset) == editable.dead_letter => {
                 let real = editable.decode(decoder);
-                let count =
-                    |bytes: &[u8]| bytes.windows(HIDDEN.len()).filter(|part| *part == HIDDEN.as_bytes()).count();
+                let count = |bytes: &[u8]| {
+                    bytes
+                        .windows(HIDDEN.len())
+                        .filter(|part| *part == HIDDEN.as_bytes())
+                        .count()
+                };
                 if !self.masks.is_empty()
                     && count(new.document.as_bytes()) > count(real.raw_value().unwrap_or_default())
                 {
@@ -273,25 +344,47 @@ impl Editor {
             ValueChange::Unavailable => return Err(EditFailure::Unavailable),
         };
         if let (Some(findings), Outcome::Changed(edited)) = (findings, &outcome) {
-            let Findings { paths, warnings, .. } = &mut *findings.lock();
-            warnings.extend(edited.warnings.iter().take(MAX_WARNINGS.saturating_sub(warnings.len())).cloned());
-            paths.extend(edited.paths.iter().take(MAX_PATHS.saturating_sub(paths.len())).map(|path| path.redacted()));
+            let Findings {
+                paths, warnings, ..
+            } = &mut *findings.lock();
+            warnings.extend(
+                edited
+                    .warnings
+                    .iter()
+                    .take(MAX_WARNINGS.saturating_sub(warnings.len()))
+                    .cloned(),
+            );
+            paths.extend(
+                edited
+                    .paths
+                    .iter()
+                    .take(MAX_PATHS.saturating_sub(paths.len()))
+                    .map(|path| path.redacted()),
+            );
         }
         let headers = self.edit_headers(&editable.record.headers);
-        // A header may hold a copy of a masked value, so the result must not show whether the new value is the same.
+        // A header may hold a copy of a masked value, so the result must not show whether the new
+        // value is the same.
         let may_be_unchanged = self.masks.is_empty() || self.set_headers.is_empty();
         let value = match outcome {
             Outcome::Failed(failure) => return Err(EditFailure::Value(failure)),
-            Outcome::Unchanged if headers.is_none() && may_be_unchanged => return Ok(Applied::Unchanged),
+            Outcome::Unchanged if headers.is_none() && may_be_unchanged => {
+                return Ok(Applied::Unchanged);
+            }
             Outcome::Unchanged => editable.record.value.clone(),
             Outcome::Changed(edited) => Some(edited.bytes.into()),
         };
         let headers = headers.unwrap_or_else(|| editable.record.headers.clone());
-        Ok(Applied::Changed(Record { key: editable.record.key.clone(), value, headers, ..editable.record }))
+        Ok(Applied::Changed(Record {
+            key: editable.record.key.clone(),
+            value,
+            headers,
+            ..editable.record
+        }))
     }
 
-    /// The header survives later replays, and the ledger covers an embedded payload, which has no headers. Anyone can write the
-    /// header, so it counts only on a replayed record.
+    /// The header survives later replays, and the ledger covers an embedded payload, which has no
+    /// headers. Anyone can write the header, so it counts only on a replayed record.
     fn has_edited(&self, editable: &Editable) -> bool {
         editable.replay.as_ref().is_some_and(|replay| {
             replay.edit_digest.as_ref() == Some(&self.digest)
@@ -299,7 +392,8 @@ impl Editor {
         })
     }
 
-    /// Loads the schemas that the records need, and edits them. Yields what `extract` keeps of each result, in order.
+    /// Loads the schemas that the records need, and edits them. Yields what `extract` keeps of each
+    /// result, in order.
     pub async fn apply_all<T: Send + 'static>(
         self: &Arc<Self>,
         payloads: &Payloads,
@@ -310,8 +404,12 @@ impl Editor {
         let decoder = self.decoder(payloads, &editables).await?;
         let editor = self.clone();
         let spawn = move |editables: Vec<Editable>| {
-            let (editor, decoder, findings, extract) =
-                (editor.clone(), decoder.clone(), findings.clone(), extract.clone());
+            let (editor, decoder, findings, extract) = (
+                editor.clone(),
+                decoder.clone(),
+                findings.clone(),
+                extract.clone(),
+            );
             crate::task::spawn(async move {
                 let mut results = Vec::with_capacity(editables.len());
                 for editable in editables {
@@ -324,25 +422,36 @@ impl Editor {
                 results
             })
         };
-        let tasks = stream::iter(editables).chunks(RECORDS_PER_TASK).map(spawn).buffered(MAX_TASKS);
+        let tasks = stream::iter(editables)
+            .chunks(RECORDS_PER_TASK)
+            .map(spawn)
+            .buffered(MAX_TASKS);
         Ok(tasks.flat_map(stream::iter).boxed())
     }
 
     /// An edit of headers alone needs no schemas, and so works during a registry outage.
-    async fn decoder(&self, payloads: &Payloads, editables: &[Editable]) -> Result<Decoder, PayloadError> {
+    async fn decoder(
+        &self,
+        payloads: &Payloads,
+        editables: &[Editable],
+    ) -> Result<Decoder, PayloadError> {
         if matches!(self.value, ValueChange::Keep | ValueChange::Unavailable) {
             return Ok(Decoder::default());
         }
         let mut values = Vec::with_capacity(editables.len());
         for editable in editables {
             let record = RecordRef::new(&editable.topic, &editable.record);
-            values.push(RecordRef { key: record.key.filter(|_| !self.masks.is_empty()), ..record });
+            values.push(RecordRef {
+                key: record.key.filter(|_| !self.masks.is_empty()),
+                ..record
+            });
         }
         payloads.decoder(values).await
     }
 }
 
-/// Returns `None` if nothing changes. A header that is set takes the position of the first one with its name, or goes last.
+/// Returns `None` if nothing changes. A header that is set takes the position of the first one with
+/// its name, or goes last.
 fn edit_headers(headers: &Headers, set: &[NewHeader], remove: &[String]) -> Option<Headers> {
     if set.is_empty() && remove.is_empty() {
         return None;

@@ -1,7 +1,9 @@
-//! Builds the record that a replay sends, and checks it against the limits of the target topic. Pure.
+//! Builds the record that a replay sends, and checks it against the limits of the target topic.
+//! Pure.
 //!
-//! The record is the original or its edit, byte for byte, plus a few provenance headers. A preview keeps no records, so it
-//! checks the same [`TargetLimits`] with an upper bound for the size of those headers.
+//! The record is the original or its edit, byte for byte, plus a few provenance headers. A preview
+//! keeps no records, so it checks the same [`TargetLimits`] with an upper bound for the size of
+//! those headers.
 
 mod limits;
 
@@ -50,7 +52,11 @@ pub struct Provenance {
 
 impl<'p> RecordBuilder<'p> {
     pub fn new(provenance: &'p Provenance) -> Self {
-        Self { provenance, headers: HeadersWriter::default(), text: String::new() }
+        Self {
+            provenance,
+            headers: HeadersWriter::default(),
+            text: String::new(),
+        }
     }
 
     /// Builds the record from the original in the source topic.
@@ -62,7 +68,11 @@ impl<'p> RecordBuilder<'p> {
     ) -> OutgoingRecord {
         let timestamp = original_timestamp(dead_letter, &original);
         let is_overridden = |key: &[u8]| {
-            key.starts_with(CONTEXT_PREFIX) && dead_letter.error_headers.iter().any(|header| header.key == key)
+            key.starts_with(CONTEXT_PREFIX)
+                && dead_letter
+                    .error_headers
+                    .iter()
+                    .any(|header| header.key == key)
         };
         let format = &self.provenance.format;
         self.build(dead_letter, original, timestamp, to, |key| {
@@ -81,15 +91,20 @@ impl<'p> RecordBuilder<'p> {
     ) -> OutgoingRecord {
         let format = &self.provenance.format;
         self.build(dead_letter, embedded, None, to, |key| {
-            (!key.starts_with(REDRIVE_PREFIX) || is_inherited(dead_letter, key)) && !format.is_context_header(key)
+            (!key.starts_with(REDRIVE_PREFIX) || is_inherited(dead_letter, key))
+                && !format.is_context_header(key)
         })
     }
 
     /// Marks a built record as changed by the edit with this digest.
     pub fn mark_edited(&mut self, record: &mut OutgoingRecord, digest: &str) {
-        let others = record.headers.iter().filter(|header| header.key != EDITED.as_bytes());
+        let others = record
+            .headers
+            .iter()
+            .filter(|header| header.key != EDITED.as_bytes());
         others.for_each(|header| self.headers.push(header));
-        self.headers.push(Header::new(EDITED, Some(digest.as_bytes())));
+        self.headers
+            .push(Header::new(EDITED, Some(digest.as_bytes())));
         record.headers = self.headers.take();
     }
 
@@ -101,11 +116,29 @@ impl<'p> RecordBuilder<'p> {
         to: Arc<TopicPartition>,
         keep: impl Fn(&[u8]) -> bool,
     ) -> OutgoingRecord {
-        record.headers.iter().filter(|header| keep(header.key)).for_each(|header| self.headers.push(header));
+        record
+            .headers
+            .iter()
+            .filter(|header| keep(header.key))
+            .for_each(|header| self.headers.push(header));
         self.headers.append(&dead_letter.error_headers);
-        let Provenance { dead_letter_topic, replay, group, .. } = self.provenance;
-        self.add(REPLAYED_FROM, format_args!("{}", dead_letter.source.record()));
-        self.add(DEAD_LETTER, format_args!("{dead_letter_topic}-{}@{}", dead_letter.partition, dead_letter.offset));
+        let Provenance {
+            dead_letter_topic,
+            replay,
+            group,
+            ..
+        } = self.provenance;
+        self.add(
+            REPLAYED_FROM,
+            format_args!("{}", dead_letter.source.record()),
+        );
+        self.add(
+            DEAD_LETTER,
+            format_args!(
+                "{dead_letter_topic}-{}@{}",
+                dead_letter.partition, dead_letter.offset
+            ),
+        );
         self.add(REPLAY, format_args!("{replay}"));
         self.add(GROUP, format_args!("{group}"));
         self.add(ATTEMPT, format_args!("{}", dead_letter.attempt));
@@ -113,14 +146,18 @@ impl<'p> RecordBuilder<'p> {
         if let Some(time) = timestamp {
             self.add(ORIGINAL_TIMESTAMP, format_args!("{time}"));
         }
-        OutgoingRecord { headers: self.headers.take(), ..OutgoingRecord::new(to, record.key, record.value) }
+        OutgoingRecord {
+            headers: self.headers.take(),
+            ..OutgoingRecord::new(to, record.key, record.value)
+        }
     }
 
     fn add(&mut self, key: &str, value: fmt::Arguments<'_>) {
         self.text.clear();
         // Writing to a `String` cannot fail.
         let _ = self.text.write_fmt(value);
-        self.headers.push(Header::new(key, Some(self.text.as_bytes())));
+        self.headers
+            .push(Header::new(key, Some(self.text.as_bytes())));
     }
 }
 
@@ -129,11 +166,14 @@ fn is_inherited(dead_letter: &SelectedDeadLetter, key: &[u8]) -> bool {
     key == EDITED.as_bytes() && dead_letter.replayed_from.is_some()
 }
 
-/// When a producer first wrote the message, if that is known. `record` is the one that failed. Its header is trusted only if the
-/// ledger says that a replay wrote it.
+/// When a producer first wrote the message, if that is known. `record` is the one that failed. Its
+/// header is trusted only if the ledger says that a replay wrote it.
 pub fn original_timestamp(dead_letter: &SelectedDeadLetter, record: &Record) -> Option<i64> {
     let timestamp = match dead_letter.replayed_from {
-        Some(_) => str::from_utf8(record.header(ORIGINAL_TIMESTAMP)?).ok()?.parse().ok()?,
+        Some(_) => str::from_utf8(record.header(ORIGINAL_TIMESTAMP)?)
+            .ok()?
+            .parse()
+            .ok()?,
         None => record.timestamp,
     };
     (timestamp >= 0).then_some(timestamp)
@@ -141,14 +181,27 @@ pub fn original_timestamp(dead_letter: &SelectedDeadLetter, record: &Record) -> 
 
 /// The context headers of a dead letter.
 pub fn context_headers(dead_letter: &Record) -> impl Iterator<Item = Header<'_>> {
-    dead_letter.headers.iter().filter(|header| header.key.starts_with(CONTEXT_PREFIX))
+    dead_letter
+        .headers
+        .iter()
+        .filter(|header| header.key.starts_with(CONTEXT_PREFIX))
 }
 
-/// An upper bound on how much a replay grows a record that is sent alone: the record batch overhead plus the provenance
-/// headers. `name_lengths` are those of the dead-letter topic, the source topic, the origin's topic, the replay and the group.
+/// An upper bound on how much a replay grows a record that is sent alone: the record batch overhead
+/// plus the provenance headers. `name_lengths` are those of the dead-letter topic, the source
+/// topic, the origin's topic, the replay and the group.
 pub fn max_overhead(name_lengths: [usize; 5]) -> usize {
-    const KEYS: [&str; 7] = [REPLAYED_FROM, DEAD_LETTER, REPLAY, GROUP, ATTEMPT, ORIGIN, ORIGINAL_TIMESTAMP];
-    /// Covers three partitions and offsets, a topic ID, the replay's UID, the attempt, a timestamp and the length fields.
+    const KEYS: [&str; 7] = [
+        REPLAYED_FROM,
+        DEAD_LETTER,
+        REPLAY,
+        GROUP,
+        ATTEMPT,
+        ORIGIN,
+        ORIGINAL_TIMESTAMP,
+    ];
+    /// Covers three partitions and offsets, a topic ID, the replay's UID, the attempt, a timestamp
+    /// and the length fields.
     const NUMBERS: usize = 240;
     let text: usize = KEYS.iter().map(|key| key.len()).chain(name_lengths).sum();
     BATCH_OVERHEAD + NUMBERS + text
@@ -165,13 +218,26 @@ mod tests {
     fn dead_letter() -> SelectedDeadLetter {
         SelectedDeadLetter {
             attempt: 2,
-            ..SelectedDeadLetter::new(1, 9, Source::Known(Coordinates::new("orders", 2, 77)), TopicId::from_u128(1))
+            ..SelectedDeadLetter::new(
+                1,
+                9,
+                Source::Known(Coordinates::new("orders", 2, 77)),
+                TopicId::from_u128(1),
+            )
         }
     }
 
     fn record(headers: Vec<Header<'_>>) -> Record {
         let headers = headers.into_iter().collect();
-        Record { partition: 2, offset: 77, timestamp: 500, key: None, value: Some(Bytes::new()), headers, codec: None }
+        Record {
+            partition: 2,
+            offset: 77,
+            timestamp: 500,
+            key: None,
+            value: Some(Bytes::new()),
+            headers,
+            codec: None,
+        }
     }
 
     fn provenance() -> Provenance {
@@ -189,7 +255,11 @@ mod tests {
 
     fn text(outgoing: &OutgoingRecord) -> Vec<(String, Option<String>)> {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        outgoing.headers.iter().map(|header| (text(header.key), header.value.map(text))).collect()
+        outgoing
+            .headers
+            .iter()
+            .map(|header| (text(header.key), header.value.map(text)))
+            .collect()
     }
 
     #[test]
@@ -208,9 +278,17 @@ mod tests {
         );
         assert_eq!(
             sent.headers.iter().take(4).collect::<Vec<_>>(),
-            [original_headers[0], original_headers[1], original_headers[3], original_headers[4]]
+            [
+                original_headers[0],
+                original_headers[1],
+                original_headers[3],
+                original_headers[4]
+            ]
         );
-        assert_eq!((sent.key.clone(), sent.value.clone()), (None, Some(Bytes::new())));
+        assert_eq!(
+            (sent.key.clone(), sent.value.clone()),
+            (None, Some(Bytes::new()))
+        );
         let expected = [
             ("redrive.replayed_from", "orders-2@77"),
             ("redrive.dead_letter", "dlq.orders-1@9"),
@@ -220,22 +298,39 @@ mod tests {
             ("redrive.origin", "orders-2@77/AAAAAAAAAAAAAAAAAAAAAQ"),
             ("redrive.original_timestamp", "500"),
         ];
-        let expected: Vec<_> = expected.map(|(k, v)| (k.to_string(), Some(v.to_string()))).into();
+        let expected: Vec<_> = expected
+            .map(|(k, v)| (k.to_string(), Some(v.to_string())))
+            .into();
         assert_eq!(text(&sent)[4..], expected);
     }
 
     #[test]
     fn origin_and_timestamp_pass_through_only_if_the_ledger_confirms_the_replay() {
-        let headers = || vec![Header::new(ORIGIN, Some(b"forged-0@1")), Header::new(ORIGINAL_TIMESTAMP, Some(b"7"))];
-        let origin = Origin { at: Coordinates::new("orders", 2, 5), id: TopicId::nil() };
-        let returned = SelectedDeadLetter { replayed_from: Some(Box::new(origin)), ..dead_letter() };
-        for (dead_letter, origin, time) in
-            [(returned, "orders-2@5", "7"), (dead_letter(), "orders-2@77/AAAAAAAAAAAAAAAAAAAAAQ", "500")]
-        {
-            let sent =
-                RecordBuilder::new(&provenance()).build_from_original(&dead_letter, record(headers()), to("orders"));
-            let expected =
-                [(ORIGIN, origin), (ORIGINAL_TIMESTAMP, time)].map(|(key, value)| (key.into(), Some(value.into())));
+        let headers = || {
+            vec![
+                Header::new(ORIGIN, Some(b"forged-0@1")),
+                Header::new(ORIGINAL_TIMESTAMP, Some(b"7")),
+            ]
+        };
+        let origin = Origin {
+            at: Coordinates::new("orders", 2, 5),
+            id: TopicId::nil(),
+        };
+        let returned = SelectedDeadLetter {
+            replayed_from: Some(Box::new(origin)),
+            ..dead_letter()
+        };
+        for (dead_letter, origin, time) in [
+            (returned, "orders-2@5", "7"),
+            (dead_letter(), "orders-2@77/AAAAAAAAAAAAAAAAAAAAAQ", "500"),
+        ] {
+            let sent = RecordBuilder::new(&provenance()).build_from_original(
+                &dead_letter,
+                record(headers()),
+                to("orders"),
+            );
+            let expected = [(ORIGIN, origin), (ORIGINAL_TIMESTAMP, time)]
+                .map(|(key, value)| (key.into(), Some(value.into())));
             assert_eq!(text(&sent)[5..], expected);
         }
     }
@@ -246,7 +341,11 @@ mod tests {
             Header::new("__dlq.errors.topic", Some(b"orders")),
             Header::new("__dlq.errors.offset", Some(b"77")),
         ]);
-        let sent = RecordBuilder::new(&provenance()).build_from_embedded(&dead_letter(), embedded, to("orders"));
+        let sent = RecordBuilder::new(&provenance()).build_from_embedded(
+            &dead_letter(),
+            embedded,
+            to("orders"),
+        );
         let keys: Vec<_> = text(&sent).into_iter().map(|(key, _)| key).collect();
         assert_eq!(
             keys,
@@ -258,15 +357,22 @@ mod tests {
     #[test]
     fn forwarded_context_headers_override_original_ones() {
         let mut dead_letter = dead_letter();
-        dead_letter.error_headers = [Header::new("__dlq.errors.topic", Some(b"orders"))].into_iter().collect();
-        let original_headers =
-            vec![Header::new("__dlq.errors.topic", Some(b"from the producer")), Header::new("a", None)];
+        dead_letter.error_headers = [Header::new("__dlq.errors.topic", Some(b"orders"))]
+            .into_iter()
+            .collect();
+        let original_headers = vec![
+            Header::new("__dlq.errors.topic", Some(b"from the producer")),
+            Header::new("a", None),
+        ];
         let sent = RecordBuilder::new(&provenance()).build_from_original(
             &dead_letter,
             record(original_headers),
             to("scratch"),
         );
-        let expected = [("a".to_string(), None), ("__dlq.errors.topic".to_string(), Some("orders".to_string()))];
+        let expected = [
+            ("a".to_string(), None),
+            ("__dlq.errors.topic".to_string(), Some("orders".to_string())),
+        ];
         assert_eq!(text(&sent)[..2], expected);
     }
 }

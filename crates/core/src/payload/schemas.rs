@@ -1,4 +1,5 @@
-//! Loads the schemas that decoding needs, from a schema registry or from ConfigMaps. `queue.payloads` is the entry point.
+//! Loads the schemas that decoding needs, from a schema registry or from ConfigMaps.
+//! `queue.payloads` is the entry point.
 
 mod cache;
 mod config_map;
@@ -28,15 +29,18 @@ use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 const MAX_CONCURRENT_LOOKUPS: usize = 8;
-/// The timeout for all lookups of one batch. It is below a query's timeout, so that the query can report the cause.
+/// The timeout for all lookups of one batch. It is below a query's timeout, so that the query can
+/// report the cause.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(15);
 /// The estimated memory that the schemas of one batch may take.
 const MAX_BATCH_BYTES: usize = 64 << 20;
 
-/// The parts of a record that name its schemas. Set the key or the value to `None` if it will not be decoded.
+/// The parts of a record that name its schemas. Set the key or the value to `None` if it will not
+/// be decoded.
 #[derive(Clone, Copy)]
 pub struct RecordRef<'a> {
-    /// The topic that the producer wrote the record to, also for a payload that is embedded in a dead letter.
+    /// The topic that the producer wrote the record to, also for a payload that is embedded in a
+    /// dead letter.
     pub topic: &'a str,
     pub key: Option<&'a [u8]>,
     pub value: Option<&'a [u8]>,
@@ -45,7 +49,12 @@ pub struct RecordRef<'a> {
 
 impl<'a> RecordRef<'a> {
     pub fn new(topic: &'a str, record: &'a Record) -> Self {
-        Self { topic, key: record.key.as_deref(), value: record.value.as_deref(), headers: &record.headers }
+        Self {
+            topic,
+            key: record.key.as_deref(),
+            value: record.value.as_deref(),
+            headers: &record.headers,
+        }
     }
 
     fn part(&self, part: Part) -> Option<&'a [u8]> {
@@ -72,7 +81,9 @@ impl NeededSchemas {
     }
 
     pub fn add(&mut self, other: &Self) {
-        other.iter().for_each(|(topic, part, id)| self.insert(topic, part, id));
+        other
+            .iter()
+            .for_each(|(topic, part, id)| self.insert(topic, part, id));
     }
 
     pub fn count(&self) -> usize {
@@ -80,12 +91,14 @@ impl NeededSchemas {
     }
 
     fn iter(&self) -> impl Iterator<Item = (&str, Part, SchemaId)> {
-        self.0.iter().flat_map(|(topic, ids)| ids.iter().map(|(id, part)| (topic.as_str(), *part, *id)))
+        self.0
+            .iter()
+            .flat_map(|(topic, ids)| ids.iter().map(|(id, part)| (topic.as_str(), *part, *id)))
     }
 }
 
-/// Loads one queue's schemas. It is cheap to clone, and does no I/O until it is asked for a decoder. The default is the handle
-/// of a queue without `spec.payload`.
+/// Loads one queue's schemas. It is cheap to clone, and does no I/O until it is asked for a
+/// decoder. The default is the handle of a queue without `spec.payload`.
 #[derive(Clone, Default)]
 pub struct Payloads(Option<Arc<Loader>>);
 
@@ -102,24 +115,29 @@ impl Payloads {
         }))
     }
 
-    /// Returns a decoder for these records, for anything that selects by payload. It fails if a schema could not be loaded,
-    /// because an outage must not change what is selected. An ID that the registry does not have is not a failure.
+    /// Returns a decoder for these records, for anything that selects by payload. It fails if a
+    /// schema could not be loaded, because an outage must not change what is selected. An ID that
+    /// the registry does not have is not a failure.
     pub fn decoder<'a>(
         &self,
         records: impl IntoIterator<Item = RecordRef<'a>>,
     ) -> BoxFuture<'a, Result<Decoder, PayloadError>> {
-        self.load(records).map(|(decoder, failure)| failure.map_or(Ok(decoder), Err)).boxed()
+        self.load(records)
+            .map(|(decoder, failure)| failure.map_or(Ok(decoder), Err))
+            .boxed()
     }
 
-    /// Like [`Self::decoder`], for a scan that does not keep its records: loads the registry schemas with these IDs, and the local
-    /// schemas for these parts of these topics.
+    /// Like [`Self::decoder`], for a scan that does not keep its records: loads the registry
+    /// schemas with these IDs, and the local schemas for these parts of these topics.
     pub async fn decoder_with(
         &self,
         topics: &BTreeSet<String>,
         parts: &[Part],
         ids: NeededSchemas,
     ) -> Result<Decoder, PayloadError> {
-        let Some(loader) = &self.0 else { return Ok(Decoder::default()) };
+        let Some(loader) = &self.0 else {
+            return Ok(Decoder::default());
+        };
         let mut schemas = Schemas::default();
         let is_used = |topic: &str, part| topics.contains(topic) && parts.contains(&part);
         let local_failure = loader.add_local(&is_used, &mut schemas).boxed().await;
@@ -128,11 +146,24 @@ impl Payloads {
     }
 
     /// Whether records of `source` can be deserialized under the subjects of `target`.
-    pub async fn subject_fit(&self, source: &str, target: &str) -> Result<SubjectFit, PayloadError> {
-        let Some(loader) = &self.0 else { return Ok(SubjectFit::NoRegistry) };
-        let Some(spec) = &loader.spec.schema_registry else { return Ok(SubjectFit::NoRegistry) };
-        let registry = loader.registry.get_or_try_init(|| loader.store.registry(&loader.namespace, spec)).await?;
-        registry.subject_fit(source, target, Instant::now() + BATCH_TIMEOUT).await
+    pub async fn subject_fit(
+        &self,
+        source: &str,
+        target: &str,
+    ) -> Result<SubjectFit, PayloadError> {
+        let Some(loader) = &self.0 else {
+            return Ok(SubjectFit::NoRegistry);
+        };
+        let Some(spec) = &loader.spec.schema_registry else {
+            return Ok(SubjectFit::NoRegistry);
+        };
+        let registry = loader
+            .registry
+            .get_or_try_init(|| loader.store.registry(&loader.namespace, spec))
+            .await?;
+        registry
+            .subject_fit(source, target, Instant::now() + BATCH_TIMEOUT)
+            .await
     }
 
     /// Returns a decoder with the schemas that could be loaded, and the first failure.
@@ -140,7 +171,9 @@ impl Payloads {
         &self,
         records: impl IntoIterator<Item = RecordRef<'a>>,
     ) -> BoxFuture<'a, (Decoder, Option<PayloadError>)> {
-        let Some(loader) = self.0.clone() else { return std::future::ready((Decoder::default(), None)).boxed() };
+        let Some(loader) = self.0.clone() else {
+            return std::future::ready((Decoder::default(), None)).boxed();
+        };
         let records: Vec<_> = records.into_iter().collect();
         async move { loader.load(&records).await }.boxed()
     }
@@ -160,17 +193,29 @@ impl Loader {
     /// Returns a decoder with all the schemas that could be loaded, and the first failure.
     async fn load(&self, records: &[RecordRef<'_>]) -> (Decoder, Option<PayloadError>) {
         let mut schemas = Schemas::default();
-        let is_used =
-            |topic: &str, part| records.iter().any(|record| record.topic == topic && record.part(part).is_some());
+        let is_used = |topic: &str, part| {
+            records
+                .iter()
+                .any(|record| record.topic == topic && record.part(part).is_some())
+        };
         let local_failure = self.add_local(&is_used, &mut schemas).await;
         let settings = self.settings();
         let ids = needed_ids(&Decoder::new(settings, schemas.clone()), records);
         let registry_failure = self.add_registered(ids, &mut schemas).await;
-        (Decoder::new(settings, schemas), local_failure.or(registry_failure))
+        (
+            Decoder::new(settings, schemas),
+            local_failure.or(registry_failure),
+        )
     }
 
     fn settings(&self) -> Settings {
-        Settings { registry: self.spec.schema_registry.as_ref().map(|spec| id_type(spec.id_type)) }
+        Settings {
+            registry: self
+                .spec
+                .schema_registry
+                .as_ref()
+                .map(|spec| id_type(spec.id_type)),
+        }
     }
 
     async fn add_local(
@@ -187,7 +232,10 @@ impl Loader {
             if !is_used(&spec.topic, part) {
                 continue;
             }
-            match cell.get_or_try_init(|| self.store.local_schema(&self.namespace, spec)).await {
+            match cell
+                .get_or_try_init(|| self.store.local_schema(&self.namespace, spec))
+                .await
+            {
                 Ok(schema) => schemas.insert_local(&spec.topic, part, schema.clone()),
                 Err(error) => failure = failure.or(Some(error)),
             }
@@ -195,22 +243,43 @@ impl Loader {
         failure
     }
 
-    async fn add_registered(&self, ids: NeededSchemas, schemas: &mut Schemas) -> Option<PayloadError> {
+    async fn add_registered(
+        &self,
+        ids: NeededSchemas,
+        schemas: &mut Schemas,
+    ) -> Option<PayloadError> {
         let spec = self.spec.schema_registry.as_ref()?;
         if ids.count() == 0 {
             return None;
         }
-        let registry = &self.registry.get_or_try_init(|| self.store.registry(&self.namespace, spec)).await;
+        let registry = &self
+            .registry
+            .get_or_try_init(|| self.store.registry(&self.namespace, spec))
+            .await;
         let deadline = Instant::now() + BATCH_TIMEOUT;
-        let ids: Vec<_> = ids.iter().map(|(topic, part, id)| (topic.to_owned(), part, id)).collect();
+        let ids: Vec<_> = ids
+            .iter()
+            .map(|(topic, part, id)| (topic.to_owned(), part, id))
+            .collect();
         let look_up = |(topic, part, id): (String, Part, SchemaId)| async move {
-            let subject = format!("{topic}-{}", if part == Part::Key { "key" } else { "value" });
+            let subject = format!(
+                "{topic}-{}",
+                if part == Part::Key { "key" } else { "value" }
+            );
             match registry {
-                Ok(registry) => (topic, id, self.store.registered_schema(registry, id, &subject, deadline).await),
+                Ok(registry) => (
+                    topic,
+                    id,
+                    self.store
+                        .registered_schema(registry, id, &subject, deadline)
+                        .await,
+                ),
                 Err(error) => (topic, id, Err(error.clone())),
             }
         };
-        let mut lookups = stream::iter(ids).map(look_up).buffer_unordered(MAX_CONCURRENT_LOOKUPS);
+        let mut lookups = stream::iter(ids)
+            .map(look_up)
+            .buffer_unordered(MAX_CONCURRENT_LOOKUPS);
         let mut failure = None;
         let mut total_bytes = 0;
         while let Some((topic, id, lookup)) = lookups.next().await {
@@ -246,10 +315,16 @@ fn needed_ids(decoder: &Decoder, records: &[RecordRef<'_>]) -> NeededSchemas {
     let mut headers = Vec::new();
     for record in records {
         headers.clear();
-        headers.extend(record.headers.iter().map(|header| (header.key, header.value)));
+        headers.extend(
+            record
+                .headers
+                .iter()
+                .map(|header| (header.key, header.value)),
+        );
         for part in [Part::Key, Part::Value] {
-            if let Some(id) =
-                record.part(part).and_then(|bytes| decoder.needed_schema(record.topic, part, bytes, &headers))
+            if let Some(id) = record
+                .part(part)
+                .and_then(|bytes| decoder.needed_schema(record.topic, part, bytes, &headers))
             {
                 ids.insert(record.topic, part, id);
             }

@@ -1,4 +1,5 @@
-//! Records in a preview which dead letters it skipped, so that its replay selects the same set in a single scan. Pure.
+//! Records in a preview which dead letters it skipped, so that its replay selects the same set in a
+//! single scan. Pure.
 
 use crate::api::{LeftOut, PartitionRanges};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
@@ -22,7 +23,10 @@ pub fn record(scan: &ScanResult) -> Option<LeftOut> {
 
 /// Returns `None` if the ranges cannot be parsed.
 pub fn restore(left_out: &LeftOut) -> Option<PreviewSkips> {
-    Some(PreviewSkips { in_doubt: decode(&left_out.in_doubt)?, phantoms: decode(&left_out.without_record)? })
+    Some(PreviewSkips {
+        in_doubt: decode(&left_out.in_doubt)?,
+        phantoms: decode(&left_out.without_record)?,
+    })
 }
 
 fn encode(offsets: &PartitionSets) -> Option<Vec<PartitionRanges>> {
@@ -57,7 +61,9 @@ fn ranges_within(offsets: &PartitionSets, mut bytes_left: usize) -> (Vec<Partiti
 }
 
 fn decode(list: &[PartitionRanges]) -> Option<PartitionSets> {
-    list.iter().map(|entry| Some((entry.partition, OffsetSet::parse(&entry.ranges).ok()?))).collect()
+    list.iter()
+        .map(|entry| Some((entry.partition, OffsetSet::parse(&entry.ranges).ok()?)))
+        .collect()
 }
 
 #[cfg(test)]
@@ -77,7 +83,10 @@ mod tests {
             in_doubt: PartitionSets::from_pairs([(0, 1), (0, 2), (3, 9)]),
             phantoms: PartitionSets::from_pairs([(0, 7)]),
         };
-        assert_eq!(record(&scan(&skips)).as_ref().and_then(restore), Some(skips));
+        assert_eq!(
+            record(&scan(&skips)).as_ref().and_then(restore),
+            Some(skips)
+        );
     }
 
     #[test]
@@ -85,7 +94,13 @@ mod tests {
         let scattered = PartitionSets::from_pairs((0..10_000).map(|index| (0, 2 * index)));
         let many_partitions = PartitionSets::from_pairs((0..300).map(|partition| (partition, 0)));
         for phantoms in [PartitionSets::new(), scattered, many_partitions] {
-            assert_eq!(record(&scan(&PreviewSkips { phantoms, ..PreviewSkips::default() })), None);
+            assert_eq!(
+                record(&scan(&PreviewSkips {
+                    phantoms,
+                    ..PreviewSkips::default()
+                })),
+                None
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Reads everything from Kafka that a preview is based on. It evaluates nothing, and changes and creates nothing.
+//! Reads everything from Kafka that a preview is based on. It evaluates nothing, and changes and
+//! creates nothing.
 
 mod adoption;
 mod application;
@@ -34,7 +35,8 @@ use crate::queue::internal_topics::{RequiredTopic, UncreatableTopic, uncreatable
 use crate::queue::replayable::{Verification, verification};
 use crate::queue::scope::Scope;
 use crate::queue::topics::{
-    TopicInfo, find_dead_letter_topic, full_spans, has_original_timestamps, log_ranges, look_up, readable,
+    TopicInfo, find_dead_letter_topic, full_spans, has_original_timestamps, log_ranges, look_up,
+    readable,
 };
 use crate::scan::newer_records::{Search, Superseded};
 use crate::scan::result::ScanResult;
@@ -86,7 +88,8 @@ pub struct PreviewObservation {
     pub subject_changes: Vec<SubjectChange>,
     /// `None` if the queue's open messages could not be counted in time.
     pub others: Option<OtherMessages>,
-    /// The messages whose key has a newer record. They are selected unless the selection has `skipSuperseded`.
+    /// The messages whose key has a newer record. They are selected unless the selection has
+    /// `skipSuperseded`.
     pub superseded: Superseded,
     /// For an automatic replay, all messages that its policy selects, and that policy.
     pub attempts: Option<(Attempts, Arc<api::AutoReplay>)>,
@@ -114,17 +117,30 @@ pub struct PreviewObservation {
 }
 
 impl PreviewObservation {
-    /// Whether selected messages came from the topic. One without coordinates may have come from any that the group reads.
+    /// Whether selected messages came from the topic. One without coordinates may have come from
+    /// any that the group reads.
     pub fn is_source(&self, topic: &str) -> bool {
-        let is_read = self.application.as_ref().is_some_and(|application| application.sources.contains(topic));
+        let is_read = self
+            .application
+            .as_ref()
+            .is_some_and(|application| application.sources.contains(topic));
         (is_read && !self.scan.without_source.is_empty())
-            || self.scan.selected_by_source.keys().any(|source| source.topic == topic)
+            || self
+                .scan
+                .selected_by_source
+                .keys()
+                .any(|source| source.topic == topic)
     }
 
-    /// The topics that the selected messages are read from, whose IDs the token and the ledger record. A message without a position is
-    /// identified in the dead-letter topic.
+    /// The topics that the selected messages are read from, whose IDs the token and the ledger
+    /// record. A message without a position is identified in the dead-letter topic.
     pub fn record_topics(&self) -> BTreeSet<&String> {
-        let mut topics: BTreeSet<_> = self.scan.selected_by_source.keys().map(|source| &source.topic).collect();
+        let mut topics: BTreeSet<_> = self
+            .scan
+            .selected_by_source
+            .keys()
+            .map(|source| &source.topic)
+            .collect();
         if !self.scan.without_source.is_empty() || !self.scan.originals.is_empty() {
             topics.insert(&self.dead_letter_topic.name);
         }
@@ -144,7 +160,15 @@ pub async fn observe(
     backlogs: &Backlogs,
     queue: &Queue,
 ) -> Result<PreviewObservation, ScanError> {
-    let Request { mut scope, matcher, bounds, settling_group, is_automatic, is_first_preview, edit } = request;
+    let Request {
+        mut scope,
+        matcher,
+        bounds,
+        settling_group,
+        is_automatic,
+        is_first_preview,
+        edit,
+    } = request;
     let admin = scope.admin;
     let services = queue.services();
     let cluster = admin.cluster().await?;
@@ -156,8 +180,8 @@ pub async fn observe(
     let log = readable(log, scope.format.isolation());
     select_open_for_own_group(&mut scope, settling_group).await?;
     let snapshot = queue.read_ledger(ledger.as_ref()).await?;
-    let is_ledger_lost =
-        queue.has_lost_ledger(ledger.as_ref()) || queue.has_lost_entries(&snapshot, dead_letter_topic.id);
+    let is_ledger_lost = queue.has_lost_ledger(ledger.as_ref())
+        || queue.has_lost_entries(&snapshot, dead_letter_topic.id);
     let recorded = Recorded::read(&scope, dead_letter_topic.id, snapshot).await?;
     let (mut past, committed) = add_redeliveries(recorded, backlogs, queue, &log).await?;
     past.load_named(matcher.named_replays()).await?;
@@ -175,20 +199,40 @@ pub async fn observe(
             continues: is_first_preview,
             takes_closed: scope.copies_to().is_some() || matcher.includes_replayed(),
         };
-        past.lookups = Box::pin(backlogs.originals(queue, dead_letter_topic.id).update(request)).await?;
+        past.lookups = Box::pin(
+            backlogs
+                .originals(queue, dead_letter_topic.id)
+                .update(request),
+        )
+        .await?;
     }
-    let scans_all = matcher.selects_all() && scope.copies_to().is_none() && spans == clip(&full_spans(&log), &log);
+    let scans_all = matcher.selects_all()
+        && scope.copies_to().is_none()
+        && spans == clip(&full_spans(&log), &log);
     let commits = scope.settlement.commits().is_some();
-    let scope = Scope { committed: Some(&committed), ..scope };
-    let name = queue_name(&queue.connector.namespace, dead_letter_topic.id, &queue.group);
-    let editor = edit.map(|(edit, key)| Editor::new(edit, key, &name, &queue.masks)).transpose()?;
-    let (scanner, skipped) = Box::pin(scan(&scope, matcher.clone(), editor, &past, spans.clone())).await?;
+    let scope = Scope {
+        committed: Some(&committed),
+        ..scope
+    };
+    let name = queue_name(
+        &queue.connector.namespace,
+        dead_letter_topic.id,
+        &queue.group,
+    );
+    let editor = edit
+        .map(|(edit, key)| Editor::new(edit, key, &name, &queue.masks))
+        .transpose()?;
+    let (scanner, skipped) =
+        Box::pin(scan(&scope, matcher.clone(), editor, &past, spans.clone())).await?;
     let topics = scanner.classifier.topics;
     let scan = scanner.result;
     let others = if scans_all && scan.skipped.unconfirmed + scan.skipped.in_doubt == 0 {
         Some(OtherMessages::default())
     } else {
-        backlogs.count_within(queue, COUNT_TIMEOUT).await.map(|open| other_messages(&open, &scan))
+        backlogs
+            .count_within(queue, COUNT_TIMEOUT)
+            .await
+            .map(|open| other_messages(&open, &scan))
     };
     let targets = targets(&scope, &scan);
     let mut superseded = match skipped {
@@ -198,20 +242,42 @@ pub async fn observe(
     // Without a position, nothing shows which records are newer than a message.
     superseded.is_incomplete |= !scan.without_source.is_empty()
         && (matcher.skips_superseded()
-            || targets.iter().filter_map(|name| topics.get(name)).any(TopicInfo::is_compacted));
-    let adoption = adoption::observe_with_copies(queue, &scope, &past, &scan, (matcher, &spans)).await?;
+            || targets
+                .iter()
+                .filter_map(|name| topics.get(name))
+                .any(TopicInfo::is_compacted));
+    let adoption =
+        adoption::observe_with_copies(queue, &scope, &past, &scan, (matcher, &spans)).await?;
     let partitions = partitions(&topics, &targets);
     let (audience, mut uncreatable_topics, verification, has_original_timestamps) = tokio::try_join!(
-        Box::pin(Audience::observe(queue, &scope, settling_group, &targets, &partitions)),
+        Box::pin(Audience::observe(
+            queue,
+            &scope,
+            settling_group,
+            &targets,
+            &partitions
+        )),
         async { Ok(uncreatable_topics(admin, &services.ledger).await?) },
         async { Ok(verification(admin).await?) },
         has_original_timestamps(&scope),
     )?;
-    queue.connector.name_ledger_manager(&mut uncreatable_topics).await;
+    queue
+        .connector
+        .name_ledger_manager(&mut uncreatable_topics)
+        .await;
     uncreatable_topics.retain(|topic| !commits || topic.kind != RequiredTopic::ShareState);
-    let Audience { readers, dormant, groups, group_visibility, dead_letter_topics, application } = audience;
+    let Audience {
+        readers,
+        dormant,
+        groups,
+        group_visibility,
+        dead_letter_topics,
+        application,
+    } = audience;
     Ok(PreviewObservation {
-        format: scope.format.with_recognizable_copies(scan.without_source.is_empty()),
+        format: scope
+            .format
+            .with_recognizable_copies(scan.without_source.is_empty()),
         lookups: finds_originals.then(|| past.lookups.clone()),
         subject_changes: Box::pin(subjects::observe(&scope, &scan)).await,
         has_original_timestamps,
@@ -219,10 +285,19 @@ pub async fn observe(
         adoption,
         cluster_id: cluster.id,
         attempts: attempts(backlogs, queue, is_automatic).await?,
-        required_headers: required_headers::find(scope.settings, &scan.payloads.embedded_by_topic, &topics).await?,
+        required_headers: required_headers::find(
+            scope.settings,
+            &scan.payloads.embedded_by_topic,
+            &topics,
+        )
+        .await?,
         dormant,
         verification,
-        prefix_conflict: past.history.claim.as_ref().and_then(|claim| services.ledger.prefix_conflict(claim)),
+        prefix_conflict: past
+            .history
+            .claim
+            .as_ref()
+            .and_then(|claim| services.ledger.prefix_conflict(claim)),
         group_visibility,
         held_back,
         dead_letter_topics,
@@ -251,12 +326,24 @@ async fn superseded(
     is_automatic: bool,
 ) -> Result<Superseded, ScanError> {
     // A replay topic holds only old messages, so newer ones are in the source.
-    let live_topics = if scope.routing().replay_topic().is_some() { scan.main_topics() } else { targets(scope, scan) };
-    let search = if is_automatic { Search::Automatic(&live_topics) } else { Search::Quick(&live_topics) };
-    scan.keys.messages.superseded(scope, topics, lineage, search).await
+    let live_topics = if scope.routing().replay_topic().is_some() {
+        scan.main_topics()
+    } else {
+        targets(scope, scan)
+    };
+    let search = if is_automatic {
+        Search::Automatic(&live_topics)
+    } else {
+        Search::Quick(&live_topics)
+    };
+    scan.keys
+        .messages
+        .superseded(scope, topics, lineage, search)
+        .await
 }
 
-/// Samples the group, so that a rewind since the last poll counts too. Returns the offsets that the group has passed.
+/// Samples the group, so that a rewind since the last poll counts too. Returns the offsets that the
+/// group has passed.
 async fn add_redeliveries(
     recorded: Recorded,
     backlogs: &Backlogs,
@@ -298,7 +385,10 @@ async fn scan<'a>(
         scanner.try_edit(editor.into());
     }
     if let Some(target) = scope.routing().fixed_target() {
-        scanner.classifier.topics.extend(look_up(scope.admin, &BTreeSet::from([target.to_string()])).await?);
+        scanner
+            .classifier
+            .topics
+            .extend(look_up(scope.admin, &BTreeSet::from([target.to_string()])).await?);
     }
     scanner.scan(spans).await?;
     scanner.result.republished = republished;
@@ -314,17 +404,26 @@ async fn attempts(
         return Ok(None);
     }
     let open = Box::pin(backlogs.count(queue)).await?;
-    Ok(queue.auto_replay.clone().map(|policy| (open.attempts.clone(), policy)))
+    Ok(queue
+        .auto_replay
+        .clone()
+        .map(|policy| (open.attempts.clone(), policy)))
 }
 
 fn other_messages(open: &OpenMessages, scan: &ScanResult) -> OtherMessages {
     let others = open.messages.count_without(&scan.seen);
-    let unconfirmed = open.unconfirmed.saturating_sub(scan.earlier.unconfirmed).min(others);
-    OtherMessages { open: others, unconfirmed }
+    let unconfirmed = open
+        .unconfirmed
+        .saturating_sub(scan.earlier.unconfirmed)
+        .min(others);
+    OtherMessages {
+        open: others,
+        unconfirmed,
+    }
 }
 
-/// Dead letters that were in doubt at the preview stay skipped only while an unfinished replay has yet to send them.
-/// Once it has sent them or ended, the ledger decides about them.
+/// Dead letters that were in doubt at the preview stay skipped only while an unfinished replay has
+/// yet to send them. Once it has sent them or ended, the ledger decides about them.
 fn keep_unsent_skips(scope: &mut Scope<'_>, history: &History) {
     let in_doubt = &mut scope.skipped.in_doubt;
     if in_doubt.is_empty() {
@@ -339,25 +438,45 @@ fn keep_unsent_skips(scope: &mut Scope<'_>, history: &History) {
 fn clip(bounds: &[Span], log: &BTreeMap<i32, LogRange>) -> Vec<Span> {
     let clipped = bounds.iter().filter_map(|span| {
         let range = log.get(&span.partition)?;
-        Some(Span { from: span.from.max(range.start), until: span.until.min(range.end), ..*span })
+        Some(Span {
+            from: span.from.max(range.start),
+            until: span.until.min(range.end),
+            ..*span
+        })
     });
     clipped.filter(|span| span.from < span.until).collect()
 }
 
 fn targets(scope: &Scope<'_>, scan: &ScanResult) -> BTreeSet<String> {
     let routing = scope.routing();
-    scan.by_target(routing).into_keys().chain(routing.fixed_target().map(str::to_owned)).collect()
+    scan.by_target(routing)
+        .into_keys()
+        .chain(routing.fixed_target().map(str::to_owned))
+        .collect()
 }
 
-/// A topic that the queue's group reads stands for the source, so a message that the group already has is not selected for it.
-async fn select_open_for_own_group(scope: &mut Scope<'_>, settling_group: Option<&str>) -> Result<(), ScanError> {
-    let Some(send) = &mut scope.send else { return Ok(()) };
-    let Some(target) = send.copies_to else { return Ok(()) };
+/// A topic that the queue's group reads stands for the source, so a message that the group already
+/// has is not selected for it.
+async fn select_open_for_own_group(
+    scope: &mut Scope<'_>,
+    settling_group: Option<&str>,
+) -> Result<(), ScanError> {
+    let Some(send) = &mut scope.send else {
+        return Ok(());
+    };
+    let Some(target) = send.copies_to else {
+        return Ok(());
+    };
     let is_for_own_group = match settling_group {
         Some(group) => group == scope.group,
         None => {
-            let readers = scope.admin.readers(&BTreeSet::from([target.to_owned()])).await?;
-            readers.iter().any(|reader| reader.group == scope.group && reader.members > 0)
+            let readers = scope
+                .admin
+                .readers(&BTreeSet::from([target.to_owned()]))
+                .await?;
+            readers
+                .iter()
+                .any(|reader| reader.group == scope.group && reader.members > 0)
         }
     };
     if is_for_own_group {
@@ -366,10 +485,18 @@ async fn select_open_for_own_group(scope: &mut Scope<'_>, settling_group: Option
     Ok(())
 }
 
-fn partitions(topics: &BTreeMap<String, TopicInfo>, names: &BTreeSet<String>) -> BTreeSet<TopicPartition> {
+fn partitions(
+    topics: &BTreeMap<String, TopicInfo>,
+    names: &BTreeSet<String>,
+) -> BTreeSet<TopicPartition> {
     let existing = names.iter().filter_map(|topic| topics.get(topic)?.found());
-    let partitions =
-        |topic: &Topic| topic.partitions.iter().map(|p| TopicPartition::new(&topic.name, p.id)).collect::<Vec<_>>();
+    let partitions = |topic: &Topic| {
+        topic
+            .partitions
+            .iter()
+            .map(|p| TopicPartition::new(&topic.name, p.id))
+            .collect::<Vec<_>>()
+    };
     existing.flat_map(partitions).collect()
 }
 
@@ -379,11 +506,22 @@ mod tests {
 
     #[test]
     fn bounds_are_clipped_to_the_log() {
-        let range = |start, end| LogRange { start, end, stable: end };
+        let range = |start, end| LogRange {
+            start,
+            end,
+            stable: end,
+        };
         let log = BTreeMap::from([(0, range(5, 100)), (1, range(40, 40)), (2, range(0, 8))]);
         let bounds = [(0, 0, 40), (1, 0, 40), (2, 0, 10), (3, 0, 10)];
-        let bounds = bounds.map(|(partition, from, until)| Span { partition, from, until });
-        let clipped: Vec<_> = clip(&bounds, &log).into_iter().map(|s| (s.partition, s.from, s.until)).collect();
+        let bounds = bounds.map(|(partition, from, until)| Span {
+            partition,
+            from,
+            until,
+        });
+        let clipped: Vec<_> = clip(&bounds, &log)
+            .into_iter()
+            .map(|s| (s.partition, s.from, s.until))
+            .collect();
         assert_eq!(clipped, [(0, 5, 40), (2, 0, 8)]);
     }
 }

@@ -1,4 +1,5 @@
-//! Plans a preview: turns observed state into what a replay would do and what would go wrong. It does no I/O.
+//! Plans a preview: turns observed state into what a replay would do and what would go wrong. It
+//! does no I/O.
 
 mod describe;
 mod edit;
@@ -47,16 +48,33 @@ pub struct PreviewPlan {
 #[error("failed to compute the preview token: {0}")]
 pub struct TokenError(#[from] serde_json::Error);
 
-pub fn plan(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Result<PreviewPlan, TokenError> {
+pub fn plan(
+    request: &PreviewRequest<'_>,
+    observed: &PreviewObservation,
+) -> Result<PreviewPlan, TokenError> {
     let settling_group = targets::settling_group(request, observed);
-    let settling = settling_group.as_ref().and_then(|group| observed.groups.get(group));
-    let application = observed.application.as_ref().filter(|_| settling_group.as_deref() == Some(request.group));
-    let mut policy = policy(request.spec, settling.map(|group| &group.configs), application.is_some());
+    let settling = settling_group
+        .as_ref()
+        .and_then(|group| observed.groups.get(group));
+    let application = observed
+        .application
+        .as_ref()
+        .filter(|_| settling_group.as_deref() == Some(request.group));
+    let mut policy = policy(
+        request.spec,
+        settling.map(|group| &group.configs),
+        application.is_some(),
+    );
     let targets = targets::targets(request, observed, settling_group.as_deref());
     if (settling_group.is_none() || application.is_some()) && !targets::has_share_group(&targets) {
         policy.max_per_partition = None;
     }
-    let problems::Evaluation { problems, skipped, sendable, holds } = problems::find(&problems::RuleInput {
+    let problems::Evaluation {
+        problems,
+        skipped,
+        sendable,
+        holds,
+    } = problems::find(&problems::RuleInput {
         request,
         observed,
         targets: &targets,
@@ -64,7 +82,11 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Resu
         settling_group: settling_group.as_deref(),
     });
     let problems = truncate::problems(problems);
-    let remainder_of = request.spec.selection.as_ref().and_then(|selection| selection.remainder_of.as_ref());
+    let remainder_of = request
+        .spec
+        .selection
+        .as_ref()
+        .and_then(|selection| selection.remainder_of.as_ref());
     let earlier = remainder_of.and_then(|replay| observed.history.find(request.group, replay));
     let earlier_name = earlier.as_ref().map(|replay| replay.start().name.as_str());
     let criteria = describe::criteria(request.spec, earlier_name, &observed.scan);
@@ -87,44 +109,92 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Resu
         criteria: Some(criteria),
         selection_version: Some(api::SELECTION_VERSION),
         format: observed.format.name(),
-        settlement: application.map(|application| returns::strength(request.routing, observed, application)),
-        without_coordinates: Some(signed(observed.scan.without_source.count())).filter(|count| *count > 0),
-        replay_topic: request.routing.replay_topic().map(|replay_topic| replay_topic.name.clone()),
-        found_originals: Some(signed(observed.scan.readable_originals())).filter(|count| *count > 0),
+        settlement: application
+            .map(|application| returns::strength(request.routing, observed, application)),
+        without_coordinates: Some(signed(observed.scan.without_source.count()))
+            .filter(|count| *count > 0),
+        replay_topic: request
+            .routing
+            .replay_topic()
+            .map(|replay_topic| replay_topic.name.clone()),
+        found_originals: Some(signed(observed.scan.readable_originals()))
+            .filter(|count| *count > 0),
         destination: describe::destination(&targets),
         messages: signed(observed.scan.messages),
         entries: signed(observed.scan.dead_letters),
         other_open: observed.others.map(|others| signed(others.open)),
-        other_unconfirmed: observed.others.map(|others| signed(others.unconfirmed)).filter(|count| *count > 0),
+        other_unconfirmed: observed
+            .others
+            .map(|others| signed(others.unconfirmed))
+            .filter(|count| *count > 0),
         last_failure_time: last_failure_time(observed),
         received: observed.scan.earlier.received.as_ref().map(received),
-        reopening: request.spec.selects_dismissed().then_some(observed.scan.reopening),
-        filters: observed.scan.matching.filters.clone().map(without_unchecked_paths),
+        reopening: request
+            .spec
+            .selects_dismissed()
+            .then_some(observed.scan.reopening),
+        filters: observed
+            .scan
+            .matching
+            .filters
+            .clone()
+            .map(without_unchecked_paths),
         edit: observed.scan.edit.as_ref().map(edit::preview),
         breakdown: breakdown(&observed.scan),
         already_replayed: already_replayed(&observed.scan),
         payload: Some(payload(&observed.scan)),
-        sample: observed.scan.samples.iter().map(|sample| sample_message(request, sample)).collect(),
+        sample: observed
+            .scan
+            .samples
+            .iter()
+            .map(|sample| sample_message(request, sample))
+            .collect(),
         problems,
         targets: truncate::targets(targets),
     };
-    preview.scope = Some(summary::scope(&observed.scan, &preview, &skipped, request.running_replay));
+    preview.scope = Some(summary::scope(
+        &observed.scan,
+        &preview,
+        &skipped,
+        request.running_replay,
+    ));
     preview.summary = summary::summary(&preview);
-    Ok(PreviewPlan { preview, settling_group, policy, skipped })
+    Ok(PreviewPlan {
+        preview,
+        settling_group,
+        policy,
+        skipped,
+    })
 }
 
 /// Returns the blocking problems whose type was not already blocking in an earlier preview.
 pub fn new_blocking<'a>(before: &[Problem], after: &'a [Problem]) -> Vec<&'a Problem> {
-    let was_blocking = |problem: &Problem| before.iter().any(|old| old.blocking && old.type_ == problem.type_);
-    after.iter().filter(|problem| problem.blocking && !was_blocking(problem)).collect()
+    let was_blocking = |problem: &Problem| {
+        before
+            .iter()
+            .any(|old| old.blocking && old.type_ == problem.type_)
+    };
+    after
+        .iter()
+        .filter(|problem| problem.blocking && !was_blocking(problem))
+        .collect()
 }
 
-/// Builds the canary policy from the spec and the settling group's configs. `is_application` says that the group writes its own
-/// dead letters.
-pub fn policy(spec: &api::DLQReplaySpec, configs: Option<&Configs>, is_application: bool) -> Policy {
-    let number = |name, default| configs.and_then(|configs| configs.number(name)).unwrap_or(default);
+/// Builds the canary policy from the spec and the settling group's configs. `is_application` says
+/// that the group writes its own dead letters.
+pub fn policy(
+    spec: &api::DLQReplaySpec,
+    configs: Option<&Configs>,
+    is_application: bool,
+) -> Policy {
+    let number = |name, default| {
+        configs
+            .and_then(|configs| configs.number(name))
+            .unwrap_or(default)
+    };
     // The fallbacks are the defaults of Kafka 4.4, for a group whose configs cannot be read.
-    let redelivery = number("share.delivery.count.limit", 5) * number("share.record.lock.duration.ms", 30_000);
+    let redelivery =
+        number("share.delivery.count.limit", 5) * number("share.record.lock.duration.ms", 30_000);
     let size = |size: i32| u64::from(size.unsigned_abs());
     Policy {
         initial_step: size(spec.canary.initial_step_size),
@@ -142,14 +212,18 @@ pub fn policy(spec: &api::DLQReplaySpec, configs: Option<&Configs>, is_applicati
     }
 }
 
-/// Limits the records that one transaction sends to a partition. In Kafka 4.4, aborted records hold the record locks of a
-/// `read_committed` share group until a later record is acknowledged, and the group stops fetching once they hold every lock.
-/// Two consecutive aborted transactions must therefore leave some locks free. Other groups are assumed to use the default.
+/// Limits the records that one transaction sends to a partition. In Kafka 4.4, aborted records hold
+/// the record locks of a `read_committed` share group until a later record is acknowledged, and the
+/// group stops fetching once they hold every lock. Two consecutive aborted transactions must
+/// therefore leave some locks free. Other groups are assumed to use the default.
 fn max_batch_per_partition(record_locks: i64) -> usize {
     (record_locks.clamp(3, DEFAULT_RECORD_LOCKS) * 9 / 20) as usize
 }
 
-fn token(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Result<String, serde_json::Error> {
+fn token(
+    request: &PreviewRequest<'_>,
+    observed: &PreviewObservation,
+) -> Result<String, serde_json::Error> {
     let id = |name: &String| {
         if request.was_missing(name) {
             return None;
@@ -157,10 +231,23 @@ fn token(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Result<
         Some(observed.topics.get(name)?.found()?.id)
     };
     let targets = observed.scan.by_target(request.routing);
-    let names = observed.record_topics().into_iter().chain(target_topic(request.spec)).chain(targets.keys());
-    let source_topics: BTreeMap<String, Option<TopicId>> = names.map(|name| (name.clone(), id(name))).collect();
-    let includes_replayed = request.spec.selection.as_ref().is_some_and(api::Selection::may_resend);
-    let ledger = if request.token_includes_ledger() { observed.ledger.as_ref().map(|ledger| ledger.id) } else { None };
+    let names = observed
+        .record_topics()
+        .into_iter()
+        .chain(target_topic(request.spec))
+        .chain(targets.keys());
+    let source_topics: BTreeMap<String, Option<TopicId>> =
+        names.map(|name| (name.clone(), id(name))).collect();
+    let includes_replayed = request
+        .spec
+        .selection
+        .as_ref()
+        .is_some_and(api::Selection::may_resend);
+    let ledger = if request.token_includes_ledger() {
+        observed.ledger.as_ref().map(|ledger| ledger.id)
+    } else {
+        None
+    };
     token::token(&TokenInput {
         cluster_id: &observed.cluster_id,
         group: request.group,
@@ -173,7 +260,10 @@ fn token(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Result<
         offsets: &observed.scan.selected,
         replayed: includes_replayed.then_some(&observed.scan.earlier.replayed_by),
         edit: request.spec.edit.as_ref(),
-        replay_topic: request.routing.replay_topic().map(|replay_topic| replay_topic.name.as_str()),
+        replay_topic: request
+            .routing
+            .replay_topic()
+            .map(|replay_topic| replay_topic.name.as_str()),
         originals: observed.scan.originals.clone(),
     })
 }
@@ -195,7 +285,11 @@ fn without_unchecked_paths(mut report: api::FilterReport) -> api::FilterReport {
 }
 
 fn bounds(span: &Span) -> api::Bounds {
-    api::Bounds { partition: span.partition, from: span.from, until: span.until }
+    api::Bounds {
+        partition: span.partition,
+        from: span.from,
+        until: span.until,
+    }
 }
 
 fn breakdown(scan: &ScanResult) -> Vec<api::BreakdownRow> {
@@ -205,7 +299,11 @@ fn breakdown(scan: &ScanResult) -> Vec<api::BreakdownRow> {
         hour: to_second(group.hour),
         count: signed(count),
     };
-    scan.breakdown.most_frequent(api::KEPT_PREVIEW_ROWS).into_iter().map(row).collect()
+    scan.breakdown
+        .most_frequent(api::KEPT_PREVIEW_ROWS)
+        .into_iter()
+        .map(row)
+        .collect()
 }
 
 fn already_replayed(scan: &ScanResult) -> Option<api::AlreadyReplayed> {
@@ -239,10 +337,19 @@ fn sample_message(request: &PreviewRequest<'_>, sample: &Message) -> api::Sample
         partition: dead_letter.partition,
         offset: dead_letter.offset,
         source: Some(
-            dead_letter.source.topic_alone().map_or_else(|| dead_letter.source.stored_at().to_string(), Into::into),
+            dead_letter
+                .source
+                .topic_alone()
+                .map_or_else(|| dead_letter.source.stored_at().to_string(), Into::into),
         ),
-        origin: sample.replayed.as_ref().map(|replayed| replayed.origin.at.to_string()),
-        target: api::clip(&request.routing.target_of(sample.main_topic()), MAX_TOPIC_NAME_BYTES),
+        origin: sample
+            .replayed
+            .as_ref()
+            .map(|replayed| replayed.origin.at.to_string()),
+        target: api::clip(
+            &request.routing.target_of(sample.main_topic()),
+            MAX_TOPIC_NAME_BYTES,
+        ),
         cause: select::cause(dead_letter.cause),
         message: api::clip(&dead_letter.message, api::MAX_QUOTED_CHARS),
         deliveries: dead_letter.deliveries,

@@ -1,7 +1,8 @@
 //! The preview token, a short identifier for exactly one set of messages. Pure.
 //!
-//! It hashes everything that determines what a replay would send and where. A replay that quotes it sends that set or
-//! nothing. Newer dead letters do not change it, because the verifying scan stays within the preview's bounds.
+//! It hashes everything that determines what a replay would send and where. A replay that quotes it
+//! sends that set or nothing. Newer dead letters do not change it, because the verifying scan stays
+//! within the preview's bounds.
 
 use crate::api::Edit;
 use crate::kafka::offset_set::PartitionSets;
@@ -11,12 +12,14 @@ use serde::Serialize;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
-/// A change to the hashing needs a new prefix, so that an old token is not mistaken for a changed selection.
+/// A change to the hashing needs a new prefix, so that an old token is not mistaken for a changed
+/// selection.
 const VERSION_PREFIX: &str = "pv1-";
 /// Long enough that two previews never share a token, and short enough to paste.
 const HASH_BYTES: usize = 16;
 
-/// The token's input. Its field names and order are hashed, so changing them invalidates stored tokens.
+/// The token's input. Its field names and order are hashed, so changing them invalidates stored
+/// tokens.
 #[derive(Serialize)]
 pub struct TokenInput<'a> {
     pub cluster_id: &'a str,
@@ -31,13 +34,14 @@ pub struct TokenInput<'a> {
     pub target: &'a serde_json::Value,
     pub bounds: &'a [Span],
     pub offsets: &'a PartitionSets,
-    /// With `includeReplayed`, the selected dead letters by the replay that last handled them. Without it, none of those
-    /// are selected.
+    /// With `includeReplayed`, the selected dead letters by the replay that last handled them.
+    /// Without it, none of those are selected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replayed: Option<&'a BTreeMap<String, PartitionSets>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edit: Option<&'a Edit>,
-    /// The name of the queue's replay topic, if the messages go there. `source_topics` then has the IDs of the targets too.
+    /// The name of the queue's replay topic, if the messages go there. `source_topics` then has the
+    /// IDs of the targets too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replay_topic: Option<&'a str>,
     #[serde(skip_serializing_if = "FoundOriginals::is_empty")]
@@ -47,10 +51,14 @@ pub struct TokenInput<'a> {
 /// Returns `pv1-` followed by 32 hexadecimal digits.
 pub fn token(input: &TokenInput<'_>) -> Result<String, serde_json::Error> {
     let hash = Sha256::digest(serde_json::to_vec(input)?);
-    Ok(format!("{VERSION_PREFIX}{}", hex::encode(&hash[..HASH_BYTES])))
+    Ok(format!(
+        "{VERSION_PREFIX}{}",
+        hex::encode(&hash[..HASH_BYTES])
+    ))
 }
 
-/// Hashes the immutable part of a DLQReplay's spec, to recognize an object recreated from the same manifest.
+/// Hashes the immutable part of a DLQReplay's spec, to recognize an object recreated from the same
+/// manifest.
 pub fn digest(immutable_spec: &serde_json::Value) -> String {
     hex::encode(Sha256::digest(immutable_spec.to_string()))
 }
@@ -77,7 +85,11 @@ mod tests {
             ledger: Some(TopicId::from_u128(1)),
             sources: BTreeMap::from([("orders".into(), Some(TopicId::from_u128(2)))]),
             target: Value::Null,
-            bounds: vec![Span { partition: 0, from: 0, until: 40 }],
+            bounds: vec![Span {
+                partition: 0,
+                from: 0,
+                until: 40,
+            }],
             offsets: PartitionSets::from([(0, (0..40).collect())]),
             replayed: BTreeMap::new(),
             replay_topic: None,
@@ -117,12 +129,18 @@ mod tests {
         let changes: [(&str, Change); 8] = [
             ("group", |c| c.group = "payments"),
             ("ledger", |c| c.ledger = Some(TopicId::from_u128(9))),
-            ("source topic recreated", |c| c.sources = BTreeMap::from([("orders".into(), None)])),
+            ("source topic recreated", |c| {
+                c.sources = BTreeMap::from([("orders".into(), None)])
+            }),
             ("target", |c| c.target = json!({"topic": "scratch"})),
             ("replay topic", |c| c.replay_topic = Some("{topic}.replay")),
             ("bounds", |c| c.bounds[0].from = 1),
-            ("offsets", |c| c.offsets = PartitionSets::from([(0, (0..39).collect())])),
-            ("replayed by another", |c| c.replayed = BTreeMap::from([("shop/a".into(), c.offsets.clone())])),
+            ("offsets", |c| {
+                c.offsets = PartitionSets::from([(0, (0..39).collect())])
+            }),
+            ("replayed by another", |c| {
+                c.replayed = BTreeMap::from([("shop/a".into(), c.offsets.clone())])
+            }),
         ];
         for (name, change) in changes {
             let mut changed = case();

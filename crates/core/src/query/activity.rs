@@ -26,10 +26,16 @@ pub async fn answer(
         None => None,
     };
     let limit = request.limit.unwrap_or(DEFAULT_LIMIT) as usize;
-    let page = snapshot.past.history.page(snapshot.scope.group, first.as_ref(), limit + 1).await;
+    let page = snapshot
+        .past
+        .history
+        .page(snapshot.scope.group, first.as_ref(), limit + 1)
+        .await;
     let (replays, total) = page.map_err(ScanError::from)?;
     fit(recipient, total.min(limit), |rows| Page {
-        answer: ActivityAnswer { replays: replays[..rows].iter().map(row).collect() },
+        answer: ActivityAnswer {
+            replays: replays[..rows].iter().map(row).collect(),
+        },
         cursor: replays.get(rows).map(|replay| replay.start().uid.clone()),
         scanned: rows as i64,
         remaining: (total - rows) as i64,
@@ -37,38 +43,75 @@ pub async fn answer(
     })
 }
 
-pub fn edit(Edit { by, digest, description, changed, paths, rules }: Edit) -> ActivityEdit {
-    ActivityEdit { by, digest, description, changed, paths, rules }
+pub fn edit(
+    Edit {
+        by,
+        digest,
+        description,
+        changed,
+        paths,
+        rules,
+    }: Edit,
+) -> ActivityEdit {
+    ActivityEdit {
+        by,
+        digest,
+        description,
+        changed,
+        paths,
+        rules,
+    }
 }
 
 fn row(replay: &StartedReplay) -> Activity {
     let start = replay.start();
-    let targets: BTreeSet<_> = replay.sent_moves().map(|(entry, ..)| &entry.target.topic).collect();
+    let targets: BTreeSet<_> = replay
+        .sent_moves()
+        .map(|(entry, ..)| &entry.target.topic)
+        .collect();
     let (offsets, offsets_complete) = first_ranges(&start.selected);
     Activity {
         namespace: start.namespace.clone(),
         name: start.name.clone(),
         uid: start.uid.clone(),
-        action: if start.dismisses { Action::Dismiss } else { Action::Replay },
+        action: if start.dismisses {
+            Action::Dismiss
+        } else {
+            Action::Replay
+        },
         by: start.requested_by.clone(),
         approved_by: start.approved_by.clone(),
-        declined: start.declined.clone().map(|declined| Declined { by: declined.by, reason: declined.reason }),
+        declined: start.declined.clone().map(|declined| Declined {
+            by: declined.by,
+            reason: declined.reason,
+        }),
         automatic: start.automatic,
         reason: start.reason.clone(),
         started_at: time(start.at),
         targets: targets.into_iter().cloned().collect(),
-        selected: start.declined.as_ref().map_or(start.selected.count(), |declined| declined.messages),
+        selected: start
+            .declined
+            .as_ref()
+            .map_or(start.selected.count(), |declined| declined.messages),
         sent: replay.sent().count(),
         dismissed: replay.dismissed().count(),
         reopened: start.reopens.then(|| replay.reopened().count()),
         offsets,
         offsets_complete,
         edit: start.edit.clone().map(edit),
-        end: replay.end.clone().map(|End { at, reason, message, counts, .. }| ActivityEnd {
-            at: time(at),
-            reason,
-            message,
-            counts,
-        }),
+        end: replay.end.clone().map(
+            |End {
+                 at,
+                 reason,
+                 message,
+                 counts,
+                 ..
+             }| ActivityEnd {
+                at: time(at),
+                reason,
+                message,
+                counts,
+            },
+        ),
     }
 }

@@ -1,4 +1,5 @@
-//! The `discover` query: the groups of the queue's Kafka cluster, and what a queue for each would have to declare.
+//! The `discover` query: the groups of the queue's Kafka cluster, and what a queue for each would
+//! have to declare.
 
 mod history;
 mod inference;
@@ -29,7 +30,8 @@ pub async fn answer(
     request: &DiscoverQuestion,
     recipient: Option<&Recipient>,
 ) -> Result<Page, QueryError> {
-    let (cluster, listed, brokers) = tokio::try_join!(admin.cluster(), admin.groups(), broker_settings(admin))?;
+    let (cluster, listed, brokers) =
+        tokio::try_join!(admin.cluster(), admin.groups(), broker_settings(admin))?;
     let mut groups = select(&listed, request);
     let total = groups.len();
     groups.truncate(GROUPS_PER_PAGE);
@@ -39,7 +41,14 @@ pub async fn answer(
         add_share_sources(admin, &mut groups).await?;
     }
     let ids = listed.iter().map(|group| group.id.clone()).collect();
-    Box::pin(topics::add(admin, settings, request.dead_letter_topic.as_deref(), &ids, &mut groups)).await?;
+    Box::pin(topics::add(
+        admin,
+        settings,
+        request.dead_letter_topic.as_deref(),
+        &ids,
+        &mut groups,
+    ))
+    .await?;
     history::add(admin, &mut groups, request.group_id.is_some()).await?;
     fit(recipient, groups.len(), |rows| Page {
         contents: Contents::default(),
@@ -59,41 +68,77 @@ pub async fn answer(
 /// Returns the named group, or else all groups after the cursor.
 fn select(listed: &[GroupListing], request: &DiscoverQuestion) -> Vec<DiscoveredGroup> {
     let existing = |group: &GroupListing| {
-        let kind = if group.kind == GroupKind::Share { QueueKind::ShareGroupDLQ } else { QueueKind::ConsumerGroupDLQ };
-        DiscoveredGroup { id: group.id.clone(), kind: Some(kind), ..DiscoveredGroup::default() }
+        let kind = if group.kind == GroupKind::Share {
+            QueueKind::ShareGroupDLQ
+        } else {
+            QueueKind::ConsumerGroupDLQ
+        };
+        DiscoveredGroup {
+            id: group.id.clone(),
+            kind: Some(kind),
+            ..DiscoveredGroup::default()
+        }
     };
     let Some(id) = &request.group_id else {
         let cursor = request.cursor.as_deref().unwrap_or_default();
-        return listed.iter().filter(|group| group.id.as_str() > cursor).map(existing).collect();
+        return listed
+            .iter()
+            .filter(|group| group.id.as_str() > cursor)
+            .map(existing)
+            .collect();
     };
     if let Some(group) = listed.iter().find(|group| group.id == *id) {
         return vec![existing(group)];
     }
-    let similar = listed.iter().map(|group| &group.id).filter(|other| is_likely_typo(id, other));
-    let similar = similar.min_by_key(|other| strsim::osa_distance(id, other)).cloned();
-    vec![DiscoveredGroup { id: id.clone(), similar, ..DiscoveredGroup::default() }]
+    let similar = listed
+        .iter()
+        .map(|group| &group.id)
+        .filter(|other| is_likely_typo(id, other));
+    let similar = similar
+        .min_by_key(|other| strsim::osa_distance(id, other))
+        .cloned();
+    vec![DiscoveredGroup {
+        id: id.clone(),
+        similar,
+        ..DiscoveredGroup::default()
+    }]
 }
 
-async fn add_share_configs(admin: &Admin, groups: &mut [DiscoveredGroup]) -> Result<(), AdminError> {
-    let may_be_share_group = |group: &DiscoveredGroup| group.kind != Some(QueueKind::ConsumerGroupDLQ);
-    let ids: BTreeSet<_> =
-        groups.iter().filter(|group| may_be_share_group(group)).map(|group| group.id.clone()).collect();
-    let mut configs = admin.group_configs_named(&ids, &[TOPIC_NAME, COPY_RECORD, ISOLATION_LEVEL]).await?;
+async fn add_share_configs(
+    admin: &Admin,
+    groups: &mut [DiscoveredGroup],
+) -> Result<(), AdminError> {
+    let may_be_share_group =
+        |group: &DiscoveredGroup| group.kind != Some(QueueKind::ConsumerGroupDLQ);
+    let ids: BTreeSet<_> = groups
+        .iter()
+        .filter(|group| may_be_share_group(group))
+        .map(|group| group.id.clone())
+        .collect();
+    let mut configs = admin
+        .group_configs_named(&ids, &[TOPIC_NAME, COPY_RECORD, ISOLATION_LEVEL])
+        .await?;
     for group in groups {
         match configs.remove(&group.id) {
             Some(Ok(configs)) => {
-                group.configured_topic = configs.value(TOPIC_NAME).filter(|name| !name.is_empty()).map(str::to_owned);
+                group.configured_topic = configs
+                    .value(TOPIC_NAME)
+                    .filter(|name| !name.is_empty())
+                    .map(str::to_owned);
                 group.copy_records = configs.is_true(COPY_RECORD);
                 group.read_committed = configs.value(ISOLATION_LEVEL) == Some("read_committed");
                 group.isolation_is_set = configs.is_set(ISOLATION_LEVEL);
             }
             Some(Err(broker_error)) => {
                 let acl = required_acl("DescribeConfigs", "group", &group.id);
-                group.error = Some(AdminError::rejected("read the group's configs", acl, broker_error).to_string());
+                group.error = Some(
+                    AdminError::rejected("read the group's configs", acl, broker_error).to_string(),
+                );
             }
             None => {}
         }
-        // Kafka omits a group that the user may not describe from its list. A live group must not be taken for a new one.
+        // Kafka omits a group that the user may not describe from its list. A live group must not
+        // be taken for a new one.
         if group.kind.is_none() {
             match admin.share_group(&group.id).await {
                 Err(error) if error.is_not_authorized() => group.error = Some(error.to_string()),
@@ -104,11 +149,20 @@ async fn add_share_configs(admin: &Admin, groups: &mut [DiscoveredGroup]) -> Res
     Ok(())
 }
 
-async fn add_share_sources(admin: &Admin, groups: &mut [DiscoveredGroup]) -> Result<(), AdminError> {
-    let share_groups = groups.iter().filter(|group| group.kind == Some(QueueKind::ShareGroupDLQ));
-    let mut topics = admin.share_group_sources(&share_groups.map(|group| group.id.clone()).collect()).await?;
+async fn add_share_sources(
+    admin: &Admin,
+    groups: &mut [DiscoveredGroup],
+) -> Result<(), AdminError> {
+    let share_groups = groups
+        .iter()
+        .filter(|group| group.kind == Some(QueueKind::ShareGroupDLQ));
+    let mut topics = admin
+        .share_group_sources(&share_groups.map(|group| group.id.clone()).collect())
+        .await?;
     for group in groups {
-        group.source_topics.extend(topics.remove(&group.id).unwrap_or_default());
+        group
+            .source_topics
+            .extend(topics.remove(&group.id).unwrap_or_default());
     }
     Ok(())
 }
@@ -119,11 +173,31 @@ mod tests {
 
     #[test]
     fn selects_after_the_cursor_or_by_name() {
-        let listed =
-            ["billing", "orders", "orders-eu"].map(|id| GroupListing { id: id.into(), kind: GroupKind::Share });
-        let after = select(&listed, &DiscoverQuestion { cursor: Some("orders".into()), ..Default::default() });
-        assert_eq!(Vec::from_iter(after.iter().map(|group| group.id.as_str())), ["orders-eu"]);
-        let mistyped = select(&listed, &DiscoverQuestion { group_id: Some("order".into()), ..Default::default() });
-        assert_eq!((mistyped[0].kind, mistyped[0].similar.as_deref()), (None, Some("orders")));
+        let listed = ["billing", "orders", "orders-eu"].map(|id| GroupListing {
+            id: id.into(),
+            kind: GroupKind::Share,
+        });
+        let after = select(
+            &listed,
+            &DiscoverQuestion {
+                cursor: Some("orders".into()),
+                ..Default::default()
+            },
+        );
+        assert_eq!(
+            Vec::from_iter(after.iter().map(|group| group.id.as_str())),
+            ["orders-eu"]
+        );
+        let mistyped = select(
+            &listed,
+            &DiscoverQuestion {
+                group_id: Some("order".into()),
+                ..Default::default()
+            },
+        );
+        assert_eq!(
+            (mistyped[0].kind, mistyped[0].similar.as_deref()),
+            (None, Some("orders"))
+        );
     }
 }

@@ -11,7 +11,8 @@ use crate::message::Message;
 use crate::scan::scanner::Audience;
 use crate::scan::select::cause;
 
-/// A page with this many groups and buckets fits a status even with the longest names and error texts.
+/// A page with this many groups and buckets fits a status even with the longest names and error
+/// texts.
 const MAX_GROUPS: usize = 100;
 const MAX_BUCKETS: usize = 1000;
 const DEFAULT_BUCKET_SECONDS: i32 = 3600;
@@ -21,13 +22,28 @@ pub async fn answer(
     request: &GroupsQuestion,
     recipient: Option<&Recipient>,
 ) -> Result<Page, QueryError> {
-    let audience = if recipient.is_some() { Audience::Sealed } else { Audience::Public };
-    let (counted, (open, uncertain)) = tokio::join!(count_groups(snapshot, request, audience), snapshot.count_open());
+    let audience = if recipient.is_some() {
+        Audience::Sealed
+    } else {
+        Audience::Public
+    };
+    let (counted, (open, uncertain)) = tokio::join!(
+        count_groups(snapshot, request, audience),
+        snapshot.count_open()
+    );
     let (answer, end) = counted?;
-    let other_readers =
-        if request.other_readers && request.cursor.is_none() { snapshot.other_readers().await } else { Vec::new() };
-    let answer =
-        GroupsAnswer { open, uncertain, other_readers, states_unknown: snapshot.are_states_unknown(), ..answer };
+    let other_readers = if request.other_readers && request.cursor.is_none() {
+        snapshot.other_readers().await
+    } else {
+        Vec::new()
+    };
+    let answer = GroupsAnswer {
+        open,
+        uncertain,
+        other_readers,
+        states_unknown: snapshot.are_states_unknown(),
+        ..answer
+    };
     fit(recipient, 1, |_| end.page(&answer))
 }
 
@@ -38,15 +54,23 @@ async fn count_groups(
 ) -> Result<(GroupsAnswer, Position), QueryError> {
     let selection = request.selection.clone().unwrap_or_default();
     let bucket_millis = i64::from(request.bucket_seconds.unwrap_or(DEFAULT_BUCKET_SECONDS)) * 1000;
-    let mut scan = OrderedScan::start(snapshot, &selection, Order::Newest, request.cursor.as_deref()).await?;
+    let mut scan = OrderedScan::start(
+        snapshot,
+        &selection,
+        Order::Newest,
+        request.cursor.as_deref(),
+    )
+    .await?;
     scan.scanner.trace_first_failures();
     let mut answer = GroupsAnswer::default();
     while answer.groups.len() < MAX_GROUPS
         && answer.buckets.len() < MAX_BUCKETS
         && let Some(message) = scan.next().await?
     {
-        answer
-            .add_bucket(Bucket { from: time(message.dead_letter.timestamp / bucket_millis * bucket_millis), count: 1 });
+        answer.add_bucket(Bucket {
+            from: time(message.dead_letter.timestamp / bucket_millis * bucket_millis),
+            count: 1,
+        });
         answer.add_group(group_of_one(message));
     }
     let end = scan.position();

@@ -1,5 +1,5 @@
-//! Follows a message through the ledger and the dead-letter topic. A message is found by its origin, because a replay may have
-//! sent it to any topic.
+//! Follows a message through the ledger and the dead-letter topic. A message is found by its
+//! origin, because a replay may have sent it to any topic.
 
 use super::error::QueryError;
 use super::ordered_scan::OrderedScan;
@@ -7,7 +7,9 @@ use super::returned::moves;
 use super::snapshot::Snapshot;
 use super::view::record_location;
 use super::{activity, time};
-use crate::api::dlq_query::{Failed, HistoryEntry, Order, RecordLocation, Request, SendOutcome, Sent};
+use crate::api::dlq_query::{
+    Failed, HistoryEntry, Order, RecordLocation, Request, SendOutcome, Sent,
+};
 use crate::api::{MAX_QUOTED_CHARS, Selection, SourceRanges, clip};
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{Dismissed, Position, Start, StartedReplay, Verdict};
@@ -34,60 +36,105 @@ pub async fn read(
     let origin = message.identity();
     let mut actions = Vec::new();
     let mut last_send = None;
-    for replay in snapshot.past.history.candidates_for_message(&dead_letters, origin) {
+    for replay in snapshot
+        .past
+        .history
+        .candidates_for_message(&dead_letters, origin)
+    {
         if !replay.is_for_group(snapshot.scope.group) {
             continue;
         }
-        let Some((entry, sent)) = action(&replay, &dead_letters, origin) else { continue };
+        let Some((entry, sent)) = action(&replay, &dead_letters, origin) else {
+            continue;
+        };
         actions.push(entry);
         if let Some((partition, offset)) = sent {
             dead_letters.insert(partition, offset);
             last_send = Some(replay);
         }
     }
-    let left_out = actions.drain(..actions.len().saturating_sub(MAX_ENTRIES)).count();
+    let left_out = actions
+        .drain(..actions.len().saturating_sub(MAX_ENTRIES))
+        .count();
     let mut offsets = Vec::new();
     for span in &snapshot.spans {
-        let known = dead_letters.get(&span.partition).map(|known| known.within(span.from, span.until));
-        offsets.extend(known.unwrap_or_default().iter().map(|offset| snapshot.coordinates(span.partition, offset)));
+        let known = dead_letters
+            .get(&span.partition)
+            .map(|known| known.within(span.from, span.until));
+        offsets.extend(
+            known
+                .unwrap_or_default()
+                .iter()
+                .map(|offset| snapshot.coordinates(span.partition, offset)),
+        );
     }
     let offsets = &offsets[offsets.len().saturating_sub(MAX_ENTRIES)..];
-    let mut failures: Vec<_> =
-        scanner.resolve(offsets, |_| ()).await?.into_iter().flatten().map(|found| found.message).collect();
+    let mut failures: Vec<_> = scanner
+        .resolve(offsets, |_| ())
+        .await?
+        .into_iter()
+        .flatten()
+        .map(|found| found.message)
+        .collect();
     failures.push(message.clone());
     let is_searched = match last_send {
         Some(replay) => add_later_failures(snapshot, replay.start(), origin, &mut failures).await?,
         None => true,
     };
-    Ok(MessageHistory { entries: arrange(&failures, actions), is_complete: is_searched && left_out == 0 })
+    Ok(MessageHistory {
+        entries: arrange(&failures, actions),
+        is_complete: is_searched && left_out == 0,
+    })
 }
 
 /// Returns the send or the dismissal that closed a message.
 pub fn closed_by(past: &Past, message: &Message) -> Option<HistoryEntry> {
-    let closing = message.action.as_ref().filter(|_| matches!(message.state, State::Sent | State::Dismissed))?;
-    let own = PartitionSets::from_pairs([(message.dead_letter.partition, message.dead_letter.offset)]);
-    action(&past.index.replay(&closing.replay.uid)?, &own, message.identity()).map(|(entry, _)| entry)
+    let closing = message
+        .action
+        .as_ref()
+        .filter(|_| matches!(message.state, State::Sent | State::Dismissed))?;
+    let own =
+        PartitionSets::from_pairs([(message.dead_letter.partition, message.dead_letter.offset)]);
+    action(
+        &past.index.replay(&closing.replay.uid)?,
+        &own,
+        message.identity(),
+    )
+    .map(|(entry, _)| entry)
 }
 
-/// The ledger names every dead letter that was sent, but a failure after the last send is only in the dead-letter topic. Returns
-/// whether the search reached its end.
+/// The ledger names every dead letter that was sent, but a failure after the last send is only in
+/// the dead-letter topic. Returns whether the search reached its end.
 async fn add_later_failures(
     snapshot: &Snapshot<'_>,
     last_send: &Start,
     origin: Position<'_>,
     failures: &mut Vec<Message>,
 ) -> Result<bool, QueryError> {
-    let address =
-        SourceRanges { topic: origin.topic.into(), partition: origin.partition, ranges: origin.offset.to_string() };
-    let selection = Selection { source_offsets: vec![address], include_replayed: true, ..Selection::default() };
+    let address = SourceRanges {
+        topic: origin.topic.into(),
+        partition: origin.partition,
+        ranges: origin.offset.to_string(),
+    };
+    let selection = Selection {
+        source_offsets: vec![address],
+        include_replayed: true,
+        ..Selection::default()
+    };
     let mut starts = Vec::new();
     for span in &snapshot.spans {
-        let start = last_send.dead_letter_ends.get(&span.partition).unwrap_or(&0);
+        let start = last_send
+            .dead_letter_ends
+            .get(&span.partition)
+            .unwrap_or(&0);
         starts.push(format!("{}@{start}", span.partition));
     }
-    let mut scan = OrderedScan::start(snapshot, &selection, Order::Oldest, Some(&starts.join(","))).await?;
+    let mut scan =
+        OrderedScan::start(snapshot, &selection, Order::Oldest, Some(&starts.join(","))).await?;
     for _ in 0..MAX_ENTRIES {
-        let Some(found) = scan.next().await? else { break };
+        let Some(found) = scan.next().await? else {
+            break;
+        };
         // A recreated topic has other messages at the same address.
         if found.identity() == origin {
             failures.push(found);
@@ -110,9 +157,15 @@ fn action(
     }
     for sent in moves(replay) {
         let known = dead_letters.get(&sent.dlq_partition);
-        let by_dead_letter = known.and_then(|known| known.iter().find(|offset| sent.dlq_offsets.contains(*offset)));
+        let by_dead_letter = known.and_then(|known| {
+            known
+                .iter()
+                .find(|offset| sent.dlq_offsets.contains(*offset))
+        });
         let by_origin = || sent.dead_letter_of(origin).filter(|_| !origin.id.is_nil());
-        let Some(offset) = by_dead_letter.or_else(by_origin) else { continue };
+        let Some(offset) = by_dead_letter.or_else(by_origin) else {
+            continue;
+        };
         let target = sent.target_of(offset).map(|offset| RecordLocation {
             topic: sent.target.topic.clone(),
             partition: sent.target.partition,
@@ -120,24 +173,37 @@ fn action(
         });
         return Some(send(replay, (sent.dlq_partition, offset), target));
     }
-    let unlocated = replay.uncertain.iter().find_map(|entry| first_shared(dead_letters, &entry.unlocated))?;
+    let unlocated = replay
+        .uncertain
+        .iter()
+        .find_map(|entry| first_shared(dead_letters, &entry.unlocated))?;
     Some(send(replay, unlocated, None))
 }
 
 /// Whether the entries of a dismissal or a reopening name the message.
 fn names(entries: &[Dismissed], dead_letters: &PartitionSets, origin: Position<'_>) -> bool {
-    let has_origin = entries.iter().flat_map(|entry| &entry.dismissals).any(|dismissal| {
-        let (partition, offsets) = match &dismissal.origins {
-            Some(origins) => (origins.partition(), &origins.offsets),
-            None => (dismissal.source_partition(), &dismissal.source_offsets),
-        };
-        !origin.id.is_nil() && partition == origin.partition() && offsets.contains(origin.offset)
-    });
-    has_origin || entries.iter().any(|entry| first_shared(dead_letters, &entry.dlq_offsets()).is_some())
+    let has_origin = entries
+        .iter()
+        .flat_map(|entry| &entry.dismissals)
+        .any(|dismissal| {
+            let (partition, offsets) = match &dismissal.origins {
+                Some(origins) => (origins.partition(), &origins.offsets),
+                None => (dismissal.source_partition(), &dismissal.source_offsets),
+            };
+            !origin.id.is_nil()
+                && partition == origin.partition()
+                && offsets.contains(origin.offset)
+        });
+    has_origin
+        || entries
+            .iter()
+            .any(|entry| first_shared(dead_letters, &entry.dlq_offsets()).is_some())
 }
 
 fn first_shared(few: &PartitionSets, many: &PartitionSets) -> Option<(i32, i64)> {
-    let mut pairs = few.iter().flat_map(|(partition, offsets)| offsets.iter().map(|offset| (*partition, offset)));
+    let mut pairs = few
+        .iter()
+        .flat_map(|(partition, offsets)| offsets.iter().map(|offset| (*partition, offset)));
     pairs.find(|(partition, offset)| many.contains(*partition, *offset))
 }
 
@@ -156,8 +222,13 @@ fn send(
         Verdict::Unknown => (SendOutcome::Unknown, None),
     };
     let start = replay.start();
-    let sent =
-        Sent { request: request(start), target, edit: start.edit.clone().map(activity::edit), outcome, processed_at };
+    let sent = Sent {
+        request: request(start),
+        target,
+        edit: start.edit.clone().map(activity::edit),
+        outcome,
+        processed_at,
+    };
     (HistoryEntry::Sent(sent), Some((partition, offset)))
 }
 
@@ -171,12 +242,19 @@ fn request(start: &Start) -> Request {
     }
 }
 
-/// Puts each failure after the send that wrote its record, and the others first. Timestamps cannot order them, because some
-/// applications give a dead letter that of its original.
+/// Puts each failure after the send that wrote its record, and the others first. Timestamps cannot
+/// order them, because some applications give a dead letter that of its original.
 fn arrange(failures: &[Message], actions: Vec<HistoryEntry>) -> Vec<HistoryEntry> {
     let mut remaining = BTreeMap::new();
-    for Message { dead_letter, returned, .. } in failures {
-        let failed_record = returned.as_ref().map_or(dead_letter.source.stored_at(), |returned| &returned.record);
+    for Message {
+        dead_letter,
+        returned,
+        ..
+    } in failures
+    {
+        let failed_record = returned
+            .as_ref()
+            .map_or(dead_letter.source.stored_at(), |returned| &returned.record);
         let failure = Failed {
             dead_lettered_at: time(dead_letter.timestamp),
             partition: dead_letter.partition,
@@ -185,14 +263,23 @@ fn arrange(failures: &[Message], actions: Vec<HistoryEntry>) -> Vec<HistoryEntry
             error: clip(&dead_letter.message, MAX_QUOTED_CHARS),
             deliveries: dead_letter.deliveries,
         };
-        remaining.insert((dead_letter.timestamp, dead_letter.partition, dead_letter.offset), failure);
+        remaining.insert(
+            (
+                dead_letter.timestamp,
+                dead_letter.partition,
+                dead_letter.offset,
+            ),
+            failure,
+        );
     }
     let mut remaining: Vec<_> = remaining.into_values().collect();
     let mut entries = Vec::new();
     for mut action in actions {
         let mut returns = Vec::new();
         if let HistoryEntry::Sent(sent) = &mut action {
-            returns.extend(remaining.extract_if(.., |failure| sent.target.as_ref() == Some(&failure.source)));
+            returns.extend(
+                remaining.extract_if(.., |failure| sent.target.as_ref() == Some(&failure.source)),
+            );
             if !returns.is_empty() {
                 sent.outcome = SendOutcome::Returned;
                 sent.processed_at = None;
@@ -201,5 +288,9 @@ fn arrange(failures: &[Message], actions: Vec<HistoryEntry>) -> Vec<HistoryEntry
         entries.push(action);
         entries.extend(returns.into_iter().map(HistoryEntry::Failed));
     }
-    remaining.into_iter().map(HistoryEntry::Failed).chain(entries).collect()
+    remaining
+        .into_iter()
+        .map(HistoryEntry::Failed)
+        .chain(entries)
+        .collect()
 }

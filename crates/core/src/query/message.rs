@@ -16,7 +16,8 @@ use crate::message::Message;
 use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use crate::scan::select::Matcher;
 
-/// The maximum bytes of a message per part. A quarter of this fits a page even if nothing compresses.
+/// The maximum bytes of a message per part. A quarter of this fits a page even if nothing
+/// compresses.
 const MAX_PART_BYTES: usize = 700 << 10;
 /// Limits how many returns of a message are traced back.
 const MAX_RETURNS: usize = 20;
@@ -28,29 +29,46 @@ pub async fn answer(
 ) -> Result<Page, QueryError> {
     let view = View::whole(&request.columns)?;
     let at = snapshot.coordinates(request.partition, request.offset);
-    let not_found = |cause| QueryError::MessageNotFound { group: snapshot.scope.group.into(), at: at.clone(), cause };
+    let not_found = |cause| QueryError::MessageNotFound {
+        group: snapshot.scope.group.into(),
+        at: at.clone(),
+        cause,
+    };
     check_in_log(snapshot, &at).map_err(not_found)?;
     let mut scanner = snapshot.scanner(Matcher::default()).await?;
     scanner.keep_traces();
-    let resolved = scanner.resolve(std::slice::from_ref(&at), Record::clone).await?.pop().flatten();
-    let resolved = resolved
-        .ok_or_else(|| not_found("the record belongs to another group, or lacks valid dead-letter headers".into()))?;
+    let resolved = scanner
+        .resolve(std::slice::from_ref(&at), Record::clone)
+        .await?
+        .pop()
+        .flatten();
+    let resolved = resolved.ok_or_else(|| {
+        not_found("the record belongs to another group, or lacks valid dead-letter headers".into())
+    })?;
     let decoding = snapshot.decoding([&resolved]).await;
     let mut full_message = view.message(&resolved, &decoding)?;
     full_message.states_unknown = snapshot.are_states_unknown();
     if request.draft {
-        full_message.draft =
-            Some(edit::draft(&resolved, &decoding, snapshot.edit_key.public(), snapshot.name_for_new_value()?));
+        full_message.draft = Some(edit::draft(
+            &resolved,
+            &decoding,
+            snapshot.edit_key.public(),
+            snapshot.name_for_new_value()?,
+        ));
     }
     if request.cursor.is_none() {
         let (attempts, dead_letters) = attempts(snapshot, &mut scanner, &resolved).await?;
-        let history = history::read(snapshot, &mut scanner, &resolved.message, dead_letters).await?;
+        let history =
+            history::read(snapshot, &mut scanner, &resolved.message, dead_letters).await?;
         full_message.attempts = attempts;
         full_message.history = history.entries;
         full_message.history_incomplete = !history.is_complete;
     }
     let size = full_message.contents().map(|content| content.size).sum();
-    let from = request.cursor.as_deref().map_or(Ok(0), |cursor| parse_cursor(cursor, size))?;
+    let from = request
+        .cursor
+        .as_deref()
+        .map_or(Ok(0), |cursor| parse_cursor(cursor, size))?;
     fit(Some(recipient), MAX_PART_BYTES.min(size - from), |bytes| {
         let cursor = (from + bytes < size).then(|| format!("{}/{size}", from + bytes));
         Page {
@@ -64,17 +82,33 @@ pub async fn answer(
 }
 
 fn check_in_log(snapshot: &Snapshot<'_>, at: &Coordinates) -> Result<(), String> {
-    match snapshot.spans.iter().find(|span| span.partition == at.partition) {
-        None => Err(format!("the last partition is {}", snapshot.spans.len().saturating_sub(1))),
-        Some(span) if at.offset < span.from => Err(format!("Kafka has deleted everything before offset {}", span.from)),
-        Some(span) if at.offset >= span.until => Err(format!("the partition ends before offset {}", span.until)),
+    match snapshot
+        .spans
+        .iter()
+        .find(|span| span.partition == at.partition)
+    {
+        None => Err(format!(
+            "the last partition is {}",
+            snapshot.spans.len().saturating_sub(1)
+        )),
+        Some(span) if at.offset < span.from => Err(format!(
+            "Kafka has deleted everything before offset {}",
+            span.from
+        )),
+        Some(span) if at.offset >= span.until => {
+            Err(format!("the partition ends before offset {}", span.until))
+        }
         Some(_) => Ok(()),
     }
 }
 
-/// Parses `from/size`. A different size means that the payload or its decoding changed, so the parts would not fit together.
+/// Parses `from/size`. A different size means that the payload or its decoding changed, so the
+/// parts would not fit together.
 fn parse_cursor(cursor: &str, size: usize) -> Result<usize, QueryError> {
-    match cursor.split_once('/').map(|(from, total)| (from.parse::<usize>(), total.parse::<usize>())) {
+    match cursor
+        .split_once('/')
+        .map(|(from, total)| (from.parse::<usize>(), total.parse::<usize>()))
+    {
         Some((Ok(_), Ok(total))) if total != size => Err(QueryError::MessageChanged),
         Some((Ok(from), Ok(_))) if from <= size => Ok(from),
         _ => Err(QueryError::InvalidCursor),
@@ -91,26 +125,45 @@ fn take_part(mut answer: MessageAnswer, mut skip: usize, mut bytes_left: usize) 
     answer
 }
 
-/// Traces a message back through its returns. The ledger maps a replayed record to the dead letter that it was sent for,
-/// and that dead letter names the previous record. Also returns the dead letters on the way.
+/// Traces a message back through its returns. The ledger maps a replayed record to the dead letter
+/// that it was sent for, and that dead letter names the previous record. Also returns the dead
+/// letters on the way.
 async fn attempts(
     snapshot: &Snapshot<'_>,
     scanner: &mut IncrementalScanner<'_>,
     resolved: &ResolvedMessage<Record>,
 ) -> Result<(Vec<Attempt>, PartitionSets), QueryError> {
     let dead_letter = &resolved.message.dead_letter;
-    let mut attempts = attempts_at(snapshot, &snapshot.coordinates(dead_letter.partition, dead_letter.offset), None);
+    let mut attempts = attempts_at(
+        snapshot,
+        &snapshot.coordinates(dead_letter.partition, dead_letter.offset),
+        None,
+    );
     let mut dead_letters = PartitionSets::from_pairs([(dead_letter.partition, dead_letter.offset)]);
     let mut current = Some(resolved.message.clone());
     for _ in 0..MAX_RETURNS {
         let Some(message) = current else { break };
-        let Some(previous) = previous_dead_letter(snapshot, &message) else { break };
+        let Some(previous) = previous_dead_letter(snapshot, &message) else {
+            break;
+        };
         attempts.splice(
             ..0,
-            attempts_at(snapshot, &previous, message.last_return().map(|(_, record)| record_location(record)).as_ref()),
+            attempts_at(
+                snapshot,
+                &previous,
+                message
+                    .last_return()
+                    .map(|(_, record)| record_location(record))
+                    .as_ref(),
+            ),
         );
         dead_letters.insert(previous.partition, previous.offset);
-        current = scanner.resolve(&[previous], |_| ()).await?.pop().flatten().map(|resolved| resolved.message);
+        current = scanner
+            .resolve(&[previous], |_| ())
+            .await?
+            .pop()
+            .flatten()
+            .map(|resolved| resolved.message);
     }
     attempts.sort_by_key(|attempt| attempt.at.0);
     Ok((attempts, dead_letters))
@@ -118,35 +171,63 @@ async fn attempts(
 
 fn previous_dead_letter(snapshot: &Snapshot<'_>, message: &Message) -> Option<Coordinates> {
     let (replay, record) = message.last_return()?;
-    let replay = snapshot.past.history.find(snapshot.scope.group, &replay.uid)?;
+    let replay = snapshot
+        .past
+        .history
+        .find(snapshot.scope.group, &replay.uid)?;
     dead_letter_sent_to(snapshot, &replay, record)
 }
 
-/// The replays and dismissals of one dead letter. `returned_record` is its replayed record that is known to have returned.
-fn attempts_at(snapshot: &Snapshot<'_>, at: &Coordinates, returned_record: Option<&RecordLocation>) -> Vec<Attempt> {
+/// The replays and dismissals of one dead letter. `returned_record` is its replayed record that is
+/// known to have returned.
+fn attempts_at(
+    snapshot: &Snapshot<'_>,
+    at: &Coordinates,
+    returned_record: Option<&RecordLocation>,
+) -> Vec<Attempt> {
     let attempt = |replay: StartedReplay| {
         let start = replay.start();
         let target = moves(&replay).find_map(|sent| target_of(sent, at));
-        (target.is_some() || replay.dismissed().contains(at.partition, at.offset)).then(|| Attempt {
-            replay: start.name.clone(),
-            by: start.requested_by.clone(),
-            reason: start.reason.clone(),
-            at: time(start.at),
-            came_back: returned_record.is_some() && target.as_ref() == returned_record,
-            target,
-            edited: start.edit.is_some(),
-            all_settled: replay.end.as_ref().is_some_and(|end| end.reason.parse() == Ok(Reason::AllSettled)),
-            cut_off: replay.uncertain_moves().any(|(sent, ..)| target_of(sent, at).is_some()),
+        (target.is_some() || replay.dismissed().contains(at.partition, at.offset)).then(|| {
+            Attempt {
+                replay: start.name.clone(),
+                by: start.requested_by.clone(),
+                reason: start.reason.clone(),
+                at: time(start.at),
+                came_back: returned_record.is_some() && target.as_ref() == returned_record,
+                target,
+                edited: start.edit.is_some(),
+                all_settled: replay
+                    .end
+                    .as_ref()
+                    .is_some_and(|end| end.reason.parse() == Ok(Reason::AllSettled)),
+                cut_off: replay
+                    .uncertain_moves()
+                    .any(|(sent, ..)| target_of(sent, at).is_some()),
+            }
         })
     };
-    let candidates = snapshot.past.history.candidates_for(&PartitionSets::from_pairs([(at.partition, at.offset)]));
-    candidates.filter(|replay| replay.is_for_group(snapshot.scope.group)).filter_map(attempt).collect()
+    let candidates = snapshot
+        .past
+        .history
+        .candidates_for(&PartitionSets::from_pairs([(at.partition, at.offset)]));
+    candidates
+        .filter(|replay| replay.is_for_group(snapshot.scope.group))
+        .filter_map(attempt)
+        .collect()
 }
 
 fn target_of(sent: &Move, dead_letter: &Coordinates) -> Option<RecordLocation> {
-    if sent.dlq_partition != dead_letter.partition || !sent.dlq_offsets.contains(dead_letter.offset) {
+    if sent.dlq_partition != dead_letter.partition || !sent.dlq_offsets.contains(dead_letter.offset)
+    {
         return None;
     }
-    let (_, offset) = sent.pairs().find(|(dlq_offset, _)| *dlq_offset == dead_letter.offset)?;
-    Some(RecordLocation { topic: sent.target.topic.clone(), partition: sent.target.partition, offset })
+    let (_, offset) = sent
+        .pairs()
+        .find(|(dlq_offset, _)| *dlq_offset == dead_letter.offset)?;
+    Some(RecordLocation {
+        topic: sent.target.topic.clone(),
+        partition: sent.target.partition,
+        offset,
+    })
 }

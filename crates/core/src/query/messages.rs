@@ -27,22 +27,52 @@ pub async fn answer(
         Some(name) => Some(snapshot.replay(name).await?),
         None => None,
     };
-    let editor = request.edit.as_ref().map(|edit| snapshot.editor(edit)).transpose()?;
-    let limits = if request.whole_diff { DiffLimits::WHOLE } else { DiffLimits::BRIEF };
+    let editor = request
+        .edit
+        .as_ref()
+        .map(|edit| snapshot.editor(edit))
+        .transpose()?;
+    let limits = if request.whole_diff {
+        DiffLimits::WHOLE
+    } else {
+        DiffLimits::BRIEF
+    };
     let rows = async {
-        let scan = OrderedScan::start(snapshot, &selection, request.order, request.cursor.as_deref()).await?;
+        let scan = OrderedScan::start(
+            snapshot,
+            &selection,
+            request.order,
+            request.cursor.as_deref(),
+        )
+        .await?;
         let limit = request.limit.unwrap_or(DEFAULT_LIMIT) as usize;
-        Rows::read(snapshot, scan, limit, replay.as_ref(), |resolved, decoding| {
-            let edit = editor.as_ref().map(|editor| edit::diff(editor, resolved, decoding, limits));
-            let closed_by = history::closed_by(&snapshot.past, &resolved.message).map(Box::new);
-            Ok(Message { edit, closed_by, ..view.row(resolved, decoding)? })
-        })
+        Rows::read(
+            snapshot,
+            scan,
+            limit,
+            replay.as_ref(),
+            |resolved, decoding| {
+                let edit = editor
+                    .as_ref()
+                    .map(|editor| edit::diff(editor, resolved, decoding, limits));
+                let closed_by = history::closed_by(&snapshot.past, &resolved.message).map(Box::new);
+                Ok(Message {
+                    edit,
+                    closed_by,
+                    ..view.row(resolved, decoding)?
+                })
+            },
+        )
         .await
     };
     let (rows, (open, uncertain)) = tokio::join!(rows, snapshot.count_open());
     rows?.page(recipient, |messages, position| MessagesAnswer {
         messages,
-        columns: view.columns.iter().map(|column| column.as_str().into()).collect(),
+        columns: view
+            .columns
+            .iter()
+            .map(|column| column.as_str().into())
+            .collect(),
         unsearchable: position.unsearchable,
         filters: position.filters.clone(),
         uncertain: uncertain.clone(),
@@ -55,7 +85,10 @@ pub fn selection(request: &MessagesQuestion) -> Result<Selection, QueryError> {
     let selection = request.selection.clone().unwrap_or_default();
     match (&request.contains, &selection.payload_contains) {
         (Some(_), Some(_)) => Err(QueryError::DuplicateSearch),
-        (Some(_), None) => Ok(Selection { payload_contains: request.contains.clone(), ..selection }),
+        (Some(_), None) => Ok(Selection {
+            payload_contains: request.contains.clone(),
+            ..selection
+        }),
         (None, _) => Ok(selection),
     }
 }
@@ -70,6 +103,8 @@ fn view(request: &MessagesQuestion, selection: &Selection) -> Result<View, Query
         columns,
         searches: matcher.searches().to_vec(),
         max_key_bytes: EXCERPT_BYTES,
-        max_value_bytes: request.max_value_bytes.map_or(EXCERPT_BYTES, |max_bytes| max_bytes as usize),
+        max_value_bytes: request
+            .max_value_bytes
+            .map_or(EXCERPT_BYTES, |max_bytes| max_bytes as usize),
     })
 }

@@ -1,7 +1,8 @@
 //! Yields the selected dead letters in timestamp order, until a page's time is up.
 //!
-//! Kafka only reads forward, so each round reads a window from one end of every partition and merges the windows. Windows
-//! start small, because most lists are short and records may be large, and grow while rounds are fast.
+//! Kafka only reads forward, so each round reads a window from one end of every partition and
+//! merges the windows. Windows start small, because most lists are short and records may be large,
+//! and grow while rounds are fast.
 
 use super::cursor::Cursor;
 use super::error::QueryError;
@@ -23,8 +24,9 @@ use tokio::time::{Duration, Instant, timeout_at};
 
 /// After this time, a page ends with the rows that it has.
 const PAGE_TIMEOUT: Duration = Duration::from_millis(1200);
-/// A text search usually reads the whole topic for a few rows. Each new page would start with small windows again, which read
-/// the same record batches several times, so its page may take this long while it has no row.
+/// A text search usually reads the whole topic for a few rows. Each new page would start with small
+/// windows again, which read the same record batches several times, so its page may take this long
+/// while it has no row.
 const EMPTY_SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
 /// Window sizes count the offsets of all partitions together.
 const INITIAL_WINDOW: usize = 128;
@@ -39,7 +41,8 @@ pub struct OrderedScan<'a> {
     pub scanner: IncrementalScanner<'a>,
     /// The offsets that have not been evaluated yet.
     cursor: Cursor,
-    /// The offsets that have not been read yet. Those read but not evaluated are in `buffers` and `round`.
+    /// The offsets that have not been read yet. Those read but not evaluated are in `buffers` and
+    /// `round`.
     unread: Cursor,
     /// One buffer for each of the cursor's spans.
     buffers: Vec<VecDeque<Slot>>,
@@ -50,7 +53,8 @@ pub struct OrderedScan<'a> {
     timeout: Duration,
 }
 
-/// A merged run of offsets. Each step gives the offset's buffer and whether it has an entry in `candidates`.
+/// A merged run of offsets. Each step gives the offset's buffer and whether it has an entry in
+/// `candidates`.
 struct Round {
     steps: VecDeque<(usize, bool)>,
     candidates: CandidateBatch,
@@ -88,10 +92,20 @@ impl<'a> OrderedScan<'a> {
     ) -> Result<Self, QueryError> {
         let mut scanner = snapshot.scanner(Matcher::new(Some(selection))?).await?;
         if selection.skip_superseded || selection.skip_republished {
-            scanner.exclude(&superseded::find(snapshot, selection, cursor.is_none()).await?.messages);
+            scanner.exclude(
+                &superseded::find(snapshot, selection, cursor.is_none())
+                    .await?
+                    .messages,
+            );
         }
         let mut cursor = Cursor::new(order, selected_spans(snapshot, selection).await?, cursor)?;
-        cursor.skip(cursor.spans.iter().map(|span| scanner.gaps(*span)).collect());
+        cursor.skip(
+            cursor
+                .spans
+                .iter()
+                .map(|span| scanner.gaps(*span))
+                .collect(),
+        );
         scanner.load_exclusions(&snapshot.spans).await?;
         let buffers = cursor.spans.iter().map(|_| VecDeque::new()).collect();
         let unread = cursor.clone();
@@ -105,7 +119,11 @@ impl<'a> OrderedScan<'a> {
             window: INITIAL_WINDOW,
             scanned: 0,
             started: Instant::now(),
-            timeout: if selection.contains.is_empty() { PAGE_TIMEOUT } else { EMPTY_SEARCH_TIMEOUT },
+            timeout: if selection.contains.is_empty() {
+                PAGE_TIMEOUT
+            } else {
+                EMPTY_SEARCH_TIMEOUT
+            },
         })
     }
 
@@ -139,7 +157,9 @@ impl<'a> OrderedScan<'a> {
             } else if Instant::now() >= deadline {
                 return Ok(None);
             } else {
-                let Ok(round) = timeout_at(deadline, self.read_round()).await else { return Ok(None) };
+                let Ok(round) = timeout_at(deadline, self.read_round()).await else {
+                    return Ok(None);
+                };
                 round?
             };
             self.round = Some(round);
@@ -165,7 +185,9 @@ impl<'a> OrderedScan<'a> {
         while let Some((index, has_candidate)) = round.steps.pop_front() {
             self.cursor.advance(index);
             self.scanned += 1;
-            if has_candidate && let Some(message) = self.scanner.evaluate_next(&mut round.candidates) {
+            if has_candidate
+                && let Some(message) = self.scanner.evaluate_next(&mut round.candidates)
+            {
                 return Some(message);
             }
         }
@@ -179,11 +201,23 @@ impl<'a> OrderedScan<'a> {
         }
         let has_room = self.buffered_bytes() < MAX_BUFFERED_BYTES / 4;
         let merged = self.merge();
-        let steps = merged.iter().map(|(index, slot)| (*index, slot.has_candidate())).collect();
-        let candidates = self.scanner.classify(merged.into_iter().map(|(_, slot)| slot).collect()).await?;
+        let steps = merged
+            .iter()
+            .map(|(index, slot)| (*index, slot.has_candidate()))
+            .collect();
+        let candidates = self
+            .scanner
+            .classify(merged.into_iter().map(|(_, slot)| slot).collect())
+            .await?;
         // The next round must fit the page even if its time grows with its size.
-        let growth = if has_room && started.elapsed() * 5 < self.timeout { 4 } else { 1 };
-        self.window = (self.window * growth).min(MAX_WINDOW).min(MAX_PARTITION_WINDOW * self.buffers.len());
+        let growth = if has_room && started.elapsed() * 5 < self.timeout {
+            4
+        } else {
+            1
+        };
+        self.window = (self.window * growth)
+            .min(MAX_WINDOW)
+            .min(MAX_PARTITION_WINDOW * self.buffers.len());
         Ok(Round { steps, candidates })
     }
 
@@ -191,14 +225,19 @@ impl<'a> OrderedScan<'a> {
         self.buffers.iter().flatten().map(Slot::size).sum()
     }
 
-    /// Returns false and keeps nothing if the windows would take too much memory. One record per partition always fits.
+    /// Returns false and keeps nothing if the windows would take too much memory. One record per
+    /// partition always fits.
     async fn fill_buffers(&mut self) -> Result<bool, ScanError> {
-        let unfinished = (0..self.buffers.len()).filter(|index| self.cursor.has_more(*index)).count();
+        let unfinished = (0..self.buffers.len())
+            .filter(|index| self.cursor.has_more(*index))
+            .count();
         let window = self.window.div_ceil(unfinished.max(1));
         let max_bytes = if window == 1 {
             usize::MAX
         } else {
-            MAX_BUFFERED_BYTES.saturating_sub(self.buffered_bytes()).max(MAX_BUFFERED_BYTES / unfinished.max(1))
+            MAX_BUFFERED_BYTES
+                .saturating_sub(self.buffered_bytes())
+                .max(MAX_BUFFERED_BYTES / unfinished.max(1))
         };
         let mut indexes = Vec::new();
         let mut offsets = Vec::new();
@@ -210,7 +249,9 @@ impl<'a> OrderedScan<'a> {
                 offsets.push(self.snapshot.coordinates(partition, offset));
             }
         }
-        let Some(slots) = self.scanner.read(&offsets, max_bytes).await? else { return Ok(false) };
+        let Some(slots) = self.scanner.read(&offsets, max_bytes).await? else {
+            return Ok(false);
+        };
         self.unread = unread;
         for (index, slot) in indexes.into_iter().zip(slots) {
             self.buffers[index].push_back(slot);
@@ -218,9 +259,12 @@ impl<'a> OrderedScan<'a> {
         Ok(true)
     }
 
-    /// Merges the buffers until one runs empty whose partition has unread offsets, because its next record may come first.
+    /// Merges the buffers until one runs empty whose partition has unread offsets, because its next
+    /// record may come first.
     fn merge(&mut self) -> Vec<(usize, Slot)> {
-        let mut heads: BinaryHeap<_> = (0..self.buffers.len()).filter_map(|index| self.head(index)).collect();
+        let mut heads: BinaryHeap<_> = (0..self.buffers.len())
+            .filter_map(|index| self.head(index))
+            .collect();
         let mut merged = Vec::new();
         while let Some((_, index)) = heads.pop() {
             merged.extend(self.buffers[index].pop_front().map(|slot| (index, slot)));
@@ -233,42 +277,96 @@ impl<'a> OrderedScan<'a> {
         merged
     }
 
-    /// The max-heap key of a buffer's first slot. An offset without a record sorts first, so that it is skipped at once.
+    /// The max-heap key of a buffer's first slot. An offset without a record sorts first, so that
+    /// it is skipped at once.
     fn head(&self, index: usize) -> Option<(i64, usize)> {
-        let rank = |time: i64| if self.cursor.order == Order::Newest { time } else { time.saturating_neg() };
-        Some((self.buffers[index].front()?.time.map_or(i64::MAX, rank), index))
+        let rank = |time: i64| {
+            if self.cursor.order == Order::Newest {
+                time
+            } else {
+                time.saturating_neg()
+            }
+        };
+        Some((
+            self.buffers[index].front()?.time.map_or(i64::MAX, rank),
+            index,
+        ))
     }
 }
 
 /// Narrows each partition to the offsets in which the selection can match.
-pub async fn selected_spans(snapshot: &Snapshot<'_>, selection: &Selection) -> Result<Vec<Span>, ScanError> {
+pub async fn selected_spans(
+    snapshot: &Snapshot<'_>,
+    selection: &Selection,
+) -> Result<Vec<Span>, ScanError> {
     // A message that sourceOffsets names can be anywhere.
-    let offsets = if selection.source_offsets.is_empty() { selection.offsets.as_slice() } else { &[] };
-    let mut spans: Vec<_> = snapshot.spans.iter().map(|span| narrow(offsets, *span)).collect();
-    let Some(since) = selection.dead_lettered.as_ref().and_then(|period| period.from.as_ref()) else {
+    let offsets = if selection.source_offsets.is_empty() {
+        selection.offsets.as_slice()
+    } else {
+        &[]
+    };
+    let mut spans: Vec<_> = snapshot
+        .spans
+        .iter()
+        .map(|span| narrow(offsets, *span))
+        .collect();
+    let Some(since) = selection
+        .dead_lettered
+        .as_ref()
+        .and_then(|period| period.from.as_ref())
+    else {
         return Ok(spans);
     };
-    let partition = |span: &Span| TopicPartition::new(snapshot.scope.dead_letter_topic, span.partition);
+    let partition =
+        |span: &Span| TopicPartition::new(snapshot.scope.dead_letter_topic, span.partition);
     let partitions = spans.iter().map(partition).collect();
     let since = OffsetSpec::AtTime(since.0.as_millisecond().max(0));
-    let start_offsets = snapshot.scope.admin.offsets(&partitions, since, Isolation::ReadUncommitted).await?;
+    let start_offsets = snapshot
+        .scope
+        .admin
+        .offsets(&partitions, since, Isolation::ReadUncommitted)
+        .await?;
     for span in &mut spans {
         // A partition whose offset lookup failed is read in full.
         if let Some(&Ok(first)) = start_offsets.get(&partition(span)) {
-            span.from = if first < 0 { span.until } else { first.clamp(span.from, span.until) };
+            span.from = if first < 0 {
+                span.until
+            } else {
+                first.clamp(span.from, span.until)
+            };
         }
     }
     Ok(spans)
 }
 
-/// Narrows the span to the first and last selected offset. The matcher has already validated the ranges.
+/// Narrows the span to the first and last selected offset. The matcher has already validated the
+/// ranges.
 fn narrow(offsets: &[PartitionRanges], span: Span) -> Span {
     if offsets.is_empty() {
         return span;
     }
-    let selected = offsets.iter().filter(|entry| entry.partition == span.partition);
-    let ranges: Vec<_> = selected.flat_map(|entry| parse_ranges(&entry.ranges)).flatten().collect();
-    let from = ranges.iter().map(|range| *range.start()).min().unwrap_or(0).clamp(span.from, span.until);
-    let until = ranges.iter().map(|range| range.end().saturating_add(1)).max().unwrap_or(0).clamp(from, span.until);
-    Span { from, until, ..span }
+    let selected = offsets
+        .iter()
+        .filter(|entry| entry.partition == span.partition);
+    let ranges: Vec<_> = selected
+        .flat_map(|entry| parse_ranges(&entry.ranges))
+        .flatten()
+        .collect();
+    let from = ranges
+        .iter()
+        .map(|range| *range.start())
+        .min()
+        .unwrap_or(0)
+        .clamp(span.from, span.until);
+    let until = ranges
+        .iter()
+        .map(|range| range.end().saturating_add(1))
+        .max()
+        .unwrap_or(0)
+        .clamp(from, span.until);
+    Span {
+        from,
+        until,
+        ..span
+    }
 }

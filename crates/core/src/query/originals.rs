@@ -45,12 +45,29 @@ pub async fn find(
 
 fn selection(spec: &DLQQuerySpec) -> Result<Selection, QueryError> {
     let selection = match spec {
-        DLQQuerySpec { messages: Some(request), .. } => Some(super::messages::selection(request)?),
-        DLQQuerySpec { export: Some(request), .. } => request.selection.clone(),
-        DLQQuerySpec { why: Some(request), .. } => request.selection.clone(),
-        DLQQuerySpec { groups: Some(request), .. } => request.selection.clone(),
-        DLQQuerySpec { message: Some(request), .. } => Some(Selection {
-            offsets: vec![PartitionRanges { partition: request.partition, ranges: request.offset.to_string() }],
+        DLQQuerySpec {
+            messages: Some(request),
+            ..
+        } => Some(super::messages::selection(request)?),
+        DLQQuerySpec {
+            export: Some(request),
+            ..
+        } => request.selection.clone(),
+        DLQQuerySpec {
+            why: Some(request), ..
+        } => request.selection.clone(),
+        DLQQuerySpec {
+            groups: Some(request),
+            ..
+        } => request.selection.clone(),
+        DLQQuerySpec {
+            message: Some(request),
+            ..
+        } => Some(Selection {
+            offsets: vec![PartitionRanges {
+                partition: request.partition,
+                ranges: request.offset.to_string(),
+            }],
             include_replayed: true,
             ..Selection::default()
         }),

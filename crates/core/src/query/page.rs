@@ -30,20 +30,36 @@ pub struct Contents {
 impl FromIterator<(i32, i64)> for Contents {
     fn from_iter<I: IntoIterator<Item = (i32, i64)>>(positions: I) -> Self {
         let dead_letters = PartitionSets::from_pairs(positions);
-        Self { messages: dead_letters.count() as usize, dead_letters }
+        Self {
+            messages: dead_letters.count() as usize,
+            dead_letters,
+        }
     }
 }
 
-/// Builds a page of `rows` rows, halving that until the page fits. The page is encrypted if there is a recipient.
+/// Builds a page of `rows` rows, halving that until the page fits. The page is encrypted if there
+/// is a recipient.
 pub fn fit<A: Serialize>(
     recipient: Option<&Recipient>,
     mut rows: usize,
     build_page: impl Fn(usize) -> Page<A>,
 ) -> Result<Page, QueryError> {
     loop {
-        let Page { answer, cursor, scanned, remaining, contents } = build_page(rows);
+        let Page {
+            answer,
+            cursor,
+            scanned,
+            remaining,
+            contents,
+        } = build_page(rows);
         if let Some(answer) = encode(recipient, &answer)? {
-            return Ok(Page { answer, cursor, scanned, remaining, contents });
+            return Ok(Page {
+                answer,
+                cursor,
+                scanned,
+                remaining,
+                contents,
+            });
         }
         rows /= 2;
         if rows == 0 {
@@ -52,7 +68,10 @@ pub fn fit<A: Serialize>(
     }
 }
 
-fn encode(recipient: Option<&Recipient>, answer: &impl Serialize) -> Result<Option<String>, QueryError> {
+fn encode(
+    recipient: Option<&Recipient>,
+    answer: &impl Serialize,
+) -> Result<Option<String>, QueryError> {
     let json = serde_json::to_string(answer)?;
     if json.len() > MAX_JSON_BYTES {
         return Ok(None);

@@ -1,7 +1,7 @@
 //! Reads and decodes the records of one page of a list or an export.
 //!
-//! Decoding needs whole records, whose sizes are unknown until they are read. They are therefore read in batches that grow
-//! while the records are small, and the page ends early once it is full.
+//! Decoding needs whole records, whose sizes are unknown until they are read. They are therefore
+//! read in batches that grow while the records are small, and the page ends early once it is full.
 
 use super::error::QueryError;
 use super::ordered_scan::{OrderedScan, Position};
@@ -29,8 +29,8 @@ const MAX_ROW_BYTES: usize = 2 << 20;
 type Batch = Vec<Option<ResolvedMessage<Record>>>;
 
 pub struct Rows<T> {
-    /// Each row with the scan's position after it. A row is `None` if retention deleted its dead letter after the scan, or if
-    /// it turned out not to have returned.
+    /// Each row with the scan's position after it. A row is `None` if retention deleted its dead
+    /// letter after the scan, or if it turned out not to have returned.
     rows: Vec<(Option<T>, Position)>,
     /// The dead letter of each row.
     offsets: Vec<Coordinates>,
@@ -38,7 +38,8 @@ pub struct Rows<T> {
 }
 
 impl<T: Serialize> Rows<T> {
-    /// Takes up to `limit` messages from the scan. With `returned_from`, it takes only those that returned from that replay.
+    /// Takes up to `limit` messages from the scan. With `returned_from`, it takes only those that
+    /// returned from that replay.
     pub async fn read(
         snapshot: &Snapshot<'_>,
         mut scan: OrderedScan<'_>,
@@ -46,20 +47,37 @@ impl<T: Serialize> Rows<T> {
         returned_from: Option<&StartedReplay>,
         to_row: impl Fn(&ResolvedMessage<Record>, &Decoding) -> Result<T, QueryError>,
     ) -> Result<Self, QueryError> {
-        let (offsets, positions) = select(snapshot, &mut scan, limit, returned_from.map(StartedReplay::start)).await?;
+        let (offsets, positions) = select(
+            snapshot,
+            &mut scan,
+            limit,
+            returned_from.map(StartedReplay::start),
+        )
+        .await?;
         let mut rows = Vec::new();
         let mut batch_size = INITIAL_BATCH;
         let mut decoded_bytes = 0;
         let mut row_bytes = 0;
-        while rows.len() < offsets.len() && decoded_bytes < MAX_DECODED_BYTES && row_bytes < MAX_ROW_BYTES {
-            let mut batch = read_batch(&mut scan.scanner, &offsets[rows.len()..], &mut batch_size).await?;
+        while rows.len() < offsets.len()
+            && decoded_bytes < MAX_DECODED_BYTES
+            && row_bytes < MAX_ROW_BYTES
+        {
+            let mut batch =
+                read_batch(&mut scan.scanner, &offsets[rows.len()..], &mut batch_size).await?;
             if let Some(replay) = returned_from {
                 returned::confirm(snapshot, &mut scan.scanner, replay, &mut batch).await?;
             }
             let decoding = snapshot.decoding(batch.iter().flatten()).await;
             for resolved in &batch {
-                let row = resolved.as_ref().map(|resolved| to_row(resolved, &decoding)).transpose()?;
-                decoded_bytes += resolved.iter().flat_map(|resolved| &resolved.record).map(Record::size).sum::<usize>();
+                let row = resolved
+                    .as_ref()
+                    .map(|resolved| to_row(resolved, &decoding))
+                    .transpose()?;
+                decoded_bytes += resolved
+                    .iter()
+                    .flat_map(|resolved| &resolved.record)
+                    .map(Record::size)
+                    .sum::<usize>();
                 row_bytes += serde_json::to_vec(&row)?.len();
                 rows.push(row);
                 if row_bytes >= MAX_ROW_BYTES {
@@ -67,11 +85,20 @@ impl<T: Serialize> Rows<T> {
                 }
             }
         }
-        let end = if rows.len() < offsets.len() { positions[rows.len() - 1].clone() } else { scan.position() };
-        Ok(Self { rows: rows.into_iter().zip(positions).collect(), offsets, end })
+        let end = if rows.len() < offsets.len() {
+            positions[rows.len() - 1].clone()
+        } else {
+            scan.position()
+        };
+        Ok(Self {
+            rows: rows.into_iter().zip(positions).collect(),
+            offsets,
+            end,
+        })
     }
 
-    /// Builds a page from as many rows as fit. `answer` gets them with the scan's position after the last.
+    /// Builds a page from as many rows as fit. `answer` gets them with the scan's position after
+    /// the last.
     pub fn page<A: Serialize>(
         &self,
         recipient: &Recipient,
@@ -81,9 +108,19 @@ impl<T: Serialize> Rows<T> {
         T: Clone,
     {
         fit(Some(recipient), self.rows.len(), |count| {
-            let position = if count < self.rows.len() { &self.rows[count - 1].1 } else { &self.end };
-            let rows: Vec<_> = self.rows[..count].iter().filter_map(|(row, _)| row.clone()).collect();
-            let shown = self.rows[..count].iter().zip(&self.offsets).filter(|((row, _), _)| row.is_some());
+            let position = if count < self.rows.len() {
+                &self.rows[count - 1].1
+            } else {
+                &self.end
+            };
+            let rows: Vec<_> = self.rows[..count]
+                .iter()
+                .filter_map(|(row, _)| row.clone())
+                .collect();
+            let shown = self.rows[..count]
+                .iter()
+                .zip(&self.offsets)
+                .filter(|((row, _), _)| row.is_some());
             Page {
                 contents: shown.map(|(_, at)| (at.partition, at.offset)).collect(),
                 ..position.page(answer(rows, position))
@@ -105,14 +142,17 @@ async fn select(
         && let Some(message) = scan.next().await?
     {
         if returned_from.is_none_or(|start| message.may_have_returned_from(&start.uid)) {
-            offsets.push(snapshot.coordinates(message.dead_letter.partition, message.dead_letter.offset));
+            offsets.push(
+                snapshot.coordinates(message.dead_letter.partition, message.dead_letter.offset),
+            );
             positions.push(scan.position());
         }
     }
     Ok((offsets, positions))
 }
 
-/// Reads the messages at the first `size` offsets, or at fewer if they are large, and adjusts `size` for the next batch.
+/// Reads the messages at the first `size` offsets, or at fewer if they are large, and adjusts
+/// `size` for the next batch.
 async fn read_batch(
     scanner: &mut IncrementalScanner<'_>,
     offsets: &[Coordinates],
@@ -120,23 +160,44 @@ async fn read_batch(
 ) -> Result<Batch, QueryError> {
     loop {
         let offsets = &offsets[..offsets.len().min(*size)];
-        let max_bytes = if offsets.len() == 1 { usize::MAX } else { MAX_BATCH_BYTES };
+        let max_bytes = if offsets.len() == 1 {
+            usize::MAX
+        } else {
+            MAX_BATCH_BYTES
+        };
         let bytes = AtomicUsize::new(0);
         let keep = |record: &Record| {
             let fits = bytes.fetch_add(record.size(), Relaxed) + record.size() <= max_bytes;
             // A copy does not keep the whole fetch response in memory.
-            fits.then(|| record.clone().detached(&mut BytesMut::with_capacity(record.size())))
+            fits.then(|| {
+                record
+                    .clone()
+                    .detached(&mut BytesMut::with_capacity(record.size()))
+            })
         };
         let batch = scanner.resolve(offsets, keep).await?;
         let bytes = bytes.into_inner();
         // The margin keeps records of varying size from overflowing every other batch.
-        *size = (offsets.len().saturating_mul(MAX_BATCH_BYTES / 2) / bytes.max(1)).clamp(1, offsets.len() * 8);
+        *size = (offsets.len().saturating_mul(MAX_BATCH_BYTES / 2) / bytes.max(1))
+            .clamp(1, offsets.len() * 8);
         if bytes <= max_bytes {
-            let flatten =
-                |ResolvedMessage { message, record, is_read_denied, error }: ResolvedMessage<Option<Record>>| {
-                    ResolvedMessage { message, record: record.flatten(), is_read_denied, error }
-                };
-            return Ok(batch.into_iter().map(|resolved| resolved.map(flatten)).collect());
+            let flatten = |ResolvedMessage {
+                               message,
+                               record,
+                               is_read_denied,
+                               error,
+                           }: ResolvedMessage<Option<Record>>| {
+                ResolvedMessage {
+                    message,
+                    record: record.flatten(),
+                    is_read_denied,
+                    error,
+                }
+            };
+            return Ok(batch
+                .into_iter()
+                .map(|resolved| resolved.map(flatten))
+                .collect());
         }
     }
 }

@@ -18,7 +18,9 @@ use crate::payload::edit::{self, EditKey, Editor, InvalidEdit};
 use crate::payload::schemas::RecordRef;
 use crate::queue::Queue;
 use crate::queue::scope::Scope;
-use crate::queue::topics::{dead_letter_log, find_dead_letter_topic, full_spans, has_original_timestamps};
+use crate::queue::topics::{
+    dead_letter_log, find_dead_letter_topic, full_spans, has_original_timestamps,
+};
 use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use crate::scan::select::Matcher;
 use jiff::Timestamp;
@@ -28,7 +30,8 @@ use std::time::Duration;
 
 /// The count runs alongside the query, and normally takes a few requests.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(2);
-/// After a restart, a large topic takes longer to read than a query may wait. Previews always wait for it.
+/// After a restart, a large topic takes longer to read than a query may wait. Previews always wait
+/// for it.
 const REDELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_OTHER_READERS: usize = 10;
 
@@ -57,7 +60,11 @@ enum LedgerState {
 }
 
 /// Unless the query `needs_ledger`, a ledger that may not be read counts as empty.
-async fn read_past(queue: &Queue, dlq_id: TopicId, needs_ledger: bool) -> Result<(Recorded, LedgerState), ScanError> {
+async fn read_past(
+    queue: &Queue,
+    dlq_id: TopicId,
+    needs_ledger: bool,
+) -> Result<(Recorded, LedgerState), ScanError> {
     let scope = Scope::new(queue);
     let services = queue.services();
     let read = async {
@@ -68,14 +75,23 @@ async fn read_past(queue: &Queue, dlq_id: TopicId, needs_ledger: bool) -> Result
         } else {
             queue.read_ledger_promptly(ledger.as_ref()).await?
         };
-        let is_lost = queue.has_lost_ledger(ledger.as_ref()) || queue.has_lost_entries(&snapshot, dlq_id);
+        let is_lost =
+            queue.has_lost_ledger(ledger.as_ref()) || queue.has_lost_entries(&snapshot, dlq_id);
         let past = Recorded::read(&scope, dlq_id, snapshot).await?;
-        Ok((past, if is_lost { LedgerState::Lost } else { LedgerState::Complete }))
+        Ok((
+            past,
+            if is_lost {
+                LedgerState::Lost
+            } else {
+                LedgerState::Complete
+            },
+        ))
     };
     match read.await {
-        Err(ScanError::ReadLedger(error)) if is_denied(&error) && !needs_ledger => {
-            Ok((Recorded::read(&scope, dlq_id, LedgerSnapshot::default()).await?, LedgerState::Denied))
-        }
+        Err(ScanError::ReadLedger(error)) if is_denied(&error) && !needs_ledger => Ok((
+            Recorded::read(&scope, dlq_id, LedgerSnapshot::default()).await?,
+            LedgerState::Denied,
+        )),
         result => result,
     }
 }
@@ -88,7 +104,8 @@ fn is_denied(error: &LedgerError) -> bool {
     }
 }
 
-/// Returns no offsets if ACLs hide the group. Its dead letters can still be read, and the queue reports the missing ACL.
+/// Returns no offsets if ACLs hide the group. Its dead letters can still be read, and the queue
+/// reports the missing ACL.
 async fn group_offsets(queue: &Queue) -> Result<ShareOffsets, ScanError> {
     match queue.settlement.offsets(&queue.admin, &queue.group).await {
         Err(error) if error.is_not_authorized() => Ok(ShareOffsets::default()),
@@ -101,7 +118,12 @@ async fn source_topics(queue: &Queue) -> Result<BTreeSet<String>, ScanError> {
         return Ok(queue.declared_sources.iter().cloned().collect());
     }
     let current = group_offsets(queue).await?.into_keys().map(|at| at.topic);
-    Ok(queue.sources.iter().map(|source| source.topic.clone()).chain(current).collect())
+    Ok(queue
+        .sources
+        .iter()
+        .map(|source| source.topic.clone())
+        .chain(current)
+        .collect())
 }
 
 impl<'a> Snapshot<'a> {
@@ -119,7 +141,8 @@ impl<'a> Snapshot<'a> {
         let (log, sources, (recorded, ledger)) =
             tokio::try_join!(dead_letter_log(&scope, &topic), source_topics(queue), past)?;
         let tracker = backlogs.tracker(queue, topic.id);
-        let read = tokio::time::timeout(REDELIVERY_TIMEOUT, tracker.read(queue, &recorded, &log)).await;
+        let read =
+            tokio::time::timeout(REDELIVERY_TIMEOUT, tracker.read(queue, &recorded, &log)).await;
         let mut past = Past::new(recorded, read.unwrap_or_else(|_| Ok(tracker.latest()))?);
         if ledger != LedgerState::Denied {
             past.closed = backlogs.closed(queue, &past);
@@ -142,15 +165,29 @@ impl<'a> Snapshot<'a> {
 
     pub async fn scanner(&self, matcher: Matcher) -> Result<IncrementalScanner<'_>, QueryError> {
         self.past.load_named(matcher.named_replays()).await?;
-        Ok(IncrementalScanner::new(&self.scope, matcher, &self.past, &self.sources)?)
+        Ok(IncrementalScanner::new(
+            &self.scope,
+            matcher,
+            &self.past,
+            &self.sources,
+        )?)
     }
 
-    /// Loads the schemas of these messages. If that fails, they decode to an error that gives the reason.
-    pub async fn decoding(&self, messages: impl IntoIterator<Item = &ResolvedMessage<Record>>) -> Decoding {
+    /// Loads the schemas of these messages. If that fails, they decode to an error that gives the
+    /// reason.
+    pub async fn decoding(
+        &self,
+        messages: impl IntoIterator<Item = &ResolvedMessage<Record>>,
+    ) -> Decoding {
         let mut records = Vec::new();
         for resolved in messages {
             let topic = resolved.message.main_topic();
-            records.extend(resolved.record.as_ref().map(|record| RecordRef::new(topic, record)));
+            records.extend(
+                resolved
+                    .record
+                    .as_ref()
+                    .map(|record| RecordRef::new(topic, record)),
+            );
         }
         let (decoder, failure) = self.queue.payloads.load(records).await;
         Decoding {
@@ -172,11 +209,19 @@ impl<'a> Snapshot<'a> {
             return Err(InvalidEdit::NeedsUnmask);
         }
         let name = self.queue_name();
-        Ok(if self.queue.masks.is_empty() { name } else { self.edit_key.unmasked_name(&name) })
+        Ok(if self.queue.masks.is_empty() {
+            name
+        } else {
+            self.edit_key.unmasked_name(&name)
+        })
     }
 
     fn queue_name(&self) -> String {
-        edit::queue_name(&self.queue.connector.namespace, self.past.dlq_id, self.scope.group)
+        edit::queue_name(
+            &self.queue.connector.namespace,
+            self.past.dlq_id,
+            self.scope.group,
+        )
     }
 
     /// The coordinates of an offset in the dead-letter topic.
@@ -194,18 +239,32 @@ impl<'a> Snapshot<'a> {
     }
 
     pub async fn retry_topics(&self) -> Result<Vec<RetryTopic>, ScanError> {
-        let Some(rule) = self.scope.settlement.commits() else { return Ok(Vec::new()) };
-        Ok(rule.retry_topics(self.scope.admin, self.scope.group, &self.sources).await?)
+        let Some(rule) = self.scope.settlement.commits() else {
+            return Ok(Vec::new());
+        };
+        Ok(rule
+            .retry_topics(self.scope.admin, self.scope.group, &self.sources)
+            .await?)
     }
 
-    /// Returns the other groups on the source topics. It is an early warning that every preview repeats, so an error finds none.
+    /// Returns the other groups on the source topics. It is an early warning that every preview
+    /// repeats, so an error finds none.
     pub async fn other_readers(&self) -> Vec<String> {
-        let sources = self.sources.iter().filter(|topic| *topic != self.scope.dead_letter_topic).cloned().collect();
+        let sources = self
+            .sources
+            .iter()
+            .filter(|topic| *topic != self.scope.dead_letter_topic)
+            .cloned()
+            .collect();
         let readers = self.scope.admin.readers(&sources).await;
-        let readers =
-            readers.inspect_err(|error| tracing::warn!(%error, self.queue.group, "cannot list the other readers"));
+        let readers = readers.inspect_err(
+            |error| tracing::warn!(%error, self.queue.group, "cannot list the other readers"),
+        );
         let groups = readers.into_iter().flatten().map(|reader| reader.group);
-        groups.filter(|group| group != self.scope.group).take(MAX_OTHER_READERS).collect()
+        groups
+            .filter(|group| group != self.scope.group)
+            .take(MAX_OTHER_READERS)
+            .collect()
     }
 
     /// Waits for the open count, however long it takes.
@@ -216,12 +275,15 @@ impl<'a> Snapshot<'a> {
         self.backlogs.count_provisionally(self.queue).await
     }
 
-    /// Counts the open and the unconfirmed messages. Both are `None` if they are unknown, or would hold up the query.
+    /// Counts the open and the unconfirmed messages. Both are `None` if they are unknown, or would
+    /// hold up the query.
     pub async fn count_open(&self) -> (Option<OpenCount>, Option<Uncertain>) {
         if self.are_states_unknown() {
             return (None, None);
         }
-        let Some(open) = self.backlogs.count_within(self.queue, COUNT_TIMEOUT).await else { return (None, None) };
+        let Some(open) = self.backlogs.count_within(self.queue, COUNT_TIMEOUT).await else {
+            return (None, None);
+        };
         let expired = match self.last_count.deletions(self.queue, &open).await {
             Ok(deletions) => deletions.expired.map_or(0, |expired| expired.messages),
             Err(error) => {
@@ -242,19 +304,33 @@ impl<'a> Snapshot<'a> {
                 .as_ref()
                 .and_then(|deadline| Timestamp::from_millisecond(deadline.at).ok())
                 .map(Time),
-            expiry_topic: open.deadline.as_ref().map(|deadline| deadline.topic.clone()),
+            expiry_topic: open
+                .deadline
+                .as_ref()
+                .map(|deadline| deadline.topic.clone()),
             size_limited_topic: open.size_limited_topic.clone(),
         };
         let (offsets, offsets_complete) = first_ranges(&open.unconfirmed_dead_letters);
         (
             Some(count),
-            (open.unconfirmed > 0).then_some(Uncertain { count: open.unconfirmed, offsets, offsets_complete }),
+            (open.unconfirmed > 0).then_some(Uncertain {
+                count: open.unconfirmed,
+                offsets,
+                offsets_complete,
+            }),
         )
     }
 
     /// Finds a replay by UID, or the latest one with that name.
     pub async fn replay(&self, name: &str) -> Result<StartedReplay, QueryError> {
-        self.past.history.load_named(name).await.map_err(ScanError::from)?;
-        self.past.history.find(self.scope.group, name).ok_or_else(|| QueryError::ReplayNotFound(name.into()))
+        self.past
+            .history
+            .load_named(name)
+            .await
+            .map_err(ScanError::from)?;
+        self.past
+            .history
+            .find(self.scope.group, name)
+            .ok_or_else(|| QueryError::ReplayNotFound(name.into()))
     }
 }

@@ -1,6 +1,7 @@
 //! Finds the messages that `skipSuperseded` and `skipRepublished` leave out of a query.
 //!
-//! That takes a scan of the whole selection and its source topics, so later pages reuse the result of the first.
+//! That takes a scan of the whole selection and its source topics, so later pages reuse the result
+//! of the first.
 
 use super::error::QueryError;
 use super::snapshot::Snapshot;
@@ -36,8 +37,12 @@ pub async fn find(
         return Ok(cached);
     }
     let search = timeout(SEARCH_TIMEOUT, search(snapshot, selection)).await;
-    let messages = search.map_err(|_| QueryError::SupersededTimeout(SEARCH_TIMEOUT.as_secs()))??;
-    let found = Arc::new(SupersededMessages { selection: selection.clone(), messages });
+    let messages =
+        search.map_err(|_| QueryError::SupersededTimeout(SEARCH_TIMEOUT.as_secs()))??;
+    let found = Arc::new(SupersededMessages {
+        selection: selection.clone(),
+        messages,
+    });
     *snapshot.superseded.lock() = Some(found.clone());
     Ok(found)
 }

@@ -1,8 +1,11 @@
-//! Builds the row for one message: its failure, and as much of its decoded payload as the query asked for. Pure.
+//! Builds the row for one message: its failure, and as much of its decoded payload as the query
+//! asked for. Pure.
 
 use super::error::QueryError;
 use super::time;
-use crate::api::dlq_query::{Content, Decoded, Message, MessageAnswer, MessageHeader, Origin, RecordLocation};
+use crate::api::dlq_query::{
+    Content, Decoded, Message, MessageAnswer, MessageHeader, Origin, RecordLocation,
+};
 use crate::api::{MAX_QUOTED_CHARS, clip};
 use crate::kafka::Coordinates;
 use crate::kafka::record::Record;
@@ -20,7 +23,8 @@ pub struct View {
     pub columns: Vec<Column>,
     pub searches: Vec<Search>,
     pub max_key_bytes: usize,
-    /// Applies to the bytes, to the decoded value and to each column. With 0, the value is not decoded.
+    /// Applies to the bytes, to the decoded value and to each column. With 0, the value is not
+    /// decoded.
     pub max_value_bytes: usize,
 }
 
@@ -44,7 +48,12 @@ impl View {
     /// A view that truncates nothing.
     pub fn whole(columns: &[String]) -> Result<Self, QueryError> {
         let columns = parse_columns(columns)?;
-        Ok(Self { columns, searches: Vec::new(), max_key_bytes: usize::MAX, max_value_bytes: usize::MAX })
+        Ok(Self {
+            columns,
+            searches: Vec::new(),
+            max_key_bytes: usize::MAX,
+            max_value_bytes: usize::MAX,
+        })
     }
 
     /// Returns the row with the original record's headers and timestamp.
@@ -55,11 +64,17 @@ impl View {
     ) -> Result<MessageAnswer, QueryError> {
         let is_original = resolved.message.resolution.payload == PayloadSource::Original
             && resolved.message.dead_letter.source.is_known();
-        let original = if is_original { resolved.record.as_ref() } else { None };
+        let original = if is_original {
+            resolved.record.as_ref()
+        } else {
+            None
+        };
         let (message, headers) = self.row_with(resolved, decoding, headers)?;
         Ok(MessageAnswer {
             message,
-            produced_at: original.filter(|record| record.timestamp >= 0).map(|record| time(record.timestamp)),
+            produced_at: original
+                .filter(|record| record.timestamp >= 0)
+                .map(|record| time(record.timestamp)),
             headers,
             trace: resolved.error.trace.clone(),
             attempts: Vec::new(),
@@ -70,11 +85,16 @@ impl View {
         })
     }
 
-    pub fn row(&self, resolved: &ResolvedMessage<Record>, decoding: &Decoding) -> Result<Message, QueryError> {
+    pub fn row(
+        &self,
+        resolved: &ResolvedMessage<Record>,
+        decoding: &Decoding,
+    ) -> Result<Message, QueryError> {
         Ok(self.row_with(resolved, decoding, |_| ())?.0)
     }
 
-    /// Also returns what `extract` takes from the payload. No other code here sees the record without its masks.
+    /// Also returns what `extract` takes from the payload. No other code here sees the record
+    /// without its masks.
     fn row_with<T: Default>(
         &self,
         resolved: &ResolvedMessage<Record>,
@@ -87,12 +107,28 @@ impl View {
             ..without_payload(resolved)
         };
         let Some(record) = &resolved.record else {
-            return Ok((Message { columns: vec![None; self.columns.len()], ..row }, T::default()));
+            return Ok((
+                Message {
+                    columns: vec![None; self.columns.len()],
+                    ..row
+                },
+                T::default(),
+            ));
         };
-        let headers = record.headers.iter().map(|header| (header.key, header.value));
+        let headers = record
+            .headers
+            .iter()
+            .map(|header| (header.key, header.value));
         let topic = resolved.message.main_topic();
-        let real = decoding.decoder.message(topic, record.key.as_deref(), record.value.as_deref(), headers);
-        decoding.masks.read(&real, |shown| Ok((self.with_payload(row, shown, decoding)?, extract(shown))))
+        let real = decoding.decoder.message(
+            topic,
+            record.key.as_deref(),
+            record.value.as_deref(),
+            headers,
+        );
+        decoding.masks.read(&real, |shown| {
+            Ok((self.with_payload(row, shown, decoding)?, extract(shown)))
+        })
     }
 
     fn with_payload(
@@ -102,15 +138,21 @@ impl View {
         decoding: &Decoding,
     ) -> Result<Message, QueryError> {
         let (key, value) = (payload.raw_key(), payload.raw_value());
-        let found = self.searches.iter().filter_map(|search| search.find(payload));
+        let found = self
+            .searches
+            .iter()
+            .filter_map(|search| search.find(payload));
         let shows_value = value.is_some() && self.max_value_bytes > 0;
         Ok(Message {
             key: key.map(|key| Content::excerpt(key, self.max_key_bytes)),
             value: value.map(|value| Content::excerpt(value, self.max_value_bytes)),
             decoded_key: key.map(|_| decoding.describe(payload.key(), self.max_key_bytes)),
-            decoded_value: shows_value.then(|| decoding.describe(payload.value(), self.max_value_bytes)),
+            decoded_value: shows_value
+                .then(|| decoding.describe(payload.value(), self.max_value_bytes)),
             columns: self.cells(payload)?,
-            matches: found.map(|excerpt| Content::excerpt(excerpt.to_string().as_bytes(), usize::MAX)).collect(),
+            matches: found
+                .map(|excerpt| Content::excerpt(excerpt.to_string().as_bytes(), usize::MAX))
+                .collect(),
             ..row
         })
     }
@@ -120,7 +162,11 @@ impl View {
         let mut bytes = 0;
         for column in &self.columns {
             let mut values = column.values(payload);
-            let value = if column.iterates() && !values.is_empty() { Some(Value::Array(values)) } else { values.pop() };
+            let value = if column.iterates() && !values.is_empty() {
+                Some(Value::Array(values))
+            } else {
+                values.pop()
+            };
             let cell = value.map(|value| json(&value, self.max_value_bytes));
             bytes += cell.as_ref().map_or(0, |cell| cell.bytes.len());
             if bytes > MAX_COLUMN_BYTES {
@@ -157,12 +203,18 @@ impl Decoding {
                     | DecodeError::Limit(_)
             )
         );
-        let failure = if may_lack_schema { self.failure.as_ref() } else { None };
+        let failure = if may_lack_schema {
+            self.failure.as_ref()
+        } else {
+            None
+        };
         Decoded {
             format: part.format.to_string(),
             schema_id: part.schema_id.map(|id| id.to_string()),
             json: part.value.as_ref().ok().map(|value| json(value, max_bytes)),
-            error: failure.map(PayloadError::cause).or_else(|| error.map(ToString::to_string)),
+            error: failure
+                .map(PayloadError::cause)
+                .or_else(|| error.map(ToString::to_string)),
             error_position: match error {
                 Some(DecodeError::Malformed { position, .. }) => Some(*position),
                 _ => None,
@@ -190,7 +242,9 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
             || message.resolution.replaced
             || message.facts.is_misplaced
             || replayed.is_some_and(|replayed| !replayed.is_origin_known),
-        first_failed_at: replayed.and_then(|replayed| replayed.first_failed_at).map(time),
+        first_failed_at: replayed
+            .and_then(|replayed| replayed.first_failed_at)
+            .map(time),
         cause: cause(dead_letter.cause),
         error: clip(&dead_letter.message, MAX_QUOTED_CHARS),
         error_message: resolved.error.message.clone(),
@@ -199,7 +253,10 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
         returns: message.returns(),
         state,
         unconfirmed,
-        redelivery: message.state.redelivery().map(|redelivery| redelivery.cause),
+        redelivery: message
+            .state
+            .redelivery()
+            .map(|redelivery| redelivery.cause),
         closed_by: None,
         origin: match message.resolution.payload {
             PayloadSource::Original => Origin::Source,
@@ -219,5 +276,9 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
 }
 
 pub fn record_location(at: &Coordinates) -> RecordLocation {
-    RecordLocation { topic: at.topic.clone(), partition: at.partition, offset: at.offset }
+    RecordLocation {
+        topic: at.topic.clone(),
+        partition: at.partition,
+        offset: at.offset,
+    }
 }

@@ -1,8 +1,10 @@
-//! Answers `spec.why`: compares a sample of the selected messages with neighbors that the group processed without failing.
+//! Answers `spec.why`: compares a sample of the selected messages with neighbors that the group
+//! processed without failing.
 //!
-//! `choose` picks the dead letters, `neighbors` finds the offsets around their source records, and `load` reads and decodes
-//! both. The open count knows every record that failed, so none of this scans the whole queue. Once the causes are known,
-//! `recent` reads the live traffic to see which are fixed.
+//! `choose` picks the dead letters, `neighbors` finds the offsets around their source records, and
+//! `load` reads and decodes both. The open count knows every record that failed, so none of this
+//! scans the whole queue. Once the causes are known, `recent` reads the live traffic to see which
+//! are fixed.
 
 mod choose;
 mod comparison;
@@ -29,7 +31,11 @@ use crate::scan::scanner::Audience;
 use crate::scan::select::Matcher;
 use crate::time::now;
 
-pub async fn answer(snapshot: &Snapshot<'_>, request: &WhyQuestion, recipient: &Recipient) -> Result<Page, QueryError> {
+pub async fn answer(
+    snapshot: &Snapshot<'_>,
+    request: &WhyQuestion,
+    recipient: &Recipient,
+) -> Result<Page, QueryError> {
     let selection = request.selection.clone().unwrap_or_default();
     let matcher = Matcher::new(Some(&selection))?;
     let mut scanner = snapshot.scanner(matcher.clone()).await?;
@@ -42,30 +48,62 @@ pub async fn answer(snapshot: &Snapshot<'_>, request: &WhyQuestion, recipient: &
     let choice = choose::choose(snapshot, &mut scanner, &selection, &open).await?;
     let filters = scanner.filter_report(Audience::Sealed);
     let located = locate::locate(snapshot, scanner.sources(), &choice.messages, &progress).await?;
-    let logs = SourceLogs::new(&choice.messages, scanner.sources(), &open.failed, located, &progress);
-    let loaded = Loader::new(snapshot, &matcher, &logs).load(&mut scanner, &choice.messages).await?;
+    let logs = SourceLogs::new(
+        &choice.messages,
+        scanner.sources(),
+        &open.failed,
+        located,
+        &progress,
+    );
+    let loaded = Loader::new(snapshot, &matcher, &logs)
+        .load(&mut scanner, &choice.messages)
+        .await?;
     let exceptions = exceptions::group(snapshot, &choice.messages).await?;
 
-    let failed: Contents =
-        choice.messages.iter().map(|message| (message.dead_letter.partition, message.dead_letter.offset)).collect();
+    let failed: Contents = choice
+        .messages
+        .iter()
+        .map(|message| (message.dead_letter.partition, message.dead_letter.offset))
+        .collect();
     let scanned = choice.scanned.cast_signed();
     let records_per_fetch = loaded.records_per_fetch();
-    let comparison = Comparison { choice, loaded, logs, exceptions };
+    let comparison = Comparison {
+        choice,
+        loaded,
+        logs,
+        exceptions,
+    };
     // The comparison can take a few hundred milliseconds, which would delay other tasks.
     let ((explanation, mut check), comparison) =
         crate::task::spawn_blocking(move || (comparison.run(), comparison)).await;
 
-    let grace_period = snapshot.scope.settlement.commits().map_or(0, |rule| rule.grace_period);
+    let grace_period = snapshot
+        .scope
+        .settlement
+        .commits()
+        .map_or(0, |rule| rule.grace_period);
     if progress.retrying.is_some() && !explanation.causes.is_empty() {
         let unsettled_since = (grace_period > 0).then_some(started - grace_period);
-        let traffic =
-            RecentTraffic { snapshot, matcher: &matcher, logs: &comparison.logs, records_per_fetch, unsettled_since };
+        let traffic = RecentTraffic {
+            snapshot,
+            matcher: &matcher,
+            logs: &comparison.logs,
+            records_per_fetch,
+            unsettled_since,
+        };
         traffic.add_to(&mut check).await;
     }
 
     let answer = comparison.answer(explanation, check.judge(started, grace_period));
-    let answer = WhyAnswer { filters, states_unknown: snapshot.are_states_unknown(), ..answer };
-    let contents = Contents { messages: (answer.failed + answer.others) as usize, ..failed };
+    let answer = WhyAnswer {
+        filters,
+        states_unknown: snapshot.are_states_unknown(),
+        ..answer
+    };
+    let contents = Contents {
+        messages: (answer.failed + answer.others) as usize,
+        ..failed
+    };
     fit(Some(recipient), 1, |_| Page {
         answer: &answer,
         cursor: None,

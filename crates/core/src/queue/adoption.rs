@@ -9,12 +9,23 @@ use crate::time::{Millis, to_second};
 const CURRENT_INCIDENT: Millis = 3_600_000;
 const MAX_READERS: usize = 5;
 
-/// Summarizes the dead letters from before a queue. The groups of the application's own framework are not other readers.
-pub fn topic_history(topic: &str, group: &str, count: u64, oldest: Millis, readers: &[Reader]) -> TopicHistory {
-    let readers = readers.iter().filter(|reader| reader.topics.contains(topic)).map(|reader| &reader.group);
+/// Summarizes the dead letters from before a queue. The groups of the application's own framework
+/// are not other readers.
+pub fn topic_history(
+    topic: &str,
+    group: &str,
+    count: u64,
+    oldest: Millis,
+    readers: &[Reader],
+) -> TopicHistory {
+    let readers = readers
+        .iter()
+        .filter(|reader| reader.topics.contains(topic))
+        .map(|reader| &reader.group);
     let others = readers.filter(|id| {
         // Spring gives its dead-letter listener's group the same suffix as the topic.
-        !id.strip_prefix(group).is_some_and(|suffix| matches!(suffix, "-dlt" | ".DLT") || topic.ends_with(suffix))
+        !id.strip_prefix(group)
+            .is_some_and(|suffix| matches!(suffix, "-dlt" | ".DLT") || topic.ends_with(suffix))
     });
     TopicHistory {
         topic: topic.into(),
@@ -24,7 +35,9 @@ pub fn topic_history(topic: &str, group: &str, count: u64, oldest: Millis, reade
     }
 }
 
-/// Whether a user or a script had the time or the means to handle these dead letters, which Redrive would not have seen.
+/// Whether a user or a script had the time or the means to handle these dead letters, which Redrive
+/// would not have seen.
 pub fn may_have_been_handled(history: &TopicHistory, declared_at: Millis) -> bool {
-    !history.readers.is_empty() || history.oldest_time.0.as_millisecond() < declared_at - CURRENT_INCIDENT
+    !history.readers.is_empty()
+        || history.oldest_time.0.as_millisecond() < declared_at - CURRENT_INCIDENT
 }

@@ -1,5 +1,6 @@
-//! Records drift in dead-letter configs that this process has reverted. Brokers dropped dead letters while the drift lasted,
-//! and a replay that checks Kafka only afterward could not detect that.
+//! Records drift in dead-letter configs that this process has reverted. Brokers dropped dead
+//! letters while the drift lasted, and a replay that checks Kafka only afterward could not detect
+//! that.
 
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -20,18 +21,24 @@ struct Correction {
 }
 
 impl Corrections {
-    /// Records a correction. Call it before changing Kafka, so that anyone who sees the corrected config also sees the record.
+    /// Records a correction. Call it before changing Kafka, so that anyone who sees the corrected
+    /// config also sees the record.
     pub fn record(&self, cluster: &str, name: &str, description: String) {
         let resource = (cluster.to_owned(), name.to_owned());
         let at = jiff::Timestamp::now().as_millisecond();
-        self.0.lock().insert(resource, Correction { at, description });
+        self.0
+            .lock()
+            .insert(resource, Correction { at, description });
     }
 
-    /// Describes the correction of a group or topic at or after `since`, in milliseconds since the epoch.
+    /// Describes the correction of a group or topic at or after `since`, in milliseconds since the
+    /// epoch.
     pub fn since(&self, cluster: &str, name: &str, since: i64) -> Option<String> {
         let corrections = self.0.lock();
         let correction = corrections.get(&(cluster.to_owned(), name.to_owned()));
-        correction.filter(|correction| correction.at >= since).map(|correction| correction.description.clone())
+        correction
+            .filter(|correction| correction.at >= since)
+            .map(|correction| correction.description.clone())
     }
 }
 
@@ -43,8 +50,17 @@ mod tests {
     fn correction_is_visible_to_earlier_replays() {
         let corrections = Corrections::default();
         corrections.record("one", "orders", "it was off".into());
-        assert_eq!(corrections.since("one", "orders", 0).as_deref(), Some("it was off"));
+        assert_eq!(
+            corrections.since("one", "orders", 0).as_deref(),
+            Some("it was off")
+        );
         assert_eq!(corrections.since("one", "orders", i64::MAX), None);
-        assert_eq!((corrections.since("two", "orders", 0), corrections.since("one", "payments", 0)), (None, None));
+        assert_eq!(
+            (
+                corrections.since("two", "orders", 0),
+                corrections.since("one", "payments", 0)
+            ),
+            (None, None)
+        );
     }
 }

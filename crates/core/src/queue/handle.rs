@@ -1,4 +1,5 @@
-//! A queue bound to its ledger and topic ID, with a Kafka connection that follows changes to the spec and credentials.
+//! A queue bound to its ledger and topic ID, with a Kafka connection that follows changes to the
+//! spec and credentials.
 
 use super::directory::Directory;
 use super::internal_topics::{UncreatableTopic, name_ledger_manager};
@@ -42,11 +43,19 @@ pub struct QueueHandle {
 impl QueueHandle {
     /// Reads the ledger to its current end.
     pub async fn read_ledger(&self) -> Result<LedgerSnapshot, LedgerError> {
-        self.connector.services.ledgers.follower(&self.settings, &self.admin).read(&self.ledger).await
+        self.connector
+            .services
+            .ledgers
+            .follower(&self.settings, &self.admin)
+            .read(&self.ledger)
+            .await
     }
 
     pub async fn history(&self) -> Result<Arc<History>, LedgerError> {
-        self.read_ledger().await?.history(self.dead_letter_topic_id).await
+        self.read_ledger()
+            .await?
+            .history(self.dead_letter_topic_id)
+            .await
     }
 
     /// Like [`Self::history`], with the replay of this UID however old it is.
@@ -58,12 +67,16 @@ impl QueueHandle {
 
     /// Writes an entry outside any transaction, which does not fence a running replay.
     pub async fn append(&self, entry: LedgerEntry) -> Result<(), LedgerError> {
-        self.ledger.append(&self.admin, self.dead_letter_topic_id, &entry, now()).await
+        self.ledger
+            .append(&self.admin, self.dead_letter_topic_id, &entry, now())
+            .await
     }
 
     /// Switches to the latest connection settings. Returns whether they changed.
     pub fn refresh_connection(&mut self) -> bool {
-        let Some((settings, admin)) = self.connector.current() else { return false };
+        let Some((settings, admin)) = self.connector.current() else {
+            return false;
+        };
         if settings == self.settings {
             return false;
         }
@@ -82,19 +95,34 @@ pub struct Connector {
 }
 
 impl Connector {
-    /// Reads the Secrets again, in case credentials were rotated. See [`QueueHandle::refresh_connection`].
+    /// Reads the Secrets again, in case credentials were rotated. See
+    /// [`QueueHandle::refresh_connection`].
     pub async fn reread(&self) {
-        self.services.resolver.reread(&self.namespace, &self.spec.get()).await;
+        self.services
+            .resolver
+            .reread(&self.namespace, &self.spec.get())
+            .await;
     }
 
     pub async fn name_ledger_manager(&self, topics: &mut [UncreatableTopic]) {
-        let Services { resolver, ledger, .. } = &*self.services;
-        name_ledger_manager(topics, &**resolver, (&self.namespace, &self.spec.get()), &ledger.topic).await;
+        let Services {
+            resolver, ledger, ..
+        } = &*self.services;
+        name_ledger_manager(
+            topics,
+            &**resolver,
+            (&self.namespace, &self.spec.get()),
+            &ledger.topic,
+        )
+        .await;
     }
 
     /// The connection as of the queue's last reconcile, or `None` before the first one.
     fn current(&self) -> Option<(Settings, Admin)> {
-        let settings = self.services.resolver.last_resolved(&self.namespace, &self.spec.get())?;
+        let settings = self
+            .services
+            .resolver
+            .last_resolved(&self.namespace, &self.spec.get())?;
         let admin = self.services.clusters.admin(&settings);
         Some((settings, admin))
     }

@@ -1,4 +1,5 @@
-//! Detects topics that share groups and replays need but the cluster cannot create. To clients, that looks like a hang.
+//! Detects topics that share groups and replays need but the cluster cannot create. To clients,
+//! that looks like a hang.
 
 use crate::api::Kafka;
 use crate::kafka::admin::{Admin, AdminError, ConfigsResult, TopicLookup};
@@ -19,7 +20,8 @@ pub enum RequiredTopic {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UncreatableTopic {
     pub kind: RequiredTopic,
-    /// False if Kafka hides what would tell. A hidden topic may have been created when there were more brokers.
+    /// False if Kafka hides what would tell. A hidden topic may have been created when there were
+    /// more brokers.
     pub is_certain: bool,
     /// The cause and the remedy.
     pub message: String,
@@ -59,16 +61,25 @@ static INTERNAL_TOPICS: [InternalTopic; 3] = [
 ];
 
 /// Returns the cluster problems that would block every replay. It changes nothing in Kafka.
-pub async fn uncreatable_topics(admin: &Admin, ledger: &LedgerSpec) -> Result<Vec<UncreatableTopic>, AdminError> {
-    let settings = INTERNAL_TOPICS.each_ref().map(|internal| internal.replication_config);
-    let names = INTERNAL_TOPICS.iter().map(|internal| internal.topic.to_owned()).collect();
+pub async fn uncreatable_topics(
+    admin: &Admin,
+    ledger: &LedgerSpec,
+) -> Result<Vec<UncreatableTopic>, AdminError> {
+    let settings = INTERNAL_TOPICS
+        .each_ref()
+        .map(|internal| internal.replication_config);
+    let names = INTERNAL_TOPICS
+        .iter()
+        .map(|internal| internal.topic.to_owned())
+        .collect();
     let (brokers, topics, ledger_problem) = tokio::try_join!(
         admin.broker_configs(&settings),
         admin.topics(&names),
         Box::pin(Ledger::preflight(admin, ledger))
     )?;
-    let internal =
-        INTERNAL_TOPICS.iter().filter_map(|internal| internal.check_creatable(&brokers, topics.get(internal.topic)?));
+    let internal = INTERNAL_TOPICS
+        .iter()
+        .filter_map(|internal| internal.check_creatable(&brokers, topics.get(internal.topic)?));
     let ledger_problem = ledger_problem.map(|problem| UncreatableTopic {
         kind: RequiredTopic::Ledger,
         is_certain: problem.prevents_replays,
@@ -77,7 +88,8 @@ pub async fn uncreatable_topics(admin: &Admin, ledger: &LedgerSpec) -> Result<Ve
     Ok(internal.chain(ledger_problem).collect())
 }
 
-/// Strimzi reverts what `kafka-configs.sh` sets, so the remedy for an unsafe ledger must name its KafkaTopic.
+/// Strimzi reverts what `kafka-configs.sh` sets, so the remedy for an unsafe ledger must name its
+/// KafkaTopic.
 pub async fn name_ledger_manager(
     topics: &mut [UncreatableTopic],
     resolver: &dyn Resolver,
@@ -88,8 +100,9 @@ pub async fn name_ledger_manager(
         if let Some(cause) = topic.message.strip_suffix(CONFIG_REMEDY)
             && let Some(name) = resolver.kafka_topic(namespace, kafka, ledger).await
         {
-            topic.message =
-                format!("{cause}Set it in spec.config of KafkaTopic {name}, which reverts any other change");
+            topic.message = format!(
+                "{cause}Set it in spec.config of KafkaTopic {name}, which reverts any other change"
+            );
         }
     }
 }
@@ -100,14 +113,25 @@ impl InternalTopic {
         brokers: &BTreeMap<i32, ConfigsResult>,
         lookup: &TopicLookup,
     ) -> Option<UncreatableTopic> {
-        let Self { kind, topic, replication_config, min_isr_config, impact } = self;
-        let required = brokers.values().flatten().filter_map(|configs| configs.number(replication_config)).min()?;
+        let Self {
+            kind,
+            topic,
+            replication_config,
+            min_isr_config,
+            impact,
+        } = self;
+        let required = brokers
+            .values()
+            .flatten()
+            .filter_map(|configs| configs.number(replication_config))
+            .min()?;
         let live = brokers.len();
         if lookup.found().is_some() || usize::try_from(required).ok()? <= live {
             return None;
         }
         let is_certain = *lookup == TopicLookup::Missing;
-        // A temporary broker outage is far more likely than a cluster that never had enough brokers.
+        // A temporary broker outage is far more likely than a cluster that never had enough
+        // brokers.
         if !is_certain && live > 1 {
             return None;
         }
@@ -116,12 +140,19 @@ impl InternalTopic {
         } else {
             ", unless the topic already exists (the operator is not allowed to describe it)"
         };
-        let min_isr = min_isr_config.map(|name| format!(" and {name}=1")).unwrap_or_default();
+        let min_isr = min_isr_config
+            .map(|name| format!(" and {name}=1"))
+            .unwrap_or_default();
         let message = format!(
-            "{replication_config} is {required}, more than the number of live brokers ({live}), so Kafka cannot create {topic} and \
-             {impact}{caveat}. Start the missing brokers. If there are no more, set {replication_config}={live}{min_isr} on the brokers and \
+            "{replication_config} is {required}, more than the number of live brokers ({live}), \
+             so Kafka cannot create {topic} and {impact}{caveat}. Start the missing brokers. If \
+             there are no more, set {replication_config}={live}{min_isr} on the brokers and \
              restart them"
         );
-        Some(UncreatableTopic { kind: *kind, is_certain, message })
+        Some(UncreatableTopic {
+            kind: *kind,
+            is_certain,
+            message,
+        })
     }
 }

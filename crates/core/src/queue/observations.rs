@@ -1,8 +1,8 @@
-//! Remembers until when a queue's source topics had the IDs in its status. The status does not say, because it is written only on
-//! a change.
+//! Remembers until when a queue's source topics had the IDs in its status. The status does not say,
+//! because it is written only on a change.
 //!
-//! Dead letters up to that time come from those topics. A status can be older than the last reconcile, so the time is stored
-//! together with the IDs that it applies to.
+//! Dead letters up to that time come from those topics. A status can be older than the last
+//! reconcile, so the time is stored together with the IDs that it applies to.
 
 use crate::api::{QueueResource, SourceStatus};
 use crate::cache::IdleCache;
@@ -27,13 +27,28 @@ impl Observations {
     }
 
     /// Records a reconcile that began at `at`, unless it found a source topic recreated.
-    pub fn record(&self, queue: &dyn QueueResource, current_ids: &BTreeMap<String, TopicId>, at: Millis) {
-        let Some(uid) = &queue.object_meta().uid else { return };
+    pub fn record(
+        &self,
+        queue: &dyn QueueResource,
+        current_ids: &BTreeMap<String, TopicId>,
+        at: Millis,
+    ) {
+        let Some(uid) = &queue.object_meta().uid else {
+            return;
+        };
         let is_recreated = |source: &SourceStatus| {
-            current_ids.get(&source.topic).is_some_and(|id| Some(*id) != parse_topic_id(&source.id))
+            current_ids
+                .get(&source.topic)
+                .is_some_and(|id| Some(*id) != parse_topic_id(&source.id))
         };
         if !sources(queue).iter().any(is_recreated) {
-            self.0.insert(uid.clone(), Observation { at, source_ids: recorded_ids(queue).collect() });
+            self.0.insert(
+                uid.clone(),
+                Observation {
+                    at,
+                    source_ids: recorded_ids(queue).collect(),
+                },
+            );
         }
     }
 
@@ -41,7 +56,11 @@ impl Observations {
     pub fn last_unchanged_at(&self, queue: &dyn QueueResource) -> Option<Millis> {
         let observation = self.0.get(queue.object_meta().uid.as_ref()?)?;
         let recorded: Vec<_> = recorded_ids(queue).collect();
-        observation.source_ids.iter().all(|id| recorded.contains(id)).then_some(observation.at)
+        observation
+            .source_ids
+            .iter()
+            .all(|id| recorded.contains(id))
+            .then_some(observation.at)
     }
 }
 
@@ -50,7 +69,9 @@ fn sources(queue: &dyn QueueResource) -> &[SourceStatus] {
 }
 
 fn recorded_ids(queue: &dyn QueueResource) -> impl Iterator<Item = TopicId> {
-    sources(queue).iter().filter_map(|source| parse_topic_id(&source.id))
+    sources(queue)
+        .iter()
+        .filter_map(|source| parse_topic_id(&source.id))
 }
 
 #[cfg(test)]
@@ -64,10 +85,13 @@ mod tests {
     const NEW: TopicId = TopicId::from_u128(2);
 
     fn queue(id: TopicId) -> ShareGroupDLQ {
-        let sources = json!([{"topic": "orders", "id": topic_id_text(id), "since": "2026-11-01T00:00:00Z"}]);
+        let sources =
+            json!([{"topic": "orders", "id": topic_id_text(id), "since": "2026-11-01T00:00:00Z"}]);
         let spec = json!({"groupId": "billing", "kafka": {"bootstrapServers": "kafka:9092"}});
-        serde_json::from_value(json!({"metadata": {"uid": "u"}, "spec": spec, "status": {"sources": sources}}))
-            .expect("a queue")
+        serde_json::from_value(
+            json!({"metadata": {"uid": "u"}, "spec": spec, "status": {"sources": sources}}),
+        )
+        .expect("a queue")
     }
 
     #[test]

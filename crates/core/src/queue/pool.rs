@@ -1,4 +1,5 @@
-//! One admin connection and one ledger follower per Kafka cluster and credentials, shared by all objects that name them.
+//! One admin connection and one ledger follower per Kafka cluster and credentials, shared by all
+//! objects that name them.
 
 use crate::cache::IdleCache;
 use crate::kafka::admin::Admin;
@@ -11,9 +12,11 @@ use std::sync::Arc;
 pub struct AdminPool(IdleCache<Settings, Admin>);
 
 impl AdminPool {
-    /// Returns the shared connection for these settings. It connects lazily, so this never waits or fails.
+    /// Returns the shared connection for these settings. It connects lazily, so this never waits or
+    /// fails.
     pub fn admin(&self, settings: &Settings) -> Admin {
-        self.0.get_or_insert_with(settings.clone(), || Admin::connect(settings))
+        self.0
+            .get_or_insert_with(settings.clone(), || Admin::connect(settings))
     }
 }
 
@@ -23,6 +26,8 @@ pub struct LedgerPool(IdleCache<Settings, Arc<Follower>>);
 
 impl LedgerPool {
     pub fn follower(&self, settings: &Settings, admin: &Admin) -> Arc<Follower> {
-        self.0.get_or_insert_with(settings.clone(), || Arc::new(Follower::new(settings, admin)))
+        self.0.get_or_insert_with(settings.clone(), || {
+            Arc::new(Follower::new(settings, admin))
+        })
     }
 }

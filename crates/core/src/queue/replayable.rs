@@ -1,13 +1,18 @@
-//! Checks what every replay on a connection needs, so that a queue can report it before an incident. It changes nothing in Kafka.
+//! Checks what every replay on a connection needs, so that a queue can report it before an
+//! incident. It changes nothing in Kafka.
 
-use crate::kafka::admin::{Admin, AdminError, ConfigNames, GroupVisibility, TopicLookup, TransactionAccess};
+use crate::kafka::admin::{
+    Admin, AdminError, ConfigNames, GroupVisibility, TopicLookup, TransactionAccess,
+};
 use crate::kafka::{TopicId, config};
 use crate::ledger::LedgerSpec;
 use crate::queue::internal_topics::{UncreatableTopic, uncreatable_topics};
 use std::collections::BTreeMap;
 
 pub const VERIFICATION: &str = "transaction.partition.verification.enable";
-pub const TOO_OLD: &str = "brokers before Kafka 3.6 accept a delayed write from a stopped operator, so a replay could duplicate messages. Upgrade them. Until then, messages can be read, exported and dismissed";
+pub const TOO_OLD: &str = "brokers before Kafka 3.6 accept a delayed write from a stopped \
+                           operator, so a replay could duplicate messages. Upgrade them. Until \
+                           then, messages can be read, exported and dismissed";
 
 /// The default has no obstacles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,7 +42,10 @@ impl Prerequisites {
             verification(admin),
             admin.groups(),
         )?;
-        let mut ledger_denials = denied_operations(&lookup, configs.is_err_and(|error| error.is_not_authorized()));
+        let mut ledger_denials = denied_operations(
+            &lookup,
+            configs.is_err_and(|error| error.is_not_authorized()),
+        );
         if lookup == TopicLookup::Missing && transactions == TransactionAccess::TopicDenied {
             ledger_denials.push("Write");
         }
@@ -46,8 +54,12 @@ impl Prerequisites {
             ledger_denials,
             uncreatable_topics,
             transactions,
-            lacks_verification: verification.values().any(|state| *state == Verification::Off),
-            predates_verification: verification.values().any(|state| *state == Verification::Unsupported),
+            lacks_verification: verification
+                .values()
+                .any(|state| *state == Verification::Off),
+            predates_verification: verification
+                .values()
+                .any(|state| *state == Verification::Unsupported),
             transactional_id_prefix: ledger.transactional_id_prefix.clone(),
             groups: admin.group_visibility(&listed).await?,
         })
@@ -64,7 +76,11 @@ pub fn denied_operations(lookup: &TopicLookup, are_configs_denied: bool) -> Vec<
         ("Read", allowed.map_or(is_hidden, |allowed| !allowed.read)),
         ("Write", allowed.map_or(is_hidden, |allowed| !allowed.write)),
     ];
-    operations.into_iter().filter(|(_, is_denied)| *is_denied).map(|(operation, _)| operation).collect()
+    operations
+        .into_iter()
+        .filter(|(_, is_denied)| *is_denied)
+        .map(|(operation, _)| operation)
+        .collect()
 }
 
 /// Whether a broker rejects the writes of a fenced producer.
@@ -80,7 +96,10 @@ pub enum Verification {
 pub async fn verification(admin: &Admin) -> Result<BTreeMap<i32, Verification>, AdminError> {
     let mut brokers = BTreeMap::new();
     for (id, configs) in admin.broker_configs(&[VERIFICATION]).await? {
-        let state = match configs.ok().filter(|configs| configs.value(VERIFICATION).is_some()) {
+        let state = match configs
+            .ok()
+            .filter(|configs| configs.value(VERIFICATION).is_some())
+        {
             Some(configs) if configs.is_true(VERIFICATION) => Verification::On,
             Some(_) => Verification::Off,
             None if admin.can_verify_transactions(id).await? => Verification::Hidden,

@@ -1,5 +1,5 @@
-//! Would we see it fail again? These rules say where a failure can land, which records are the failures of a replay, and how much
-//! it proves that none was seen.
+//! Would we see it fail again? These rules say where a failure can land, which records are the
+//! failures of a replay, and how much it proves that none was seen.
 
 use crate::api::{CommitOrder, SettlementStrength};
 use crate::message::Answer::{self, No, Unknown, Yes};
@@ -37,13 +37,22 @@ pub enum BlindSpot {
 impl fmt::Display for BlindSpot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::CommitsEarly => f.write_str("the application can commit a failed message without a dead letter"),
-            Self::Unrecognizable => f.write_str("the dead letters have neither a position nor an exact copy"),
-            Self::UnknownRoute => {
-                f.write_str("no dead letter shows where the group puts messages that fail on the target topic")
+            Self::CommitsEarly => {
+                f.write_str("the application can commit a failed message without a dead letter")
             }
-            Self::Compacted => f.write_str("compaction may have removed a replayed record before the group read it"),
-            Self::Unread(topic) => write!(f, "Redrive could not read {topic}, where failures may land too"),
+            Self::Unrecognizable => {
+                f.write_str("the dead letters have neither a position nor an exact copy")
+            }
+            Self::UnknownRoute => f.write_str(
+                "no dead letter shows where the group puts messages that fail on the target topic",
+            ),
+            Self::Compacted => f.write_str(
+                "compaction may have removed a replayed record before the group read it",
+            ),
+            Self::Unread(topic) => write!(
+                f,
+                "Redrive could not read {topic}, where failures may land too"
+            ),
         }
     }
 }
@@ -73,36 +82,53 @@ impl Visibility {
 }
 
 pub fn strength(blind_spot: Option<&BlindSpot>) -> SettlementStrength {
-    if blind_spot.is_some() { SettlementStrength::NoFailureSeen } else { SettlementStrength::Confirmed }
+    if blind_spot.is_some() {
+        SettlementStrength::NoFailureSeen
+    } else {
+        SettlementStrength::Confirmed
+    }
 }
 
 /// Whether `topic` is named like a dead-letter topic of `subject`, which is a topic or a group.
 pub fn is_named_for_failures_of(topic: &str, subject: &str) -> bool {
-    let Some(rest) = without_name(topic, subject) else { return false };
-    // A message in `orders-error-retry` may still succeed, but one in `orders-retry-dlt` has failed.
-    let mut words = rest.rsplit(SEPARATORS).take_while(|word| !word.starts_with("retr"));
+    let Some(rest) = without_name(topic, subject) else {
+        return false;
+    };
+    // A message in `orders-error-retry` may still succeed, but one in `orders-retry-dlt` has
+    // failed.
+    let mut words = rest
+        .rsplit(SEPARATORS)
+        .take_while(|word| !word.starts_with("retr"));
     words.any(|word| DEAD_LETTER_WORDS.contains(&word))
 }
 
 /// Returns the rest of `topic` in lowercase, if `name` is a whole part of it.
 fn without_name(topic: &str, name: &str) -> Option<String> {
     let topic = topic.to_ascii_lowercase();
-    topic.match_indices(&name.to_ascii_lowercase()).find_map(|(index, name)| {
-        let (before, after) = (&topic[..index], &topic[index + name.len()..]);
-        let starts = before.is_empty() || before.ends_with(SEPARATORS);
-        let ends = after.is_empty() || after.starts_with(SEPARATORS) || DEAD_LETTER_WORDS.contains(&after);
-        (starts && ends).then(|| format!("{before}{after}"))
-    })
+    topic
+        .match_indices(&name.to_ascii_lowercase())
+        .find_map(|(index, name)| {
+            let (before, after) = (&topic[..index], &topic[index + name.len()..]);
+            let starts = before.is_empty() || before.ends_with(SEPARATORS);
+            let ends = after.is_empty()
+                || after.starts_with(SEPARATORS)
+                || DEAD_LETTER_WORDS.contains(&after);
+            (starts && ends).then(|| format!("{before}{after}"))
+        })
 }
 
-/// Whether `group` wrote a record of `topic` that names no owner. `others` are the other live readers of `target`.
+/// Whether `group` wrote a record of `topic` that names no owner. `others` are the other live
+/// readers of `target`.
 pub fn is_writer(group: &str, topic: &str, target: &str, others: &BTreeSet<String>) -> Answer {
     if others.is_empty() {
         return Yes;
     }
     let rest = without_name(topic, target).unwrap_or_else(|| topic.to_owned());
     let readers = others.iter().map(String::as_str).chain([group]);
-    match readers.filter(|reader| without_name(&rest, reader).is_some()).max_by_key(|reader| reader.len()) {
+    match readers
+        .filter(|reader| without_name(&rest, reader).is_some())
+        .max_by_key(|reader| reader.len())
+    {
         Some(named) if named == group => Yes,
         Some(_) => No,
         None => Unknown,
@@ -134,19 +160,23 @@ pub struct Clues {
 }
 
 impl Clues {
-    /// Whether [`Self::is_return`] depends on the key and the value, which takes a read of the sent records.
+    /// Whether [`Self::is_return`] depends on the key and the value, which takes a read of the sent
+    /// records.
     pub fn needs_content(self) -> bool {
         self.is_return(Yes, Yes) != self.is_return(No, Yes)
     }
 
-    /// Whether [`Self::is_return`] depends on [`is_writer`], which takes a list of the target's readers.
+    /// Whether [`Self::is_return`] depends on [`is_writer`], which takes a list of the target's
+    /// readers.
     pub fn needs_writer(self, content: Answer) -> bool {
         self.is_return(content, Yes) != self.is_return(content, No)
     }
 
-    /// Whether the record is the failure of a sent message. `content` says whether it copies exactly one of them.
+    /// Whether the record is the failure of a sent message. `content` says whether it copies
+    /// exactly one of them.
     ///
-    /// A false return would get a message sent twice, so whatever has another explanation is unknown.
+    /// A false return would get a message sent twice, so whatever has another explanation is
+    /// unknown.
     pub fn is_return(self, content: Answer, writer: Answer) -> Answer {
         let is_declared = matches!(self.place, Place::Expected | Place::OtherQueue);
         let owner = match (self.owner, self.place) {
@@ -157,7 +187,8 @@ impl Clues {
         };
         let is_same_message = match (self.position, self.headers) {
             (Yes, _) => Yes,
-            // Streams fails behind a repartition topic. Elsewhere, the headers may have been forwarded to a new event.
+            // Streams fails behind a repartition topic. Elsewhere, the headers may have been
+            // forwarded to a new event.
             (No, Yes) if self.place == Place::Expected => Yes,
             (No, Yes) if is_declared || self.owner == Yes => Unknown,
             (No, _) | (_, No) => No,
@@ -192,20 +223,39 @@ mod tests {
         ] {
             assert!(is_named_for_failures_of(topic, "orders"), "{topic}");
         }
-        for topic in ["orders", "orders-audit", "reorders-dlt", "orders2-dlt", "orders-error-retry", "dlq"] {
+        for topic in [
+            "orders",
+            "orders-audit",
+            "reorders-dlt",
+            "orders2-dlt",
+            "orders-error-retry",
+            "dlq",
+        ] {
             assert!(!is_named_for_failures_of(topic, "orders"), "{topic}");
         }
-        assert!(!is_named_for_failures_of("failed-logins-v2", "failed-logins"));
+        assert!(!is_named_for_failures_of(
+            "failed-logins-v2",
+            "failed-logins"
+        ));
     }
 
     #[test]
     fn writer_is_the_only_reader_or_the_one_in_the_name() {
         let others = BTreeSet::from(["orders-audit".to_owned()]);
-        assert_eq!(is_writer("orders", "orders-dlt", "orders", &BTreeSet::new()), Yes);
-        for (topic, expected) in
-            [("orders-dlt", Unknown), ("error.orders.orders", Yes), ("error.orders.orders-audit", No)]
-        {
-            assert_eq!(is_writer("orders", topic, "orders", &others), expected, "{topic}");
+        assert_eq!(
+            is_writer("orders", "orders-dlt", "orders", &BTreeSet::new()),
+            Yes
+        );
+        for (topic, expected) in [
+            ("orders-dlt", Unknown),
+            ("error.orders.orders", Yes),
+            ("error.orders.orders-audit", No),
+        ] {
+            assert_eq!(
+                is_writer("orders", topic, "orders", &others),
+                expected,
+                "{topic}"
+            );
         }
     }
 
@@ -229,20 +279,47 @@ mod tests {
             (Undeclared, [Unknown, Unknown, Yes, No, Yes], Unknown),
             (Undeclared, [Unknown, Unknown, Unknown, Yes, Yes], Unknown),
         ] {
-            let clues = Clues { place, owner, position, headers };
+            let clues = Clues {
+                place,
+                owner,
+                position,
+                headers,
+            };
             assert_eq!(clues.is_return(content, writer), expected, "{clues:?}");
         }
     }
 
     #[test]
     fn confirmation_needs_all_three_conditions() {
-        let clear = Visibility { order: CommitOrder::Chained, are_returns_recognizable: true, is_route_known: true };
+        let clear = Visibility {
+            order: CommitOrder::Chained,
+            are_returns_recognizable: true,
+            is_route_known: true,
+        };
         assert_eq!(clear.blind_spot(), None);
-        assert_eq!(Visibility { order: CommitOrder::Unordered, ..clear }.blind_spot(), Some(BlindSpot::CommitsEarly));
         assert_eq!(
-            Visibility { are_returns_recognizable: false, ..clear }.blind_spot(),
+            Visibility {
+                order: CommitOrder::Unordered,
+                ..clear
+            }
+            .blind_spot(),
+            Some(BlindSpot::CommitsEarly)
+        );
+        assert_eq!(
+            Visibility {
+                are_returns_recognizable: false,
+                ..clear
+            }
+            .blind_spot(),
             Some(BlindSpot::Unrecognizable)
         );
-        assert_eq!(Visibility { is_route_known: false, ..clear }.blind_spot(), Some(BlindSpot::UnknownRoute));
+        assert_eq!(
+            Visibility {
+                is_route_known: false,
+                ..clear
+            }
+            .blind_spot(),
+            Some(BlindSpot::UnknownRoute)
+        );
     }
 }

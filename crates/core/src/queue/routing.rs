@@ -1,7 +1,8 @@
 //! Decides which topic a message is sent to. Pure.
 //!
-//! A message's *main source* is the record that failed or, if that is in a replay topic, its origin. Targets, schemas, filters
-//! and key checks all go by the main source, so a message that returns from a replay topic is treated like any other.
+//! A message's *main source* is the record that failed or, if that is in a replay topic, its
+//! origin. Targets, schemas, filters and key checks all go by the main source, so a message that
+//! returns from a replay topic is treated like any other.
 
 use crate::api::text::is_topic_name;
 use crate::api::{DLQReplaySpec, FIELD_MANAGER_FLAG, Remedy, ReplayTopic};
@@ -61,13 +62,17 @@ impl<'a> Routing<'a> {
 
 /// Says how to keep a share group from skipping what is sent to its replay topic.
 ///
-/// Kafka stores no start offset for a partition until the group has acknowledged a record there, and can set one only while the
-/// group is empty. Until then `latest` may apply again at any time. Unlike `earliest`, this value is safe for any other new topic.
+/// Kafka stores no start offset for a partition until the group has acknowledged a record there,
+/// and can set one only while the group is empty. Until then `latest` may apply again at any time.
+/// Unlike `earliest`, this value is safe for any other new topic.
 pub fn offset_reset_remedy(namespace: &str, queue: &str) -> Remedy {
     let patch = json!({"spec": {"groupConfig": {config::OFFSET_RESET: "by_duration:PT10M"}}});
     Remedy::run(
         "start the group's new partitions ten minutes back",
-        format!("kubectl -n {namespace} patch sgdlq {queue} {FIELD_MANAGER_FLAG} --type=merge -p '{patch}'"),
+        format!(
+            "kubectl -n {namespace} patch sgdlq {queue} {FIELD_MANAGER_FLAG} --type=merge -p \
+             '{patch}'"
+        ),
     )
 }
 
@@ -104,6 +109,8 @@ impl ReservedTopics<'_> {
         } else {
             return None;
         };
-        Some(format!("the replay topic {name} {cause}. Change spec.replayTopic.name of the queue"))
+        Some(format!(
+            "the replay topic {name} {cause}. Change spec.replayTopic.name of the queue"
+        ))
     }
 }

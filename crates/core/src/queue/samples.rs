@@ -46,17 +46,26 @@ pub struct Samples(pub Vec<Sample>);
 
 impl Samples {
     pub fn all_lack_coordinates(&self) -> bool {
-        !self.0.is_empty() && self.0.iter().all(|sample| *sample == Sample::WithoutCoordinates)
+        !self.0.is_empty()
+            && self
+                .0
+                .iter()
+                .all(|sample| *sample == Sample::WithoutCoordinates)
     }
 
-    /// If no record has the format, returns why one of them doesn't, and the format that it has instead.
+    /// If no record has the format, returns why one of them doesn't, and the format that it has
+    /// instead.
     pub fn mismatch(&self) -> Option<(&str, Option<Writer>)> {
         let mut mismatches = Vec::new();
         for sample in &self.0 {
-            let Sample::Mismatch { cause, writer } = sample else { return None };
+            let Sample::Mismatch { cause, writer } = sample else {
+                return None;
+            };
             mismatches.push((cause.as_str(), *writer));
         }
-        mismatches.into_iter().min_by_key(|(_, writer)| writer.is_none())
+        mismatches
+            .into_iter()
+            .min_by_key(|(_, writer)| writer.is_none())
     }
 }
 
@@ -101,28 +110,52 @@ impl SampleCache {
         {
             return Ok(cached.samples);
         }
-        let reads = self.reads.get_or_insert_with(settings.clone(), || Semaphore::new(MAX_READS).into());
+        let reads = self
+            .reads
+            .get_or_insert_with(settings.clone(), || Semaphore::new(MAX_READS).into());
         let _permit = reads.acquire().await;
         let samples = read(settings, &object.spec, spans).await?;
-        self.samples
-            .insert(uid, Cached { version, spans: spans.to_vec(), read_at: Instant::now(), samples: samples.clone() });
+        self.samples.insert(
+            uid,
+            Cached {
+                version,
+                spans: spans.to_vec(),
+                read_at: Instant::now(),
+                samples: samples.clone(),
+            },
+        );
         Ok(samples)
     }
 }
 
-pub async fn read(settings: &Settings, spec: &ConsumerGroupDLQSpec, spans: &[Span]) -> Result<Samples, ReadError> {
+pub async fn read(
+    settings: &Settings,
+    spec: &ConsumerGroupDLQSpec,
+    spans: &[Span],
+) -> Result<Samples, ReadError> {
     let mut spans = spans.to_vec();
     spans.sort_by_key(|span| Reverse(span.until - span.from));
     let mut wanted = BTreeSet::new();
     for span in spans.iter().take(MAX_PARTITIONS) {
         let all = span.from..span.until;
-        let ends = (0..RECORDS_PER_END).flat_map(|index| [span.from + index, span.until - 1 - index]);
+        let ends =
+            (0..RECORDS_PER_END).flat_map(|index| [span.from + index, span.until - 1 - index]);
         let offsets = ends.filter(|offset| all.contains(offset));
-        wanted.extend(offsets.map(|offset| Coordinates::new(&spec.topic.name, span.partition, offset)));
+        wanted.extend(
+            offsets.map(|offset| Coordinates::new(&spec.topic.name, span.partition, offset)),
+        );
     }
     let formats = Formats::new(spec);
-    let mut fetched = Fetcher::new(settings).fetch_as(&wanted, |record, _| formats.classify(&record)).await?;
-    Ok(Samples(wanted.iter().rev().filter_map(|at| fetched.take(at)).collect()))
+    let mut fetched = Fetcher::new(settings)
+        .fetch_as(&wanted, |record, _| formats.classify(&record))
+        .await?;
+    Ok(Samples(
+        wanted
+            .iter()
+            .rev()
+            .filter_map(|at| fetched.take(at))
+            .collect(),
+    ))
 }
 
 struct Formats<'a> {
@@ -133,15 +166,33 @@ struct Formats<'a> {
 
 impl<'a> Formats<'a> {
     fn new(spec: &'a ConsumerGroupDLQSpec) -> Self {
-        let preset = |format| Format::of_application(&ConsumerGroupDLQSpec { format, custom: None, ..spec.clone() });
-        let known = DeadLetterFormat::named().map(preset).chain([Format::default()]).collect();
-        Self { group: &spec.group_id, declared: Format::of_application(spec), known }
+        let preset = |format| {
+            Format::of_application(&ConsumerGroupDLQSpec {
+                format,
+                custom: None,
+                ..spec.clone()
+            })
+        };
+        let known = DeadLetterFormat::named()
+            .map(preset)
+            .chain([Format::default()])
+            .collect();
+        Self {
+            group: &spec.group_id,
+            declared: Format::of_application(spec),
+            known,
+        }
     }
 
     fn classify(&self, record: &Record) -> Sample {
         let dead_letter = match self.declared.parse(record) {
             Ok(dead_letter) => dead_letter,
-            Err(error) => return Sample::Mismatch { cause: error.to_string(), writer: self.writer(record) },
+            Err(error) => {
+                return Sample::Mismatch {
+                    cause: error.to_string(),
+                    writer: self.writer(record),
+                };
+            }
         };
         if dead_letter.group != self.group {
             return Sample::OtherOwner(dead_letter.group);
@@ -149,18 +200,31 @@ impl<'a> Formats<'a> {
         if dead_letter.source.is_known() {
             return Sample::Own;
         }
-        // Any record could be from a connector that writes no headers, unless it has those of another format.
+        // Any record could be from a connector that writes no headers, unless it has those of
+        // another format.
         match self.writer(record) {
             Some(writer) if self.declared.name() == Some(DeadLetterFormat::Connect) => {
-                Sample::Mismatch { cause: "it has no headers of Connect".into(), writer: Some(writer) }
+                Sample::Mismatch {
+                    cause: "it has no headers of Connect".into(),
+                    writer: Some(writer),
+                }
             }
             _ => Sample::WithoutCoordinates,
         }
     }
 
     fn writer(&self, record: &Record) -> Option<Writer> {
-        let finds_source =
-            |format: &&Format| format.parse(record).is_ok_and(|dead_letter| dead_letter.source.is_known());
-        Some(self.known.iter().find(finds_source)?.name().map_or(Writer::Broker, Writer::Application))
+        let finds_source = |format: &&Format| {
+            format
+                .parse(record)
+                .is_ok_and(|dead_letter| dead_letter.source.is_known())
+        };
+        Some(
+            self.known
+                .iter()
+                .find(finds_source)?
+                .name()
+                .map_or(Writer::Broker, Writer::Application),
+        )
     }
 }

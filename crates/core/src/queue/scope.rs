@@ -50,13 +50,14 @@ pub struct SendOptions<'a> {
     /// `<namespace>/<name>` of the DLQReplay.
     pub replay: &'a str,
     pub routing: Routing<'a>,
-    /// The topic whose earlier replays count, if the messages are copied for another group. Otherwise the open ones are selected.
+    /// The topic whose earlier replays count, if the messages are copied for another group.
+    /// Otherwise the open ones are selected.
     pub copies_to: Option<&'a str>,
     pub forwards_error_headers: bool,
 }
 
-/// Dead letters that a preview skipped for a reason that may no longer be visible. Its replay must skip them too, or it
-/// would select more than the preview showed.
+/// Dead letters that a preview skipped for a reason that may no longer be visible. Its replay must
+/// skip them too, or it would select more than the preview showed.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PreviewSkips {
     /// Another replay was about to send these, and may have turned out not to.

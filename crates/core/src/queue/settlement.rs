@@ -9,12 +9,14 @@ use crate::time::Millis;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The ending that `@RetryableTopic` gives both its topics and its groups, before the delay or the index.
+/// The ending that `@RetryableTopic` gives both its topics and its groups, before the delay or the
+/// index.
 pub const RETRY_SUFFIX: &str = "-retry";
 
 #[derive(Clone, Debug, Default)]
 pub enum SettlementRule {
-    /// A share group acknowledges each record, and brokers write a dead letter before they pass a failed one.
+    /// A share group acknowledges each record, and brokers write a dead letter before they pass a
+    /// failed one.
     #[default]
     Acknowledged,
     /// An application commits offsets, and writes its own dead letters.
@@ -35,10 +37,17 @@ pub struct CommitRule {
 }
 
 impl SettlementRule {
-    /// Like [`Self::of_application`], but a group that reads an internal topic of Kafka Streams commits as Streams does.
+    /// Like [`Self::of_application`], but a group that reads an internal topic of Kafka Streams
+    /// commits as Streams does.
     pub fn of_reader(spec: &ConsumerGroupDLQSpec, sources: &[SourceStatus]) -> Self {
-        if sources.iter().any(|source| is_internal_topic(&source.topic, Some(&spec.group_id))) {
-            return Self::of_application(&ConsumerGroupDLQSpec { format: DeadLetterFormat::Streams, ..spec.clone() });
+        if sources
+            .iter()
+            .any(|source| is_internal_topic(&source.topic, Some(&spec.group_id)))
+        {
+            return Self::of_application(&ConsumerGroupDLQSpec {
+                format: DeadLetterFormat::Streams,
+                ..spec.clone()
+            });
         }
         Self::of_application(spec)
     }
@@ -63,7 +72,11 @@ impl SettlementRule {
 
     /// Whether the queue's spec lists it as one.
     pub fn is_retry_topic(&self, topic: &str) -> bool {
-        self.commits().is_some_and(|rule| rule.declared_retry_topics.iter().any(|retry| retry.name == topic))
+        self.commits().is_some_and(|rule| {
+            rule.declared_retry_topics
+                .iter()
+                .any(|retry| retry.name == topic)
+        })
     }
 
     /// Reads the group's position in every partition that it has one for.
@@ -72,13 +85,23 @@ impl SettlementRule {
             return admin.share_group_offsets(group, None).await;
         }
         let committed = admin.consumer_group_offsets(group).await?.into_iter();
-        Ok(committed.map(|(partition, offset)| (partition, ShareOffset { start: Some(offset), lag: None })).collect())
+        Ok(committed
+            .map(|(partition, offset)| {
+                (
+                    partition,
+                    ShareOffset {
+                        start: Some(offset),
+                        lag: None,
+                    },
+                )
+            })
+            .collect())
     }
 }
 
 impl CommitRule {
-    /// Returns the topics that a message of the `targets` passes through before it is dead-lettered. Unless they are declared,
-    /// they are found by their names.
+    /// Returns the topics that a message of the `targets` passes through before it is
+    /// dead-lettered. Unless they are declared, they are found by their names.
     pub async fn retry_topics(
         &self,
         admin: &Admin,
@@ -89,22 +112,39 @@ impl CommitRule {
             return Ok(self.declared_retry_topics.clone());
         }
         let groups = admin.groups().await?;
-        let mut candidates = retry_candidates(group, groups.iter().map(|listed| listed.id.as_str()), targets);
+        let mut candidates = retry_candidates(
+            group,
+            groups.iter().map(|listed| listed.id.as_str()),
+            targets,
+        );
         // Unless a listener names its group, that one group reads all the retry topics too.
-        let (committed, assigned) =
-            tokio::try_join!(admin.consumer_group_offsets(group), admin.partition_owners(group))?;
-        let own: BTreeSet<_> = committed.into_keys().chain(assigned.into_keys()).map(|at| at.topic).collect();
+        let (committed, assigned) = tokio::try_join!(
+            admin.consumer_group_offsets(group),
+            admin.partition_owners(group)
+        )?;
+        let own: BTreeSet<_> = committed
+            .into_keys()
+            .chain(assigned.into_keys())
+            .map(|at| at.topic)
+            .collect();
         for name in own {
-            if targets.iter().any(|target| name.starts_with(&format!("{target}{RETRY_SUFFIX}")))
+            if targets
+                .iter()
+                .any(|target| name.starts_with(&format!("{target}{RETRY_SUFFIX}")))
                 && candidates.iter().all(|retry| retry.name != name)
             {
                 candidates.push(RetryTopic::new(name, group));
             }
         }
-        let topics = admin.topics(&candidates.iter().map(|retry| retry.name.clone()).collect()).await?;
+        let topics = admin
+            .topics(&candidates.iter().map(|retry| retry.name.clone()).collect())
+            .await?;
         // A topic that ACLs hide is kept, so that the preview reports it.
         candidates.retain(|retry| {
-            matches!(topics.get(&retry.name), Some(TopicLookup::Found(_) | TopicLookup::NotAuthorized))
+            matches!(
+                topics.get(&retry.name),
+                Some(TopicLookup::Found(_) | TopicLookup::NotAuthorized)
+            )
         });
         Ok(candidates)
     }
@@ -117,8 +157,15 @@ fn retry_candidates<'g>(
 ) -> Vec<RetryTopic> {
     let mut candidates = Vec::new();
     for id in groups {
-        if let Some(suffix) = id.strip_prefix(group).filter(|suffix| suffix.starts_with(RETRY_SUFFIX)) {
-            candidates.extend(targets.iter().map(|target| RetryTopic::new(format!("{target}{suffix}"), id)));
+        if let Some(suffix) = id
+            .strip_prefix(group)
+            .filter(|suffix| suffix.starts_with(RETRY_SUFFIX))
+        {
+            candidates.extend(
+                targets
+                    .iter()
+                    .map(|target| RetryTopic::new(format!("{target}{suffix}"), id)),
+            );
         }
     }
     candidates
@@ -130,9 +177,24 @@ mod tests {
 
     #[test]
     fn retry_topics_share_the_ending_of_their_group() {
-        let groups = ["billing", "billing-dlt", "billing-retry", "billing-retry-2000", "audit-retry-5"];
+        let groups = [
+            "billing",
+            "billing-dlt",
+            "billing-retry",
+            "billing-retry-2000",
+            "audit-retry-5",
+        ];
         let found = retry_candidates("billing", groups.into_iter(), &["orders".into()].into());
-        let found: Vec<_> = found.iter().map(|retry| (retry.name.as_str(), retry.group_id.as_str())).collect();
-        assert_eq!(found, [("orders-retry", "billing-retry"), ("orders-retry-2000", "billing-retry-2000")]);
+        let found: Vec<_> = found
+            .iter()
+            .map(|retry| (retry.name.as_str(), retry.group_id.as_str()))
+            .collect();
+        assert_eq!(
+            found,
+            [
+                ("orders-retry", "billing-retry"),
+                ("orders-retry-2000", "billing-retry-2000")
+            ]
+        );
     }
 }

@@ -1,5 +1,6 @@
-//! The stream in which previews, counts and edits read dead letters. It waits for its share of the memory budget, parses on a second
-//! core, and forms batches whose originals can be fetched without reading much else.
+//! The stream in which previews, counts and edits read dead letters. It waits for its share of the
+//! memory budget, parses on a second core, and forms batches whose originals can be fetched without
+//! reading much else.
 
 use crate::error::ScanError;
 use crate::format::{Format, ParseDeadLetterError};
@@ -22,7 +23,8 @@ const ASSUMED_BYTES_PER_OFFSET: usize = 2 << 10;
 const RESPONSE_BYTES: usize = 1 << 20;
 const MAX_SCATTERED: usize = 32_000;
 const MAX_KEPT_RESPONSES: usize = 8;
-/// Consumers work concurrently, so failures are always somewhat out of order. Fetches read through such short distances.
+/// Consumers work concurrently, so failures are always somewhat out of order. Fetches read through
+/// such short distances.
 const NEARBY_OFFSETS: i64 = 10_000;
 
 pub type Parsed = Result<DeadLetter, ParseDeadLetterError>;
@@ -51,7 +53,8 @@ pub struct DeadLetterStream<'a> {
     /// The spans that are read together, last first. Those of `reader` stay until it ends.
     groups: Vec<Vec<Span>>,
     reader: Option<ParsedReader>,
-    /// The offset after the last record that was returned, by partition, for as long as the share can grow.
+    /// The offset after the last record that was returned, by partition, for as long as the share
+    /// can grow.
     positions: BTreeMap<i32, i64>,
     size: Size,
     share: Share,
@@ -70,16 +73,29 @@ impl Size {
     fn new(spans: &[Span], order: Order) -> Self {
         let offsets = length(spans) as usize;
         // A merge by time holds a response of every partition before it returns anything.
-        let merged: BTreeSet<_> = spans.iter().filter(|_| order == Order::ByTime).map(|span| span.partition).collect();
-        let reserved = offsets.saturating_mul(ASSUMED_BYTES_PER_OFFSET).max(merged.len() * RESPONSE_BYTES);
-        Self { offsets, reserved: reserved.clamp(SMALL_JOB, MAX_BYTES), ..Self::default() }
+        let merged: BTreeSet<_> = spans
+            .iter()
+            .filter(|_| order == Order::ByTime)
+            .map(|span| span.partition)
+            .collect();
+        let reserved = offsets
+            .saturating_mul(ASSUMED_BYTES_PER_OFFSET)
+            .max(merged.len() * RESPONSE_BYTES);
+        Self {
+            offsets,
+            reserved: reserved.clamp(SMALL_JOB, MAX_BYTES),
+            ..Self::default()
+        }
     }
 
     /// Returns whether the stream needs a larger share.
     fn add(&mut self, records: &[Record]) -> bool {
         self.fetched_records += records.len();
         self.fetched_bytes += records.iter().map(Record::size).sum::<usize>();
-        let expected = self.offsets.saturating_mul(self.fetched_bytes / self.fetched_records.max(1)).min(MAX_BYTES);
+        let expected = self
+            .offsets
+            .saturating_mul(self.fetched_bytes / self.fetched_records.max(1))
+            .min(MAX_BYTES);
         if expected <= self.reserved {
             return false;
         }
@@ -98,13 +114,26 @@ impl<'a> DeadLetterStream<'a> {
         spans.retain(|span| span.from < span.until);
         let size = Size::new(&spans, order);
         let share = scope.memory.request(size.reserved);
-        let mut groups = if order == Order::ByTime { vec![spans] } else { read_groups(spans) };
+        let mut groups = if order == Order::ByTime {
+            vec![spans]
+        } else {
+            read_groups(spans)
+        };
         groups.retain(|spans| !spans.is_empty());
         groups.reverse();
-        Self { scope, order, groups, reader: None, positions: BTreeMap::new(), size, share }
+        Self {
+            scope,
+            order,
+            groups,
+            reader: None,
+            positions: BTreeMap::new(),
+            size,
+            share,
+        }
     }
 
-    /// Returns the next dead letters that `keep` accepts, or `None` at the end. A batch may be empty.
+    /// Returns the next dead letters that `keep` accepts, or `None` at the end. A batch may be
+    /// empty.
     pub async fn next_batch<T: Kept>(
         &mut self,
         mut keep: impl FnMut(Record, Parsed) -> Option<(DeadLetter, T)>,
@@ -114,10 +143,20 @@ impl<'a> DeadLetterStream<'a> {
         while let Some((records, parsed)) = self.read().await? {
             let first = batch.len();
             batch.reserve(records.len());
-            batch.extend(records.into_iter().zip(parsed).filter_map(|(record, parsed)| keep(record, parsed)));
-            kept_responses += usize::from(batch[first..].iter().any(|(_, kept)| kept.holds_response()));
-            // Each batch of messages that failed in random order reads most of its source topic, so those are larger.
-            if !is_scattered(&batch) || batch.len() >= MAX_SCATTERED || kept_responses >= MAX_KEPT_RESPONSES {
+            batch.extend(
+                records
+                    .into_iter()
+                    .zip(parsed)
+                    .filter_map(|(record, parsed)| keep(record, parsed)),
+            );
+            kept_responses +=
+                usize::from(batch[first..].iter().any(|(_, kept)| kept.holds_response()));
+            // Each batch of messages that failed in random order reads most of its source topic, so
+            // those are larger.
+            if !is_scattered(&batch)
+                || batch.len() >= MAX_SCATTERED
+                || kept_responses >= MAX_KEPT_RESPONSES
+            {
                 return Ok(Some(batch));
             }
         }
@@ -127,7 +166,9 @@ impl<'a> DeadLetterStream<'a> {
     async fn read(&mut self) -> Result<Option<(Vec<Record>, Vec<Parsed>)>, ReadError> {
         loop {
             let Some(reader) = &mut self.reader else {
-                let Some(spans) = self.groups.last() else { return Ok(None) };
+                let Some(spans) = self.groups.last() else {
+                    return Ok(None);
+                };
                 self.share.granted().await;
                 self.reader = Some(self.open(spans));
                 continue;
@@ -147,7 +188,11 @@ impl<'a> DeadLetterStream<'a> {
                         continue;
                     }
                 }
-                self.positions.extend(records.iter().map(|record| (record.partition, record.offset + 1)));
+                self.positions.extend(
+                    records
+                        .iter()
+                        .map(|record| (record.partition, record.offset + 1)),
+                );
             }
             return Ok(Some((records, parsed)));
         }
@@ -156,9 +201,16 @@ impl<'a> DeadLetterStream<'a> {
     fn open(&self, spans: &[Span]) -> ParsedReader {
         let mut unread = spans.to_vec();
         for span in &mut unread {
-            span.from = span.from.max(self.positions.get(&span.partition).copied().unwrap_or(0));
+            span.from = span
+                .from
+                .max(self.positions.get(&span.partition).copied().unwrap_or(0));
         }
-        let Scope { settings, dead_letter_topic, format, .. } = *self.scope;
+        let Scope {
+            settings,
+            dead_letter_topic,
+            format,
+            ..
+        } = *self.scope;
         let reader = Reader::open_with_max_fetches(
             settings,
             dead_letter_topic,
@@ -175,8 +227,9 @@ pub fn length(spans: &[Span]) -> i64 {
     spans.iter().map(|span| span.until - span.from).sum()
 }
 
-/// Groups the partitions so that only a few long ones are read at once. A reader of many partitions yields a few hundred dead
-/// letters of each at a time, and most of every fetch of their originals would be thrown away.
+/// Groups the partitions so that only a few long ones are read at once. A reader of many partitions
+/// yields a few hundred dead letters of each at a time, and most of every fetch of their originals
+/// would be thrown away.
 fn read_groups(spans: Vec<Span>) -> Vec<Vec<Span>> {
     const LONG_PARTITION: i64 = 5000;
     const MAX_LONG_PARTITIONS: usize = 2;
@@ -184,18 +237,26 @@ fn read_groups(spans: Vec<Span>) -> Vec<Vec<Span>> {
     for span in spans {
         partitions.entry(span.partition).or_default().push(span);
     }
-    let (long, short): (Vec<_>, Vec<_>) = partitions.into_values().partition(|spans| length(spans) >= LONG_PARTITION);
-    long.chunks(MAX_LONG_PARTITIONS).map(<[_]>::concat).chain([short.concat()]).collect()
+    let (long, short): (Vec<_>, Vec<_>) = partitions
+        .into_values()
+        .partition(|spans| length(spans) >= LONG_PARTITION);
+    long.chunks(MAX_LONG_PARTITIONS)
+        .map(<[_]>::concat)
+        .chain([short.concat()])
+        .collect()
 }
 
-/// Whether most originals lie far before one that failed earlier. A sample of the first ones decides.
+/// Whether most originals lie far before one that failed earlier. A sample of the first ones
+/// decides.
 fn is_scattered<T>(batch: &[(DeadLetter, T)]) -> bool {
     const SAMPLE: usize = 100;
     let mut highest = BTreeMap::new();
     let mut behind = 0;
     for (dead_letter, _) in batch.iter().take(SAMPLE) {
         let source = dead_letter.source.record();
-        let highest = highest.entry((source.partition, &source.topic)).or_insert(source.offset);
+        let highest = highest
+            .entry((source.partition, &source.topic))
+            .or_insert(source.offset);
         behind += usize::from(source.offset < *highest - NEARBY_OFFSETS);
         *highest = source.offset.max(*highest);
     }
@@ -204,7 +265,8 @@ fn is_scattered<T>(batch: &[(DeadLetter, T)]) -> bool {
 
 type ParsedBatch = Result<(Vec<Record>, Vec<Parsed>), ReadError>;
 
-/// Reads and parses in a separate task, so that a scan can use a second core. It stays at most one batch ahead of its caller.
+/// Reads and parses in a separate task, so that a scan can use a second core. It stays at most one
+/// batch ahead of its caller.
 struct ParsedReader {
     batches: mpsc::Receiver<ParsedBatch>,
     task: Task<()>,
@@ -218,7 +280,10 @@ impl ParsedReader {
                 && let Some(records) = reader.next_batch().await
             {
                 slot.send(records.map(|records| {
-                    let records: Vec<_> = records.into_iter().map(|record| format.unwrap(record)).collect();
+                    let records: Vec<_> = records
+                        .into_iter()
+                        .map(|record| format.unwrap(record))
+                        .collect();
                     let parsed = records.iter().map(|record| format.parse(record)).collect();
                     (records, parsed)
                 }));
@@ -227,7 +292,8 @@ impl ParsedReader {
         Self { batches, task }
     }
 
-    /// Returns the records and what they parse to, in the same order. Don't call it again after `None`.
+    /// Returns the records and what they parse to, in the same order. Don't call it again after
+    /// `None`.
     async fn next_batch(&mut self) -> Option<ParsedBatch> {
         let batch = self.batches.recv().await;
         // A task that died must not pass for the end of the topic.
@@ -249,7 +315,11 @@ mod tests {
 
     #[test]
     fn sparse_originals_in_order_are_not_scattered() {
-        assert!(!is_scattered(&candidates((0..1000).map(|index| index * 50_000))));
-        assert!(is_scattered(&candidates((0..1000).map(|index| index * 618_033 % 1_000_000))));
+        assert!(!is_scattered(&candidates(
+            (0..1000).map(|index| index * 50_000)
+        )));
+        assert!(is_scattered(&candidates(
+            (0..1000).map(|index| index * 618_033 % 1_000_000)
+        )));
     }
 }

@@ -1,10 +1,12 @@
-//! Infers from the keys of the selected messages that a source topic had fewer partitions when they were written.
+//! Infers from the keys of the selected messages that a source topic had fewer partitions when they
+//! were written.
 
 use crate::kafka::Coordinates;
 use crate::kafka::partitioner::KeyHash;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// An earlier partition count is believed only if the odds that it fits the keys by chance are at most one in this many.
+/// An earlier partition count is believed only if the odds that it fits the keys by chance are at
+/// most one in this many.
 const MIN_ODDS: u64 = 1000;
 /// This many keys reach `MIN_ODDS` even with two partitions.
 const MAX_KEYS: usize = 10;
@@ -50,7 +52,9 @@ impl AddedPartitions {
                 continue;
             }
             if evidence.messages == 0 {
-                evidence.counts = (2..key.partitions).filter(|count| hash % count == partition).collect();
+                evidence.counts = (2..key.partitions)
+                    .filter(|count| hash % count == partition)
+                    .collect();
             }
             evidence.counts.retain(|count| hash % count == partition);
             evidence.messages += 1;
@@ -62,7 +66,10 @@ impl AddedPartitions {
 
     /// The layout of each topic whose keys show that partitions were added.
     pub fn earlier_layouts(&self) -> BTreeMap<&str, EarlierLayout> {
-        self.0.iter().filter_map(|(topic, by_hash)| Some((topic.as_str(), earlier_layout(by_hash)?))).collect()
+        self.0
+            .iter()
+            .filter_map(|(topic, by_hash)| Some((topic.as_str(), earlier_layout(by_hash)?)))
+            .collect()
     }
 }
 
@@ -71,11 +78,18 @@ fn earlier_layout(by_hash: &[Evidence; 3]) -> Option<EarlierLayout> {
     if by_hash.iter().any(|evidence| evidence.messages == 0) {
         return None;
     }
-    KeyHash::ALL.into_iter().zip(by_hash).find_map(|(hash, evidence)| {
-        let partitions = *evidence.counts.last()?;
-        let odds = u64::from(partitions).saturating_pow(evidence.distinct_keys.len() as u32);
-        (odds >= MIN_ODDS).then_some(EarlierLayout { hash, partitions, moved: evidence.messages })
-    })
+    KeyHash::ALL
+        .into_iter()
+        .zip(by_hash)
+        .find_map(|(hash, evidence)| {
+            let partitions = *evidence.counts.last()?;
+            let odds = u64::from(partitions).saturating_pow(evidence.distinct_keys.len() as u32);
+            (odds >= MIN_ODDS).then_some(EarlierLayout {
+                hash,
+                partitions,
+                moved: evidence.messages,
+            })
+        })
 }
 
 #[cfg(test)]
@@ -83,27 +97,51 @@ mod tests {
     use super::*;
 
     /// Observes 30 messages in a topic that now has 12 partitions.
-    fn layout(distinct_keys: i32, partition_of: impl Fn(i32, &[u8]) -> i32) -> Option<(KeyHash, u32)> {
+    fn layout(
+        distinct_keys: i32,
+        partition_of: impl Fn(i32, &[u8]) -> i32,
+    ) -> Option<(KeyHash, u32)> {
         let mut added = AddedPartitions::default();
         for index in 0..30 {
             let key = format!("key {}", index % distinct_keys).into_bytes();
-            let hashed = HashedKey { hashes: KeyHash::ALL.map(|hash| hash.hash_key(&key)), partitions: 12 };
-            added.observe(&Coordinates::new("orders", partition_of(index, &key), 0), hashed);
+            let hashed = HashedKey {
+                hashes: KeyHash::ALL.map(|hash| hash.hash_key(&key)),
+                partitions: 12,
+            };
+            added.observe(
+                &Coordinates::new("orders", partition_of(index, &key), 0),
+                hashed,
+            );
         }
-        added.earlier_layouts().get("orders").map(|layout| (layout.hash, layout.partitions))
+        added
+            .earlier_layouts()
+            .get("orders")
+            .map(|layout| (layout.hash, layout.partitions))
     }
 
     #[test]
     fn earlier_count_and_hash_are_detected() {
-        assert_eq!(layout(30, |_, key| KeyHash::Crc32.partition(key, 6)), Some((KeyHash::Crc32, 6)));
-        let before_and_after = |index, key: &[u8]| KeyHash::Murmur2.partition(key, if index < 15 { 5 } else { 12 });
+        assert_eq!(
+            layout(30, |_, key| KeyHash::Crc32.partition(key, 6)),
+            Some((KeyHash::Crc32, 6))
+        );
+        let before_and_after =
+            |index, key: &[u8]| KeyHash::Murmur2.partition(key, if index < 15 { 5 } else { 12 });
         assert_eq!(layout(30, before_and_after), Some((KeyHash::Murmur2, 5)));
     }
 
     #[test]
     fn weak_evidence_is_ignored() {
         assert_eq!(layout(30, |_, key| KeyHash::Crc32.partition(key, 12)), None);
-        assert_eq!(layout(30, |index, _| index % 12), None, "a custom partitioner");
-        assert_eq!(layout(2, |_, key| KeyHash::Crc32.partition(key, 6)), None, "too few keys");
+        assert_eq!(
+            layout(30, |index, _| index % 12),
+            None,
+            "a custom partitioner"
+        );
+        assert_eq!(
+            layout(2, |_, key| KeyHash::Crc32.partition(key, 6)),
+            None,
+            "too few keys"
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! Tries an edit on every selected message, for a preview. Only the offsets of each outcome are kept.
+//! Tries an edit on every selected message, for a preview. Only the offsets of each outcome are
+//! kept.
 
 use crate::error::ScanError;
 use crate::kafka::Coordinates;
@@ -21,7 +22,8 @@ use redrive_payload::edit::{Typo, TypoCheck};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Limits the originals that are kept of a batch. A fetch of the others that exceeds it is abandoned and retried with half as many.
+/// Limits the originals that are kept of a batch. A fetch of the others that exceeds it is
+/// abandoned and retried with half as many.
 const MAX_FETCH_BYTES: usize = 16 << 20;
 /// Further causes are not counted separately. They can differ by a byte position.
 const MAX_CAUSES: usize = 100;
@@ -79,14 +81,27 @@ pub struct EditTrial {
 
 impl EditTrial {
     pub fn new(editor: Arc<Editor>, scope: &Scope<'_>) -> Self {
-        let result = EditResult { digest: editor.digest.clone(), ..EditResult::default() };
+        let result = EditResult {
+            digest: editor.digest.clone(),
+            ..EditResult::default()
+        };
         let fetcher = scope.format.fetcher(Fetcher::new(scope.settings));
-        Self { findings: editor.findings(), editor, fetcher, originals: Mutex::default(), selected: Vec::new(), result }
+        Self {
+            findings: editor.findings(),
+            editor,
+            fetcher,
+            originals: Mutex::default(),
+            selected: Vec::new(),
+            result,
+        }
     }
 
     pub fn start_over(&mut self) {
         self.findings = self.editor.findings();
-        self.result = EditResult { digest: self.editor.digest.clone(), ..EditResult::default() };
+        self.result = EditResult {
+            digest: self.editor.digest.clone(),
+            ..EditResult::default()
+        };
     }
 
     /// Keeps a copy of an original until [`Self::forget_originals`], if there is room.
@@ -97,7 +112,11 @@ impl EditTrial {
             return None;
         }
         *bytes += size;
-        records.push(original.clone().detached(&mut BytesMut::with_capacity(size)));
+        records.push(
+            original
+                .clone()
+                .detached(&mut BytesMut::with_capacity(size)),
+        );
         Some(KeptOriginal(records.len() as u32 - 1))
     }
 
@@ -106,16 +125,26 @@ impl EditTrial {
     }
 
     /// Chooses the record that the engine would send. The scan reports the messages that have none.
-    pub fn add(&mut self, message: &Message, original: Option<KeptOriginal>, embedded: Option<Record>) {
+    pub fn add(
+        &mut self,
+        message: &Message,
+        original: Option<KeptOriginal>,
+        embedded: Option<Record>,
+    ) {
         let record = match (message.resolution.payload, original, embedded) {
             (PayloadSource::Original, Some(KeptOriginal(index)), _) => {
                 Ok(self.originals.get_mut().0[index as usize].clone())
             }
-            (PayloadSource::Original, None, _) => Err(message.dead_letter.source.stored_at().clone()),
+            (PayloadSource::Original, None, _) => {
+                Err(message.dead_letter.source.stored_at().clone())
+            }
             (PayloadSource::Embedded, _, Some(embedded)) => Ok(embedded),
             _ => return,
         };
-        let replayed = message.replayed.as_ref().filter(|_| message.is_source_current);
+        let replayed = message
+            .replayed
+            .as_ref()
+            .filter(|_| message.is_source_current);
         self.selected.push(Selected {
             dead_letter: (message.dead_letter.partition, message.dead_letter.offset),
             topic: message.main_topic().to_owned(),
@@ -125,25 +154,56 @@ impl EditTrial {
     }
 
     /// Tries the edit on the messages that were added since the last call.
-    pub async fn apply(&mut self, scope: &Scope<'_>, topics: &BTreeMap<String, TopicInfo>) -> Result<(), ScanError> {
+    pub async fn apply(
+        &mut self,
+        scope: &Scope<'_>,
+        topics: &BTreeMap<String, TopicInfo>,
+    ) -> Result<(), ScanError> {
         let size_check = Arc::new(SizeCheck::new(scope, topics, &self.editor.digest));
-        let judge = move |editable: Editable, applied| (editable.dead_letter, size_check.judge(&editable, applied));
+        let judge = move |editable: Editable, applied| {
+            (editable.dead_letter, size_check.judge(&editable, applied))
+        };
         let mut max_count = usize::MAX;
         while !self.selected.is_empty() {
             let count = self.selected.len().min(max_count);
-            let missing: Vec<_> = self.selected[..count].iter().filter_map(|next| next.record.as_ref().err()).collect();
-            let max_bytes = if count > 1 { MAX_FETCH_BYTES } else { usize::MAX };
+            let missing: Vec<_> = self.selected[..count]
+                .iter()
+                .filter_map(|next| next.record.as_ref().err())
+                .collect();
+            let max_bytes = if count > 1 {
+                MAX_FETCH_BYTES
+            } else {
+                usize::MAX
+            };
             let Some(mut originals) = self.fetcher.fetch_within(missing, max_bytes).await? else {
                 max_count = count / 2;
                 continue;
             };
             let mut editables = Vec::with_capacity(count);
-            for Selected { dead_letter, topic, replay, record } in self.selected.drain(..count) {
+            for Selected {
+                dead_letter,
+                topic,
+                replay,
+                record,
+            } in self.selected.drain(..count)
+            {
                 let record = record.map_or_else(|source| originals.take(&source), Some);
-                editables.extend(record.map(|record| Editable { dead_letter, topic, record, replay }));
+                editables.extend(record.map(|record| Editable {
+                    dead_letter,
+                    topic,
+                    record,
+                    replay,
+                }));
             }
-            let verdicts =
-                self.editor.apply_all(scope.payloads, editables, Some(self.findings.clone()), judge.clone()).await;
+            let verdicts = self
+                .editor
+                .apply_all(
+                    scope.payloads,
+                    editables,
+                    Some(self.findings.clone()),
+                    judge.clone(),
+                )
+                .await;
             let mut verdicts = verdicts.map_err(ScanError::LoadEditSchemas)?;
             while let Some((dead_letter, verdict)) = verdicts.next().await {
                 self.result.add(dead_letter, verdict);
@@ -152,7 +212,11 @@ impl EditTrial {
             max_count = max_count.saturating_add(max_count / 8 + 1);
         }
         let findings = self.findings.lock();
-        self.result.typos = findings.typos.as_ref().map(TypoCheck::typos).unwrap_or_default();
+        self.result.typos = findings
+            .typos
+            .as_ref()
+            .map(TypoCheck::typos)
+            .unwrap_or_default();
         self.result.schema_warnings = findings.warnings.iter().cloned().collect();
         self.result.paths = findings.paths.iter().cloned().collect();
         Ok(())
@@ -189,9 +253,10 @@ impl SizeCheck {
 
     fn judge(&self, editable: &Editable, applied: Result<Applied, EditFailure>) -> Verdict {
         match applied {
-            Ok(Applied::Changed(record)) => {
-                Verdict::Changed { fits: self.fits(&editable.topic, &record), again: editable.is_from_edit() }
-            }
+            Ok(Applied::Changed(record)) => Verdict::Changed {
+                fits: self.fits(&editable.topic, &record),
+                again: editable.is_from_edit(),
+            },
             Ok(Applied::Unchanged) => Verdict::Unchanged,
             Ok(Applied::AlreadyEdited) => Verdict::AlreadyEdited,
             Err(failure) => Verdict::Failed(failure),
@@ -201,7 +266,11 @@ impl SizeCheck {
     fn fits(&self, source: &str, record: &Record) -> bool {
         self.limits.get(source).is_none_or(|limits| {
             let max_bytes = limits.max_batch_bytes.saturating_sub(self.overhead);
-            let options = SummaryOptions { fingerprint: false, hashes: false, max_bytes };
+            let options = SummaryOptions {
+                fingerprint: false,
+                hashes: false,
+                max_bytes,
+            };
             RecordSummary::new(record, None, options).fits(limits, self.overhead)
         })
     }
@@ -234,7 +303,11 @@ impl EditResult {
 
     /// The most frequent first.
     pub fn causes_by_count(&self) -> Vec<(&str, u64)> {
-        let mut causes: Vec<_> = self.causes.iter().map(|(cause, count)| (cause.as_str(), *count)).collect();
+        let mut causes: Vec<_> = self
+            .causes
+            .iter()
+            .map(|(cause, count)| (cause.as_str(), *count))
+            .collect();
         causes.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
         causes
     }

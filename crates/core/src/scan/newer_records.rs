@@ -1,8 +1,9 @@
-//! Finds messages whose key has a newer record, because replaying an old state after a newer one may undo it. Previews,
-//! `skipSuperseded` and a running automatic replay all search with [`NewerRecords`].
+//! Finds messages whose key has a newer record, because replaying an old state after a newer one
+//! may undo it. Previews, `skipSuperseded` and a running automatic replay all search with
+//! [`NewerRecords`].
 //!
-//! Unless the user asks, only topics that hold state are checked. Elsewhere a key usually names a customer or a device and
-//! always has newer records.
+//! Unless the user asks, only topics that hold state are checked. Elsewhere a key usually names a
+//! customer or a device and always has newer records.
 
 use crate::api::DeadLetterFormat;
 use crate::error::ScanError;
@@ -43,8 +44,8 @@ pub struct Keyed {
     /// The timestamp of the record that failed, which orders it against other partitions.
     pub timestamp: Millis,
     pub dead_letter: (i32, i64),
-    /// Whether the record at its position was written after it failed. In a migrated topic that can be a resent copy, and the
-    /// key's newer records can then lie before it.
+    /// Whether the record at its position was written after it failed. In a migrated topic that can
+    /// be a resent copy, and the key's newer records can then lie before it.
     pub is_rewritten: bool,
 }
 
@@ -52,8 +53,8 @@ pub struct Keyed {
 pub enum Search<'a> {
     /// Checks those of these topics that hold state, within a budget.
     Quick(&'a BTreeSet<String>),
-    /// Reads those of these topics that hold state to their ends. A newer record counts even if it is selected too, because
-    /// the replay may stop between the two.
+    /// Reads those of these topics that hold state to their ends. A newer record counts even if it
+    /// is selected too, because the replay may stop between the two.
     Automatic(&'a BTreeSet<String>),
     /// Reads every source to its end.
     Full,
@@ -71,17 +72,23 @@ pub struct Superseded {
     pub dead_letters: PartitionSets,
     /// The first few of the messages.
     pub examples: Vec<Coordinates>,
-    /// Whether some messages were not checked, because there are too many or their topic cannot be read.
+    /// Whether some messages were not checked, because there are too many or their topic cannot be
+    /// read.
     pub is_incomplete: bool,
 }
 
 impl SupersededBy {
-    /// Returns `None` for a topic that holds no state. Connect and Streams apply a tombstone as a deletion in any topic.
+    /// Returns `None` for a topic that holds no state. Connect and Streams apply a tombstone as a
+    /// deletion in any topic.
     pub fn of(topic: &TopicInfo, format: &Format) -> Option<Self> {
         if topic.is_compacted() {
             return Some(Self::AnyRecord);
         }
-        matches!(format.name(), Some(DeadLetterFormat::Connect | DeadLetterFormat::Streams)).then_some(Self::Tombstone)
+        matches!(
+            format.name(),
+            Some(DeadLetterFormat::Connect | DeadLetterFormat::Streams)
+        )
+        .then_some(Self::Tombstone)
     }
 }
 
@@ -89,11 +96,13 @@ impl Search<'_> {
     fn rule(self, name: &str, topic: &TopicInfo, format: &Format) -> Option<SupersededBy> {
         match self {
             Self::Full => Some(SupersededBy::AnyRecord),
-            // A sink may update rows from any topic. A user can tell, so a preview counts every newer record.
-            Self::Quick(names) => {
-                SupersededBy::of(topic, format).and(names.contains(name).then_some(SupersededBy::AnyRecord))
+            // A sink may update rows from any topic. A user can tell, so a preview counts every
+            // newer record.
+            Self::Quick(names) => SupersededBy::of(topic, format)
+                .and(names.contains(name).then_some(SupersededBy::AnyRecord)),
+            Self::Automatic(names) => {
+                SupersededBy::of(topic, format).filter(|_| names.contains(name))
             }
-            Self::Automatic(names) => SupersededBy::of(topic, format).filter(|_| names.contains(name)),
         }
     }
 }
@@ -105,7 +114,10 @@ impl KeyedMessages {
             return;
         }
         self.count += 1;
-        self.by_partition.entry(source.topic_partition()).or_default().push(message);
+        self.by_partition
+            .entry(source.topic_partition())
+            .or_default()
+            .push(message);
     }
 
     pub fn may_have_any(&self, partition: &TopicPartition) -> bool {
@@ -123,7 +135,9 @@ impl KeyedMessages {
         let mut superseded = Superseded::default();
         let mut budget = MAX_RECORDS;
         for (name, topic) in topics {
-            let Some(rule) = search.rule(name, topic, scope.format) else { continue };
+            let Some(rule) = search.rule(name, topic, scope.format) else {
+                continue;
+            };
             superseded.is_incomplete |= self.has_overflowed;
             let mut newer = NewerRecords::new(self, name, rule);
             if newer.newest.is_empty() {
@@ -140,7 +154,9 @@ impl KeyedMessages {
             if matches!(search, Search::Quick(_)) {
                 superseded.is_incomplete |= !newer.limit_to(&mut budget, self, topic);
             }
-            newer.catch_up(scope.settings, topic, lineage, || {}).await?;
+            newer
+                .catch_up(scope.settings, topic, lineage, || {})
+                .await?;
             newer.report(self, &mut superseded);
         }
         Ok(superseded)
@@ -148,17 +164,25 @@ impl KeyedMessages {
 
     /// Returns the messages of one topic, each with its partition.
     fn of_topic<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = (i32, &'a Keyed)> {
-        let partitions = self.by_partition.iter().filter(move |(at, _)| at.topic == topic);
+        let partitions = self
+            .by_partition
+            .iter()
+            .filter(move |(at, _)| at.topic == topic);
         partitions.flat_map(|(at, messages)| messages.iter().map(|message| (at.partition, message)))
     }
 }
 
-/// Returns where the message was first written to the record's partition. A replayed record is as old as its message.
+/// Returns where the message was first written to the record's partition. A replayed record is as
+/// old as its message.
 pub fn first_offset(record: Position<'_>, origin: Option<Position<'_>>) -> i64 {
-    origin.filter(|origin| origin.partition() == record.partition()).unwrap_or(record).offset
+    origin
+        .filter(|origin| origin.partition() == record.partition())
+        .unwrap_or(record)
+        .offset
 }
 
-/// Follows the newest records of some keys in every partition of one topic, because a key moves when partitions are added.
+/// Follows the newest records of some keys in every partition of one topic, because a key moves
+/// when partitions are added.
 pub struct NewerRecords {
     topic: String,
     rule: SupersededBy,
@@ -183,7 +207,10 @@ impl NewerRecords {
         Self {
             topic: topic.into(),
             rule,
-            newest: messages.of_topic(topic).map(|(_, message)| (message.key, Vec::new())).collect(),
+            newest: messages
+                .of_topic(topic)
+                .map(|(_, message)| (message.key, Vec::new()))
+                .collect(),
             positions: BTreeMap::new(),
             ignored: PartitionSets::new(),
             own_replay: None,
@@ -191,17 +218,39 @@ impl NewerRecords {
     }
 
     fn ignore_selected(&mut self, messages: &KeyedMessages) {
-        let selected = messages.of_topic(&self.topic).map(|(partition, message)| (partition, message.offset));
+        let selected = messages
+            .of_topic(&self.topic)
+            .map(|(partition, message)| (partition, message.offset));
         self.ignored = PartitionSets::from_pairs(selected);
     }
 
     /// Moves to the first record of each partition that can be newer than one of the messages.
-    pub async fn seek(&mut self, admin: &Admin, messages: &KeyedMessages, topic: &TopicInfo) -> Result<(), ScanError> {
+    pub async fn seek(
+        &mut self,
+        admin: &Admin,
+        messages: &KeyedMessages,
+        topic: &TopicInfo,
+    ) -> Result<(), ScanError> {
         self.seek_behind(messages, topic);
-        let oldest = messages.of_topic(&self.topic).map(|(_, message)| message.timestamp.max(0)).min();
-        let Some(since) = oldest.filter(|_| self.positions.len() > 1) else { return Ok(()) };
-        let partitions = self.positions.keys().map(|partition| TopicPartition::new(&self.topic, *partition)).collect();
-        let mut starts = admin.offsets(&partitions, OffsetSpec::AtTime(since), Isolation::ReadUncommitted).await?;
+        let oldest = messages
+            .of_topic(&self.topic)
+            .map(|(_, message)| message.timestamp.max(0))
+            .min();
+        let Some(since) = oldest.filter(|_| self.positions.len() > 1) else {
+            return Ok(());
+        };
+        let partitions = self
+            .positions
+            .keys()
+            .map(|partition| TopicPartition::new(&self.topic, *partition))
+            .collect();
+        let mut starts = admin
+            .offsets(
+                &partitions,
+                OffsetSpec::AtTime(since),
+                Isolation::ReadUncommitted,
+            )
+            .await?;
         for (partition, from) in &mut self.positions {
             let partition = TopicPartition::new(&self.topic, *partition);
             match starts.remove(&partition) {
@@ -215,16 +264,27 @@ impl NewerRecords {
     }
 
     fn seek_behind(&mut self, messages: &KeyedMessages, topic: &TopicInfo) {
-        self.positions = topic.log_ranges.iter().map(|(partition, log)| (*partition, log.end)).collect();
+        self.positions = topic
+            .log_ranges
+            .iter()
+            .map(|(partition, log)| (*partition, log.end))
+            .collect();
         for (partition, message) in messages.of_topic(&self.topic) {
-            self.positions.entry(partition).and_modify(|from| *from = message.offset.saturating_add(1).min(*from));
+            self.positions
+                .entry(partition)
+                .and_modify(|from| *from = message.offset.saturating_add(1).min(*from));
         }
     }
 
-    /// Skips what exceeds the budget of records, and returns whether everything fits. Otherwise it reads only behind the
-    /// messages themselves, and the shortest ranges first, so that one old message cannot hide the newer records of the others.
+    /// Skips what exceeds the budget of records, and returns whether everything fits. Otherwise it
+    /// reads only behind the messages themselves, and the shortest ranges first, so that one old
+    /// message cannot hide the newer records of the others.
     fn limit_to(&mut self, budget: &mut i64, messages: &KeyedMessages, topic: &TopicInfo) -> bool {
-        let total: i64 = self.unread(topic).iter().map(|span| span.until - span.from).sum();
+        let total: i64 = self
+            .unread(topic)
+            .iter()
+            .map(|span| span.until - span.from)
+            .sum();
         if total <= *budget {
             *budget -= total;
             return true;
@@ -245,13 +305,21 @@ impl NewerRecords {
     fn unread(&self, topic: &TopicInfo) -> Vec<Span> {
         let mut spans = Vec::new();
         for (&partition, log) in &topic.log_ranges {
-            let from = self.positions.get(&partition).map_or(log.start, |from| log.start.max(*from));
-            spans.extend((from < log.end).then_some(Span { partition, from, until: log.end }));
+            let from = self
+                .positions
+                .get(&partition)
+                .map_or(log.start, |from| log.start.max(*from));
+            spans.extend((from < log.end).then_some(Span {
+                partition,
+                from,
+                until: log.end,
+            }));
         }
         spans
     }
 
-    /// Reads to the ends that `topic` shows. Records of open transactions count, because they may yet commit.
+    /// Reads to the ends that `topic` shows. Records of open transactions count, because they may
+    /// yet commit.
     pub async fn catch_up(
         &mut self,
         settings: &Settings,
@@ -259,16 +327,30 @@ impl NewerRecords {
         lineage: &Lineage,
         on_response: impl Fn(),
     ) -> Result<(), ScanError> {
-        let Some(found) = topic.found().filter(|_| !self.newest.is_empty()) else { return Ok(()) };
+        let Some(found) = topic.found().filter(|_| !self.newest.is_empty()) else {
+            return Ok(());
+        };
         let unread = self.unread(topic);
         let (mut stable, mut open) = (Vec::new(), Vec::new());
         for span in &unread {
-            let split = topic.log_ranges[&span.partition].stable.clamp(span.from, span.until);
-            stable.extend((span.from < split).then_some(Span { until: split, ..*span }));
-            open.extend((split < span.until).then_some(Span { from: split, ..*span }));
+            let split = topic.log_ranges[&span.partition]
+                .stable
+                .clamp(span.from, span.until);
+            stable.extend((span.from < split).then_some(Span {
+                until: split,
+                ..*span
+            }));
+            open.extend((split < span.until).then_some(Span {
+                from: split,
+                ..*span
+            }));
         }
-        for (spans, isolation) in [(stable, Isolation::ReadCommitted), (open, Isolation::ReadUncommitted)] {
-            let mut reader = Reader::open(settings, &found.name, spans, isolation, Order::ByPartition);
+        for (spans, isolation) in [
+            (stable, Isolation::ReadCommitted),
+            (open, Isolation::ReadUncommitted),
+        ] {
+            let mut reader =
+                Reader::open(settings, &found.name, spans, isolation, Order::ByPartition);
             while let Some(batch) = reader.next_batch().await {
                 for record in batch? {
                     let at = Position {
@@ -284,7 +366,8 @@ impl NewerRecords {
                 on_response();
             }
         }
-        self.positions.extend(unread.iter().map(|span| (span.partition, span.until)));
+        self.positions
+            .extend(unread.iter().map(|span| (span.partition, span.until)));
         Ok(())
     }
 
@@ -296,20 +379,37 @@ impl NewerRecords {
         if self.rule == SupersededBy::Tombstone && record.value.is_some() {
             return;
         }
-        let Some(seen) = KeyDigest::from_record(record).and_then(|key| self.newest.get_mut(&key)) else { return };
-        let origin = link.as_ref().and_then(Link::origin).filter(|origin| origin.id == at.id);
-        let Position { partition, offset, .. } = origin.unwrap_or(at);
-        let is_own = self.own_replay.as_ref().is_some_and(|replay| record.header(REPLAY) == Some(replay.as_bytes()));
+        let Some(seen) = KeyDigest::from_record(record).and_then(|key| self.newest.get_mut(&key))
+        else {
+            return;
+        };
+        let origin = link
+            .as_ref()
+            .and_then(Link::origin)
+            .filter(|origin| origin.id == at.id);
+        let Position {
+            partition, offset, ..
+        } = origin.unwrap_or(at);
+        let is_own = self
+            .own_replay
+            .as_ref()
+            .is_some_and(|replay| record.header(REPLAY) == Some(replay.as_bytes()));
         if is_own || self.ignored.contains(partition, offset) {
             return;
         }
-        let timestamp = origin.and_then(|_| first_timestamp(record)).unwrap_or(record.timestamp);
+        let timestamp = origin
+            .and_then(|_| first_timestamp(record))
+            .unwrap_or(record.timestamp);
         match seen.iter_mut().find(|newest| newest.partition == partition) {
             Some(newest) => {
                 newest.offset = offset.max(newest.offset);
                 newest.timestamp = timestamp.max(newest.timestamp);
             }
-            None => seen.push(Newest { partition, offset, timestamp }),
+            None => seen.push(Newest {
+                partition,
+                offset,
+                timestamp,
+            }),
         }
     }
 
@@ -317,32 +417,46 @@ impl NewerRecords {
     pub fn report(&self, messages: &KeyedMessages, superseded: &mut Superseded) {
         for (partition, message) in messages.of_topic(&self.topic) {
             if self.supersedes(partition, message) {
-                superseded.dead_letters.insert(message.dead_letter.0, message.dead_letter.1);
+                superseded
+                    .dead_letters
+                    .insert(message.dead_letter.0, message.dead_letter.1);
                 if superseded.examples.len() < MAX_EXAMPLES {
-                    superseded.examples.push(Coordinates::new(&self.topic, partition, message.offset));
+                    superseded.examples.push(Coordinates::new(
+                        &self.topic,
+                        partition,
+                        message.offset,
+                    ));
                 }
             }
         }
     }
 
     fn supersedes(&self, partition: i32, message: &Keyed) -> bool {
-        let is_own_record_newer = message.is_rewritten && !self.ignored.contains(partition, message.offset);
+        let is_own_record_newer =
+            message.is_rewritten && !self.ignored.contains(partition, message.offset);
         if is_own_record_newer && self.rule == SupersededBy::AnyRecord {
             return true;
         }
 
-        self.newest.get(&message.key).into_iter().flatten().any(|newest| {
-            if newest.partition == partition {
-                newest.offset > message.offset
-            } else {
-                newest.timestamp >= message.timestamp
-            }
-        })
+        self.newest
+            .get(&message.key)
+            .into_iter()
+            .flatten()
+            .any(|newest| {
+                if newest.partition == partition {
+                    newest.offset > message.offset
+                } else {
+                    newest.timestamp >= message.timestamp
+                }
+            })
     }
 }
 
 fn first_timestamp(replayed: &Record) -> Option<Millis> {
-    str::from_utf8(replayed.header(ORIGINAL_TIMESTAMP)?).ok()?.parse().ok()
+    str::from_utf8(replayed.header(ORIGINAL_TIMESTAMP)?)
+        .ok()?
+        .parse()
+        .ok()
 }
 
 #[cfg(test)]
@@ -354,16 +468,36 @@ mod tests {
     /// The offset is the timestamp too.
     fn record(key: &'static str, partition: i32, offset: i64) -> Record {
         let (key, value) = (Some(key.into()), Some("value".into()));
-        Record { partition, offset, timestamp: offset, key, value, headers: Default::default(), codec: None }
+        Record {
+            partition,
+            offset,
+            timestamp: offset,
+            key,
+            value,
+            headers: Default::default(),
+            codec: None,
+        }
     }
 
     fn keyed(records: &[Record]) -> KeyedMessages {
         let mut messages = KeyedMessages::default();
-        for record @ &Record { partition, offset, timestamp, .. } in records {
+        for record @ &Record {
+            partition,
+            offset,
+            timestamp,
+            ..
+        } in records
+        {
             let key = KeyDigest::from_record(record).expect("a key");
             messages.insert(
                 &Coordinates::new("orders", partition, offset),
-                Keyed { key, offset, timestamp, dead_letter: (0, offset), is_rewritten: false },
+                Keyed {
+                    key,
+                    offset,
+                    timestamp,
+                    dead_letter: (0, offset),
+                    is_rewritten: false,
+                },
             );
         }
         messages
@@ -371,9 +505,22 @@ mod tests {
 
     #[test]
     fn newer_records_supersede_in_any_partition() {
-        let selected = [record("a", 0, 1), record("b", 0, 2), record("b", 0, 5), record("c", 0, 6), record("d", 0, 7)];
-        let others =
-            [record("a", 0, 3), record("b", 0, 0), record("c", 1, 4), Record { value: None, ..record("d", 1, 8) }];
+        let selected = [
+            record("a", 0, 1),
+            record("b", 0, 2),
+            record("b", 0, 5),
+            record("c", 0, 6),
+            record("d", 0, 7),
+        ];
+        let others = [
+            record("a", 0, 3),
+            record("b", 0, 0),
+            record("c", 1, 4),
+            Record {
+                value: None,
+                ..record("d", 1, 8)
+            },
+        ];
         let messages = keyed(&selected);
         for (rule, ignores_selected, expected) in [
             (SupersededBy::AnyRecord, true, "1,7"),
@@ -395,7 +542,11 @@ mod tests {
             }
             let mut superseded = Superseded::default();
             newer.report(&messages, &mut superseded);
-            assert_eq!(superseded.dead_letters[&0].to_ranges(), expected, "{rule:?}");
+            assert_eq!(
+                superseded.dead_letters[&0].to_ranges(),
+                expected,
+                "{rule:?}"
+            );
         }
     }
 
@@ -410,7 +561,11 @@ mod tests {
             ("delete", Search::Full, true),
         ] {
             let topic = fixtures::topic_info("orders", 0..100, &[("cleanup.policy", policy)]);
-            assert_eq!(search.rule("orders", &topic, &Format::default()).is_some(), is_read, "{policy}");
+            assert_eq!(
+                search.rule("orders", &topic, &Format::default()).is_some(),
+                is_read,
+                "{policy}"
+            );
         }
         let messages = keyed(&[record("a", 0, 7)]);
         for (end, fits) in [(100, true), (1_000_000, false)] {
@@ -424,10 +579,20 @@ mod tests {
 
     #[test]
     fn any_partition_may_have_keys_past_the_limit() {
-        let mut messages = KeyedMessages { count: MAX_MESSAGES, ..KeyedMessages::default() };
-        let keyed =
-            Keyed { key: KeyDigest::new(b"a"), offset: 0, timestamp: 0, dead_letter: (0, 0), is_rewritten: false };
+        let mut messages = KeyedMessages {
+            count: MAX_MESSAGES,
+            ..KeyedMessages::default()
+        };
+        let keyed = Keyed {
+            key: KeyDigest::new(b"a"),
+            offset: 0,
+            timestamp: 0,
+            dead_letter: (0, 0),
+            is_rewritten: false,
+        };
         messages.insert(&Coordinates::new("orders", 0, 0), keyed);
-        assert!(messages.has_overflowed && messages.may_have_any(&TopicPartition::new("orders", 7)));
+        assert!(
+            messages.has_overflowed && messages.may_have_any(&TopicPartition::new("orders", 7))
+        );
     }
 }

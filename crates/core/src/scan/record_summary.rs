@@ -40,8 +40,19 @@ impl RecordSummary {
             _ => None,
         };
         let may_not_fit = info.size > options.max_bytes && miss.is_none();
-        let compressed = if may_not_fit { compressed_size(record, options.max_bytes) } else { None };
-        Self { info, miss, hashes, kept: None, has_schema_id: has_schema_id(record), compressed }
+        let compressed = if may_not_fit {
+            compressed_size(record, options.max_bytes)
+        } else {
+            None
+        };
+        Self {
+            info,
+            miss,
+            hashes,
+            kept: None,
+            has_schema_id: has_schema_id(record),
+            compressed,
+        }
     }
 
     /// Whether the target accepts the record after a replay has added `overhead` bytes.
@@ -55,12 +66,21 @@ impl RecordSummary {
 }
 
 fn has_schema_id(record: &Record) -> bool {
-    matches!(record.value.as_deref(), Some([0, _, _, _, _, ..])) || record.header("__value_schema_id").is_some()
+    matches!(record.value.as_deref(), Some([0, _, _, _, _, ..]))
+        || record.header("__value_schema_id").is_some()
 }
 
 fn compressed_size(record: &Record, max_bytes: usize) -> Option<usize> {
-    Compressed::compress(record.key.as_deref(), record.value.as_deref(), &record.headers, record.codec, max_bytes)
-        .inspect_err(|error| tracing::warn!(%error, "cannot compress a record; using its uncompressed size"))
-        .ok()
-        .map(|compressed| compressed.bytes.len())
+    Compressed::compress(
+        record.key.as_deref(),
+        record.value.as_deref(),
+        &record.headers,
+        record.codec,
+        max_bytes,
+    )
+    .inspect_err(
+        |error| tracing::warn!(%error, "cannot compress a record; using its uncompressed size"),
+    )
+    .ok()
+    .map(|compressed| compressed.bytes.len())
 }

@@ -1,7 +1,7 @@
 //! Finds the earlier dead letters that a replay closes by sending or dismissing a script's copy.
 //!
-//! Only the copy's dead letter shows that they belong together, and retention may delete it first. The selection need not match
-//! the earlier ones, and they may be in another queue of the group.
+//! Only the copy's dead letter shows that they belong together, and retention may delete it first.
+//! The selection need not match the earlier ones, and they may be in another queue of the group.
 
 use super::classifier::Classifier;
 use crate::error::ScanError;
@@ -43,22 +43,40 @@ impl Replaced {
         redeliveries.copies = copies.clone();
         let redeliveries = Arc::new(redeliveries);
 
-        let mut replaced = Self { group: queue.group.clone(), ..Self::default() };
+        let mut replaced = Self {
+            group: queue.group.clone(),
+            ..Self::default()
+        };
         for topic in GroupTopic::others(queue).await?.into_iter().chain([own]) {
-            let recorded =
-                Recorded::read(&topic.scope(queue), topic.id, queue.read_ledger(Some(ledger)).await?).await?;
-            replaced.search(queue, &topic, &Past::new(recorded, redeliveries.clone()), selected).await?;
+            let recorded = Recorded::read(
+                &topic.scope(queue),
+                topic.id,
+                queue.read_ledger(Some(ledger)).await?,
+            )
+            .await?;
+            replaced
+                .search(
+                    queue,
+                    &topic,
+                    &Past::new(recorded, redeliveries.clone()),
+                    selected,
+                )
+                .await?;
         }
         Ok(replaced)
     }
 
-    /// Returns the entries to write before the first send, because an aborted batch can reach the group too.
+    /// Returns the entries to write before the first send, because an aborted batch can reach the
+    /// group too.
     pub fn entries_before_sending(&self) -> Vec<(TopicId, LedgerEntry)> {
         self.entries(self.doubted.clone())
     }
 
     /// Returns the entries to commit together with the send or dismissal of these dead letters.
-    pub fn entries_for(&self, handled: impl Iterator<Item = DeadLetterId>) -> Vec<(TopicId, LedgerEntry)> {
+    pub fn entries_for(
+        &self,
+        handled: impl Iterator<Item = DeadLetterId>,
+    ) -> Vec<(TopicId, LedgerEntry)> {
         let mut by_topic = BTreeMap::<TopicId, Copied>::new();
         for (topic, earlier) in handled.filter_map(|id| self.by_selected.get(&id)).flatten() {
             earlier.add_to(&mut by_topic.entry(*topic).or_default().closed);
@@ -67,7 +85,10 @@ impl Replaced {
     }
 
     fn entries(&self, by_topic: BTreeMap<TopicId, Copied>) -> Vec<(TopicId, LedgerEntry)> {
-        by_topic.into_iter().map(|(topic, copied)| (topic, Evidence::of_copies(&self.group, copied, now()))).collect()
+        by_topic
+            .into_iter()
+            .map(|(topic, copied)| (topic, Evidence::of_copies(&self.group, copied, now())))
+            .collect()
     }
 
     async fn search(
@@ -81,7 +102,9 @@ impl Replaced {
         let mut classifier = Classifier::new(&scope, past);
         let mut stream = DeadLetterStream::new(&scope, full_spans(&topic.log), Order::ByPartition);
         let candidate = |record, parsed: Parsed| {
-            let dead_letter = parsed.ok().filter(|dead_letter| dead_letter.group == queue.group)?;
+            let dead_letter = parsed
+                .ok()
+                .filter(|dead_letter| dead_letter.group == queue.group)?;
             may_be_replaced(&dead_letter, past).then(|| (dead_letter, fingerprint(&record)))
         };
 
@@ -91,7 +114,10 @@ impl Replaced {
                 if let State::Duplicate(DuplicateOf::Copy(copy)) = &message.state
                     && let Some(selected) = selected.get(copy)
                 {
-                    self.by_selected.entry(*selected).or_default().push((topic.id, id));
+                    self.by_selected
+                        .entry(*selected)
+                        .or_default()
+                        .push((topic.id, id));
                 } else if !message.state.may_be_corrected() {
                     continue;
                 }
@@ -105,8 +131,13 @@ impl Replaced {
 /// The copy of a replayed record's message may name only the origin.
 fn may_be_replaced(dead_letter: &DeadLetter, past: &Past) -> bool {
     let source = dead_letter.source.record();
-    (past.redeliveries.copies.may_replace(Position::new(source, TopicId::nil()))
+    (past
+        .redeliveries
+        .copies
+        .may_replace(Position::new(source, TopicId::nil()))
         || past.lineage.may_have_written(source))
-        && past.closed_by(dead_letter.partition, dead_letter.offset).is_none()
+        && past
+            .closed_by(dead_letter.partition, dead_letter.offset)
+            .is_none()
         && !dead_letter.id().is_in(&past.history.copied.closed)
 }

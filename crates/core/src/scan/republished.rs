@@ -1,7 +1,7 @@
 //! Finds selected messages that a user or a script has copied back to their source topic.
 //!
-//! A later record is a copy if it has the key and value of the original or of the dead letter. It also is if it has the key and
-//! the dead letter's headers, as after a correction.
+//! A later record is a copy if it has the key and value of the original or of the dead letter. It
+//! also is if it has the key and the dead letter's headers, as after a correction.
 
 use super::classifier::Classifier;
 use super::newer_records::MAX_MESSAGES;
@@ -19,7 +19,8 @@ use std::collections::{BTreeMap, HashMap};
 #[derive(Clone, Debug, Default)]
 pub struct Republished {
     pub dead_letters: PartitionSets,
-    /// Whether some messages were not checked, because there are too many or their topic cannot be read.
+    /// Whether some messages were not checked, because there are too many or their topic cannot be
+    /// read.
     pub is_incomplete: bool,
 }
 
@@ -51,7 +52,8 @@ impl Wanted {
     fn precedes(&self, record: &Record) -> bool {
         match self.position {
             Some((partition, offset)) if partition == record.partition => offset < record.offset,
-            // A script may keep the timestamp. Without a position, an equal one may be the original's own.
+            // A script may keep the timestamp. Without a position, an equal one may be the
+            // original's own.
             Some(_) => self.timestamp <= record.timestamp,
             None => self.timestamp < record.timestamp,
         }
@@ -59,54 +61,113 @@ impl Wanted {
 }
 
 impl CopySearch {
-    /// `record` is the one that would be sent. `target` stands in for the source if the dead letter names none.
+    /// `record` is the one that would be sent. `target` stands in for the source if the dead letter
+    /// names none.
     pub fn insert(&mut self, message: &Message, record: &RecordInfo, target: Option<&str>) {
         let dead_letter = &message.dead_letter;
         let source = dead_letter.source.position();
         self.count += 1;
-        let Some(topic) = dead_letter.source.topic().or(target).filter(|_| self.count <= MAX_MESSAGES) else {
+        let Some(topic) = dead_letter
+            .source
+            .topic()
+            .or(target)
+            .filter(|_| self.count <= MAX_MESSAGES)
+        else {
             self.is_incomplete = true;
             return;
         };
         let wanted = Wanted {
-            position: source.filter(|_| !message.resolution.replaced).map(|source| (source.partition, source.offset)),
+            position: source
+                .filter(|_| !message.resolution.replaced)
+                .map(|source| (source.partition, source.offset)),
             timestamp: record.timestamp,
             key: record.key,
             dead_letter: (dead_letter.partition, dead_letter.offset),
         };
         let topic = self.topics.entry(topic.to_owned()).or_default();
-        topic.by_position.extend(source.map(|source| ((source.partition, source.offset), wanted)));
-        for content in
-            record.fingerprint.into_iter().chain(message.embedded.filter(|copy| Some(*copy) != record.fingerprint))
-        {
-            topic.by_content.entry(content).or_insert_with(|| Vec::with_capacity(1)).push(wanted);
+        topic
+            .by_position
+            .extend(source.map(|source| ((source.partition, source.offset), wanted)));
+        for content in record.fingerprint.into_iter().chain(
+            message
+                .embedded
+                .filter(|copy| Some(*copy) != record.fingerprint),
+        ) {
+            topic
+                .by_content
+                .entry(content)
+                .or_insert_with(|| Vec::with_capacity(1))
+                .push(wanted);
         }
     }
 
-    /// Reads every partition of the sources from the oldest message to its end, because a script may partition differently.
+    /// Reads every partition of the sources from the oldest message to its end, because a script
+    /// may partition differently.
     pub async fn run(self, classifier: &Classifier<'_>) -> Result<Republished, ScanError> {
         let scope = classifier.scope;
-        let mut found = Republished { is_incomplete: self.is_incomplete, ..Republished::default() };
+        let mut found = Republished {
+            is_incomplete: self.is_incomplete,
+            ..Republished::default()
+        };
         for (name, mut wanted) in self.topics {
-            let Some(topic) = classifier.topics.get(&name).filter(|topic| !topic.is_read_denied()) else {
+            let Some(topic) = classifier
+                .topics
+                .get(&name)
+                .filter(|topic| !topic.is_read_denied())
+            else {
                 found.is_incomplete = true;
                 continue;
             };
             for messages in wanted.by_content.values_mut() {
-                messages.sort_by_key(|message| std::cmp::Reverse((message.timestamp, message.position)));
+                messages.sort_by_key(|message| {
+                    std::cmp::Reverse((message.timestamp, message.position))
+                });
             }
-            let since = wanted.by_content.values().flatten().map(|message| message.timestamp).min().unwrap_or(0).max(0);
-            let partitions = topic.log_ranges.keys().map(|partition| TopicPartition::new(&name, *partition)).collect();
+            let since = wanted
+                .by_content
+                .values()
+                .flatten()
+                .map(|message| message.timestamp)
+                .min()
+                .unwrap_or(0)
+                .max(0);
+            let partitions = topic
+                .log_ranges
+                .keys()
+                .map(|partition| TopicPartition::new(&name, *partition))
+                .collect();
             let mut spans = Vec::new();
-            for (at, from) in
-                scope.admin.offsets(&partitions, OffsetSpec::AtTime(since), Isolation::ReadCommitted).await?
+            for (at, from) in scope
+                .admin
+                .offsets(
+                    &partitions,
+                    OffsetSpec::AtTime(since),
+                    Isolation::ReadCommitted,
+                )
+                .await?
             {
-                let until = topic.log_ranges.get(&at.partition).map_or(0, |log| log.stable);
+                let until = topic
+                    .log_ranges
+                    .get(&at.partition)
+                    .map_or(0, |log| log.stable);
                 let partition = at.partition;
-                let from = from.map_err(|error| ScanError::ReadOffsets { partition: at, error })?;
-                spans.extend((0..until).contains(&from).then_some(Span { partition, from, until }));
+                let from = from.map_err(|error| ScanError::ReadOffsets {
+                    partition: at,
+                    error,
+                })?;
+                spans.extend((0..until).contains(&from).then_some(Span {
+                    partition,
+                    from,
+                    until,
+                }));
             }
-            let mut reader = Reader::open(scope.settings, &name, spans, Isolation::ReadCommitted, Order::ByTime);
+            let mut reader = Reader::open(
+                scope.settings,
+                &name,
+                spans,
+                Isolation::ReadCommitted,
+                Order::ByTime,
+            );
             while let Some(batch) = reader.next_batch().await {
                 for record in batch? {
                     wanted.match_record(classifier, &name, &record, &mut found.dead_letters);
@@ -118,7 +179,13 @@ impl CopySearch {
 }
 
 impl WantedInTopic {
-    fn match_record(&mut self, classifier: &Classifier<'_>, topic: &str, record: &Record, found: &mut PartitionSets) {
+    fn match_record(
+        &mut self,
+        classifier: &Classifier<'_>,
+        topic: &str,
+        record: &Record,
+        found: &mut PartitionSets,
+    ) {
         // The ledger already accounts for Redrive's own records.
         if classifier
             .past
@@ -139,7 +206,9 @@ impl WantedInTopic {
         }
         // One copy stands for one message, even if several have the same key and value.
         let messages = self.by_content.get_mut(&fingerprint(record));
-        if let Some(message) = messages.and_then(|messages| messages.pop_if(|oldest| oldest.precedes(record))) {
+        if let Some(message) =
+            messages.and_then(|messages| messages.pop_if(|oldest| oldest.precedes(record)))
+        {
             found.insert(message.dead_letter.0, message.dead_letter.1);
         }
     }
@@ -151,8 +220,17 @@ mod tests {
 
     #[test]
     fn search_past_the_limit_is_incomplete() {
-        let record = RecordInfo { timestamp: 0, size: 0, fingerprint: None, key: None, text_key: None };
-        let mut search = CopySearch { count: MAX_MESSAGES - 1, ..CopySearch::default() };
+        let record = RecordInfo {
+            timestamp: 0,
+            size: 0,
+            fingerprint: None,
+            key: None,
+            text_key: None,
+        };
+        let mut search = CopySearch {
+            count: MAX_MESSAGES - 1,
+            ..CopySearch::default()
+        };
         for (offset, is_incomplete) in [(0, false), (1, true)] {
             search.insert(&crate::fixtures::message(offset), &record, None);
             assert_eq!(search.is_incomplete, is_incomplete);

@@ -1,7 +1,9 @@
-//! The result of one scan of a dead-letter topic: the selected set and the counts that a preview reports. Pure.
+//! The result of one scan of a dead-letter topic: the selected set and the counts that a preview
+//! reports. Pure.
 //!
-//! The sets are compressed, so memory grows with the number of partitions, causes and hours, not of dead letters. The
-//! exception is a message of which only the embedded payload is left, which takes about twenty bytes.
+//! The sets are compressed, so memory grows with the number of partitions, causes and hours, not of
+//! dead letters. The exception is a message of which only the embedded payload is left, which takes
+//! about twenty bytes.
 
 mod breakdown;
 mod earlier;
@@ -38,7 +40,8 @@ pub struct Findings {
     pub key: Option<KeyDigest>,
     /// The original record's timestamp, in milliseconds since the epoch.
     pub original_timestamp: Option<i64>,
-    /// The timestamp of the record at the source coordinates, if it is the only evidence that the record was replaced.
+    /// The timestamp of the record at the source coordinates, if it is the only evidence that the
+    /// record was replaced.
     pub newer_timestamp: Option<i64>,
     /// See [`Keyed::is_rewritten`].
     pub rewritten: bool,
@@ -64,7 +67,8 @@ pub struct Findings {
     pub null_copy: bool,
     /// It failed before the queue was declared.
     pub predates_queue: bool,
-    /// The record at the source position contradicts the dead letter, and the topic is not known to have been recreated.
+    /// The record at the source position contradicts the dead letter, and the topic is not known to
+    /// have been recreated.
     pub misplaced: bool,
 }
 
@@ -131,7 +135,8 @@ pub struct Matching {
     pub misses: Misses,
     /// Set if the selection has `where` or `contains`.
     pub filters: Option<FilterReport>,
-    /// Source addresses in the selection that no dead letter has, with the filter that each belongs to.
+    /// Source addresses in the selection that no dead letter has, with the filter that each belongs
+    /// to.
     pub unmatched_addresses: Vec<(Filter, Coordinates)>,
 }
 
@@ -148,7 +153,8 @@ pub struct PayloadSources {
     pub null_copies: PartitionSets,
     /// Messages with neither an original record nor an embedded payload.
     pub unavailable: PartitionSets,
-    /// The part of `unavailable` that may be phantoms, which look the same once retention has passed their offset.
+    /// The part of `unavailable` that may be phantoms, which look the same once retention has
+    /// passed their offset.
     pub possible_phantoms: PartitionSets,
     /// The part of `unavailable` that compaction has removed.
     pub compacted_away: PartitionSets,
@@ -159,13 +165,16 @@ pub struct PayloadSources {
 pub struct WrongPositions {
     /// Messages without an embedded payload whose source offset now holds a different record.
     pub replaced: PartitionSets,
-    /// Messages whose source offset now holds a different record, and whose embedded payload is sent.
+    /// Messages whose source offset now holds a different record, and whose embedded payload is
+    /// sent.
     pub replaced_with_embedded: PartitionSets,
     /// The part of `replaced` that is inferred from timestamps alone, by source topic.
     pub suspected_replacements: BTreeMap<String, SuspectedReplacements>,
-    /// Messages whose source position holds a record that contradicts the dead letter, without a known recreation.
+    /// Messages whose source position holds a record that contradicts the dead letter, without a
+    /// known recreation.
     pub misplaced: PartitionSets,
-    /// Messages whose position is unproven while others in their partition are wrong, by source topic.
+    /// Messages whose position is unproven while others in their partition are wrong, by source
+    /// topic.
     pub suspected_shifts: BTreeMap<String, PartitionSets>,
 }
 
@@ -211,19 +220,40 @@ impl ScanResult {
         self.count_details(dead_letter, &findings);
         insert(&mut self.selected, dead_letter);
         match dead_letter.source.position() {
-            Some(source) => insert(self.selected_by_source.entry(source.topic_partition()).or_default(), dead_letter),
+            Some(source) => insert(
+                self.selected_by_source
+                    .entry(source.topic_partition())
+                    .or_default(),
+                dead_letter,
+            ),
             None => insert(&mut self.without_source, dead_letter),
         }
         if let Source::Found { original, .. } = &dead_letter.source {
-            self.originals
-                .insert(dead_letter.id(), FoundOriginal { at: (**original).clone(), returns: message.returns() });
+            self.originals.insert(
+                dead_letter.id(),
+                FoundOriginal {
+                    at: (**original).clone(),
+                    returns: message.returns(),
+                },
+            );
         }
-        if let Source::Unknown { topic: Some(topic), .. } = &dead_letter.source {
-            insert(self.with_topic_only.entry(topic.to_string()).or_default(), dead_letter);
+        if let Source::Unknown {
+            topic: Some(topic), ..
+        } = &dead_letter.source
+        {
+            insert(
+                self.with_topic_only.entry(topic.to_string()).or_default(),
+                dead_letter,
+            );
         }
         let main_source = message.main_source();
         if message.is_from_replay_topic() {
-            insert(self.from_replay_topics.entry(main_source.topic_partition()).or_default(), dead_letter);
+            insert(
+                self.from_replay_topics
+                    .entry(main_source.topic_partition())
+                    .or_default(),
+                dead_letter,
+            );
         }
         if !message.is_source_current {
             insert(&mut self.from_other_topics, dead_letter);
@@ -231,7 +261,10 @@ impl ScanResult {
         if let Some(key) = findings.key {
             let keyed = Keyed {
                 key,
-                offset: first_offset(Position::new(main_source, message.source_id), Some(message.origin())),
+                offset: first_offset(
+                    Position::new(main_source, message.source_id),
+                    Some(message.origin()),
+                ),
                 timestamp: findings
                     .original_timestamp
                     .or(dead_letter.original_timestamp)
@@ -243,7 +276,11 @@ impl ScanResult {
         }
         if findings.predates_queue {
             insert(&mut self.before_queue, dead_letter);
-            self.oldest_before_queue = self.oldest_before_queue.into_iter().chain([dead_letter.timestamp]).min();
+            self.oldest_before_queue = self
+                .oldest_before_queue
+                .into_iter()
+                .chain([dead_letter.timestamp])
+                .min();
         }
         self.breakdown.add(dead_letter, message.main_topic());
         if self.samples.len() < MAX_SAMPLES {
@@ -253,10 +290,14 @@ impl ScanResult {
 
     /// Counts the originals that were found by value, and have not been deleted since.
     pub fn readable_originals(&self) -> u64 {
-        self.originals.iter().filter(|(id, _)| !id.is_in(&self.payloads.embedded)).count() as u64
+        self.originals
+            .iter()
+            .filter(|(id, _)| !id.is_in(&self.payloads.embedded))
+            .count() as u64
     }
 
-    /// Returns the positions by which the selected messages are sorted, if those are all known origins.
+    /// Returns the positions by which the selected messages are sorted, if those are all known
+    /// origins.
     pub fn origins(&self) -> Option<&PositionSet> {
         (!self.has_unknown_origin && self.originals.is_empty()).then(|| self.seen.positions())
     }
@@ -288,11 +329,14 @@ impl ScanResult {
     pub fn skip_phantom(&mut self, dead_letter: &DeadLetter) {
         self.skipped.phantoms += 1;
         self.mark_redundant(dead_letter);
-        self.skipped.phantom_offsets.insert(dead_letter.partition, dead_letter.offset);
+        self.skipped
+            .phantom_offsets
+            .insert(dead_letter.partition, dead_letter.offset);
     }
 
     pub fn mark_redundant(&mut self, dead_letter: &DeadLetter) {
-        self.redundant.insert(dead_letter.partition, dead_letter.offset);
+        self.redundant
+            .insert(dead_letter.partition, dead_letter.offset);
     }
 
     fn count_details(&mut self, dead_letter: &DeadLetter, findings: &Findings) {
@@ -307,10 +351,14 @@ impl ScanResult {
             .min();
         if let Some(key) = findings.hashed_key {
             for (mismatches, hash) in self.keys.hash_mismatches.iter_mut().zip(key.hashes) {
-                *mismatches +=
-                    u64::from((hash % key.partitions).cast_signed() != dead_letter.source.stored_at().partition);
+                *mismatches += u64::from(
+                    (hash % key.partitions).cast_signed()
+                        != dead_letter.source.stored_at().partition,
+                );
             }
-            self.keys.added_partitions.observe(dead_letter.source.stored_at(), key);
+            self.keys
+                .added_partitions
+                .observe(dead_letter.source.stored_at(), key);
         }
         if let Some(record_time) = findings.newer_timestamp {
             let first = SuspectedReplacements {
@@ -319,7 +367,11 @@ impl ScanResult {
                 record_time,
             };
             let topic = dead_letter.source.stored_at().topic.clone();
-            let suspects = self.positions.suspected_replacements.entry(topic).or_insert(first);
+            let suspects = self
+                .positions
+                .suspected_replacements
+                .entry(topic)
+                .or_insert(first);
             insert(&mut suspects.dead_letters, dead_letter);
         }
     }
@@ -331,7 +383,11 @@ impl ScanResult {
             (PayloadSource::Embedded, replaced) => {
                 self.payloads.embedded_only += 1;
                 insert(&mut self.payloads.embedded, dead_letter);
-                *self.payloads.embedded_by_topic.entry(dead_letter.source.stored_at().topic.clone()).or_default() += 1;
+                *self
+                    .payloads
+                    .embedded_by_topic
+                    .entry(dead_letter.source.stored_at().topic.clone())
+                    .or_default() += 1;
                 if replaced {
                     insert(&mut self.positions.replaced_with_embedded, dead_letter);
                 }
@@ -348,13 +404,24 @@ impl ScanResult {
             }
         }
         if findings.not_committed {
-            let record =
-                message.state.redelivery().map_or(dead_letter.source.stored_at(), |redelivery| &redelivery.record);
-            let last = self.records.last_uncommitted.entry(record.topic_partition()).or_default();
+            let record = message
+                .state
+                .redelivery()
+                .map_or(dead_letter.source.stored_at(), |redelivery| {
+                    &redelivery.record
+                });
+            let last = self
+                .records
+                .last_uncommitted
+                .entry(record.topic_partition())
+                .or_default();
             *last = record.offset.max(*last);
         }
         for (applies, dead_letters) in [
-            (findings.context_too_large, &mut self.records.context_too_large),
+            (
+                findings.context_too_large,
+                &mut self.records.context_too_large,
+            ),
             (findings.too_large, &mut self.records.too_large),
             (findings.keyless, &mut self.records.keyless),
             (findings.has_schema_id, &mut self.records.with_schema_id),

@@ -1,4 +1,5 @@
-//! Scans a dead-letter topic: selects messages, and inspects the record that would be sent for each.
+//! Scans a dead-letter topic: selects messages, and inspects the record that would be sent for
+//! each.
 //!
 //! Memory is bounded by a few fetches, because only a summary of each original record is kept.
 
@@ -57,12 +58,14 @@ pub struct Scanner<'a> {
     excluded: MessageSet,
     /// Excluded dead letters whose messages are known to have no other.
     excluded_dead_letters: PartitionSets,
-    /// The matches of a scan without the limit, from which that can be planned without reading them again.
+    /// The matches of a scan without the limit, from which that can be planned without reading them
+    /// again.
     survey: Option<Survey>,
     /// Set while the scan makes that survey.
     is_surveying: bool,
     edit: Option<EditTrial>,
-    /// Messages that a replay may have sent without the ledger knowing their origin. Their duplicates must wait too.
+    /// Messages that a replay may have sent without the ledger knowing their origin. Their
+    /// duplicates must wait too.
     held: MessageSet,
     /// Dead letters that are selected only if their message has no better one, by [`priority`].
     deferred: [PartitionSets; 2],
@@ -79,7 +82,8 @@ pub struct Scanner<'a> {
 struct Content {
     /// The embedded payload, with the message's own headers if the format keeps them.
     embedded: Option<Box<Record>>,
-    /// What the content filters say about the embedded payload, if there are any and it is what would be sent.
+    /// What the content filters say about the embedded payload, if there are any and it is what
+    /// would be sent.
     verdict: Option<Verdict>,
     /// The size of the context headers that a replay would forward.
     context_bytes: usize,
@@ -143,7 +147,8 @@ impl<'a> Scanner<'a> {
     pub async fn scan(&mut self, spans: Vec<Span>) -> Result<(), ScanError> {
         self.scan_excluded(&spans).await?;
         if self.matcher.reads_only_addressed() {
-            self.select(&self.matcher.addressed(&spans), &PartitionSets::new()).await?;
+            self.select(&self.matcher.addressed(&spans), &PartitionSets::new())
+                .await?;
         } else {
             let skipped = self.skippable(&spans);
             self.select(&spans, &skipped).await?;
@@ -153,11 +158,14 @@ impl<'a> Scanner<'a> {
             }
         }
         self.result.matching.misses.similar_header = self.content.similar_header();
-        self.result.matching.filters = self.content.report(&self.result.matching.misses, Audience::Public);
+        self.result.matching.filters = self
+            .content
+            .report(&self.result.matching.misses, Audience::Public);
         if let Some(edit) = self.edit.take() {
             self.result.add_edit(edit.result);
         }
-        // This comes last, so that the unselected records that it reads stay out of the filter report.
+        // This comes last, so that the unselected records that it reads stay out of the filter
+        // report.
         self.find_shifts(&spans).await
     }
 
@@ -175,12 +183,17 @@ impl<'a> Scanner<'a> {
             }
             self.limit = planner.finish();
         }
-        let order = if self.limit.is_some() || self.is_surveying { Order::ByTime } else { Order::ByPartition };
+        let order = if self.limit.is_some() || self.is_surveying {
+            Order::ByTime
+        } else {
+            Order::ByPartition
+        };
         self.select_from(unclosed, order, None, 0).await?;
         for priority in 1..=self.deferred.len() {
             let offsets = std::mem::take(&mut self.deferred[priority - 1]);
             // Time order makes the choice among several dead letters of a message repeatable.
-            self.select_from(offsets.spans(), Order::ByTime, Some(&offsets), priority).await?;
+            self.select_from(offsets.spans(), Order::ByTime, Some(&offsets), priority)
+                .await?;
         }
         self.result.matching.unmatched_addresses = self.matcher.unmatched_addresses(&self.named);
         Ok(())
@@ -194,13 +207,18 @@ impl<'a> Scanner<'a> {
         only: Option<&PartitionSets>,
         max_priority: usize,
     ) -> Result<(), ScanError> {
-        // A small scan goes on past its limit, so that what it reports as skipped does not depend on where a fetch ends.
+        // A small scan goes on past its limit, so that what it reports as skipped does not depend
+        // on where a fetch ends.
         let is_small = max_priority == 0 && length(&spans) as u64 <= skipping::MAX_READ_TO_COUNT;
         let mut stream = DeadLetterStream::new(self.classifier.scope, spans, order);
-        let is_wanted = |record: &Record| only.is_none_or(|only| only.contains(record.partition, record.offset));
+        let is_wanted = |record: &Record| {
+            only.is_none_or(|only| only.contains(record.partition, record.offset))
+        };
         while (is_small || !self.is_full())
             && let Some(candidates) = stream
-                .next_batch(|record, parsed| is_wanted(&record).then(|| self.prefilter_parsed(&record, parsed))?)
+                .next_batch(|record, parsed| {
+                    is_wanted(&record).then(|| self.prefilter_parsed(&record, parsed))?
+                })
                 .await?
         {
             let batch = self.classify(candidates, Fetch::All).await?;
@@ -226,20 +244,33 @@ impl<'a> Scanner<'a> {
 
     /// Classifying the dead letters near the unproven ones notes those with a wrong position.
     async fn find_shifts(&mut self, spans: &[Span]) -> Result<(), ScanError> {
-        let Scope { settings, dead_letter_topic, group, format, .. } = *self.classifier.scope;
+        let Scope {
+            settings,
+            dead_letter_topic,
+            group,
+            format,
+            ..
+        } = *self.classifier.scope;
         let nearby = self.shifts.nearby(spans, &self.result.selected);
         let mut offsets = Vec::new();
         for (&partition, set) in &nearby {
-            offsets.extend(set.iter().map(|offset| Coordinates::new(dead_letter_topic, partition, offset)));
+            offsets.extend(
+                set.iter()
+                    .map(|offset| Coordinates::new(dead_letter_topic, partition, offset)),
+            );
         }
         let fetcher = format.fetcher(Fetcher::read_committed(settings));
         for offsets in offsets.chunks(NEARBY_PER_FETCH) {
-            let records = fetcher.fetch_as(offsets, |record, buffer| record.detached(buffer)).await?;
+            let records = fetcher
+                .fetch_as(offsets, |record, buffer| record.detached(buffer))
+                .await?;
             let mut candidates = Vec::new();
             for (_, record) in records.iter() {
                 if let Ok(dead_letter) = format.parse(record)
                     && dead_letter.group == group
-                    && self.shifts.has_unproven(&dead_letter.source.record().topic_partition())
+                    && self
+                        .shifts
+                        .has_unproven(&dead_letter.source.record().topic_partition())
                 {
                     candidates.push((dead_letter, self.content(record)));
                 }
@@ -250,14 +281,21 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// Notes a selected message of an application whose position neither the record, the ledger nor the user vouches for.
+    /// Notes a selected message of an application whose position neither the record, the ledger nor
+    /// the user vouches for.
     fn note_if_unproven(&mut self, message: &Message) {
-        let Message { dead_letter, resolution, .. } = message;
+        let Message {
+            dead_letter,
+            resolution,
+            ..
+        } = message;
         let scope = self.classifier.scope;
         let is_unproven = resolution.payload == PayloadSource::Original
             && resolution.is_original == Answer::Unknown
             && message.replayed.is_none()
-            && !scope.trusted_sources.contains(&dead_letter.source.record().topic);
+            && !scope
+                .trusted_sources
+                .contains(&dead_letter.source.record().topic);
         if is_unproven && scope.send.is_some() && scope.format.name().is_some() {
             let may_be_migrated = message.age != Age::Current;
             self.shifts.note_unproven(dead_letter, may_be_migrated);
@@ -268,12 +306,24 @@ impl<'a> Scanner<'a> {
         self.limit.as_ref().is_some_and(Limit::is_reached)
     }
 
-    /// Reads the whole topic, because the message with the lowest origin may have the newest dead letter.
-    async fn plan_limit(&mut self, spans: Vec<Span>, limit: u64) -> Result<LimitPlanner, ScanError> {
-        let fetch = if self.matcher.needs_content() { Fetch::All } else { Fetch::Needed };
+    /// Reads the whole topic, because the message with the lowest origin may have the newest dead
+    /// letter.
+    async fn plan_limit(
+        &mut self,
+        spans: Vec<Span>,
+        limit: u64,
+    ) -> Result<LimitPlanner, ScanError> {
+        let fetch = if self.matcher.needs_content() {
+            Fetch::All
+        } else {
+            Fetch::Needed
+        };
         let mut planner = LimitPlanner::new(limit);
         let mut stream = DeadLetterStream::new(self.classifier.scope, spans, Order::ByTime);
-        while let Some(candidates) = stream.next_batch(|record, parsed| self.prefilter_parsed(&record, parsed)).await? {
+        while let Some(candidates) = stream
+            .next_batch(|record, parsed| self.prefilter_parsed(&record, parsed))
+            .await?
+        {
             let batch = self.classify(candidates, fetch).await?;
             self.add_to_plan(batch, &mut planner);
             check_partitions(planner.partitions())?;
@@ -282,7 +332,16 @@ impl<'a> Scanner<'a> {
         Ok(planner)
     }
 
-    fn add_to_plan(&mut self, Batch { messages, contents, originals, options }: Batch, planner: &mut LimitPlanner) {
+    fn add_to_plan(
+        &mut self,
+        Batch {
+            messages,
+            contents,
+            originals,
+            options,
+        }: Batch,
+        planner: &mut LimitPlanner,
+    ) {
         for (message, content) in messages.iter().zip(contents) {
             let record = self.record_to_send(message, &content, &originals, options);
             if self.matches(message, &content, record) {
@@ -300,27 +359,44 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    async fn classify(&mut self, candidates: Vec<Candidate>, fetch: Fetch) -> Result<Batch, ScanError> {
+    async fn classify(
+        &mut self,
+        candidates: Vec<Candidate>,
+        fetch: Fetch,
+    ) -> Result<Batch, ScanError> {
         let (dead_letters, mut contents): (Vec<_>, Vec<_>) = candidates.into_iter().unzip();
         let loaded = self.classifier.load(&dead_letters).await?;
         let options = self.summary_options(&contents);
         if let Some(edit) = &mut self.edit {
             edit.forget_originals();
         }
-        let originals = self.match_originals(loaded, &dead_letters, fetch, options).await?;
+        let originals = self
+            .match_originals(loaded, &dead_letters, fetch, options)
+            .await?;
         let embedded = |index: usize| contents[index].embedded.as_deref().map(fingerprint);
-        let messages = self.classifier.classify(loaded, dead_letters, embedded, &originals, fetch).await?;
+        let messages = self
+            .classifier
+            .classify(loaded, dead_letters, embedded, &originals, fetch)
+            .await?;
         for message in messages.iter().filter(|message| message.facts.is_misplaced) {
             self.shifts.note_wrong(&message.dead_letter);
         }
         if self.matcher.selects_dismissed() {
             for (message, content) in messages.iter().zip(&mut contents) {
-                content.state_after_reopening =
-                    Some(self.classifier.rules(loaded).state_after_reopening(message, &originals));
+                content.state_after_reopening = Some(
+                    self.classifier
+                        .rules(loaded)
+                        .state_after_reopening(message, &originals),
+                );
             }
         }
         self.match_embedded(&messages, &mut contents).await?;
-        Ok(Batch { messages, contents, originals, options })
+        Ok(Batch {
+            messages,
+            contents,
+            originals,
+            options,
+        })
     }
 
     fn record_to_send(
@@ -331,16 +407,28 @@ impl<'a> Scanner<'a> {
         options: SummaryOptions,
     ) -> Option<RecordSummary> {
         if message.resolution.payload == PayloadSource::Original {
-            return originals.get(message.dead_letter.source.stored_at()).copied();
+            return originals
+                .get(message.dead_letter.source.stored_at())
+                .copied();
         }
         let embedded = content.embedded.as_ref()?;
-        Some(RecordSummary::new(embedded, content.verdict.as_ref().and_then(Verdict::miss), options))
+        Some(RecordSummary::new(
+            embedded,
+            content.verdict.as_ref().and_then(Verdict::miss),
+            options,
+        ))
     }
 
-    /// Selects the matching messages whose dead letter has at least this priority, and defers the others.
+    /// Selects the matching messages whose dead letter has at least this priority, and defers the
+    /// others.
     fn add_batch(
         &mut self,
-        Batch { messages, contents, originals, options }: Batch,
+        Batch {
+            messages,
+            contents,
+            originals,
+            options,
+        }: Batch,
         max_priority: usize,
     ) -> Result<(), ScanError> {
         let mut limits = self.source_limits(("", ""));
@@ -349,11 +437,17 @@ impl<'a> Scanner<'a> {
             if !self.matches(message, &content, record) {
                 continue;
             }
-            let DeadLetter { partition, offset, .. } = message.dead_letter;
+            let DeadLetter {
+                partition, offset, ..
+            } = message.dead_letter;
             if let Some(survey) = self.survey.as_mut().filter(|_| max_priority == 0) {
                 survey.add(message);
             }
-            let priority = if self.was_dismissed_directly(message) { 0 } else { priority(message) };
+            let priority = if self.was_dismissed_directly(message) {
+                0
+            } else {
+                priority(message)
+            };
             if priority > max_priority {
                 self.deferred[priority - 1].insert(partition, offset);
             } else if self.result.seen.contains(message) {
@@ -361,16 +455,27 @@ impl<'a> Scanner<'a> {
             } else if self.limit.as_mut().is_none_or(|limit| limit.take(message)) {
                 self.note_if_unproven(message);
                 if let (Some(copies), Some(record)) = (&mut self.copies, &record) {
-                    copies.insert(message, &record.info, self.classifier.scope.routing().fixed_target());
+                    copies.insert(
+                        message,
+                        &record.info,
+                        self.classifier.scope.routing().fixed_target(),
+                    );
                 }
-                let topics = (message.dead_letter.source.stored_at().topic.as_str(), message.main_topic());
+                let topics = (
+                    message.dead_letter.source.stored_at().topic.as_str(),
+                    message.main_topic(),
+                );
                 if !limits.are_for(topics) {
                     limits = self.source_limits(topics);
                 }
                 let findings = self.examine(message, &content, record, &originals, &limits);
                 self.result.add(message, findings);
                 if let Some(edit) = &mut self.edit {
-                    edit.add(message, record.and_then(|record| record.kept), content.embedded.map(|record| *record));
+                    edit.add(
+                        message,
+                        record.and_then(|record| record.kept),
+                        content.embedded.map(|record| *record),
+                    );
                 }
                 if let Some(state) = content.state_after_reopening {
                     self.result.add_reopening(state);
@@ -380,18 +485,23 @@ impl<'a> Scanner<'a> {
         check_partitions(self.result.selected_by_source.len())
     }
 
-    /// A reopening must name the dead letter that the dismissal named, or that one would stay closed.
+    /// A reopening must name the dead letter that the dismissal named, or that one would stay
+    /// closed.
     fn was_dismissed_directly(&self, message: &Message) -> bool {
         self.matcher.selects_dismissed()
-            && self.classifier.past.closed_by(message.dead_letter.partition, message.dead_letter.offset).is_some()
+            && self
+                .classifier
+                .past
+                .closed_by(message.dead_letter.partition, message.dead_letter.offset)
+                .is_some()
     }
 }
 
-/// Of several dead letters of one message, the one with the lowest number is selected. Those with 0 share a partition, so the
-/// choice among them does not depend on how partitions are interleaved.
+/// Of several dead letters of one message, the one with the lowest number is selected. Those with 0
+/// share a partition, so the choice among them does not depend on how partitions are interleaved.
 fn priority(message: &Message) -> usize {
-    let is_in_origin_partition =
-        message.replayed.is_none() || message.source().partition() == message.identity().partition();
+    let is_in_origin_partition = message.replayed.is_none()
+        || message.source().partition() == message.identity().partition();
     if message.resolution.payload == PayloadSource::Unavailable {
         2
     } else if message.state == State::Pending && is_in_origin_partition {
@@ -403,7 +513,10 @@ fn priority(message: &Message) -> usize {
 
 fn check_partitions(count: usize) -> Result<(), ScanError> {
     if count > MAX_SOURCE_PARTITIONS {
-        return Err(ScanError::TooManySources { topics: MAX_SOURCE_TOPICS, partitions: MAX_SOURCE_PARTITIONS });
+        return Err(ScanError::TooManySources {
+            topics: MAX_SOURCE_TOPICS,
+            partitions: MAX_SOURCE_PARTITIONS,
+        });
     }
     Ok(())
 }

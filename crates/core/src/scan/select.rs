@@ -67,7 +67,10 @@ impl Matcher {
     pub fn new(selection: Option<&api::Selection>) -> Result<Self, ParseSelectionError> {
         let selection = selection.cloned().unwrap_or_default();
         Ok(Self {
-            offsets: Addresses::parse(("offsets", &selection.offsets), ("sourceOffsets", &selection.source_offsets))?,
+            offsets: Addresses::parse(
+                ("offsets", &selection.offsets),
+                ("sourceOffsets", &selection.source_offsets),
+            )?,
             excluded: Addresses::parse(
                 ("excludeOffsets", &selection.exclude_offsets),
                 ("excludeSourceOffsets", &selection.exclude_source_offsets),
@@ -81,10 +84,15 @@ impl Matcher {
     }
 
     pub fn for_automatic_run(self, retries_unconfirmed: bool) -> Self {
-        Self { is_automatic: true, retries_unconfirmed, ..self }
+        Self {
+            is_automatic: true,
+            retries_unconfirmed,
+            ..self
+        }
     }
 
-    /// Whether the selection names its dead letters, and the preview need not explain why the others were left out.
+    /// Whether the selection names its dead letters, and the preview need not explain why the
+    /// others were left out.
     pub fn reads_only_addressed(&self) -> bool {
         self.is_automatic && !self.selection.offsets.is_empty()
     }
@@ -122,7 +130,13 @@ impl Matcher {
     }
 
     pub fn without_limit(&self) -> Self {
-        Self { selection: api::Selection { limit: None, ..self.selection.clone() }, ..self.clone() }
+        Self {
+            selection: api::Selection {
+                limit: None,
+                ..self.selection.clone()
+            },
+            ..self.clone()
+        }
     }
 
     pub fn remainder_of(&self) -> Option<&str> {
@@ -139,12 +153,18 @@ impl Matcher {
     }
 
     pub fn matches_state(&self, state: &State) -> bool {
-        state.is_selected_by_default() || self.includes_replayed() || (self.selection.unconfirmed && state.is_open())
+        state.is_selected_by_default()
+            || self.includes_replayed()
+            || (self.selection.unconfirmed && state.is_open())
     }
 
     /// Whether the selection takes every message that a default one does.
     pub fn selects_all(&self) -> bool {
-        self.selection == api::Selection { include_replayed: self.includes_replayed(), ..api::Selection::default() }
+        self.selection
+            == api::Selection {
+                include_replayed: self.includes_replayed(),
+                ..api::Selection::default()
+            }
     }
 
     pub fn named_replays(&self) -> [Option<&str>; 2] {
@@ -153,35 +173,69 @@ impl Matcher {
 
     /// The maximum number of messages to select.
     pub fn limit(&self) -> Option<u64> {
-        self.selection.limit.map(|limit| limit.unsigned_abs().into())
+        self.selection
+            .limit
+            .map(|limit| limit.unsigned_abs().into())
     }
 
-    /// The first filter that rejects the dead letter, among those that need only its context headers. If a replay may have written
-    /// its record, the origin may still match the filters for the source.
+    /// The first filter that rejects the dead letter, among those that need only its context
+    /// headers. If a replay may have written its record, the origin may still match the filters for
+    /// the source.
     pub fn miss(&self, dead_letter: &DeadLetter, may_be_replayed: bool) -> Option<Filter> {
         let selection = &self.selection;
         let source = dead_letter.source.stored_at();
         let may_match_origin = may_be_replayed && !selection.source_offsets.is_empty();
         first_miss([
-            (self.offsets_filter(), self.offsets.is_empty() || self.offsets.contains(dead_letter) || may_match_origin),
-            (Filter::ExcludeOffsets, !self.excluded.has_dead_letter(dead_letter)),
-            (Filter::ExcludeSourceOffsets, !self.excluded.has_record(dead_letter.source.stored_at())),
-            (Filter::Causes, allows(&selection.causes, &cause(dead_letter.cause))),
+            (
+                self.offsets_filter(),
+                self.offsets.is_empty() || self.offsets.contains(dead_letter) || may_match_origin,
+            ),
+            (
+                Filter::ExcludeOffsets,
+                !self.excluded.has_dead_letter(dead_letter),
+            ),
+            (
+                Filter::ExcludeSourceOffsets,
+                !self.excluded.has_record(dead_letter.source.stored_at()),
+            ),
+            (
+                Filter::Causes,
+                allows(&selection.causes, &cause(dead_letter.cause)),
+            ),
             (
                 Filter::MessageContains,
-                selection.message_contains.as_deref().is_none_or(|text| dead_letter.message.contains(text)),
+                selection
+                    .message_contains
+                    .as_deref()
+                    .is_none_or(|text| dead_letter.message.contains(text)),
             ),
-            (Filter::MinDeliveries, dead_letter.deliveries >= selection.min_deliveries),
-            (Filter::SourceTopics, may_be_replayed || self.matches_topic(&dead_letter.source)),
-            (Filter::SourcePartitions, may_be_replayed || allows(&selection.source_partitions, &source.partition)),
-            (Filter::DeadLettered, self.matches_time(dead_letter.timestamp)),
+            (
+                Filter::MinDeliveries,
+                dead_letter.deliveries >= selection.min_deliveries,
+            ),
+            (
+                Filter::SourceTopics,
+                may_be_replayed || self.matches_topic(&dead_letter.source),
+            ),
+            (
+                Filter::SourcePartitions,
+                may_be_replayed || allows(&selection.source_partitions, &source.partition),
+            ),
+            (
+                Filter::DeadLettered,
+                self.matches_time(dead_letter.timestamp),
+            ),
         ])
     }
 
     /// Whether any filter applies before a dead letter's state is looked up.
     pub fn filters_headers(&self) -> bool {
         let selection = &self.selection;
-        let lists = [selection.causes.len(), selection.source_topics.len(), selection.source_partitions.len()];
+        let lists = [
+            selection.causes.len(),
+            selection.source_topics.len(),
+            selection.source_partitions.len(),
+        ];
         lists != [0; 3]
             || !self.offsets.is_empty()
             || !self.excluded.is_empty()
@@ -197,14 +251,16 @@ impl Matcher {
         self.offsets.clip(spans)
     }
 
-    /// Applies `errorContains`. `details` holds an application's error texts, which are too large to keep with the dead letter.
+    /// Applies `errorContains`. `details` holds an application's error texts, which are too large
+    /// to keep with the dead letter.
     pub fn error_miss<'r>(
         &self,
         dead_letter: &DeadLetter,
         mut details: impl Iterator<Item = &'r [u8]>,
     ) -> Option<Filter> {
         let text = self.in_error.as_ref()?;
-        let is_match = text.is_match(dead_letter.message.as_bytes()) || details.any(|detail| text.is_match(detail));
+        let is_match = text.is_match(dead_letter.message.as_bytes())
+            || details.any(|detail| text.is_match(detail));
         (!is_match).then_some(Filter::ErrorContains)
     }
 
@@ -217,18 +273,29 @@ impl Matcher {
         self.offsets.has_record(at) || self.excluded.has_record(at)
     }
 
-    /// Returns the addresses of those two lists that match none of the `named` records, which have nil IDs.
+    /// Returns the addresses of those two lists that match none of the `named` records, which have
+    /// nil IDs.
     pub fn unmatched_addresses(&self, named: &PositionSet) -> Vec<(Filter, Coordinates)> {
-        let lists = [(Filter::SourceOffsets, &self.offsets), (Filter::ExcludeSourceOffsets, &self.excluded)];
+        let lists = [
+            (Filter::SourceOffsets, &self.offsets),
+            (Filter::ExcludeSourceOffsets, &self.excluded),
+        ];
         lists
             .into_iter()
-            .flat_map(|(filter, list)| list.unmatched(named).into_iter().map(move |at| (filter, at)))
+            .flat_map(|(filter, list)| {
+                list.unmatched(named)
+                    .into_iter()
+                    .map(move |at| (filter, at))
+            })
             .collect()
     }
 
     fn matches_topic(&self, source: &Source) -> bool {
         let topics = &self.selection.source_topics;
-        allows(topics, &source.stored_at().topic) || topics.iter().any(|topic| Some(topic.as_str()) == source.topic())
+        allows(topics, &source.stored_at().topic)
+            || topics
+                .iter()
+                .any(|topic| Some(topic.as_str()) == source.topic())
     }
 
     /// Whether the source topic and partition match.
@@ -241,35 +308,76 @@ impl Matcher {
     pub fn message_miss(&self, message: &Message) -> Option<Filter> {
         let selection = &self.selection;
         let has_origin = |addresses: &Addresses| {
-            message.replayed.as_ref().is_some_and(|replayed| addresses.has_record(&replayed.origin.at))
+            message
+                .replayed
+                .as_ref()
+                .is_some_and(|replayed| addresses.has_record(&replayed.origin.at))
         };
-        let is_addressed =
-            self.offsets.is_empty() || self.offsets.contains(&message.dead_letter) || has_origin(&self.offsets);
-        let sources = [message.dead_letter.source.stored_at(), message.main_source()];
+        let is_addressed = self.offsets.is_empty()
+            || self.offsets.contains(&message.dead_letter)
+            || has_origin(&self.offsets);
+        let sources = [
+            message.dead_letter.source.stored_at(),
+            message.main_source(),
+        ];
         let is_in_partition = match message.dead_letter.source {
-            Source::Known(_) | Source::Found { .. } => sources.iter().any(|source| self.matches_source(source)),
+            Source::Known(_) | Source::Found { .. } => {
+                sources.iter().any(|source| self.matches_source(source))
+            }
             Source::Unknown { .. } => allows(&selection.source_partitions, &sources[0].partition),
         };
         first_miss([
             (self.offsets_filter(), is_addressed),
             (
                 Filter::SourceTopics,
-                self.matches_topic(&message.dead_letter.source) || allows(&selection.source_topics, &sources[1].topic),
+                self.matches_topic(&message.dead_letter.source)
+                    || allows(&selection.source_topics, &sources[1].topic),
             ),
             (Filter::SourcePartitions, is_in_partition),
             (Filter::ExcludeSourceOffsets, !has_origin(&self.excluded)),
-            (Filter::MaxAttempts, selection.max_attempts.is_none_or(|max| message.returns() < max.unsigned_abs())),
-            (Filter::MinAttempts, selection.min_attempts.is_none_or(|min| message.returns() >= min.unsigned_abs())),
-            // A dead letter that was taken back is older than the failure from which the delay of its next attempt counts.
-            (Filter::DeadLettered, selection.max_attempts.is_none() || self.matches_time(message.last_failed_at())),
-            (Filter::Returned, selection.returned.is_none_or(|returned| returned == (message.returns() > 0))),
-            (Filter::Unconfirmed, !selection.unconfirmed || matches!(message.state, State::Unconfirmed(_))),
-            (Filter::State, selection.closed_state().is_none_or(|wanted| message.state.to_selection() == Some(wanted))),
+            (
+                Filter::MaxAttempts,
+                selection
+                    .max_attempts
+                    .is_none_or(|max| message.returns() < max.unsigned_abs()),
+            ),
+            (
+                Filter::MinAttempts,
+                selection
+                    .min_attempts
+                    .is_none_or(|min| message.returns() >= min.unsigned_abs()),
+            ),
+            // A dead letter that was taken back is older than the failure from which the delay of
+            // its next attempt counts.
+            (
+                Filter::DeadLettered,
+                selection.max_attempts.is_none() || self.matches_time(message.last_failed_at()),
+            ),
+            (
+                Filter::Returned,
+                selection
+                    .returned
+                    .is_none_or(|returned| returned == (message.returns() > 0)),
+            ),
+            (
+                Filter::Unconfirmed,
+                !selection.unconfirmed || matches!(message.state, State::Unconfirmed(_)),
+            ),
+            (
+                Filter::State,
+                selection
+                    .closed_state()
+                    .is_none_or(|wanted| message.state.to_selection() == Some(wanted)),
+            ),
         ])
     }
 
     fn offsets_filter(&self) -> Filter {
-        if self.selection.source_offsets.is_empty() { Filter::Offsets } else { Filter::SourceOffsets }
+        if self.selection.source_offsets.is_empty() {
+            Filter::Offsets
+        } else {
+            Filter::SourceOffsets
+        }
     }
 
     /// The parts of `spans` that `excludeOffsets` covers.
@@ -296,19 +404,35 @@ impl Matcher {
     }
 
     pub fn matches_time(&self, timestamp: i64) -> bool {
-        let Some(period) = &self.selection.dead_lettered else { return true };
+        let Some(period) = &self.selection.dead_lettered else {
+            return true;
+        };
         let millis = |time: &api::Time| time.0.as_millisecond();
-        period.from.as_ref().is_none_or(|from| millis(from) <= timestamp)
-            && period.until.as_ref().is_none_or(|until| timestamp < millis(until))
+        period
+            .from
+            .as_ref()
+            .is_none_or(|from| millis(from) <= timestamp)
+            && period
+                .until
+                .as_ref()
+                .is_none_or(|until| timestamp < millis(until))
     }
 }
 
 fn first_miss<const N: usize>(parts: [(Filter, bool); N]) -> Option<Filter> {
-    parts.into_iter().find(|(_, matches)| !matches).map(|(filter, _)| filter)
+    parts
+        .into_iter()
+        .find(|(_, matches)| !matches)
+        .map(|(filter, _)| filter)
 }
 
-fn search(field: &'static str, text: Option<&str>) -> Result<Option<RawSearch>, ParseSelectionError> {
-    text.map(RawSearch::new).transpose().map_err(|source| ParseSelectionError::InvalidSearch { field, source })
+fn search(
+    field: &'static str,
+    text: Option<&str>,
+) -> Result<Option<RawSearch>, ParseSelectionError> {
+    text.map(RawSearch::new)
+        .transpose()
+        .map_err(|source| ParseSelectionError::InvalidSearch { field, source })
 }
 
 fn allows<T: PartialEq>(list: &[T], value: &T) -> bool {
@@ -328,7 +452,10 @@ pub fn exclusion(dead_letters: &PartitionSets) -> Remedy {
         is_complete &= complete;
         bytes_left -= ranges.len().min(bytes_left);
         if !ranges.is_empty() {
-            offsets.push(crate::api::PartitionRanges { partition: *partition, ranges });
+            offsets.push(crate::api::PartitionRanges {
+                partition: *partition,
+                ranges,
+            });
         }
     }
     let description = if is_complete {
@@ -336,7 +463,13 @@ pub fn exclusion(dead_letters: &PartitionSets) -> Remedy {
     } else {
         "leave the first ones in the queue, and list the next"
     };
-    Remedy::set(description, [Setting { offsets, ..SpecField::ExcludeOffsets.to_choose() }])
+    Remedy::set(
+        description,
+        [Setting {
+            offsets,
+            ..SpecField::ExcludeOffsets.to_choose()
+        }],
+    )
 }
 
 /// Converts a cause to its API type.
@@ -377,37 +510,82 @@ mod tests {
     fn matches(selection: Value) -> bool {
         let selection: api::Selection = serde_json::from_value(selection).expect("a selection");
         let matcher = Matcher::new(Some(&selection)).expect("a valid selection");
-        matcher.miss(&dead_letter(), false).or(matcher.error_miss(&dead_letter(), std::iter::empty())).is_none()
+        matcher
+            .miss(&dead_letter(), false)
+            .or(matcher.error_miss(&dead_letter(), std::iter::empty()))
+            .is_none()
     }
 
     #[test]
     fn every_filter_must_match() {
         let table = [
             (json!({}), true),
-            (json!({"offsets": [{"partition": 0, "ranges": "0-9"}]}), true),
-            (json!({"offsets": [{"partition": 0, "ranges": "8,9"}]}), false),
-            (json!({"offsets": [{"partition": 0, "ranges": "0-9223372036854775807"}]}), true),
-            (json!({"offsets": [{"partition": 0, "ranges": "20-30,6-8,0-3,7-9"}]}), true),
-            (json!({"offsets": [{"partition": 0, "ranges": "20-30,8-9,0-6"}]}), false),
-            (json!({"offsets": [{"partition": 1, "ranges": "0-9"}]}), false),
-            (json!({"excludeOffsets": [{"partition": 0, "ranges": "7"}]}), false),
-            (json!({"excludeOffsets": [{"partition": 1, "ranges": "7"}]}), true),
+            (
+                json!({"offsets": [{"partition": 0, "ranges": "0-9"}]}),
+                true,
+            ),
+            (
+                json!({"offsets": [{"partition": 0, "ranges": "8,9"}]}),
+                false,
+            ),
+            (
+                json!({"offsets": [{"partition": 0, "ranges": "0-9223372036854775807"}]}),
+                true,
+            ),
+            (
+                json!({"offsets": [{"partition": 0, "ranges": "20-30,6-8,0-3,7-9"}]}),
+                true,
+            ),
+            (
+                json!({"offsets": [{"partition": 0, "ranges": "20-30,8-9,0-6"}]}),
+                false,
+            ),
+            (
+                json!({"offsets": [{"partition": 1, "ranges": "0-9"}]}),
+                false,
+            ),
+            (
+                json!({"excludeOffsets": [{"partition": 0, "ranges": "7"}]}),
+                false,
+            ),
+            (
+                json!({"excludeOffsets": [{"partition": 1, "ranges": "7"}]}),
+                true,
+            ),
             (json!({"causes": ["Rejected"]}), true),
             (json!({"causes": ["DeliveryLimit"]}), false),
             (json!({"messageContains": "rejected"}), true),
             (json!({"messageContains": "timed out"}), false),
             (json!({"minDeliveries": 2}), true),
             (json!({"minDeliveries": 3}), false),
-            (json!({"sourceOffsets": [{"topic": "orders", "partition": 1, "ranges": "70"}]}), true),
-            (json!({"sourceOffsets": [{"topic": "orders", "partition": 0, "ranges": "7,70"}]}), false),
-            (json!({"excludeSourceOffsets": [{"topic": "orders", "partition": 1, "ranges": "60-70"}]}), false),
+            (
+                json!({"sourceOffsets": [{"topic": "orders", "partition": 1, "ranges": "70"}]}),
+                true,
+            ),
+            (
+                json!({"sourceOffsets": [{"topic": "orders", "partition": 0, "ranges": "7,70"}]}),
+                false,
+            ),
+            (
+                json!({"excludeSourceOffsets": [{"topic": "orders", "partition": 1, "ranges": "60-70"}]}),
+                false,
+            ),
             (json!({"sourceTopics": ["orders", "x"]}), true),
             (json!({"sourceTopics": ["x"]}), false),
             (json!({"sourcePartitions": [0]}), false),
             (json!({"sourcePartitions": [1]}), true),
-            (json!({"deadLettered": {"from": "1970-01-01T00:00:01Z"}}), true),
-            (json!({"deadLettered": {"until": "1970-01-01T00:00:01Z"}}), false),
-            (json!({"deadLettered": {"from": "1970-01-01T00:00:02Z"}}), false),
+            (
+                json!({"deadLettered": {"from": "1970-01-01T00:00:01Z"}}),
+                true,
+            ),
+            (
+                json!({"deadLettered": {"until": "1970-01-01T00:00:01Z"}}),
+                false,
+            ),
+            (
+                json!({"deadLettered": {"from": "1970-01-01T00:00:02Z"}}),
+                false,
+            ),
             (json!({"causes": ["Rejected"], "minDeliveries": 3}), false),
         ];
         for (selection, expected) in table {
@@ -417,12 +595,15 @@ mod tests {
 
     #[test]
     fn exclusions_are_clipped_to_spans() {
-        let excluded =
-            json!([{"partition": 0, "ranges": "0-3,8,20-9223372036854775807"}, {"partition": 7, "ranges": "1"}]);
+        let excluded = json!([{"partition": 0, "ranges": "0-3,8,20-9223372036854775807"}, {"partition": 7, "ranges": "1"}]);
         let selection: api::Selection =
             serde_json::from_value(json!({"excludeOffsets": excluded})).expect("a selection");
         let matcher = Matcher::new(Some(&selection)).expect("a valid selection");
-        let span = |(partition, from, until)| Span { partition, from, until };
+        let span = |(partition, from, until)| Span {
+            partition,
+            from,
+            until,
+        };
         let actual = matcher.excluded(&[(0, 2, 30), (1, 0, 30)].map(span));
         assert_eq!(actual, [(0, 2, 4), (0, 8, 9), (0, 20, 30)].map(span));
     }
@@ -430,19 +611,34 @@ mod tests {
     #[test]
     fn exclusion_is_pasteable_and_short() {
         let few = PartitionSets::from([(0, (0..3).collect()), (2, [7].into_iter().collect())]);
-        let expected = "selection.excludeOffsets: [{partition: 0, ranges: \"0-2\"}, {partition: 2, ranges: \"7\"}]";
+        let expected = "selection.excludeOffsets: [{partition: 0, ranges: \"0-2\"}, {partition: \
+                        2, ranges: \"7\"}]";
         assert_eq!(exclusion(&few).settings[0].to_string(), expected);
-        let many = exclusion(&PartitionSets::from([(0, (0..10_000).step_by(2).collect())]));
-        assert!(many.to_string().len() < 800 && many.description.contains("the first ones"), "{many}");
+        let many = exclusion(&PartitionSets::from([(
+            0,
+            (0..10_000).step_by(2).collect(),
+        )]));
+        assert!(
+            many.to_string().len() < 800 && many.description.contains("the first ones"),
+            "{many}"
+        );
     }
 
     #[test]
     fn error_names_invalid_ranges() {
         let selection = api::Selection {
-            offsets: vec![api::PartitionRanges { partition: 3, ranges: "9-1".into() }],
+            offsets: vec![api::PartitionRanges {
+                partition: 3,
+                ranges: "9-1".into(),
+            }],
             ..api::Selection::default()
         };
-        let error = Matcher::new(Some(&selection)).expect_err("9-1 runs backwards").to_string();
-        assert!(error.contains("spec.selection.offsets") && error.contains("partition 3"), "{error}");
+        let error = Matcher::new(Some(&selection))
+            .expect_err("9-1 runs backwards")
+            .to_string();
+        assert!(
+            error.contains("spec.selection.offsets") && error.contains("partition 3"),
+            "{error}"
+        );
     }
 }

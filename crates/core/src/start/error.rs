@@ -22,14 +22,19 @@ pub enum StartError {
     #[error("{0}")]
     ClusterNotReady(String),
     #[error(
-        "spec.kafka of the queue now points at Kafka cluster {current}, but this replay started on {original}, whose ledger records what was sent. Point spec.kafka back at that cluster"
+        "spec.kafka of the queue now points at Kafka cluster {current}, but this replay started \
+         on {original}, whose ledger records what was sent. Point spec.kafka back at that cluster"
     )]
     ClusterChanged { original: String, current: String },
 }
 
 impl StartError {
     pub fn reason(&self) -> Reason {
-        if self.is_unreachable() { Reason::KafkaUnreachable } else { Reason::DLQNotReady }
+        if self.is_unreachable() {
+            Reason::KafkaUnreachable
+        } else {
+            Reason::DLQNotReady
+        }
     }
 
     /// Whether a retry would only read the same records and fail again.
@@ -56,7 +61,11 @@ impl StartError {
 
     /// The cause, for a status. It mentions the retries only if they alone can help.
     pub fn message(&self) -> String {
-        if self.is_payload_config_invalid() { self.to_string() } else { format!("{self}. Retrying automatically") }
+        if self.is_payload_config_invalid() {
+            self.to_string()
+        } else {
+            format!("{self}. Retrying automatically")
+        }
     }
 
     /// Whether Kafka did not respond, as opposed to responding with an error.
@@ -65,7 +74,10 @@ impl StartError {
             Self::Scan(error) => error.is_unreachable(),
             Self::Admin(error) => error.is_unreachable(),
             Self::ReadLedger(error) => error.is_unreachable(),
-            Self::Token(_) | Self::Recovery(_) | Self::ClusterNotReady(_) | Self::ClusterChanged { .. } => false,
+            Self::Token(_)
+            | Self::Recovery(_)
+            | Self::ClusterNotReady(_)
+            | Self::ClusterChanged { .. } => false,
         }
     }
 }

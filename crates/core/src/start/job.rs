@@ -1,11 +1,14 @@
-//! Builds the engine's job, either from a fresh scan or from the ledger entries of a replay that has already started.
+//! Builds the engine's job, either from a fresh scan or from the ledger entries of a replay that
+//! has already started.
 
 use super::Environment;
 use super::edit;
 use super::error::StartError;
 use super::object::{has_started, name, reason_of};
 use crate::api::outcome::Reason;
-use crate::api::{Action, DLQReplay, DLQReplaySpec, DlqRef, OnInterruption, OnUnsendable, Partitioning};
+use crate::api::{
+    Action, DLQReplay, DLQReplaySpec, DlqRef, OnInterruption, OnUnsendable, Partitioning,
+};
 use crate::engine::accounting::Account;
 use crate::engine::canary::Policy;
 use crate::engine::canary::consumer_wait::ConsumerWait;
@@ -27,7 +30,8 @@ use crate::queue::topics::TopicInfo;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Builds the job of a replay that starts now. `start` holds the fields that come from the object alone.
+/// Builds the job of a replay that starts now. `start` holds the fields that come from the object
+/// alone.
 pub async fn new_job(
     env: &Environment,
     queue: &Queue,
@@ -44,7 +48,8 @@ pub async fn new_job(
     let mut ids = BTreeMap::new();
     let mut partitions = BTreeMap::new();
     for (name, info) in &observed.topics {
-        // The scan also looked up topics without selected messages. Changes to those must not affect the replay.
+        // The scan also looked up topics without selected messages. Changes to those must not
+        // affect the replay.
         let is_involved = targets.contains_key(name) || record_topics.contains(name);
         if is_involved && let Some(topic) = info.found() {
             ids.insert(name.clone(), topic.id);
@@ -53,23 +58,47 @@ pub async fn new_job(
     }
     // A dismissal sends nothing, so it needs no settling group.
     let is_dismissal = spec.action == Action::Dismiss;
-    let settling_group = if is_dismissal { None } else { planned.settling_group };
-    // With another target, or when replayed messages are sent again, a redundant dead letter may still be open.
-    let includes_replayed = spec.selection.as_ref().is_some_and(|selection| selection.includes_closed());
-    let closes_redundant = (is_dismissal && !spec.reopen) || (target.is_none() && !includes_replayed);
+    let settling_group = if is_dismissal {
+        None
+    } else {
+        planned.settling_group
+    };
+    // With another target, or when replayed messages are sent again, a redundant dead letter may
+    // still be open.
+    let includes_replayed = spec
+        .selection
+        .as_ref()
+        .is_some_and(|selection| selection.includes_closed());
+    let closes_redundant =
+        (is_dismissal && !spec.reopen) || (target.is_none() && !includes_replayed);
     let start = Start {
         selected: observed.scan.selected.clone(),
         skipped: planned.skipped,
         replaced: observed.scan.from_other_topics.clone(),
-        redundant: if closes_redundant { observed.scan.redundant.clone() } else { PartitionSets::new() },
-        originals: if is_dismissal { Default::default() } else { observed.scan.originals.clone() },
+        redundant: if closes_redundant {
+            observed.scan.redundant.clone()
+        } else {
+            PartitionSets::new()
+        },
+        originals: if is_dismissal {
+            Default::default()
+        } else {
+            observed.scan.originals.clone()
+        },
         topics: ids.clone(),
         destination: Destination {
             is_elsewhere: target.is_some_and(|target| !observed.is_source(&target)),
-            replay_topics: if is_dismissal { BTreeMap::new() } else { replay_topics(routing, observed) },
+            replay_topics: if is_dismissal {
+                BTreeMap::new()
+            } else {
+                replay_topics(routing, observed)
+            },
             ..start.destination
         },
-        has_compacted_target: targets.keys().filter_map(|name| observed.topics.get(name)).any(TopicInfo::is_compacted),
+        has_compacted_target: targets
+            .keys()
+            .filter_map(|name| observed.topics.get(name))
+            .any(TopicInfo::is_compacted),
         tracks_settlement: settling_group.is_some(),
         is_failure_route_unknown: !plan::returns::is_route_known(routing, observed),
         settling_group: settling_group.unwrap_or_default(),
@@ -87,20 +116,35 @@ pub async fn new_job(
         origins: observed.scan.origins().cloned(),
     };
     let queue_handle = queue.bind(ledger, observed.dead_letter_topic.id);
-    Ok(job(env, queue, spec, queue_handle, start, &observed.history, inputs))
+    Ok(job(
+        env,
+        queue,
+        spec,
+        queue_handle,
+        start,
+        &observed.history,
+        inputs,
+    ))
 }
 
-/// The ledger records the target of each source, so that a change to the queue cannot redirect a replay that has started.
+/// The ledger records the target of each source, so that a change to the queue cannot redirect a
+/// replay that has started.
 fn replay_topics(routing: Routing<'_>, observed: &PreviewObservation) -> BTreeMap<String, String> {
-    let Some(replay_topic) = routing.replay_topic() else { return BTreeMap::new() };
+    let Some(replay_topic) = routing.replay_topic() else {
+        return BTreeMap::new();
+    };
     let mut sources = observed.scan.main_topics();
     if replay_topic.fixed_name().is_some() && !observed.scan.without_source.is_empty() {
         sources.insert(observed.dead_letter_topic.name.clone());
     }
-    sources.into_iter().map(|source| (source.clone(), replay_topic.for_source(&source))).collect()
+    sources
+        .into_iter()
+        .map(|source| (source.clone(), replay_topic.for_source(&source)))
+        .collect()
 }
 
-/// Builds the job of a replay that is already in the ledger. It resumes or ends from its entries, without a new scan.
+/// Builds the job of a replay that is already in the ledger. It resumes or ends from its entries,
+/// without a new scan.
 pub async fn resumed_job(
     env: &Environment,
     queue: &Queue,
@@ -110,9 +154,14 @@ pub async fn resumed_job(
 ) -> Result<Option<Job>, StartError> {
     let cluster = queue.admin.cluster_id().await?;
     if has_started(object) && !queue.cluster_id.is_empty() && cluster != queue.cluster_id {
-        return Err(StartError::ClusterChanged { original: queue.cluster_id.clone(), current: cluster });
+        return Err(StartError::ClusterChanged {
+            original: queue.cluster_id.clone(),
+            current: cluster,
+        });
     }
-    let Some(ledger) = Ledger::find(&queue.admin, &queue.services().ledger.topic).await? else { return Ok(None) };
+    let Some(ledger) = Ledger::find(&queue.admin, &queue.services().ledger.topic).await? else {
+        return Ok(None);
+    };
     // The topic on which it started may since have been deleted or recreated.
     let snapshot = queue.read_ledger(Some(&ledger)).await?;
     let Some(topic) = snapshot.find_start(uid).await? else {
@@ -126,16 +175,27 @@ pub async fn resumed_job(
     };
     let queue_handle = queue.bind(ledger, topic);
     let history = snapshot.history(topic).await?;
-    let Some(mut start) = history.started(uid).map(|replay| replay.start().clone()) else { return Ok(None) };
+    let Some(mut start) = history.started(uid).map(|replay| replay.start().clone()) else {
+        return Ok(None);
+    };
     if start.destination.is_source() {
         start.destination = destination(spec);
     }
     tracing::info!(replay = %name(object), "found the replay in the ledger; an earlier owner started it");
     let inputs = resumed_inputs(queue, object, &start, snapshot.lineage()).await?;
-    Ok(Some(job(env, queue, spec, queue_handle, start, &history, inputs)))
+    Ok(Some(job(
+        env,
+        queue,
+        spec,
+        queue_handle,
+        start,
+        &history,
+        inputs,
+    )))
 }
 
-/// Builds a job from the ledger alone. It serves only to watch what was sent, because the spec is gone.
+/// Builds a job from the ledger alone. It serves only to watch what was sent, because the spec is
+/// gone.
 pub async fn watch_job(
     env: &Environment,
     queue: &Queue,
@@ -146,7 +206,15 @@ pub async fn watch_job(
 ) -> Result<Job, StartError> {
     let object = DLQReplay::new(&start.name, DLQReplaySpec::preview_of(dlq_ref));
     let inputs = resumed_inputs(queue, &object, &start, Arc::default()).await?;
-    Ok(job(env, queue, &object.spec, handle, start, history, inputs))
+    Ok(job(
+        env,
+        queue,
+        &object.spec,
+        handle,
+        start,
+        history,
+        inputs,
+    ))
 }
 
 async fn resumed_inputs(
@@ -157,15 +225,21 @@ async fn resumed_inputs(
 ) -> Result<JobInputs, StartError> {
     let names: BTreeSet<String> = start.topics.keys().cloned().collect();
     let settling_group = find_settling_group(queue, start).await?;
-    let is_application = settling_group.as_ref().is_some_and(|settling| settling.kind == SettlingKind::Application);
+    let is_application = settling_group
+        .as_ref()
+        .is_some_and(|settling| settling.kind == SettlingKind::Application);
     let groups = settling_group
         .iter()
         .filter(|settling| settling.kind == SettlingKind::Share)
         .map(|settling| settling.group.clone())
         .collect();
-    let (topics, configs) = tokio::try_join!(queue.admin.topics(&names), queue.admin.group_configs(&groups))?;
-    let partitions =
-        topics.into_iter().filter_map(|(name, lookup)| Some((name, lookup.found()?.partitions.len() as i32)));
+    let (topics, configs) = tokio::try_join!(
+        queue.admin.topics(&names),
+        queue.admin.group_configs(&groups)
+    )?;
+    let partitions = topics
+        .into_iter()
+        .filter_map(|(name, lookup)| Some((name, lookup.found()?.partitions.len() as i32)));
     let configs = configs.into_values().find_map(Result::ok);
     Ok(JobInputs {
         lineage,
@@ -200,18 +274,35 @@ fn job(
     history: &History,
     inputs: JobInputs,
 ) -> Job {
-    let route = route(queue, spec, &start, inputs.ids, TargetPartitions::new(inputs.partitions));
-    let tracker = env.backlogs.tracker(queue, queue_handle.dead_letter_topic_id);
+    let route = route(
+        queue,
+        spec,
+        &start,
+        inputs.ids,
+        TargetPartitions::new(inputs.partitions),
+    );
+    let tracker = env
+        .backlogs
+        .tracker(queue, queue_handle.dead_letter_topic_id);
     let mut policy = inputs.policy;
     if start.automatic {
-        // Nobody watches an automatic run, so it sends nothing while any of its messages is unsettled.
+        // Nobody watches an automatic run, so it sends nothing while any of its messages is
+        // unsettled.
         policy.needs_whole_step = true;
-        policy.recent_successes = tracker.traffic.measure(queue).map_or(0, |traffic| traffic.recent_successes());
+        policy.recent_successes = tracker
+            .traffic
+            .measure(queue)
+            .map_or(0, |traffic| traffic.recent_successes());
     }
     Job {
         prior_progress: recorded_progress(history, &start),
         editor: edit::for_job(env, queue, queue_handle.dead_letter_topic_id, spec, &start),
-        earlier: Arc::new(ReplayIndex::new(history, queue_handle.dead_letter_topic_id, &queue.group, None)),
+        earlier: Arc::new(ReplayIndex::new(
+            history,
+            queue_handle.dead_letter_topic_id,
+            &queue.group,
+            None,
+        )),
         directory: queue.services().directory.clone(),
         memory: queue.memory(),
         origins: inputs.origins,
@@ -236,7 +327,10 @@ fn job(
         skip_unsendable: spec.on_unsendable == OnUnsendable::Skip,
         resume_on_interruption: spec.on_interruption == OnInterruption::Resume,
         has_preview_token: spec.preview_token.is_some(),
-        include_replayed: spec.selection.as_ref().is_some_and(|selection| selection.may_resend()),
+        include_replayed: spec
+            .selection
+            .as_ref()
+            .is_some_and(|selection| selection.may_resend()),
     }
 }
 
@@ -247,19 +341,32 @@ fn route(
     ids: BTreeMap<String, TopicId>,
     partitions: TargetPartitions,
 ) -> Route {
-    let dead_letter_topic =
-        if start.dead_letter_topic.is_empty() { &queue.dead_letter_topic } else { &start.dead_letter_topic }.clone();
+    let dead_letter_topic = if start.dead_letter_topic.is_empty() {
+        &queue.dead_letter_topic
+    } else {
+        &start.dead_letter_topic
+    }
+    .clone();
     let provenance = Provenance {
         dead_letter_topic,
         replay: format!("{}/{}/{}", start.namespace, start.name, start.uid),
-        group: if start.settling_group.is_empty() { &start.group } else { &start.settling_group }.clone(),
+        group: if start.settling_group.is_empty() {
+            &start.group
+        } else {
+            &start.settling_group
+        }
+        .clone(),
         format: queue.format.with_recognizable_copies(start.has_found_all()),
     };
     Route {
         provenance,
         target: start.destination.topic.clone(),
         replay_topics: start.destination.replay_topics.clone(),
-        partitioning: if start.destination.by_key { Partitioning::Key } else { Partitioning::Source },
+        partitioning: if start.destination.by_key {
+            Partitioning::Key
+        } else {
+            Partitioning::Source
+        },
         key_hash: start.destination.key_hash.unwrap_or_default(),
         keep_timestamp: start.destination.original_time,
         keep_error_headers: start.destination.error_headers && !start.dismisses,
@@ -283,15 +390,22 @@ fn recorded_progress(history: &History, start: &Start) -> (Account, SentIndex) {
     (account, index)
 }
 
-async fn find_settling_group(queue: &Queue, start: &Start) -> Result<Option<SettlingGroup>, AdminError> {
+async fn find_settling_group(
+    queue: &Queue,
+    start: &Start,
+) -> Result<Option<SettlingGroup>, AdminError> {
     if start.settling_group.is_empty() {
         return Ok(None);
     }
-    SettlingGroup::find(queue, &start.settling_group, &start.targets()).await.map(Some)
+    SettlingGroup::find(queue, &start.settling_group, &start.targets())
+        .await
+        .map(Some)
 }
 
 pub fn destination(spec: &DLQReplaySpec) -> Destination {
-    let Some(target) = &spec.target else { return Destination::default() };
+    let Some(target) = &spec.target else {
+        return Destination::default();
+    };
     Destination {
         topic: target.topic.clone(),
         replay_topics: BTreeMap::new(),

@@ -11,11 +11,18 @@ const DELETED: &str = "some of its records were deleted";
 
 /// Whether a replay may have sent messages even though the ledger has no entry for it.
 pub async fn may_have_sent(queue: &Queue, object: &DLQReplay) -> Result<bool, StartError> {
-    if has_sent_or_dismissed(object) || object.status.as_ref().is_some_and(|status| !status.in_doubt.is_empty()) {
+    if has_sent_or_dismissed(object)
+        || object
+            .status
+            .as_ref()
+            .is_some_and(|status| !status.in_doubt.is_empty())
+    {
         return Ok(true);
     }
     let ledger = Ledger::find(&queue.admin, &queue.services().ledger.topic).await?;
-    Ok(find_ledger_loss(queue, object, ledger.as_ref()).await?.is_some())
+    Ok(find_ledger_loss(queue, object, ledger.as_ref())
+        .await?
+        .is_some())
 }
 
 /// Explains how the ledger lost its history, if it has.
@@ -30,10 +37,13 @@ pub(super) async fn find_ledger_loss(
     {
         let current = current_id.map_or_else(|| "missing".into(), topic_id_text);
         return Ok(Some(format!(
-            "the ledger had topic id {recorded} and is {current} now. The replay history is lost, so nothing is sent. See the Degraded condition of the queue"
+            "the ledger had topic id {recorded} and is {current} now. The replay history is lost, \
+             so nothing is sent. See the Degraded condition of the queue"
         )));
     }
-    let Some(ledger) = ledger else { return Ok(None) };
+    let Some(ledger) = ledger else {
+        return Ok(None);
+    };
     if !queue.dead_letter_topic.is_empty()
         && let Some(topic) = queue.admin.topic(&queue.dead_letter_topic).await?.found()
         && let Some(required) = required_acceptance(queue, ledger, topic.id).await?
@@ -45,7 +55,10 @@ pub(super) async fn find_ledger_loss(
     if queue.accepted_ledger_id.as_deref().and_then(parse_topic_id) == current_id {
         return Ok(None);
     }
-    let loss = lost_entries(ledger.completeness(&queue.admin).await?, queue.expects_ledger_entries);
+    let loss = lost_entries(
+        ledger.completeness(&queue.admin).await?,
+        queue.expects_ledger_entries,
+    );
     Ok(loss.map(|loss| explain_loss(object, ledger, loss, &topic_id_text(ledger.id))))
 }
 
@@ -62,7 +75,11 @@ fn lost_entries(completeness: Completeness, expects_entries: bool) -> Option<&'s
 
 fn explain_loss(object: &DLQReplay, ledger: &Ledger, loss: &str, acceptance: &str) -> String {
     format!(
-        "the ledger {} has lost entries: {loss}. The replay history is incomplete, so nothing is sent. Once you accept the loss, a new replay may resend messages that were already replayed, unless it excludes the offsets in status.sent of earlier replays. To accept it: kubectl -n {} annotate {} {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={acceptance}",
+        "the ledger {} has lost entries: {loss}. The replay history is incomplete, so nothing is \
+         sent. Once you accept the loss, a new replay may resend messages that were already \
+         replayed, unless it excludes the offsets in status.sent of earlier replays. To accept \
+         it: kubectl -n {} annotate {} {} --overwrite {FIELD_MANAGER_FLAG} \
+         {ACCEPT_LEDGER}={acceptance}",
         ledger.topic,
         object.metadata.namespace.clone().unwrap_or_default(),
         object.spec.dlq_ref.kind.singular(),

@@ -13,42 +13,72 @@ pub struct ReferencedPreview {
 }
 
 /// The spec with the selection and target of the quoted preview.
-pub fn effective_spec(spec: &DLQReplaySpec, referenced: Option<&ReferencedPreview>) -> DLQReplaySpec {
+pub fn effective_spec(
+    spec: &DLQReplaySpec,
+    referenced: Option<&ReferencedPreview>,
+) -> DLQReplaySpec {
     match referenced {
-        Some(referenced) => {
-            DLQReplaySpec { selection: referenced.selection.clone(), target: referenced.target.clone(), ..spec.clone() }
-        }
+        Some(referenced) => DLQReplaySpec {
+            selection: referenced.selection.clone(),
+            target: referenced.target.clone(),
+            ..spec.clone()
+        },
         None => spec.clone(),
     }
 }
 
 pub fn reason_of(object: &DLQReplay) -> Option<Reason> {
-    object.status.as_ref().and_then(|status| outcome::reason_of(&status.conditions))
+    object
+        .status
+        .as_ref()
+        .and_then(|status| outcome::reason_of(&status.conditions))
 }
 
-/// Whether an operator process has claimed the replay. Only the ledger shows whether it sent anything.
+/// Whether an operator process has claimed the replay. Only the ledger shows whether it sent
+/// anything.
 pub fn has_started(object: &DLQReplay) -> bool {
-    object.status.as_ref().is_some_and(|status| status.owner.is_some())
+    object
+        .status
+        .as_ref()
+        .is_some_and(|status| status.owner.is_some())
 }
 
 /// Whether the status reports sent or dismissed messages.
 pub fn has_sent_or_dismissed(object: &DLQReplay) -> bool {
-    let progress = object.status.as_ref().and_then(|status| status.progress.as_ref());
-    progress.is_some_and(|progress| progress.sent > 0 || progress.dismissed.is_some_and(|count| count > 0))
+    let progress = object
+        .status
+        .as_ref()
+        .and_then(|status| status.progress.as_ref());
+    progress.is_some_and(|progress| {
+        progress.sent > 0 || progress.dismissed.is_some_and(|count| count > 0)
+    })
 }
 
-/// Whether the object would act on later failures if it were recreated. A token selects nothing new.
+/// Whether the object would act on later failures if it were recreated. A token selects nothing
+/// new.
 pub fn could_run_again(object: &DLQReplay) -> bool {
-    object.spec.action != Action::Preview && object.spec.preview_token.is_none() && object.auto_replay_run().is_none()
+    object.spec.action != Action::Preview
+        && object.spec.preview_token.is_none()
+        && object.auto_replay_run().is_none()
 }
 
 /// `<namespace>/<name>`.
 pub fn qualified_name(object: &DLQReplay) -> String {
-    format!("{}/{}", object.metadata.namespace.clone().unwrap_or_default(), name(object))
+    format!(
+        "{}/{}",
+        object.metadata.namespace.clone().unwrap_or_default(),
+        name(object)
+    )
 }
 
 pub(super) fn approved_by(object: &DLQReplay) -> Option<&str> {
-    object.status.as_ref()?.approval.as_ref()?.approved_by.as_deref()
+    object
+        .status
+        .as_ref()?
+        .approval
+        .as_ref()?
+        .approved_by
+        .as_deref()
 }
 
 pub(super) fn name(object: &DLQReplay) -> String {

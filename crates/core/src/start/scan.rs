@@ -1,4 +1,5 @@
-//! Scans a queue for a DLQReplay and plans the result, either as a new preview or to verify an earlier one.
+//! Scans a queue for a DLQReplay and plans the result, either as a new preview or to verify an
+//! earlier one.
 
 use super::Environment;
 use super::error::StartError;
@@ -52,35 +53,48 @@ impl PreviewScan<'_> {
         self.scan_after_commit(PreviewSkips::default()).await
     }
 
-    /// Scans, first resolving any batches that earlier owners left in doubt. That fences those owners, so it must not be
-    /// called while another replay may be running.
+    /// Scans, first resolving any batches that earlier owners left in doubt. That fences those
+    /// owners, so it must not be called while another replay may be running.
     pub async fn with_recovery(&self) -> Result<(PreviewObservation, PreviewPlan), StartError> {
         let expected = match self.purpose {
             Purpose::Verify(preview) => Some(preview),
             Purpose::FirstPreview | Purpose::Refresh(_) => None,
         };
-        let recorded = expected.and_then(|preview| preview.left_out.as_ref()).and_then(left_out::restore);
+        let recorded = expected
+            .and_then(|preview| preview.left_out.as_ref())
+            .and_then(left_out::restore);
         let skips = || recorded.clone().unwrap_or_default();
         let (mut observed, mut planned) = self.scan_after_commit(skips()).await?;
         if observed.scan.skipped.needs_recovery
             && let Some(ledger) = &observed.ledger
         {
-            let queue = self.queue.bind(ledger.clone(), observed.dead_letter_topic.id);
-            Owner::acquire(&queue, &self.env.leadership, &self.env.ownerships, DEFAULT_MAX_MESSAGE_BYTES).await?;
+            let queue = self
+                .queue
+                .bind(ledger.clone(), observed.dead_letter_topic.id);
+            Owner::acquire(
+                &queue,
+                &self.env.leadership,
+                &self.env.ownerships,
+                DEFAULT_MAX_MESSAGE_BYTES,
+            )
+            .await?;
             (observed, planned) = self.scan_after_commit(skips()).await?;
         }
         if let Some(expected) = expected
             && expected.token != planned.preview.token
             && recorded.is_none()
-            && let Some(matching) = self.search_unrecorded_skips(&observed, &expected.token).await?
+            && let Some(matching) = self
+                .search_unrecorded_skips(&observed, &expected.token)
+                .await?
         {
             return Ok(matching);
         }
         Ok((observed, planned))
     }
 
-    /// The fallback for a preview without `leftOut`, because an older operator stored it or the list was too long. Rescans
-    /// with each guess at what the preview skipped until the token matches.
+    /// The fallback for a preview without `leftOut`, because an older operator stored it or the
+    /// list was too long. Rescans with each guess at what the preview skipped until the token
+    /// matches.
     async fn search_unrecorded_skips(
         &self,
         observed: &PreviewObservation,
@@ -96,20 +110,42 @@ impl PreviewScan<'_> {
         Ok(None)
     }
 
-    /// An application commits some time after it has written a dead letter. If that blocks a user's preview, this waits for
-    /// the commit and scans again. An automatic replay leaves such messages to its next run instead.
-    async fn scan_after_commit(&self, skipped: PreviewSkips) -> Result<(PreviewObservation, PreviewPlan), StartError> {
+    /// An application commits some time after it has written a dead letter. If that blocks a user's
+    /// preview, this waits for the commit and scans again. An automatic replay leaves such messages
+    /// to its next run instead.
+    async fn scan_after_commit(
+        &self,
+        skipped: PreviewSkips,
+    ) -> Result<(PreviewObservation, PreviewPlan), StartError> {
         let (awaited, bounds, limit) = {
             let (observed, planned) = self.scan(skipped.clone(), None).await?;
-            let Some(limit) = self.commit_wait(&planned.preview) else { return Ok((observed, planned)) };
-            (observed.scan.records.last_uncommitted, observed.bounds, limit)
+            let Some(limit) = self.commit_wait(&planned.preview) else {
+                return Ok((observed, planned));
+            };
+            (
+                observed.scan.records.last_uncommitted,
+                observed.bounds,
+                limit,
+            )
         };
 
-        tracing::info!(replay = self.replay, group = self.queue.group, ?limit, "the preview waits for a commit");
+        tracing::info!(
+            replay = self.replay,
+            group = self.queue.group,
+            ?limit,
+            "the preview waits for a commit"
+        );
         let deadline = Instant::now() + limit;
         while Instant::now() < deadline {
-            let committed = self.queue.admin.consumer_group_offsets(&self.queue.group).await?;
-            if awaited.iter().all(|(partition, offset)| committed.get(partition) > Some(offset)) {
+            let committed = self
+                .queue
+                .admin
+                .consumer_group_offsets(&self.queue.group)
+                .await?;
+            if awaited
+                .iter()
+                .all(|(partition, offset)| committed.get(partition) > Some(offset))
+            {
                 break;
             }
             sleep(COMMIT_POLL_INTERVAL).await;
@@ -120,12 +156,25 @@ impl PreviewScan<'_> {
 
     /// How long this preview may wait for a commit, if it needs one.
     fn commit_wait(&self, preview: &Preview) -> Option<Duration> {
-        if self.is_automatic || self.spec.action == api::Action::Dismiss || matches!(self.purpose, Purpose::Verify(_)) {
+        if self.is_automatic
+            || self.spec.action == api::Action::Dismiss
+            || matches!(self.purpose, Purpose::Verify(_))
+        {
             return None;
         }
-        let interval = Duration::from_secs(self.queue.settlement.commits()?.interval_seconds.unsigned_abs().into());
+        let interval = Duration::from_secs(
+            self.queue
+                .settlement
+                .commits()?
+                .interval_seconds
+                .unsigned_abs()
+                .into(),
+        );
         let not_committed = api::ProblemSubtype::NotCommitted.to_string();
-        let is_blocked = preview.problems.iter().any(|problem| problem.blocking && problem.name() == not_committed);
+        let is_blocked = preview
+            .problems
+            .iter()
+            .any(|problem| problem.blocking && problem.name() == not_committed);
         is_blocked.then(|| MAX_COMMIT_WAIT.min(interval + COMMIT_MARGIN))
     }
 
@@ -134,7 +183,9 @@ impl PreviewScan<'_> {
         skipped: PreviewSkips,
         bounds: Option<Vec<Span>>,
     ) -> Result<(PreviewObservation, PreviewPlan), StartError> {
-        let Self { env, queue, spec, .. } = *self;
+        let Self {
+            env, queue, spec, ..
+        } = *self;
         let earlier = match self.purpose {
             Purpose::FirstPreview => None,
             Purpose::Refresh(preview) | Purpose::Verify(preview) => Some(preview),
@@ -145,25 +196,58 @@ impl PreviewScan<'_> {
             replay: self.replay,
             routing,
             // A dismissal closes open messages, whatever was sent to other topics.
-            copies_to: if spec.action == api::Action::Dismiss { None } else { target },
-            forwards_error_headers: spec.target.as_ref().is_some_and(|target| target.keeps_error_headers()),
+            copies_to: if spec.action == api::Action::Dismiss {
+                None
+            } else {
+                target
+            },
+            forwards_error_headers: spec
+                .target
+                .as_ref()
+                .is_some_and(|target| target.keeps_error_headers()),
         };
-        let span = |bounds: &api::Bounds| Span { partition: bounds.partition, from: bounds.from, until: bounds.until };
+        let span = |bounds: &api::Bounds| Span {
+            partition: bounds.partition,
+            from: bounds.from,
+            until: bounds.until,
+        };
         let matcher = Matcher::new(spec.selection.as_ref()).map_err(ScanError::from)?;
         let request = observe::Request {
-            scope: Scope { trusted_sources: &spec.trust_sources, send: Some(send), skipped, ..Scope::new(queue) },
-            matcher: if self.is_automatic { matcher.for_automatic_run(queue.retries_unconfirmed()) } else { matcher },
-            bounds: bounds.or_else(|| earlier.map(|preview| preview.bounds.iter().map(span).collect())),
-            settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
+            scope: Scope {
+                trusted_sources: &spec.trust_sources,
+                send: Some(send),
+                skipped,
+                ..Scope::new(queue)
+            },
+            matcher: if self.is_automatic {
+                matcher.for_automatic_run(queue.retries_unconfirmed())
+            } else {
+                matcher
+            },
+            bounds: bounds
+                .or_else(|| earlier.map(|preview| preview.bounds.iter().map(span).collect())),
+            settling_group: spec
+                .target
+                .as_ref()
+                .and_then(|target| target.settling_group()),
             is_automatic: self.is_automatic,
             is_first_preview: earlier.is_none(),
             // A dismissal sends nothing, so it ignores the edit.
-            edit: spec.edit.as_ref().filter(|_| spec.action != api::Action::Dismiss).map(|edit| (edit, &env.edit_key)),
+            edit: spec
+                .edit
+                .as_ref()
+                .filter(|_| spec.action != api::Action::Dismiss)
+                .map(|edit| (edit, &env.edit_key)),
         };
-        let observed = observe::observe(request, &env.backlogs, queue).boxed().await?;
+        let observed = observe::observe(request, &env.backlogs, queue)
+            .boxed()
+            .await?;
         let topics = observed.topics.keys().cloned().collect();
-        let dead_letter_topics =
-            queue.services().directory.dead_letter_topics(&observed.cluster_id, &queue.dead_letter_topic, &topics);
+        let dead_letter_topics = queue.services().directory.dead_letter_topics(
+            &observed.cluster_id,
+            &queue.dead_letter_topic,
+            &topics,
+        );
         let input = PreviewRequest {
             spec,
             group: &queue.group,
@@ -191,15 +275,21 @@ impl PreviewScan<'_> {
     }
 }
 
-/// A preview may have skipped what an unfinished replay turned out not to send, possible phantoms (dead letters for an offset
-/// that holds no record), or both.
+/// A preview may have skipped what an unfinished replay turned out not to send, possible phantoms
+/// (dead letters for an offset that holds no record), or both.
 fn guess_skips(in_doubt: PartitionSets, phantoms: PartitionSets) -> Vec<PreviewSkips> {
     let mut guesses = Vec::new();
     if !in_doubt.is_empty() {
-        guesses.push(PreviewSkips { in_doubt: in_doubt.clone(), ..PreviewSkips::default() });
+        guesses.push(PreviewSkips {
+            in_doubt: in_doubt.clone(),
+            ..PreviewSkips::default()
+        });
     }
     if !phantoms.is_empty() {
-        guesses.push(PreviewSkips { phantoms: phantoms.clone(), ..PreviewSkips::default() });
+        guesses.push(PreviewSkips {
+            phantoms: phantoms.clone(),
+            ..PreviewSkips::default()
+        });
     }
     if guesses.len() == 2 {
         guesses.push(PreviewSkips { in_doubt, phantoms });
@@ -216,7 +306,10 @@ mod tests {
         let some = || PartitionSets::from_pairs([(0, 1)]);
         let none = PartitionSets::new;
         let guesses = |in_doubt, phantoms| -> Vec<_> {
-            guess_skips(in_doubt, phantoms).iter().map(|skips| (skips.in_doubt.len(), skips.phantoms.len())).collect()
+            guess_skips(in_doubt, phantoms)
+                .iter()
+                .map(|skips| (skips.in_doubt.len(), skips.phantoms.len()))
+                .collect()
         };
         assert_eq!(guesses(none(), none()), []);
         assert_eq!(guesses(some(), none()), [(1, 0)]);

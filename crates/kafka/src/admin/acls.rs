@@ -7,7 +7,8 @@ use super::{Admin, AdminError, BrokerError};
 use crate::connection::{Route, is_final_code};
 
 /// The ACL that is required to read ACLs.
-const REQUIRED_ACL: &str = "Describe on the cluster (kafka-acls.sh --bootstrap-server ... --add --allow-principal User:... --operation Describe --cluster)";
+const REQUIRED_ACL: &str = "Describe on the cluster (kafka-acls.sh --bootstrap-server ... --add \
+                            --allow-principal User:... --operation Describe --cluster)";
 
 /// Matches any operation, pattern type or permission type in a filter.
 const ANY: i8 = 1;
@@ -56,8 +57,8 @@ pub struct Acl {
 }
 
 impl Admin {
-    /// Returns every ACL on the cluster resource, or `None` if there is no authorizer or it cannot list ACLs. Requires
-    /// Describe on the cluster.
+    /// Returns every ACL on the cluster resource, or `None` if there is no authorizer or it cannot
+    /// list ACLs. Requires Describe on the cluster.
     pub async fn cluster_acls(&self) -> Result<Option<Vec<Acl>>, AdminError> {
         self.acls(CLUSTER).await
     }
@@ -77,22 +78,33 @@ impl Admin {
             .with_operation(ANY)
             .with_permission_type(ANY);
         let is_final = |response: &DescribeAclsResponse| is_final_code(response.error_code);
-        let response = self.connection.request_until(Route::Any, &request, self.deadline(), is_final).await?;
-        let broker_error = BrokerError::from_code(response.error_code, response.error_message.as_deref());
+        let response = self
+            .connection
+            .request_until(Route::Any, &request, self.deadline(), is_final)
+            .await?;
+        let broker_error =
+            BrokerError::from_code(response.error_code, response.error_message.as_deref());
         match broker_error {
-            Some(broker_error) if broker_error.is_not_authorized() => {
-                Err(AdminError::rejected("read its ACLs", REQUIRED_ACL, broker_error))
-            }
+            Some(broker_error) if broker_error.is_not_authorized() => Err(AdminError::rejected(
+                "read its ACLs",
+                REQUIRED_ACL,
+                broker_error,
+            )),
             Some(_) => Ok(None),
-            None => Ok(Some(response.resources.iter().flat_map(read_acls).collect())),
+            None => Ok(Some(
+                response.resources.iter().flat_map(read_acls).collect(),
+            )),
         }
     }
 }
 
 fn read_acls(resource: &DescribeAclsResource) -> impl Iterator<Item = Acl> {
     let name = resource.resource_name.to_string();
-    let pattern =
-        if resource.pattern_type == PREFIXED { AclPattern::Prefixed(name) } else { AclPattern::Literal(name) };
+    let pattern = if resource.pattern_type == PREFIXED {
+        AclPattern::Prefixed(name)
+    } else {
+        AclPattern::Literal(name)
+    };
     let acl = move |acl: &AclDescription| Acl {
         pattern: pattern.clone(),
         principal: acl.principal.to_string(),
@@ -105,7 +117,9 @@ fn read_acls(resource: &DescribeAclsResource) -> impl Iterator<Item = Acl> {
 
 fn operation(code: i8) -> Option<AclOperation> {
     use AclOperation::{All, ClusterAction, Create, Write};
-    [All, Write, Create, ClusterAction].into_iter().find(|operation| *operation as i8 == code)
+    [All, Write, Create, ClusterAction]
+        .into_iter()
+        .find(|operation| *operation as i8 == code)
 }
 
 #[cfg(test)]
@@ -117,6 +131,8 @@ mod tests {
         let (literal, prefixed) = (AclPattern::Literal, AclPattern::Prefixed);
         assert!(literal("dlq.a".into()).covers("dlq.a") && !literal("dlq.".into()).covers("dlq.a"));
         assert!(literal("*".into()).covers("dlq.a") && !prefixed("*".into()).covers("dlq.a"));
-        assert!(prefixed("dlq.".into()).covers("dlq.a") && !prefixed("dlq.b".into()).covers("dlq.a"));
+        assert!(
+            prefixed("dlq.".into()).covers("dlq.a") && !prefixed("dlq.b".into()).covers("dlq.a")
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! Non-transactional writes, for records that are not part of a replay and for which duplicates are harmless.
+//! Non-transactional writes, for records that are not part of a replay and for which duplicates are
+//! harmless.
 
 use bytes::Bytes;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -34,40 +35,69 @@ impl Admin {
         let deadline = self.deadline();
         let mut batches = ByPartition::new();
         for record in &records {
-            batches.entry(record.partition.clone()).or_default().push(record);
+            batches
+                .entry(record.partition.clone())
+                .or_default()
+                .push(record);
         }
-        let request = |partitions: &[TopicPartition]| produce_request(&batches, partitions, deadline);
-        let round =
-            |pending| self.request_leaders(pending, deadline, request, |response| read_response(&batches, &response));
-        let outcomes =
-            retry_pending(batches.keys().cloned().collect(), deadline, round).await.map_err(AdminError::from);
+        let request =
+            |partitions: &[TopicPartition]| produce_request(&batches, partitions, deadline);
+        let round = |pending| {
+            self.request_leaders(pending, deadline, request, |response| {
+                read_response(&batches, &response)
+            })
+        };
+        let outcomes = retry_pending(batches.keys().cloned().collect(), deadline, round)
+            .await
+            .map_err(AdminError::from);
         let result = |record: &Append| {
             let action = || format!("write to {}", record.partition);
-            match outcomes.as_ref().map_err(Clone::clone)?.get(&record.partition) {
+            match outcomes
+                .as_ref()
+                .map_err(Clone::clone)?
+                .get(&record.partition)
+            {
                 Some(Ok(_)) => Ok(()),
                 Some(Err(broker_error)) => Err(AdminError::rejected(
                     action(),
                     required_acl("Write", "topic", &record.partition.topic),
                     broker_error.clone(),
                 )),
-                None => Err(AdminError::IncompleteResponse { action: action(), what: record.partition.to_string() }),
+                None => Err(AdminError::IncompleteResponse {
+                    action: action(),
+                    what: record.partition.to_string(),
+                }),
             }
         };
         records.iter().map(result).collect()
     }
 }
 
-fn produce_request(batches: &ByPartition<'_>, partitions: &[TopicPartition], deadline: Deadline) -> ProduceRequest {
+fn produce_request(
+    batches: &ByPartition<'_>,
+    partitions: &[TopicPartition],
+    deadline: Deadline,
+) -> ProduceRequest {
     let mut topics = Vec::new();
     for tp in partitions {
         let records = batches.get(tp).map(Vec::as_slice).unwrap_or_default();
-        let data = PartitionProduceData::default().with_index(tp.partition).with_records(Some(batch(records)));
-        let id = records.first().map(|record| record.topic_id).unwrap_or_default();
+        let data = PartitionProduceData::default()
+            .with_index(tp.partition)
+            .with_records(Some(batch(records)));
+        let id = records
+            .first()
+            .map(|record| record.topic_id)
+            .unwrap_or_default();
         // Brokers use the topic ID if they support it (KIP-516), and the name otherwise.
-        let topic = TopicProduceData::default().with_name(topic_name(&tp.topic)).with_topic_id(id);
+        let topic = TopicProduceData::default()
+            .with_name(topic_name(&tp.topic))
+            .with_topic_id(id);
         topics.push(topic.with_partition_data(vec![data]));
     }
-    ProduceRequest::default().with_acks(ACKS_ALL).with_timeout_ms(deadline.milliseconds()).with_topic_data(topics)
+    ProduceRequest::default()
+        .with_acks(ACKS_ALL)
+        .with_timeout_ms(deadline.milliseconds())
+        .with_topic_data(topics)
 }
 
 fn batch(records: &[&Append]) -> Bytes {
@@ -86,12 +116,23 @@ fn read_response(batches: &ByPartition<'_>, response: &ProduceResponse) -> Attem
             let is_match = |tp: &TopicPartition, records: &[&Append]| {
                 tp.partition == partition.index
                     && (tp.topic == topic.name.as_str()
-                        || records.iter().any(|record| record.topic_id == topic.topic_id))
+                        || records
+                            .iter()
+                            .any(|record| record.topic_id == topic.topic_id))
             };
-            let Some((tp, _)) = batches.iter().find(|(tp, records)| is_match(tp, records)) else { continue };
-            let broker_error = BrokerError::from_code(partition.error_code, partition.error_message.as_deref());
-            let position = Position { offset: partition.base_offset, timestamp: -1 };
-            attempts.push((tp.clone(), classify_leader_result(broker_error.map_or(Ok(position), Err))));
+            let Some((tp, _)) = batches.iter().find(|(tp, records)| is_match(tp, records)) else {
+                continue;
+            };
+            let broker_error =
+                BrokerError::from_code(partition.error_code, partition.error_message.as_deref());
+            let position = Position {
+                offset: partition.base_offset,
+                timestamp: -1,
+            };
+            attempts.push((
+                tp.clone(),
+                classify_leader_result(broker_error.map_or(Ok(position), Err)),
+            ));
         }
     }
     attempts
@@ -114,8 +155,15 @@ mod tests {
         let records = [record("a"), record("b"), record("c")];
         let mut bytes = batch(&records.iter().collect::<Vec<_>>());
         let read = RecordBatchDecoder::decode_all(&mut bytes).unwrap();
-        assert_eq!(read.len(), 1, "brokers reject more than one batch per partition");
-        let keys = read[0].records.iter().filter_map(|record| record.key.clone());
+        assert_eq!(
+            read.len(),
+            1,
+            "brokers reject more than one batch per partition"
+        );
+        let keys = read[0]
+            .records
+            .iter()
+            .filter_map(|record| record.key.clone());
         assert_eq!(keys.collect::<Vec<_>>(), ["a", "b", "c"]);
     }
 }

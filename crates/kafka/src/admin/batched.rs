@@ -1,4 +1,5 @@
-//! Calls for a single topic or group. Concurrent calls of the same kind are batched into one bulk request.
+//! Calls for a single topic or group. Concurrent calls of the same kind are batched into one bulk
+//! request.
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -15,7 +16,10 @@ use super::error::required_acl;
 use super::offsets::Outcome;
 use super::share_groups::{Reader, ShareGroup};
 use super::topics::Creations;
-use super::{Admin, AdminError, BrokerError, ConfigChange, ConfigNames, Configs, NewTopic, OffsetSpec, TopicLookup};
+use super::{
+    Admin, AdminError, BrokerError, ConfigChange, ConfigNames, Configs, NewTopic, OffsetSpec,
+    TopicLookup,
+};
 use crate::{Isolation, TopicId, TopicPartition, config};
 
 /// The wait for a leaderless partition is short, because it delays all other results in the batch.
@@ -24,7 +28,8 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 const POLICY_VIOLATION: i16 = 44;
 
 type Positions = BTreeMap<TopicPartition, Outcome>;
-type PositionsBatcher = Batcher<(BTreeSet<TopicPartition>, OffsetSpec), Result<Positions, AdminError>>;
+type PositionsBatcher =
+    Batcher<(BTreeSet<TopicPartition>, OffsetSpec), Result<Positions, AdminError>>;
 
 /// One batcher for each kind of request.
 #[derive(Clone, Default)]
@@ -64,25 +69,41 @@ impl Admin {
         let call = async |admin: Admin, names: Vec<String>| {
             let results = admin.topic_results(&to_set(&names)).await;
             split_results(names, results, |results, name| {
-                results.get(name).cloned().unwrap_or_else(|| Err(omitted(name)))
+                results
+                    .get(name)
+                    .cloned()
+                    .unwrap_or_else(|| Err(omitted(name)))
             })
         };
         self.batched(&self.batchers.topics, name.into(), call).await
     }
 
-    /// The batched form of [`Admin::topic_configs`]. The result may contain more configs than requested.
-    pub async fn topic_config(&self, topic: &str, names: ConfigNames) -> Result<ConfigsResult, AdminError> {
+    /// The batched form of [`Admin::topic_configs`]. The result may contain more configs than
+    /// requested.
+    pub async fn topic_config(
+        &self,
+        topic: &str,
+        names: ConfigNames,
+    ) -> Result<ConfigsResult, AdminError> {
         let call = |admin: Admin, requests| admin.bulk_configs(Resource::Topic, requests);
-        self.batched(&self.batchers.topic_configs, (topic.into(), names), call).await
+        self.batched(&self.batchers.topic_configs, (topic.into(), names), call)
+            .await
     }
 
-    /// The batched form of [`Admin::group_configs`]. The result may contain more configs than requested.
-    pub async fn group_config(&self, group: &str, names: ConfigNames) -> Result<ConfigsResult, AdminError> {
+    /// The batched form of [`Admin::group_configs`]. The result may contain more configs than
+    /// requested.
+    pub async fn group_config(
+        &self,
+        group: &str,
+        names: ConfigNames,
+    ) -> Result<ConfigsResult, AdminError> {
         let call = |admin: Admin, requests| admin.bulk_configs(Resource::Group, requests);
-        self.batched(&self.batchers.group_configs, (group.into(), names), call).await
+        self.batched(&self.batchers.group_configs, (group.into(), names), call)
+            .await
     }
 
-    /// Kafka accepts each resource only once per request, so this merges the config names that callers want for it.
+    /// Kafka accepts each resource only once per request, so this merges the config names that
+    /// callers want for it.
     async fn bulk_configs(
         self,
         kind: Resource,
@@ -98,40 +119,56 @@ impl Admin {
         }
         let results = self.describe_configs(kind, &merged).await;
         let names = requests.into_iter().map(|(name, _)| name).collect();
-        split_results(names, results, |results, name| results.get(name).cloned().ok_or_else(|| omitted(name)))
+        split_results(names, results, |results, name| {
+            results.get(name).cloned().ok_or_else(|| omitted(name))
+        })
     }
 
     /// The batched form of [`Admin::share_groups`].
     pub async fn share_group(&self, id: &str) -> Result<Option<ShareGroup>, AdminError> {
         let call = async |admin: Admin, ids: Vec<String>| {
             let results = admin.share_group_results(&to_set(&ids)).await;
-            split_results(ids, results, |results, id| results.get(id).cloned().unwrap_or_else(|| Err(omitted(id))))
+            split_results(ids, results, |results, id| {
+                results.get(id).cloned().unwrap_or_else(|| Err(omitted(id)))
+            })
         };
         self.batched(&self.batchers.groups, id.into(), call).await
     }
 
     /// The batched form of [`Admin::consumer_group_offsets`].
-    pub async fn batched_committed_offsets(&self, id: &str) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
+    pub async fn batched_committed_offsets(
+        &self,
+        id: &str,
+    ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
         let call = async |admin: Admin, ids: Vec<String>| {
             let results = admin.consumer_groups_offsets(&to_set(&ids)).await;
-            split_results(ids, results, |results, id| results.get(id).cloned().unwrap_or_else(|| Ok(BTreeMap::new())))
+            split_results(ids, results, |results, id| {
+                results
+                    .get(id)
+                    .cloned()
+                    .unwrap_or_else(|| Ok(BTreeMap::new()))
+            })
         };
-        self.batched(&self.batchers.committed, id.into(), call).await
+        self.batched(&self.batchers.committed, id.into(), call)
+            .await
     }
 
-    /// The batched form of [`Admin::positions`], including uncommitted records. Log start and end lookups fail quickly
-    /// for a leaderless partition. Searches by time can take seconds, so they are batched separately and get the full
-    /// timeout.
+    /// The batched form of [`Admin::positions`], including uncommitted records. Log start and end
+    /// lookups fail quickly for a leaderless partition. Searches by time can take seconds, so they
+    /// are batched separately and get the full timeout.
     pub async fn batched_positions(
         &self,
         partitions: BTreeSet<TopicPartition>,
         spec: OffsetSpec,
     ) -> Result<Positions, AdminError> {
         let (batcher, timeout) = match spec {
-            OffsetSpec::Earliest | OffsetSpec::Latest => {
-                (&self.batchers.log_bounds, ELECTION_TIMEOUT.min(self.timeout))
+            OffsetSpec::Earliest | OffsetSpec::Latest => (
+                &self.batchers.log_bounds,
+                ELECTION_TIMEOUT.min(self.timeout),
+            ),
+            OffsetSpec::AtTime(_) | OffsetSpec::Newest => {
+                (&self.batchers.offset_searches, self.timeout)
             }
-            OffsetSpec::AtTime(_) | OffsetSpec::Newest => (&self.batchers.offset_searches, self.timeout),
         };
         self.batched(batcher, (partitions, spec), move |admin, requests| {
             admin.with_retry_time(timeout).bulk_positions(requests)
@@ -145,15 +182,30 @@ impl Admin {
     ) -> Vec<Result<Positions, AdminError>> {
         let mut by_spec = BTreeMap::<OffsetSpec, BTreeSet<TopicPartition>>::new();
         for (partitions, spec) in &requests {
-            by_spec.entry(*spec).or_default().extend(partitions.iter().cloned());
+            by_spec
+                .entry(*spec)
+                .or_default()
+                .extend(partitions.iter().cloned());
         }
         let mut positions = BTreeMap::new();
         for (spec, partitions) in by_spec {
-            positions.insert(spec, self.positions(&partitions, spec, Isolation::ReadUncommitted).await);
+            positions.insert(
+                spec,
+                self.positions(&partitions, spec, Isolation::ReadUncommitted)
+                    .await,
+            );
         }
         let result = |(partitions, spec): (BTreeSet<TopicPartition>, OffsetSpec)| {
-            let positions = positions.get(&spec).ok_or_else(|| omitted("offsets"))?.as_ref().map_err(Clone::clone)?;
-            let select = |tp: TopicPartition| positions.get(&tp).map(|outcome| (tp.clone(), outcome.clone()));
+            let positions = positions
+                .get(&spec)
+                .ok_or_else(|| omitted("offsets"))?
+                .as_ref()
+                .map_err(Clone::clone)?;
+            let select = |tp: TopicPartition| {
+                positions
+                    .get(&tp)
+                    .map(|outcome| (tp.clone(), outcome.clone()))
+            };
             Ok(partitions.into_iter().filter_map(select).collect())
         };
         requests.into_iter().map(result).collect()
@@ -161,21 +213,34 @@ impl Admin {
 
     /// The batched form of [`Admin::create_topics`].
     pub async fn create_topic(&self, new: &NewTopic) -> Result<TopicId, AdminError> {
-        self.batched(&self.batchers.creations, new.clone(), |admin, requests| admin.bulk_create(requests)).await
+        self.batched(&self.batchers.creations, new.clone(), |admin, requests| {
+            admin.bulk_create(requests)
+        })
+        .await
     }
 
-    /// Splits the request in half if Kafka rejects it as a whole, which it does above 10,000 partitions in total.
+    /// Splits the request in half if Kafka rejects it as a whole, which it does above 10,000
+    /// partitions in total.
     fn create_in_halves(&self, mut new: BTreeMap<String, NewTopic>) -> BoxFuture<'_, Creations> {
         async move {
             let created = self.create_topics(&new).await;
-            let error_code =
-                |result: &Result<TopicId, AdminError>| result.as_ref().err()?.broker_error().map(|error| error.code);
-            let is_too_large =
-                new.len() > 1 && created.values().all(|result| error_code(result) == Some(POLICY_VIOLATION));
+            let error_code = |result: &Result<TopicId, AdminError>| {
+                result
+                    .as_ref()
+                    .err()?
+                    .broker_error()
+                    .map(|error| error.code)
+            };
+            let is_too_large = new.len() > 1
+                && created
+                    .values()
+                    .all(|result| error_code(result) == Some(POLICY_VIOLATION));
             if !is_too_large {
                 return created;
             }
-            let Some(middle) = new.keys().nth(new.len() / 2).cloned() else { return created };
+            let Some(middle) = new.keys().nth(new.len() / 2).cloned() else {
+                return created;
+            };
             let second_half = new.split_off(&middle);
             let mut created = self.create_in_halves(new).await;
             created.extend(self.create_in_halves(second_half).await);
@@ -184,12 +249,13 @@ impl Admin {
         .boxed()
     }
 
-    /// If several callers request the same name, the first creates the topic. The others get `TopicExists` or the first
-    /// one's error.
+    /// If several callers request the same name, the first creates the topic. The others get
+    /// `TopicExists` or the first one's error.
     async fn bulk_create(self, requests: Vec<NewTopic>) -> Vec<Result<TopicId, AdminError>> {
         let mut new = BTreeMap::new();
         for topic in &requests {
-            new.entry(topic.name.clone()).or_insert_with(|| topic.clone());
+            new.entry(topic.name.clone())
+                .or_insert_with(|| topic.clone());
         }
         let mut created = self.create_in_halves(new).await;
         let result = |topic: NewTopic| match created.remove(&topic.name) {
@@ -203,64 +269,117 @@ impl Admin {
         requests.into_iter().map(result).collect()
     }
 
-    /// Deletes a topic by ID, so that a recreated topic with the same name is safe. If the topic does not exist, the
-    /// error satisfies [`AdminError::is_unknown`].
+    /// Deletes a topic by ID, so that a recreated topic with the same name is safe. If the topic
+    /// does not exist, the error satisfies [`AdminError::is_unknown`].
     pub async fn delete_topic_by_id(&self, id: TopicId) -> Result<(), AdminError> {
-        self.batched(&self.batchers.deletions, id, |admin, ids| admin.bulk_delete(ids)).await
+        self.batched(&self.batchers.deletions, id, |admin, ids| {
+            admin.bulk_delete(ids)
+        })
+        .await
     }
 
-    /// Returns the dead-letter topic of every group that has configs, even if it never had members. Concurrent callers
-    /// share a request, but the result is never older than the call.
+    /// Returns the dead-letter topic of every group that has configs, even if it never had members.
+    /// Concurrent callers share a request, but the result is never older than the call.
     pub async fn dead_letter_topics(&self) -> Result<DeadLetterTopics, AdminError> {
         let call = async |admin: Admin, requests: Vec<()>| {
             let dead_letter_topics = admin.find_dead_letter_topics().await.map(Arc::new);
-            requests.iter().map(|()| dead_letter_topics.clone()).collect()
+            requests
+                .iter()
+                .map(|()| dead_letter_topics.clone())
+                .collect()
         };
-        self.batched(&self.batchers.dead_letter_topics, (), call).await
+        self.batched(&self.batchers.dead_letter_topics, (), call)
+            .await
     }
 
-    /// Returns the groups of any kind, including empty ones, that have offsets in or members reading one of the topics.
-    /// Groups that the principal may not describe are omitted. Only offsets, not members, are visible for streams
-    /// groups and for groups with a member that reads a topic the principal may not describe.
+    /// Returns the groups of any kind, including empty ones, that have offsets in or members
+    /// reading one of the topics. Groups that the principal may not describe are omitted. Only
+    /// offsets, not members, are visible for streams groups and for groups with a member that reads
+    /// a topic the principal may not describe.
     pub async fn readers(&self, topics: &BTreeSet<String>) -> Result<Vec<Reader>, AdminError> {
-        let call = async |admin: Admin, requests: Vec<BTreeSet<String>>| match admin.bulk_readers(&requests).await {
+        let call = async |admin: Admin, requests: Vec<BTreeSet<String>>| match admin
+            .bulk_readers(&requests)
+            .await
+        {
             Ok(readers) => readers.into_iter().map(Ok).collect(),
             Err(error) => vec![Err(error); requests.len()],
         };
-        self.batched(&self.batchers.readers, topics.clone(), call).await
+        self.batched(&self.batchers.readers, topics.clone(), call)
+            .await
     }
 
     async fn find_dead_letter_topics(
         &self,
     ) -> Result<BTreeMap<String, Result<Option<String>, BrokerError>>, AdminError> {
         let groups = self.configured_groups().await?;
-        let configs = self.group_configs_named(&groups, &[config::TOPIC_NAME]).await?;
+        let configs = self
+            .group_configs_named(&groups, &[config::TOPIC_NAME])
+            .await?;
         let target = |configs: Configs| configs.value(config::TOPIC_NAME).map(str::to_owned);
-        Ok(configs.into_iter().map(|(group, configs)| (group, configs.map(target))).collect())
+        Ok(configs
+            .into_iter()
+            .map(|(group, configs)| (group, configs.map(target)))
+            .collect())
     }
 
-    /// Changes some configs of a topic. A read immediately afterward may still return the old value.
-    pub async fn alter_topic_config(&self, topic: &str, changes: &[ConfigChange]) -> Result<(), AdminError> {
-        self.alter(Resource::Topic, &self.batchers.topic_changes, topic, changes, false).await
+    /// Changes some configs of a topic. A read immediately afterward may still return the old
+    /// value.
+    pub async fn alter_topic_config(
+        &self,
+        topic: &str,
+        changes: &[ConfigChange],
+    ) -> Result<(), AdminError> {
+        self.alter(
+            Resource::Topic,
+            &self.batchers.topic_changes,
+            topic,
+            changes,
+            false,
+        )
+        .await
     }
 
     /// Like [`Self::alter_topic_config`], for a group. The group need not exist.
-    pub async fn alter_group_config(&self, group: &str, changes: &[ConfigChange]) -> Result<(), AdminError> {
-        self.alter(Resource::Group, &self.batchers.group_changes, group, changes, false).await
+    pub async fn alter_group_config(
+        &self,
+        group: &str,
+        changes: &[ConfigChange],
+    ) -> Result<(), AdminError> {
+        self.alter(
+            Resource::Group,
+            &self.batchers.group_changes,
+            group,
+            changes,
+            false,
+        )
+        .await
     }
 
-    /// Validates the changes without applying them, and returns the error that [`Self::alter_group_config`] would get.
+    /// Validates the changes without applying them, and returns the error that
+    /// [`Self::alter_group_config`] would get.
     pub async fn validate_group_config(
         &self,
         group: &str,
         changes: &[ConfigChange],
     ) -> Result<Option<BrokerError>, AdminError> {
-        dry_run_result(self.alter(Resource::Group, &self.batchers.group_dry_runs, group, changes, true).await)
+        dry_run_result(
+            self.alter(
+                Resource::Group,
+                &self.batchers.group_dry_runs,
+                group,
+                changes,
+                true,
+            )
+            .await,
+        )
     }
 
     /// Appends a record with `acks=all`. A lost response may cause a duplicate.
     pub async fn append(&self, record: Append) -> Result<(), AdminError> {
-        self.batched(&self.batchers.appends, record, |admin, records| admin.bulk_append(records)).await
+        self.batched(&self.batchers.appends, record, |admin, records| {
+            admin.bulk_append(records)
+        })
+        .await
     }
 
     async fn alter<const MUTATES: bool>(
@@ -275,7 +394,10 @@ impl Admin {
             return Ok(());
         }
         let request = (name.into(), changes.to_vec());
-        self.batched(batcher, request, move |admin, requests| admin.bulk_alter(kind, requests, validate_only)).await
+        self.batched(batcher, request, move |admin, requests| {
+            admin.bulk_alter(kind, requests, validate_only)
+        })
+        .await
     }
 
     /// Submits `request` to the next batch and returns its result.
@@ -292,7 +414,10 @@ impl Admin {
     {
         let admin = self.clone();
         let call = move |requests| call(admin.clone(), requests).boxed();
-        batcher.submit(request, call).await.unwrap_or_else(|| Err(omitted("the requested item")))
+        batcher
+            .submit(request, call)
+            .await
+            .unwrap_or_else(|| Err(omitted("the requested item")))
     }
 
     /// Kafka accepts each name only once per request, so repeated names go in follow-up requests.
@@ -305,10 +430,17 @@ impl Admin {
         let mut results: Vec<Option<Result<(), AdminError>>> = vec![None; requests.len()];
         while results.iter().any(Option::is_none) {
             let mut indexes = BTreeMap::new();
-            for (index, (name, _)) in requests.iter().enumerate().filter(|(index, _)| results[*index].is_none()) {
+            for (index, (name, _)) in requests
+                .iter()
+                .enumerate()
+                .filter(|(index, _)| results[*index].is_none())
+            {
                 indexes.entry(name.clone()).or_insert(index);
             }
-            let changes = indexes.iter().map(|(name, index)| (name.clone(), requests[*index].1.clone())).collect();
+            let changes = indexes
+                .iter()
+                .map(|(name, index)| (name.clone(), requests[*index].1.clone()))
+                .collect();
             let outcome = self.alter_configs(kind, &changes, validate_only).await;
             for (name, index) in indexes {
                 let action = || format!("change the configs of {} {name}", kind.label());
@@ -316,9 +448,14 @@ impl Admin {
                     Ok(results) => match results.get(&name) {
                         Some(result) => {
                             let acl = || required_acl("AlterConfigs", kind.label(), &name);
-                            result.clone().map_err(|broker_error| AdminError::rejected(action(), acl(), broker_error))
+                            result.clone().map_err(|broker_error| {
+                                AdminError::rejected(action(), acl(), broker_error)
+                            })
                         }
-                        None => Err(AdminError::IncompleteResponse { action: action(), what: name.clone() }),
+                        None => Err(AdminError::IncompleteResponse {
+                            action: action(),
+                            what: name.clone(),
+                        }),
                     },
                     Err(error) => Err(error.clone()),
                 });
@@ -328,8 +465,8 @@ impl Admin {
     }
 }
 
-/// Interprets a dry run. A retriable error says nothing about the change, so it is returned as a failure of the dry
-/// run.
+/// Interprets a dry run. A retriable error says nothing about the change, so it is returned as a
+/// failure of the dry run.
 fn dry_run_result(result: Result<(), AdminError>) -> Result<Option<BrokerError>, AdminError> {
     match result {
         Ok(()) => Ok(None),
@@ -344,18 +481,27 @@ fn to_set(names: &[String]) -> BTreeSet<String> {
     names.iter().cloned().collect()
 }
 
-/// Extracts each name's result from a bulk result. If the bulk request failed, every name gets its error.
+/// Extracts each name's result from a bulk result. If the bulk request failed, every name gets its
+/// error.
 fn split_results<B, A>(
     names: Vec<String>,
     results: Result<B, AdminError>,
     take: impl Fn(&B, &str) -> Result<A, AdminError>,
 ) -> Vec<Result<A, AdminError>> {
-    let result = |name: String| results.as_ref().map_err(Clone::clone).and_then(|results| take(results, &name));
+    let result = |name: String| {
+        results
+            .as_ref()
+            .map_err(Clone::clone)
+            .and_then(|results| take(results, &name))
+    };
     names.into_iter().map(result).collect()
 }
 
 fn omitted(what: &str) -> AdminError {
-    AdminError::IncompleteResponse { action: "a bulk request".into(), what: what.into() }
+    AdminError::IncompleteResponse {
+        action: "a bulk request".into(),
+        what: what.into(),
+    }
 }
 
 #[cfg(test)]
@@ -364,8 +510,13 @@ mod tests {
 
     #[test]
     fn dry_run_ignores_retriable_errors() {
-        let dry_run =
-            |code| dry_run_result(Err(AdminError::rejected("change settings", "it", BrokerError::new(code, None))));
+        let dry_run = |code| {
+            dry_run_result(Err(AdminError::rejected(
+                "change settings",
+                "it",
+                BrokerError::new(code, None),
+            )))
+        };
         for (code, name) in [(40, "INVALID_CONFIG"), (30, "GROUP_AUTHORIZATION_FAILED")] {
             assert_eq!(dry_run(code).unwrap().unwrap().name(), name);
         }

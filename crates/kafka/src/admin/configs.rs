@@ -1,12 +1,16 @@
 //! Reads and changes topic, group and broker configs in bulk (KIP-339).
 
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
-use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use kafka_protocol::messages::describe_configs_response::{
+    DescribeConfigsResourceResult, DescribeConfigsResult,
+};
+use kafka_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use kafka_protocol::messages::{
-    DescribeConfigsRequest, DescribeConfigsResponse, IncrementalAlterConfigsRequest, ListConfigResourcesRequest,
-    ListConfigResourcesResponse,
+    DescribeConfigsRequest, DescribeConfigsResponse, IncrementalAlterConfigsRequest,
+    ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,7 +67,8 @@ impl Configs {
     }
 
     pub fn is_true(&self, name: &str) -> bool {
-        self.value(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+        self.value(name)
+            .is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
     /// Returns `None` if the config is absent or not an integer.
@@ -71,11 +76,14 @@ impl Configs {
         self.value(name)?.parse().ok()
     }
 
-    /// Predicts a topic's configs after these changes. A config that is reset is omitted, because its default is
-    /// unknown.
+    /// Predicts a topic's configs after these changes. A config that is reset is omitted, because
+    /// its default is unknown.
     pub fn with_changes(mut self, changes: &[ConfigChange]) -> Self {
-        let entry =
-            |value: &str| ConfigEntry { value: Some(value.into()), is_default: false, source: ConfigSource::Topic };
+        let entry = |value: &str| ConfigEntry {
+            value: Some(value.into()),
+            is_default: false,
+            source: ConfigSource::Topic,
+        };
         for ConfigChange { name, value } in changes {
             match value {
                 Some(value) => self.0.insert(name.clone(), entry(value.trim())),
@@ -100,7 +108,9 @@ impl ConfigNames {
 
     pub(super) fn union(self, others: Self) -> Self {
         match (self, others) {
-            (Self::Only(names), Self::Only(others)) => Self::Only(names.into_iter().chain(others).collect()),
+            (Self::Only(names), Self::Only(others)) => {
+                Self::Only(names.into_iter().chain(others).collect())
+            }
             _ => Self::All,
         }
     }
@@ -116,24 +126,44 @@ pub struct ConfigChange {
 
 impl ConfigChange {
     pub fn set(name: impl Into<String>, value: impl Into<String>) -> Self {
-        Self { name: name.into(), value: Some(value.into()) }
+        Self {
+            name: name.into(),
+            value: Some(value.into()),
+        }
     }
 
     pub fn delete(name: impl Into<String>) -> Self {
-        Self { name: name.into(), value: None }
+        Self {
+            name: name.into(),
+            value: None,
+        }
     }
 }
 
 impl Admin {
-    /// Reads all configs of the topics in one request. A missing topic gets a broker error for which `is_unknown` is
-    /// true.
-    pub async fn topic_configs(&self, names: &BTreeSet<String>) -> Result<ConfigsByName, AdminError> {
-        self.describe_configs(Resource::Topic, &for_each_resource(names, &ConfigNames::All)).await
+    /// Reads all configs of the topics in one request. A missing topic gets a broker error for
+    /// which `is_unknown` is true.
+    pub async fn topic_configs(
+        &self,
+        names: &BTreeSet<String>,
+    ) -> Result<ConfigsByName, AdminError> {
+        self.describe_configs(
+            Resource::Topic,
+            &for_each_resource(names, &ConfigNames::All),
+        )
+        .await
     }
 
     /// Reads all configs of the groups in one request. A group can have configs without existing.
-    pub async fn group_configs(&self, groups: &BTreeSet<String>) -> Result<ConfigsByName, AdminError> {
-        self.describe_configs(Resource::Group, &for_each_resource(groups, &ConfigNames::All)).await
+    pub async fn group_configs(
+        &self,
+        groups: &BTreeSet<String>,
+    ) -> Result<ConfigsByName, AdminError> {
+        self.describe_configs(
+            Resource::Group,
+            &for_each_resource(groups, &ConfigNames::All),
+        )
+        .await
     }
 
     /// Reads only the named configs of the groups.
@@ -142,17 +172,28 @@ impl Admin {
         groups: &BTreeSet<String>,
         keys: &[&str],
     ) -> Result<ConfigsByName, AdminError> {
-        self.describe_configs(Resource::Group, &for_each_resource(groups, &ConfigNames::only(keys.iter().copied())))
-            .await
+        self.describe_configs(
+            Resource::Group,
+            &for_each_resource(groups, &ConfigNames::only(keys.iter().copied())),
+        )
+        .await
     }
 
     /// Lists the groups that have config overrides, even if they never had members (KIP-1142).
     pub async fn configured_groups(&self) -> Result<BTreeSet<String>, AdminError> {
-        let request = ListConfigResourcesRequest::default().with_resource_types(vec![Resource::Group as i8]);
+        let request =
+            ListConfigResourcesRequest::default().with_resource_types(vec![Resource::Group as i8]);
         let is_final = |response: &ListConfigResourcesResponse| is_final_code(response.error_code);
-        let response = self.connection.request_until(Route::Any, &request, self.deadline(), is_final).await?;
+        let response = self
+            .connection
+            .request_until(Route::Any, &request, self.deadline(), is_final)
+            .await?;
         match BrokerError::from_code(response.error_code, None) {
-            None => Ok(response.config_resources.iter().map(|group| group.resource_name.to_string()).collect()),
+            None => Ok(response
+                .config_resources
+                .iter()
+                .map(|group| group.resource_name.to_string())
+                .collect()),
             Some(broker_error) => Err(AdminError::rejected(
                 "list the groups that have configs",
                 "DescribeConfigs on the cluster",
@@ -171,17 +212,27 @@ impl Admin {
             return Ok(BTreeMap::new());
         }
         let request = describe_request(kind, requested);
-        let response = self.connection.request_until(Route::Any, &request, self.deadline(), all_final).await?;
-        let mut results: ConfigsByName = response.results.into_iter().map(|result| read_result(kind, result)).collect();
+        let response = self
+            .connection
+            .request_until(Route::Any, &request, self.deadline(), all_final)
+            .await?;
+        let mut results: ConfigsByName = response
+            .results
+            .into_iter()
+            .map(|result| read_result(kind, result))
+            .collect();
         let take = |name: &String| match results.remove(name) {
             Some(configs) => Ok((name.clone(), configs)),
-            None => Err(AdminError::IncompleteResponse { action: "read configs".into(), what: name.clone() }),
+            None => Err(AdminError::IncompleteResponse {
+                action: "read configs".into(),
+                what: name.clone(),
+            }),
         };
         requested.keys().map(take).collect()
     }
 
-    /// Changes or only validates the configs of topics or groups, and returns a result for each. A group need not
-    /// exist. A read immediately afterward may still return the old value.
+    /// Changes or only validates the configs of topics or groups, and returns a result for each. A
+    /// group need not exist. A read immediately afterward may still return the old value.
     pub(super) async fn alter_configs(
         &self,
         kind: Resource,
@@ -200,12 +251,19 @@ impl Admin {
         let response = self
             .connection
             .request_until(Route::Controller, &request, self.deadline(), |response| {
-                response.responses.iter().all(|result| is_final_code(result.error_code))
+                response
+                    .responses
+                    .iter()
+                    .all(|result| is_final_code(result.error_code))
             })
             .await?;
         let result = |response: AlterConfigsResourceResponse| {
-            let broker_error = BrokerError::from_code(response.error_code, response.error_message.as_deref());
-            (response.resource_name.to_string(), broker_error.map_or(Ok(()), Err))
+            let broker_error =
+                BrokerError::from_code(response.error_code, response.error_message.as_deref());
+            (
+                response.resource_name.to_string(),
+                broker_error.map_or(Ok(()), Err),
+            )
         };
         Ok(response.responses.into_iter().map(result).collect())
     }
@@ -225,7 +283,10 @@ impl Resource {
         match self {
             Self::Topic => source == ConfigSource::Topic,
             Self::Group => source == ConfigSource::Group,
-            Self::Broker => matches!(source, ConfigSource::DynamicBroker | ConfigSource::StaticBroker),
+            Self::Broker => matches!(
+                source,
+                ConfigSource::DynamicBroker | ConfigSource::StaticBroker
+            ),
         }
     }
 }
@@ -244,11 +305,20 @@ impl From<i8> for ConfigSource {
     }
 }
 
-fn for_each_resource(resources: &BTreeSet<String>, names: &ConfigNames) -> BTreeMap<String, ConfigNames> {
-    resources.iter().map(|resource| (resource.clone(), names.clone())).collect()
+fn for_each_resource(
+    resources: &BTreeSet<String>,
+    names: &ConfigNames,
+) -> BTreeMap<String, ConfigNames> {
+    resources
+        .iter()
+        .map(|resource| (resource.clone(), names.clone()))
+        .collect()
 }
 
-pub(super) fn describe_request(kind: Resource, requested: &BTreeMap<String, ConfigNames>) -> DescribeConfigsRequest {
+pub(super) fn describe_request(
+    kind: Resource,
+    requested: &BTreeMap<String, ConfigNames>,
+) -> DescribeConfigsRequest {
     let keys = |names: &ConfigNames| match names {
         ConfigNames::All => None,
         ConfigNames::Only(names) => Some(names.iter().map(|name| text(name)).collect()),
@@ -265,19 +335,43 @@ pub(super) fn describe_request(kind: Resource, requested: &BTreeMap<String, Conf
 }
 
 pub(super) fn all_final(response: &DescribeConfigsResponse) -> bool {
-    response.results.iter().all(|result| is_final_code(result.error_code))
+    response
+        .results
+        .iter()
+        .all(|result| is_final_code(result.error_code))
 }
 
-pub(super) fn read_result(kind: Resource, result: DescribeConfigsResult) -> (String, Result<Configs, BrokerError>) {
+pub(super) fn read_result(
+    kind: Resource,
+    result: DescribeConfigsResult,
+) -> (String, Result<Configs, BrokerError>) {
     let broker_error = BrokerError::from_code(result.error_code, result.error_message.as_deref());
-    let read = || Configs(result.configs.iter().map(|config| read_entry(kind, config)).collect());
-    (result.resource_name.to_string(), broker_error.map_or_else(|| Ok(read()), Err))
+    let read = || {
+        Configs(
+            result
+                .configs
+                .iter()
+                .map(|config| read_entry(kind, config))
+                .collect(),
+        )
+    };
+    (
+        result.resource_name.to_string(),
+        broker_error.map_or_else(|| Ok(read()), Err),
+    )
 }
 
 fn read_entry(kind: Resource, config: &DescribeConfigsResourceResult) -> (String, ConfigEntry) {
     let source = ConfigSource::from(config.config_source);
     let value = config.value.as_ref().map(ToString::to_string);
-    (config.name.to_string(), ConfigEntry { value, is_default: !kind.is_own_source(source), source })
+    (
+        config.name.to_string(),
+        ConfigEntry {
+            value,
+            is_default: !kind.is_own_source(source),
+            source,
+        },
+    )
 }
 
 fn alterable_config(change: &ConfigChange) -> AlterableConfig {
@@ -292,7 +386,9 @@ mod tests {
     use super::*;
 
     fn entry(kind: Resource, source: i8) -> ConfigEntry {
-        let config = DescribeConfigsResourceResult::default().with_config_source(source).with_value(Some(text("TRUE")));
+        let config = DescribeConfigsResourceResult::default()
+            .with_config_source(source)
+            .with_value(Some(text("TRUE")));
         read_entry(kind, &config).1
     }
 
@@ -309,9 +405,26 @@ mod tests {
 
     #[test]
     fn typed_accessors_parse_values() {
-        let number = ConfigEntry { value: Some("42".into()), is_default: true, source: ConfigSource::Default };
-        let configs = Configs([("on".into(), entry(Resource::Topic, 1)), ("n".into(), number)].into());
+        let number = ConfigEntry {
+            value: Some("42".into()),
+            is_default: true,
+            source: ConfigSource::Default,
+        };
+        let configs = Configs(
+            [
+                ("on".into(), entry(Resource::Topic, 1)),
+                ("n".into(), number),
+            ]
+            .into(),
+        );
         assert!(configs.is_true("on") && !configs.is_true("n") && !configs.is_true("absent"));
-        assert_eq!((configs.number("n"), configs.number("on"), configs.value("absent")), (Some(42), None, None));
+        assert_eq!(
+            (
+                configs.number("n"),
+                configs.number("on"),
+                configs.value("absent")
+            ),
+            (Some(42), None, None)
+        );
     }
 }

@@ -1,7 +1,9 @@
 //! Bulk topic lookups: IDs, partition leaders and authorized operations.
 
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
+use kafka_protocol::messages::metadata_response::{
+    MetadataResponsePartition, MetadataResponseTopic,
+};
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,21 +54,25 @@ pub struct Partition {
 impl Topic {
     /// Formats the numbers of the matching partitions for a message. Returns `None` if none match.
     pub fn format_partitions(&self, predicate: impl Fn(&Partition) -> bool) -> Option<String> {
-        let matching = self.partitions.iter().filter(|partition| predicate(partition));
+        let matching = self
+            .partitions
+            .iter()
+            .filter(|partition| predicate(partition));
         let numbers: Vec<_> = matching.map(|partition| partition.id.to_string()).collect();
         (!numbers.is_empty()).then(|| numbers.join(", "))
     }
 }
 
 impl Partition {
-    /// Whether the partition rejects `acks=all` writes, which include dead letters. Kafka caps `min.insync.replicas` at
-    /// the number of replicas.
+    /// Whether the partition rejects `acks=all` writes, which include dead letters. Kafka caps
+    /// `min.insync.replicas` at the number of replicas.
     pub fn is_under_min_isr(&self, min_in_sync: usize) -> bool {
         self.isr.len() < min_in_sync.min(self.replicas.len())
     }
 }
 
-/// The operations that the principal may perform on a topic (KIP-430). Without an authorizer, all are allowed.
+/// The operations that the principal may perform on a topic (KIP-430). Without an authorizer, all
+/// are allowed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Operations {
     pub read: bool,
@@ -76,23 +82,36 @@ pub struct Operations {
 impl Operations {
     /// Decodes Kafka's bit field, which has one bit per AclOperation code.
     fn from_bits(bits: i32) -> Self {
-        // The lowest value means that the service does not report them. A request then shows what is denied.
+        // The lowest value means that the service does not report them. A request then shows what
+        // is denied.
         let has = |operation: u32| bits == i32::MIN || bits & (1 << operation) != 0;
-        Self { read: has(3), write: has(4) }
+        Self {
+            read: has(3),
+            write: has(4),
+        }
     }
 }
 
 impl Admin {
-    /// Looks up all topics in one request, with a result for every name. A topic that was just created may be reported
-    /// as missing until its metadata reaches the broker.
-    pub async fn topics(&self, names: &BTreeSet<String>) -> Result<BTreeMap<String, TopicLookup>, AdminError> {
+    /// Looks up all topics in one request, with a result for every name. A topic that was just
+    /// created may be reported as missing until its metadata reaches the broker.
+    pub async fn topics(
+        &self,
+        names: &BTreeSet<String>,
+    ) -> Result<BTreeMap<String, TopicLookup>, AdminError> {
         self.topics_within(names, self.deadline()).await
     }
 
     /// Lists all topics that the principal may describe, except Kafka's internal ones.
     pub async fn topic_names(&self) -> Result<BTreeSet<String>, AdminError> {
-        let request = MetadataRequest::default().with_topics(None).with_allow_auto_topic_creation(false);
-        let topics = self.connection.request(Route::Any, &request, self.deadline()).await?.topics;
+        let request = MetadataRequest::default()
+            .with_topics(None)
+            .with_allow_auto_topic_creation(false);
+        let topics = self
+            .connection
+            .request(Route::Any, &request, self.deadline())
+            .await?
+            .topics;
         Ok(topics
             .into_iter()
             .filter(|topic| !topic.is_internal)
@@ -101,9 +120,15 @@ impl Admin {
     }
 
     /// Returns the IDs of the topics that exist and that the principal may describe.
-    pub async fn topic_ids(&self, names: &BTreeSet<String>) -> Result<BTreeMap<String, TopicId>, AdminError> {
+    pub async fn topic_ids(
+        &self,
+        names: &BTreeSet<String>,
+    ) -> Result<BTreeMap<String, TopicId>, AdminError> {
         let topics = self.topics(names).await?;
-        Ok(topics.into_iter().filter_map(|(name, lookup)| Some((name, lookup.found()?.id))).collect())
+        Ok(topics
+            .into_iter()
+            .filter_map(|(name, lookup)| Some((name, lookup.found()?.id)))
+            .collect())
     }
 
     pub(super) async fn topics_within(
@@ -112,20 +137,33 @@ impl Admin {
         deadline: Deadline,
     ) -> Result<BTreeMap<String, TopicLookup>, AdminError> {
         let lookups = self.lookups(names, deadline).await?;
-        lookups.into_iter().map(|(name, lookup)| lookup.map(|lookup| (name, lookup))).collect()
+        lookups
+            .into_iter()
+            .map(|(name, lookup)| lookup.map(|lookup| (name, lookup)))
+            .collect()
     }
 
     /// Returns a result per topic, so that one failed lookup does not fail the others.
-    pub(super) async fn topic_results(&self, names: &BTreeSet<String>) -> Result<Lookups, AdminError> {
+    pub(super) async fn topic_results(
+        &self,
+        names: &BTreeSet<String>,
+    ) -> Result<Lookups, AdminError> {
         self.lookups(names, self.deadline()).await
     }
 
-    async fn lookups(&self, names: &BTreeSet<String>, deadline: Deadline) -> Result<Lookups, AdminError> {
+    async fn lookups(
+        &self,
+        names: &BTreeSet<String>,
+        deadline: Deadline,
+    ) -> Result<Lookups, AdminError> {
         if names.is_empty() {
             return Ok(BTreeMap::new());
         }
         let response = self.metadata_of(names, deadline).await?;
-        let named = response.topics.into_iter().filter_map(|topic| Some((topic.name.as_ref()?.to_string(), topic)));
+        let named = response
+            .topics
+            .into_iter()
+            .filter_map(|topic| Some((topic.name.as_ref()?.to_string(), topic)));
         let mut topics: BTreeMap<_, _> = named.collect();
         let take = |name: &String| match topics.remove(name) {
             Some(topic) => (name.clone(), to_lookup(name, topic)),
@@ -139,16 +177,24 @@ impl Admin {
         names: &BTreeSet<String>,
         deadline: Deadline,
     ) -> Result<MetadataResponse, ConnectionError> {
-        let requested = names.iter().map(|name| MetadataRequestTopic::default().with_name(Some(topic_name(name))));
+        let requested = names
+            .iter()
+            .map(|name| MetadataRequestTopic::default().with_name(Some(topic_name(name))));
         let request = MetadataRequest::default()
             .with_topics(Some(requested.collect()))
             .with_allow_auto_topic_creation(false)
             .with_include_topic_authorized_operations(true);
         let is_final = |response: &MetadataResponse| {
             // Do not retry for a leaderless topic, because it may stay leaderless.
-            response.topics.iter().all(|topic| has_leader_error(topic) || is_final_code(topic.error_code))
+            response
+                .topics
+                .iter()
+                .all(|topic| has_leader_error(topic) || is_final_code(topic.error_code))
         };
-        let response = self.connection.request_until(Route::Any, &request, deadline, is_final).await?;
+        let response = self
+            .connection
+            .request_until(Route::Any, &request, deadline, is_final)
+            .await?;
         self.connection.cache_brokers(&response);
         self.connection.cache_leaders(&response);
         Ok(response)
@@ -159,14 +205,20 @@ impl Admin {
 type Lookups = BTreeMap<String, Result<TopicLookup, AdminError>>;
 
 fn omitted(topic: &str) -> AdminError {
-    AdminError::IncompleteResponse { action: "look up topics".into(), what: format!("topic {topic}") }
+    AdminError::IncompleteResponse {
+        action: "look up topics".into(),
+        what: format!("topic {topic}"),
+    }
 }
 
 fn to_lookup(name: &str, topic: MetadataResponseTopic) -> Result<TopicLookup, AdminError> {
     match BrokerError::from_code(topic.error_code, None) {
         // The ledger, fencing and the detection of recreated topics all rest on IDs.
         None if topic.topic_id.is_nil() => Err(AdminError::IncompleteResponse {
-            action: format!("look up topic {name}. With ZooKeeper, set inter.broker.protocol.version to 2.8 or later"),
+            action: format!(
+                "look up topic {name}. With ZooKeeper, set inter.broker.protocol.version to 2.8 \
+                 or later"
+            ),
             what: "the topic ID".into(),
         }),
         None => Ok(TopicLookup::Found(read_topic(name, topic))),
@@ -174,9 +226,11 @@ fn to_lookup(name: &str, topic: MetadataResponseTopic) -> Result<TopicLookup, Ad
         Some(broker_error) if broker_error.is_unknown() => Ok(TopicLookup::Missing),
         Some(broker_error) if broker_error.is_not_authorized() => Ok(TopicLookup::NotAuthorized),
         Some(broker_error) if broker_error.code == INVALID_TOPIC => Ok(TopicLookup::Invalid),
-        Some(broker_error) => {
-            Err(AdminError::rejected(format!("look up topic {name}"), "Describe on it", broker_error))
-        }
+        Some(broker_error) => Err(AdminError::rejected(
+            format!("look up topic {name}"),
+            "Describe on it",
+            broker_error,
+        )),
     }
 }
 
@@ -189,7 +243,12 @@ fn read_topic(name: &str, topic: MetadataResponseTopic) -> Topic {
     let mut partitions: Vec<Partition> = topic.partitions.iter().map(read_partition).collect();
     partitions.sort_by_key(|partition| partition.id);
     let operations = Operations::from_bits(topic.topic_authorized_operations);
-    Topic { name: name.into(), id: topic.topic_id, partitions, operations }
+    Topic {
+        name: name.into(),
+        id: topic.topic_id,
+        partitions,
+        operations,
+    }
 }
 
 fn read_partition(partition: &MetadataResponsePartition) -> Partition {
@@ -207,19 +266,39 @@ mod tests {
 
     #[test]
     fn operations_decode_from_acl_bits() {
-        assert_eq!(Operations::from_bits(0b1101_1111_1000), Operations { read: true, write: true });
-        assert_eq!(Operations::from_bits(1 << 3 | 1 << 8), Operations { read: true, write: false });
+        assert_eq!(
+            Operations::from_bits(0b1101_1111_1000),
+            Operations {
+                read: true,
+                write: true
+            }
+        );
+        assert_eq!(
+            Operations::from_bits(1 << 3 | 1 << 8),
+            Operations {
+                read: true,
+                write: false
+            }
+        );
     }
 
     #[test]
     fn distinguishes_missing_from_unauthorized() {
-        assert!(to_lookup("t", MetadataResponseTopic::default()).unwrap_err().to_string().contains("the topic ID"));
+        assert!(
+            to_lookup("t", MetadataResponseTopic::default())
+                .unwrap_err()
+                .to_string()
+                .contains("the topic ID")
+        );
         let topic = MetadataResponseTopic::default().with_topic_id(TopicId::max());
         let lookup = |code| to_lookup("t", topic.clone().with_error_code(code));
         assert_eq!(lookup(3).unwrap(), TopicLookup::Missing);
         assert_eq!(lookup(29).unwrap(), TopicLookup::NotAuthorized);
         assert_eq!(lookup(17).unwrap(), TopicLookup::Invalid);
         assert!(lookup(0).unwrap().found().is_some());
-        assert_eq!(lookup(-1).unwrap_err().to_string(), "Kafka refused to look up topic t: UNKNOWN_SERVER_ERROR");
+        assert_eq!(
+            lookup(-1).unwrap_err().to_string(),
+            "Kafka refused to look up topic t: UNKNOWN_SERVER_ERROR"
+        );
     }
 }

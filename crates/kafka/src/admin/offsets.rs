@@ -8,7 +8,9 @@ use kafka_protocol::messages::{BrokerId, ListOffsetsRequest, ListOffsetsResponse
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::{Admin, AdminError, BrokerError};
-use crate::connection::{Attempt, Call, ConnectionError, Deadline, Route, all_failed, retry_pending, topic_name};
+use crate::connection::{
+    Attempt, Call, ConnectionError, Deadline, Route, all_failed, retry_pending, topic_name,
+};
 use crate::{Isolation, TopicPartition};
 
 const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
@@ -23,9 +25,11 @@ pub(crate) type Attempts = Vec<(TopicPartition, Attempt<Outcome>)>;
 pub enum OffsetSpec {
     /// The log start offset, the first that retention and deletion have left.
     Earliest,
-    /// The offset after the last record: the high watermark, or the last stable offset under read_committed.
+    /// The offset after the last record: the high watermark, or the last stable offset under
+    /// read_committed.
     Latest,
-    /// The first record at or after this time, in milliseconds since the epoch. The offset is -1 if there is none.
+    /// The first record at or after this time, in milliseconds since the epoch. The offset is -1 if
+    /// there is none.
     AtTime(i64),
     /// The record with the highest timestamp (KIP-734). The offset is -1 if there is none.
     Newest,
@@ -35,7 +39,8 @@ pub enum OffsetSpec {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
     pub offset: i64,
-    /// The record's timestamp in milliseconds since the epoch, or -1 if no record was searched for or found.
+    /// The record's timestamp in milliseconds since the epoch, or -1 if no record was searched for
+    /// or found.
     pub timestamp: i64,
 }
 
@@ -52,8 +57,8 @@ impl OffsetSpec {
 }
 
 impl Admin {
-    /// Sends one request per leader. A partition that is rejected, or has no leader by the deadline, gets a broker
-    /// error.
+    /// Sends one request per leader. A partition that is rejected, or has no leader by the
+    /// deadline, gets a broker error.
     pub async fn offsets(
         &self,
         partitions: &BTreeSet<TopicPartition>,
@@ -62,7 +67,10 @@ impl Admin {
     ) -> Result<BTreeMap<TopicPartition, Result<i64, BrokerError>>, AdminError> {
         let positions = self.positions(partitions, spec, isolation).await?;
         let offset = |outcome: Outcome| outcome.map(|position| position.offset);
-        Ok(positions.into_iter().map(|(partition, outcome)| (partition, offset(outcome))).collect())
+        Ok(positions
+            .into_iter()
+            .map(|(partition, outcome)| (partition, offset(outcome)))
+            .collect())
     }
 
     /// Like [`Self::offsets`], but also returns each record's timestamp.
@@ -75,11 +83,15 @@ impl Admin {
         let deadline = self.deadline();
         let round = |pending| self.offsets_round(pending, spec, isolation, deadline);
         let offsets = retry_pending(partitions.clone(), deadline, round).await?;
-        match partitions.iter().find(|partition| !offsets.contains_key(partition)) {
+        match partitions
+            .iter()
+            .find(|partition| !offsets.contains_key(partition))
+        {
             None => Ok(offsets),
-            Some(missing) => {
-                Err(AdminError::IncompleteResponse { action: "read offsets".into(), what: missing.to_string() })
-            }
+            Some(missing) => Err(AdminError::IncompleteResponse {
+                action: "read offsets".into(),
+                what: missing.to_string(),
+            }),
         }
     }
 
@@ -90,8 +102,13 @@ impl Admin {
         isolation: Isolation,
         deadline: Deadline,
     ) -> Attempts {
-        self.request_leaders(pending, deadline, |partitions| offsets_request(partitions, spec, isolation), read_offsets)
-            .await
+        self.request_leaders(
+            pending,
+            deadline,
+            |partitions| offsets_request(partitions, spec, isolation),
+            read_offsets,
+        )
+        .await
     }
 
     /// Sends one request to each broker that leads some of the partitions.
@@ -107,15 +124,21 @@ impl Admin {
             Err(error) => return all_failed(pending, &error),
         };
         let (request, read) = (&request, &read);
-        let requests = by_leader.into_iter().map(|(leader, partitions)| async move {
-            match self.connection.attempt(Route::Broker(leader), &request(&partitions), deadline).await {
-                Ok(response) => read(response),
-                Err(error) => {
-                    self.connection.invalidate_brokers();
-                    all_failed(partitions, &error)
+        let requests = by_leader
+            .into_iter()
+            .map(|(leader, partitions)| async move {
+                match self
+                    .connection
+                    .attempt(Route::Broker(leader), &request(&partitions), deadline)
+                    .await
+                {
+                    Ok(response) => read(response),
+                    Err(error) => {
+                        self.connection.invalidate_brokers();
+                        all_failed(partitions, &error)
+                    }
                 }
-            }
-        });
+            });
         attempts.extend(join_all(requests).await.into_iter().flatten());
         for (tp, attempt) in &attempts {
             if !matches!(attempt, Attempt::Done(Ok(_))) {
@@ -125,8 +148,8 @@ impl Admin {
         attempts
     }
 
-    /// Returns the partitions by leader, and the errors of those without one. Fetches metadata only for uncached
-    /// partitions.
+    /// Returns the partitions by leader, and the errors of those without one. Fetches metadata only
+    /// for uncached partitions.
     pub(crate) async fn by_leader(
         &self,
         pending: &BTreeSet<TopicPartition>,
@@ -144,14 +167,25 @@ impl Admin {
         if uncached.is_empty() {
             return Ok((by_leader, attempts));
         }
-        let names: BTreeSet<String> = uncached.iter().map(|partition| partition.topic.clone()).collect();
+        let names: BTreeSet<String> = uncached
+            .iter()
+            .map(|partition| partition.topic.clone())
+            .collect();
         let response = self.metadata_of(&names, deadline).await?;
-        let topics: HashMap<&str, _> =
-            response.topics.iter().filter_map(|topic| Some((topic.name.as_ref()?.as_str(), topic))).collect();
+        let topics: HashMap<&str, _> = response
+            .topics
+            .iter()
+            .filter_map(|topic| Some((topic.name.as_ref()?.as_str(), topic)))
+            .collect();
         for partition in uncached {
-            match leader(topics.get(partition.topic.as_str()).copied(), partition.partition) {
+            match leader(
+                topics.get(partition.topic.as_str()).copied(),
+                partition.partition,
+            ) {
                 Ok(leader) => by_leader.entry(leader).or_default().push(partition.clone()),
-                Err(broker_error) => attempts.push((partition.clone(), classify(Err(broker_error)))),
+                Err(broker_error) => {
+                    attempts.push((partition.clone(), classify(Err(broker_error))))
+                }
             }
         }
         Ok((by_leader, attempts))
@@ -161,14 +195,22 @@ impl Admin {
 fn leader(topic: Option<&MetadataResponseTopic>, partition: i32) -> Result<i32, BrokerError> {
     let unknown = || BrokerError::new(UNKNOWN_TOPIC_OR_PARTITION, None);
     let topic = topic.ok_or_else(unknown)?;
-    match topic.partitions.iter().find(|metadata| metadata.partition_index == partition) {
+    match topic
+        .partitions
+        .iter()
+        .find(|metadata| metadata.partition_index == partition)
+    {
         Some(metadata) if metadata.leader_id.0 >= 0 => Ok(metadata.leader_id.0),
         Some(_) => Err(BrokerError::new(LEADER_NOT_AVAILABLE, None)),
         None => Err(BrokerError::from_code(topic.error_code, None).unwrap_or_else(unknown)),
     }
 }
 
-fn offsets_request(partitions: &[TopicPartition], spec: OffsetSpec, isolation: Isolation) -> ListOffsetsRequest {
+fn offsets_request(
+    partitions: &[TopicPartition],
+    spec: OffsetSpec,
+    isolation: Isolation,
+) -> ListOffsetsRequest {
     let mut topics = BTreeMap::<&str, Vec<ListOffsetsPartition>>::new();
     for partition in partitions {
         let requested = ListOffsetsPartition::default()
@@ -177,8 +219,11 @@ fn offsets_request(partitions: &[TopicPartition], spec: OffsetSpec, isolation: I
             .with_timestamp(spec.timestamp());
         topics.entry(&partition.topic).or_default().push(requested);
     }
-    let topic =
-        |(name, partitions)| ListOffsetsTopic::default().with_name(topic_name(name)).with_partitions(partitions);
+    let topic = |(name, partitions)| {
+        ListOffsetsTopic::default()
+            .with_name(topic_name(name))
+            .with_partitions(partitions)
+    };
     ListOffsetsRequest::default()
         .with_replica_id(BrokerId(-1))
         .with_isolation_level(i8::from(isolation == Isolation::ReadCommitted))
@@ -191,27 +236,35 @@ fn read_offsets(response: ListOffsetsResponse) -> Attempts {
         let topic_partition = |partition: &ListOffsetsPartitionResponse| {
             TopicPartition::new(topic.name.as_str(), partition.partition_index)
         };
-        attempts.extend(
-            topic
-                .partitions
-                .iter()
-                .map(|partition| (topic_partition(partition), classify_leader_result(read_offset(partition)))),
-        );
+        attempts.extend(topic.partitions.iter().map(|partition| {
+            (
+                topic_partition(partition),
+                classify_leader_result(read_offset(partition)),
+            )
+        }));
     }
     attempts
 }
 
-/// Also retries an unknown partition: the retry looks up the leader again, and that metadata is authoritative.
+/// Also retries an unknown partition: the retry looks up the leader again, and that metadata is
+/// authoritative.
 pub(super) fn classify_leader_result(outcome: Outcome) -> Attempt<Outcome> {
     match outcome {
-        Err(broker_error) if broker_error.is_retriable_at_leader() => Attempt::Retry(Err(broker_error)),
+        Err(broker_error) if broker_error.is_retriable_at_leader() => {
+            Attempt::Retry(Err(broker_error))
+        }
         outcome => Attempt::Done(outcome),
     }
 }
 
 fn read_offset(partition: &ListOffsetsPartitionResponse) -> Outcome {
-    BrokerError::from_code(partition.error_code, None)
-        .map_or(Ok(Position { offset: partition.offset, timestamp: partition.timestamp }), Err)
+    BrokerError::from_code(partition.error_code, None).map_or(
+        Ok(Position {
+            offset: partition.offset,
+            timestamp: partition.timestamp,
+        }),
+        Err,
+    )
 }
 
 fn classify(outcome: Outcome) -> Attempt<Outcome> {
@@ -228,32 +281,65 @@ mod tests {
 
     #[test]
     fn request_groups_partitions_by_topic() {
-        let partitions = [TopicPartition::new("a", 0), TopicPartition::new("b", 1), TopicPartition::new("a", 2)];
+        let partitions = [
+            TopicPartition::new("a", 0),
+            TopicPartition::new("b", 1),
+            TopicPartition::new("a", 2),
+        ];
         let request = offsets_request(&partitions, OffsetSpec::Earliest, Isolation::ReadCommitted);
         assert_eq!(request.isolation_level, 1);
-        let sizes: Vec<_> = request.topics.iter().map(|t| (t.name.to_string(), t.partitions.len())).collect();
+        let sizes: Vec<_> = request
+            .topics
+            .iter()
+            .map(|t| (t.name.to_string(), t.partitions.len()))
+            .collect();
         assert_eq!(sizes, [("a".into(), 2), ("b".into(), 1)]);
-        assert!(request.topics.iter().flat_map(|t| &t.partitions).all(|p| p.timestamp == -2));
+        assert!(
+            request
+                .topics
+                .iter()
+                .flat_map(|t| &t.partitions)
+                .all(|p| p.timestamp == -2)
+        );
     }
 
     #[test]
     fn missing_leader_reports_cause() {
         let topic = |code| MetadataResponseTopic::default().with_error_code(code);
         let led_by = |id: i32| MetadataResponsePartition::default().with_leader_id(BrokerId(id));
-        let code = |topic: MetadataResponseTopic| leader(Some(&topic), 0).map_err(|broker_error| broker_error.code);
+        let code = |topic: MetadataResponseTopic| {
+            leader(Some(&topic), 0).map_err(|broker_error| broker_error.code)
+        };
         assert_eq!(code(topic(29)), Err(29));
         assert_eq!(code(topic(0)), Err(UNKNOWN_TOPIC_OR_PARTITION));
-        assert_eq!(code(topic(0).with_partitions(vec![led_by(-1)])), Err(LEADER_NOT_AVAILABLE));
+        assert_eq!(
+            code(topic(0).with_partitions(vec![led_by(-1)])),
+            Err(LEADER_NOT_AVAILABLE)
+        );
         assert_eq!(code(topic(0).with_partitions(vec![led_by(3)])), Ok(3));
         assert!(leader(None, 0).is_err_and(|broker_error| broker_error.is_unknown()));
     }
 
     #[test]
     fn retries_election_but_not_unknown_partition() {
-        assert!(matches!(classify(Err(BrokerError::new(6, None))), Attempt::Retry(_)));
-        assert!(matches!(classify(Err(BrokerError::new(3, None))), Attempt::Done(_)));
-        assert!(matches!(classify_leader_result(Err(BrokerError::new(3, None))), Attempt::Retry(_)));
-        let expected = Position { offset: 7, timestamp: -1 };
-        assert!(matches!(classify(Ok(expected)), Attempt::Done(Ok(position)) if position == expected));
+        assert!(matches!(
+            classify(Err(BrokerError::new(6, None))),
+            Attempt::Retry(_)
+        ));
+        assert!(matches!(
+            classify(Err(BrokerError::new(3, None))),
+            Attempt::Done(_)
+        ));
+        assert!(matches!(
+            classify_leader_result(Err(BrokerError::new(3, None))),
+            Attempt::Retry(_)
+        ));
+        let expected = Position {
+            offset: 7,
+            timestamp: -1,
+        };
+        assert!(
+            matches!(classify(Ok(expected)), Attempt::Done(Ok(position)) if position == expected)
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! Admin requests for groups: share group members, offsets and lag (KIP-932, KIP-1226), and the other groups that read
-//! a topic.
+//! Admin requests for groups: share group members, offsets and lag (KIP-932, KIP-1226), and the
+//! other groups that read a topic.
 
 mod committed;
 mod group;
@@ -22,13 +22,17 @@ use crate::TopicPartition;
 use crate::connection::{Call, Deadline, group_id};
 
 impl Admin {
-    /// Describes share groups. `None` means that no share group has that ID, though a group of another kind may.
+    /// Describes share groups. `None` means that no share group has that ID, though a group of
+    /// another kind may.
     pub async fn share_groups(
         &self,
         ids: &BTreeSet<String>,
     ) -> Result<BTreeMap<String, Option<ShareGroup>>, AdminError> {
         let described = self.share_group_results(ids).await?;
-        described.into_iter().map(|(id, group)| Ok((id, group?))).collect()
+        described
+            .into_iter()
+            .map(|(id, group)| Ok((id, group?)))
+            .collect()
     }
 
     /// Returns a result per group, so that one rejected group does not fail the others.
@@ -50,15 +54,23 @@ impl Admin {
         deadline: Deadline,
     ) -> Result<BTreeMap<String, Result<described::DescribedGroup, BrokerError>>, AdminError> {
         let request = |ids: &[String]| {
-            ShareGroupDescribeRequest::default().with_group_ids(ids.iter().map(|id| group_id(id)).collect())
+            ShareGroupDescribeRequest::default()
+                .with_group_ids(ids.iter().map(|id| group_id(id)).collect())
         };
         let split = |response: ShareGroupDescribeResponse| {
-            by_group(response.groups, |group| (&group.group_id, group.error_code, group.error_message.as_deref()))
+            by_group(response.groups, |group| {
+                (
+                    &group.group_id,
+                    group.error_code,
+                    group.error_message.as_deref(),
+                )
+            })
         };
         self.request_groups(ids, deadline, request, split).await
     }
 
-    /// Sends a request to the groups' coordinators, and fails if a group is missing from the responses.
+    /// Sends a request to the groups' coordinators, and fails if a group is missing from the
+    /// responses.
     async fn request_groups<C: Call, A>(
         &self,
         ids: &BTreeSet<String>,
@@ -66,17 +78,22 @@ impl Admin {
         request: impl Fn(&[String]) -> C,
         split: impl Fn(C::Response) -> Vec<(String, Result<A, BrokerError>)>,
     ) -> Result<BTreeMap<String, Result<A, BrokerError>>, AdminError> {
-        let responses = self.connection.request_coordinators(ids, deadline, request, split).await?;
+        let responses = self
+            .connection
+            .request_coordinators(ids, deadline, request, split)
+            .await?;
         match ids.iter().find(|id| !responses.contains_key(*id)) {
             None => Ok(responses),
-            Some(missing) => {
-                Err(AdminError::IncompleteResponse { action: C::name(), what: format!("group {missing}") })
-            }
+            Some(missing) => Err(AdminError::IncompleteResponse {
+                action: C::name(),
+                what: format!("group {missing}"),
+            }),
         }
     }
 }
 
-/// Splits a response into results by group ID. `id_and_error` extracts a group's ID, error code and error message.
+/// Splits a response into results by group ID. `id_and_error` extracts a group's ID, error code and
+/// error message.
 fn by_group<G>(
     groups: Vec<G>,
     id_and_error: impl Fn(&G) -> (&GroupId, i16, Option<&str>),
@@ -91,13 +108,18 @@ fn by_group<G>(
 }
 
 /// Returns `None` for a group that does not exist.
-fn unless_unknown<A>(group: &str, response: Result<A, BrokerError>) -> Result<Option<A>, AdminError> {
+fn unless_unknown<A>(
+    group: &str,
+    response: Result<A, BrokerError>,
+) -> Result<Option<A>, AdminError> {
     match response {
         Ok(response) => Ok(Some(response)),
         Err(broker_error) if broker_error.is_unknown() => Ok(None),
-        Err(broker_error) => {
-            Err(AdminError::rejected(format!("describe group {group}"), describe_acl(group), broker_error))
-        }
+        Err(broker_error) => Err(AdminError::rejected(
+            format!("describe group {group}"),
+            describe_acl(group),
+            broker_error,
+        )),
     }
 }
 
@@ -107,13 +129,20 @@ fn describe_acl(group: &str) -> String {
 }
 
 fn read_group(group: described::DescribedGroup) -> ShareGroup {
-    ShareGroup { epoch: group.group_epoch, members: group.members.iter().map(read_member).collect() }
+    ShareGroup {
+        epoch: group.group_epoch,
+        members: group.members.iter().map(read_member).collect(),
+    }
 }
 
 fn read_member(member: &described::Member) -> Member {
     let assigned = member.assignment.topic_partitions.iter();
-    let partitions =
-        assigned.flat_map(|topic| topic.partitions.iter().map(|p| TopicPartition::new(topic.topic_name.as_str(), *p)));
+    let partitions = assigned.flat_map(|topic| {
+        topic
+            .partitions
+            .iter()
+            .map(|p| TopicPartition::new(topic.topic_name.as_str(), *p))
+    });
     Member {
         id: member.member_id.to_string(),
         client_id: member.client_id.to_string(),

@@ -1,6 +1,7 @@
 //! Presigns the one request that MSK's login consists of, with AWS Signature Version 4. Pure.
 //!
-//! AWS's own crate needs a newer Rust, and the others bring a credential chain that asks the instance's metadata service.
+//! AWS's own crate needs a newer Rust, and the others bring a credential chain that asks the
+//! instance's metadata service.
 
 use super::AccessKey;
 use crate::secret::Redacted;
@@ -26,25 +27,45 @@ pub fn token(key: &AccessKey, region: &str, now: Timestamp) -> Redacted {
         ("X-Amz-Date", &time),
         ("X-Amz-Expires", "900"),
     ];
-    parameters.extend(key.session_token.as_ref().map(|token| ("X-Amz-Security-Token", token.reveal())));
+    parameters.extend(
+        key.session_token
+            .as_ref()
+            .map(|token| ("X-Amz-Security-Token", token.reveal())),
+    );
     parameters.push(("X-Amz-SignedHeaders", "host"));
-    let query: Vec<_> = parameters.into_iter().map(|(name, value)| format!("{name}={}", encode(value))).collect();
+    let query: Vec<_> = parameters
+        .into_iter()
+        .map(|(name, value)| format!("{name}={}", encode(value)))
+        .collect();
     let query = query.join("&");
 
-    let request = format!("GET\n/\n{query}\nhost:{host}\n\nhost\n{}", hex(&Sha256::digest([])));
-    let to_sign = format!("{ALGORITHM}\n{time}\n{}\n{}", scope.join("/"), hex(&Sha256::digest(request)));
+    let request = format!(
+        "GET\n/\n{query}\nhost:{host}\n\nhost\n{}",
+        hex(&Sha256::digest([]))
+    );
+    let to_sign = format!(
+        "{ALGORITHM}\n{time}\n{}\n{}",
+        scope.join("/"),
+        hex(&Sha256::digest(request))
+    );
     let mut signature = format!("AWS4{}", key.secret.reveal()).into_bytes();
     for part in scope.into_iter().chain([to_sign.as_str()]) {
-        let mac = Hmac::<Sha256>::new_from_slice(&signature).expect("HMAC takes a key of any length");
+        let mac =
+            Hmac::<Sha256>::new_from_slice(&signature).expect("HMAC takes a key of any length");
         signature = mac.chain_update(part).finalize().into_bytes().to_vec();
     }
-    let url = format!("https://{host}/?{query}&X-Amz-Signature={}&User-Agent={USER_AGENT}", hex(&signature));
+    let url = format!(
+        "https://{host}/?{query}&X-Amz-Signature={}&User-Agent={USER_AGENT}",
+        hex(&signature)
+    );
     Redacted::new(BASE64_URL_SAFE_NO_PAD.encode(url))
 }
 
 fn encode(text: &str) -> String {
     let encode = |byte: u8| match byte {
-        b'-' | b'.' | b'_' | b'~' | b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' => char::from(byte).into(),
+        b'-' | b'.' | b'_' | b'~' | b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' => {
+            char::from(byte).into()
+        }
         _ => format!("%{byte:02X}"),
     };
     text.bytes().map(encode).collect()
@@ -62,8 +83,14 @@ mod tests {
     #[test]
     fn agrees_with_the_signer_of_aws() {
         for (session_token, expected) in [
-            (None, "9a6894dda160a415ab33952f7c40f0088ec599bf2a79963c42771cd5ce51b141"),
-            (Some("a+b/c="), "4164be2f296996c147e0c639bb956a4419f259c7de371d16dfd3a339c8495068"),
+            (
+                None,
+                "9a6894dda160a415ab33952f7c40f0088ec599bf2a79963c42771cd5ce51b141",
+            ),
+            (
+                Some("a+b/c="),
+                "4164be2f296996c147e0c639bb956a4419f259c7de371d16dfd3a339c8495068",
+            ),
         ] {
             let key = AccessKey {
                 id: "test-id".into(),
@@ -71,8 +98,12 @@ mod tests {
                 session_token: session_token.map(Redacted::new),
             };
             let token = token(&key, "eu-west-1", "2026-01-02T03:04:05Z".parse().unwrap());
-            let url = String::from_utf8(BASE64_URL_SAFE_NO_PAD.decode(token.reveal()).unwrap()).unwrap();
-            assert!(url.contains(&format!("&X-Amz-Signature={expected}&")), "{url}");
+            let url =
+                String::from_utf8(BASE64_URL_SAFE_NO_PAD.decode(token.reveal()).unwrap()).unwrap();
+            assert!(
+                url.contains(&format!("&X-Amz-Signature={expected}&")),
+                "{url}"
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Exponential backoff between attempts. It has no jitter, which keeps the simulation tests deterministic.
+//! Exponential backoff between attempts. It has no jitter, which keeps the simulation tests
+//! deterministic.
 
 use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};
 use std::time::Duration;
@@ -21,11 +22,17 @@ impl Default for Backoff {
 
 impl Backoff {
     pub fn starting_at(delay: Duration) -> Self {
-        Self(ExponentialBuilder::new().with_min_delay(delay).with_max_delay(MAX_DELAY).without_max_times().build())
+        Self(
+            ExponentialBuilder::new()
+                .with_min_delay(delay)
+                .with_max_delay(MAX_DELAY)
+                .without_max_times()
+                .build(),
+        )
     }
 
-    /// Sleeps for the next delay. Returns false without sleeping if that would leave too little time for another
-    /// attempt.
+    /// Sleeps for the next delay. Returns false without sleeping if that would leave too little
+    /// time for another attempt.
     pub async fn wait(&mut self, deadline: Deadline) -> bool {
         let delay = self.next_delay();
         if delay + MIN_ATTEMPT_TIME > deadline.remaining() {
@@ -35,8 +42,8 @@ impl Backoff {
         true
     }
 
-    /// Rounds to milliseconds, because backon multiplies in `f32` and tokio would round the stray nanoseconds up to a
-    /// whole tick.
+    /// Rounds to milliseconds, because backon multiplies in `f32` and tokio would round the stray
+    /// nanoseconds up to a whole tick.
     fn next_delay(&mut self) -> Duration {
         let delay = self.0.next().unwrap_or(MAX_DELAY);
         Duration::from_millis((delay.as_secs_f64() * 1000.0).round() as u64)
@@ -52,7 +59,10 @@ mod tests {
         for initial in [Duration::from_millis(2), DEFAULT_INITIAL_DELAY] {
             let mut backoff = Backoff::starting_at(initial);
             for attempt in 0..20 {
-                assert_eq!(backoff.next_delay(), MAX_DELAY.min(initial * (1 << attempt)));
+                assert_eq!(
+                    backoff.next_delay(),
+                    MAX_DELAY.min(initial * (1 << attempt))
+                );
             }
         }
     }

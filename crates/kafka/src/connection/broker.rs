@@ -1,7 +1,8 @@
-//! One connection to one broker. Requests are pipelined, and responses are matched to callers by correlation ID.
+//! One connection to one broker. Requests are pipelined, and responses are matched to callers by
+//! correlation ID.
 //!
-//! A single task owns the stream and reads and writes whole frames. Callers only hold a channel, so dropping a caller's
-//! future cannot corrupt the stream: its response is read and discarded.
+//! A single task owns the stream and reads and writes whole frames. Callers only hold a channel, so
+//! dropping a caller's future cannot corrupt the stream: its response is read and discarded.
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
@@ -36,8 +37,9 @@ const PATIENT_LOGIN_TIMEOUT: Duration = Duration::from_secs(15);
 /// The error code of a broker that does not support the requested ApiVersions version.
 const UNSUPPORTED_VERSION: i16 = 35;
 
-const CERTIFICATE_REQUIRED: &str = "this listener requires a client certificate: set spec.kafka.tls.clientSecret (in a bindingSecret, \
-    ssl.keystore.crt and ssl.keystore.key)";
+const CERTIFICATE_REQUIRED: &str = "this listener requires a client certificate: set \
+                                    spec.kafka.tls.clientSecret (in a bindingSecret, \
+                                    ssl.keystore.crt and ssl.keystore.key)";
 
 type ResponseSender = oneshot::Sender<Bytes>;
 /// The API, version and caller of each request in flight, by correlation ID.
@@ -70,8 +72,8 @@ pub struct BrokerConnection {
 }
 
 impl BrokerConnection {
-    /// Connects, negotiates versions and authenticates, within both the connect timeout and the deadline. A patient call
-    /// gets more time for the login once the broker has responded.
+    /// Connects, negotiates versions and authenticates, within both the connect timeout and the
+    /// deadline. A patient call gets more time for the login once the broker has responded.
     pub async fn open(
         address: &Address,
         settings: &Settings,
@@ -80,8 +82,11 @@ impl BrokerConnection {
         let opened = Self::connect(address, settings, deadline).await;
         match &opened {
             Ok(_) => *settings.cluster_state.login_failure.lock() = None,
-            Err(error @ (ConnectionError::AuthenticationFailed { .. } | ConnectionError::Token(_))) => {
-                *settings.cluster_state.login_failure.lock() = Some((Instant::now(), error.clone()));
+            Err(
+                error @ (ConnectionError::AuthenticationFailed { .. } | ConnectionError::Token(_)),
+            ) => {
+                *settings.cluster_state.login_failure.lock() =
+                    Some((Instant::now(), error.clone()));
             }
             Err(_) => {}
         }
@@ -100,23 +105,34 @@ impl BrokerConnection {
         let deadline = deadline.at_most(CONNECT_TIMEOUT);
         let started = Instant::now();
         let opening = async {
-            let mut stream =
-                open(address, settings.tls.as_ref()).await.map_err(|error| open_failed(address, settings, error))?;
+            let mut stream = open(address, settings.tls.as_ref())
+                .await
+                .map_err(|error| open_failed(address, settings, error))?;
             let versions = negotiate_versions(&mut stream, address, settings).await?;
             Ok::<_, ConnectionError>((stream, versions))
         };
         let login = async {
-            let (mut stream, versions) =
-                timeout_at(deadline.into(), opening).await.map_err(|_| connect_timed_out(address))??;
+            let (mut stream, versions) = timeout_at(deadline.into(), opening)
+                .await
+                .map_err(|_| connect_timed_out(address))??;
             let lifetime = match &credential {
-                Some(credential) => sasl::authenticate(&mut stream, address, &settings.client_id, credential).await?,
+                Some(credential) => {
+                    sasl::authenticate(&mut stream, address, &settings.client_id, credential)
+                        .await?
+                }
                 None => None,
             };
             let expires_at = lifetime.map(|lifetime| started + lifetime.mul_f64(0.8));
-            Ok(Self { expires_at, ..Self::start(address, settings, stream, versions) })
+            Ok(Self {
+                expires_at,
+                ..Self::start(address, settings, stream, versions)
+            })
         };
-        let login_deadline =
-            if deadline.is_patient() { deadline.at_least(CONNECT_TIMEOUT + PATIENT_LOGIN_TIMEOUT) } else { deadline };
+        let login_deadline = if deadline.is_patient() {
+            deadline.at_least(CONNECT_TIMEOUT + PATIENT_LOGIN_TIMEOUT)
+        } else {
+            deadline
+        };
         match timeout_at(login_deadline.into(), login).await {
             Ok(Err(error @ ConnectionError::AuthenticationFailed { .. })) => {
                 invalidate_token(settings).await;
@@ -169,15 +185,26 @@ impl BrokerConnection {
     }
 
     pub fn is_open(&self) -> bool {
-        !self.requests.is_closed() && self.expires_at.is_none_or(|expires_at| Instant::now() < expires_at)
+        !self.requests.is_closed()
+            && self
+                .expires_at
+                .is_none_or(|expires_at| Instant::now() < expires_at)
     }
 
-    /// Sends one request and waits for its response. A queued request is not sent if its caller is dropped. Throttle
-    /// times extend the deadline.
-    pub async fn request<C: Call>(&self, call: &C, deadline: Deadline) -> Result<C::Response, ConnectionError> {
+    /// Sends one request and waits for its response. A queued request is not sent if its caller is
+    /// dropped. Throttle times extend the deadline.
+    pub async fn request<C: Call>(
+        &self,
+        call: &C,
+        deadline: Deadline,
+    ) -> Result<C::Response, ConnectionError> {
         let version = self.negotiated_version::<C>()?;
         let mut body = BytesMut::new();
-        call.write(&mut body, version).map_err(|reason| ConnectionError::EncodeFailed { api: C::name(), reason })?;
+        call.write(&mut body, version)
+            .map_err(|reason| ConnectionError::EncodeFailed {
+                api: C::name(),
+                reason,
+            })?;
         let started = Instant::now();
         let mut exchange = std::pin::pin!(self.exchange(C::API, version, body));
         let mut deadline = deadline.for_response(tokio::time::Instant::now());
@@ -186,7 +213,8 @@ impl BrokerConnection {
             if let Ok(response) = timeout_at(until, &mut exchange).await {
                 break response?;
             }
-            // A broker answers a connection's requests in turn, so the time for this one starts at the previous response.
+            // A broker answers a connection's requests in turn, so the time for this one starts at
+            // the previous response.
             deadline = deadline.for_response(*self.last_response.lock());
             if self.throttle.extend(deadline.into()) <= until {
                 return Err(self.timed_out::<C>(deadline, started.elapsed()));
@@ -195,10 +223,23 @@ impl BrokerConnection {
         read_response::<C>(response, version).map_err(|reason| self.malformed::<C>(reason))
     }
 
-    async fn exchange(&self, api: ApiKey, version: i16, body: BytesMut) -> Result<Bytes, ConnectionError> {
+    async fn exchange(
+        &self,
+        api: ApiKey,
+        version: i16,
+        body: BytesMut,
+    ) -> Result<Bytes, ConnectionError> {
         let (respond_to, response) = oneshot::channel();
-        let request = Request { api, version, body, respond_to };
-        self.requests.send(request).await.map_err(|_| self.disconnected())?;
+        let request = Request {
+            api,
+            version,
+            body,
+            respond_to,
+        };
+        self.requests
+            .send(request)
+            .await
+            .map_err(|_| self.disconnected())?;
         response.await.map_err(|_| self.disconnected())
     }
 
@@ -207,31 +248,54 @@ impl BrokerConnection {
         common_version(offered, C::VERSIONS).ok_or_else(|| ConnectionError::UnsupportedVersion {
             address: self.address.to_string(),
             api: C::name(),
-            offered: offered.map_or("no version".into(), |(first, last)| format!("versions {first} to {last}")),
+            offered: offered.map_or("no version".into(), |(first, last)| {
+                format!("versions {first} to {last}")
+            }),
             required: format!("{} to {}", C::VERSIONS.0, C::VERSIONS.1),
         })
     }
 
     fn disconnected(&self) -> ConnectionError {
-        let reason = self.close_reason.get().cloned().unwrap_or_else(|| "it was closed".into());
-        ConnectionError::Disconnected { address: self.address.to_string(), reason }
+        let reason = self
+            .close_reason
+            .get()
+            .cloned()
+            .unwrap_or_else(|| "it was closed".into());
+        ConnectionError::Disconnected {
+            address: self.address.to_string(),
+            reason,
+        }
     }
 
     fn timed_out<C: Call>(&self, deadline: Deadline, after: Duration) -> ConnectionError {
         if deadline.is_patient() {
-            return ConnectionError::Slow { address: self.address.to_string(), api: C::name() };
+            return ConnectionError::Slow {
+                address: self.address.to_string(),
+                api: C::name(),
+            };
         }
-        ConnectionError::TimedOut { address: self.address.to_string(), api: C::name(), after }
+        ConnectionError::TimedOut {
+            address: self.address.to_string(),
+            api: C::name(),
+            after,
+        }
     }
 
     fn malformed<C: Call>(&self, reason: String) -> ConnectionError {
-        ConnectionError::MalformedResponse { address: self.address.to_string(), api: C::name(), reason }
+        ConnectionError::MalformedResponse {
+            address: self.address.to_string(),
+            api: C::name(),
+            reason,
+        }
     }
 }
 
 /// The message omits the elapsed time, so that it is the same for every attempt.
 pub fn connect_timed_out(address: &Address) -> ConnectionError {
-    ConnectionError::Unreachable { address: address.to_string(), reason: "connecting timed out".into() }
+    ConnectionError::Unreachable {
+        address: address.to_string(),
+        reason: "connecting timed out".into(),
+    }
 }
 
 /// Discards the cached token, which may have been revoked before its expiry.
@@ -249,8 +313,16 @@ fn open_failed(address: &Address, settings: &Settings, error: OpenError) -> Conn
     match error {
         OpenError::Connect(_) => ConnectionError::Unreachable { address, reason },
         OpenError::Untrusted(_) => ConnectionError::UntrustedBroker { address, reason },
-        OpenError::ClientCertificateRejected(_) if settings.tls.as_ref().is_some_and(|tls| tls.identity.is_none()) => {
-            ConnectionError::AuthenticationFailed { address, reason: CERTIFICATE_REQUIRED.into() }
+        OpenError::ClientCertificateRejected(_)
+            if settings
+                .tls
+                .as_ref()
+                .is_some_and(|tls| tls.identity.is_none()) =>
+        {
+            ConnectionError::AuthenticationFailed {
+                address,
+                reason: CERTIFICATE_REQUIRED.into(),
+            }
         }
         OpenError::HandshakeRejected(_) | OpenError::ClientCertificateRejected(_) => {
             ConnectionError::AuthenticationFailed { address, reason }
@@ -259,9 +331,24 @@ fn open_failed(address: &Address, settings: &Settings, error: OpenError) -> Conn
 }
 
 /// A broker that requires a client certificate reports it only when the first request fails.
-fn first_request_failed(address: &Address, settings: &Settings, error: io::Error) -> ConnectionError {
-    let is_alert = matches!(tls::rustls_error(&error), Some(rustls::Error::AlertReceived(_)));
-    open_failed(address, settings, if is_alert { tls::classify_error(error) } else { OpenError::Connect(error) })
+fn first_request_failed(
+    address: &Address,
+    settings: &Settings,
+    error: io::Error,
+) -> ConnectionError {
+    let is_alert = matches!(
+        tls::rustls_error(&error),
+        Some(rustls::Error::AlertReceived(_))
+    );
+    open_failed(
+        address,
+        settings,
+        if is_alert {
+            tls::classify_error(error)
+        } else {
+            OpenError::Connect(error)
+        },
+    )
 }
 
 /// The highest version that both sides support.
@@ -278,14 +365,22 @@ async fn negotiate_versions(
     settings: &Settings,
 ) -> Result<BTreeMap<i16, (i16, i16)>, ConnectionError> {
     let api = ApiVersionsRequest::name();
-    let malformed =
-        |reason: String| ConnectionError::MalformedResponse { address: address.to_string(), api: api.clone(), reason };
+    let malformed = |reason: String| ConnectionError::MalformedResponse {
+        address: address.to_string(),
+        api: api.clone(),
+        reason,
+    };
     let disconnected = |error: io::Error| first_request_failed(address, settings, error);
-    let request = versions_request(&settings.client_id)
-        .map_err(|reason| ConnectionError::EncodeFailed { api: api.clone(), reason })?;
+    let request =
+        versions_request(&settings.client_id).map_err(|reason| ConnectionError::EncodeFailed {
+            api: api.clone(),
+            reason,
+        })?;
     stream.write_all(&request).await.map_err(disconnected)?;
     stream.flush().await.map_err(disconnected)?;
-    let (_, response) = read_frame(stream, |_| MAX_HANDSHAKE_RESPONSE_BYTES).await.map_err(disconnected)?;
+    let (_, response) = read_frame(stream, |_| MAX_HANDSHAKE_RESPONSE_BYTES)
+        .await
+        .map_err(disconnected)?;
     if response.starts_with(&UNSUPPORTED_VERSION.to_be_bytes()) {
         return Err(ConnectionError::UnsupportedVersion {
             address: address.to_string(),
@@ -294,18 +389,27 @@ async fn negotiate_versions(
             required: API_VERSIONS_VERSION.to_string(),
         });
     }
-    settings.cluster_state.throttles.admin.record(throttle_time_of(
-        &response,
-        ApiKey::ApiVersions,
-        API_VERSIONS_VERSION,
-    ));
-    let response = read_response::<ApiVersionsRequest>(response, API_VERSIONS_VERSION).map_err(malformed)?;
+    settings
+        .cluster_state
+        .throttles
+        .admin
+        .record(throttle_time_of(
+            &response,
+            ApiKey::ApiVersions,
+            API_VERSIONS_VERSION,
+        ));
+    let response =
+        read_response::<ApiVersionsRequest>(response, API_VERSIONS_VERSION).map_err(malformed)?;
     supported_versions(&response).map_err(malformed)
 }
 
 fn supported_versions(response: &ApiVersionsResponse) -> Result<BTreeMap<i16, (i16, i16)>, String> {
     match response.error_code {
-        0 => Ok(response.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version))).collect()),
+        0 => Ok(response
+            .api_keys
+            .iter()
+            .map(|api| (api.api_key, (api.min_version, api.max_version)))
+            .collect()),
         code => Err(format!("it has error code {code}")),
     }
 }
@@ -313,7 +417,13 @@ fn supported_versions(response: &ApiVersionsResponse) -> Result<BTreeMap<i16, (i
 fn versions_request(client_id: &str) -> Result<BytesMut, String> {
     let mut body = BytesMut::new();
     api_versions().write(&mut body, API_VERSIONS_VERSION)?;
-    frame(ApiVersionsRequest::API as i16, API_VERSIONS_VERSION, 0, client_id, &body)
+    frame(
+        ApiVersionsRequest::API as i16,
+        API_VERSIONS_VERSION,
+        0,
+        client_id,
+        &body,
+    )
 }
 
 /// Builds an ApiVersions request that identifies the client software (KIP-511).
@@ -323,8 +433,8 @@ pub fn api_versions() -> ApiVersionsRequest {
         .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
 }
 
-/// Owns the stream until it fails or the connection is dropped, then wakes all waiting callers by closing their
-/// channels.
+/// Owns the stream until it fails or the connection is dropped, then wakes all waiting callers by
+/// closing their channels.
 async fn serve(
     stream: Box<dyn Transport>,
     mut queue: mpsc::Receiver<Request>,
@@ -364,11 +474,20 @@ async fn write_requests(
             continue;
         }
         correlation_id = correlation_id.wrapping_add(1);
-        let framed = match frame(request.api as i16, request.version, correlation_id, client_id, &request.body) {
+        let framed = match frame(
+            request.api as i16,
+            request.version,
+            correlation_id,
+            client_id,
+            &request.body,
+        ) {
             Ok(framed) => framed,
             Err(reason) => return reason,
         };
-        in_flight.lock().insert(correlation_id, (request.api, request.version, request.respond_to));
+        in_flight.lock().insert(
+            correlation_id,
+            (request.api, request.version, request.respond_to),
+        );
         if let Err(error) = stream.write_all(&framed).await {
             return error.to_string();
         }

@@ -14,7 +14,10 @@ pub struct BrokerError {
 
 impl BrokerError {
     pub fn new(code: i16, message: Option<&str>) -> Self {
-        Self { code, message: message.unwrap_or_default().into() }
+        Self {
+            code,
+            message: message.unwrap_or_default().into(),
+        }
     }
 
     /// Returns `None` for code 0, which is success.
@@ -45,22 +48,29 @@ impl BrokerError {
     /// The topic, partition or group does not exist.
     pub fn is_unknown(&self) -> bool {
         use ResponseError::*;
-        let unknown = [UnknownTopicOrPartition, UnknownTopicId, GroupIdNotFound, ResourceNotFound];
+        let unknown = [
+            UnknownTopicOrPartition,
+            UnknownTopicId,
+            GroupIdNotFound,
+            ResourceNotFound,
+        ];
         self.error().is_some_and(|error| unknown.contains(&error))
     }
 
-    /// Whether the error is retriable when it comes from a partition leader. An unknown partition counts, because the
-    /// broker may be a former leader or have stale metadata.
+    /// Whether the error is retriable when it comes from a partition leader. An unknown partition
+    /// counts, because the broker may be a former leader or have stale metadata.
     pub fn is_retriable_at_leader(&self) -> bool {
         self.is_retriable() || self.is_unknown()
     }
 
-    /// Whether the error is transient, as during an election. An unknown topic does not count, because callers need
-    /// that result.
+    /// Whether the error is transient, as during an election. An unknown topic does not count,
+    /// because callers need that result.
     pub fn is_retriable(&self) -> bool {
-        // kafka-protocol does not count CONCURRENT_TRANSACTIONS, which only means that the previous transaction is
-        // still completing.
-        let retriable = |error: ResponseError| error.is_retriable() || error == ResponseError::ConcurrentTransactions;
+        // kafka-protocol does not count CONCURRENT_TRANSACTIONS, which only means that the previous
+        // transaction is still completing.
+        let retriable = |error: ResponseError| {
+            error.is_retriable() || error == ResponseError::ConcurrentTransactions
+        };
         self.error().is_some_and(retriable) && !self.is_unknown()
     }
 
@@ -105,15 +115,34 @@ mod tests {
         assert_eq!(named(69), "GROUP_ID_NOT_FOUND");
         assert_eq!(named(36), "TOPIC_ALREADY_EXISTS");
         assert_eq!(named(4711), "error 4711");
-        assert_eq!(BrokerError::new(40, Some("no such key")).to_string(), "INVALID_CONFIG (no such key)");
+        assert_eq!(
+            BrokerError::new(40, Some("no such key")).to_string(),
+            "INVALID_CONFIG (no such key)"
+        );
     }
 
     #[test]
     fn classifies_error_codes() {
-        assert!([29, 30, 31, 53].iter().all(|&code| BrokerError::new(code, None).is_not_authorized()));
-        assert!([3, 69, 100].iter().all(|&code| BrokerError::new(code, None).is_unknown()));
-        assert!([5, 6, 7, 14, 15, 16, 41, 51].iter().all(|&code| BrokerError::new(code, None).is_retriable()));
-        assert!([0, 3, 17, 29, 36, 40, 69, 100, 4711].iter().all(|&code| !BrokerError::new(code, None).is_retriable()));
+        assert!(
+            [29, 30, 31, 53]
+                .iter()
+                .all(|&code| BrokerError::new(code, None).is_not_authorized())
+        );
+        assert!(
+            [3, 69, 100]
+                .iter()
+                .all(|&code| BrokerError::new(code, None).is_unknown())
+        );
+        assert!(
+            [5, 6, 7, 14, 15, 16, 41, 51]
+                .iter()
+                .all(|&code| BrokerError::new(code, None).is_retriable())
+        );
+        assert!(
+            [0, 3, 17, 29, 36, 40, 69, 100, 4711]
+                .iter()
+                .all(|&code| !BrokerError::new(code, None).is_retriable())
+        );
         assert_eq!(BrokerError::from_code(0, None), None);
     }
 }

@@ -1,5 +1,6 @@
-//! Encodes requests and decodes responses. Only flexible versions (KIP-482) are used: Kafka 3.1, the oldest
-//! release that can fetch by topic ID, supports them, and their lengths can be validated before use (see [`CheckedBuf`]).
+//! Encodes requests and decodes responses. Only flexible versions (KIP-482) are used: Kafka 3.1,
+//! the oldest release that can fetch by topic ID, supports them, and their lengths can be validated
+//! before use (see [`CheckedBuf`]).
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::*;
@@ -15,13 +16,15 @@ pub const API_VERSIONS_VERSION: i16 = 3;
 pub trait Call: Send + Sync {
     type Response: Send;
     const API: ApiKey;
-    /// The lowest and highest versions for which this client supports both the request and the response.
+    /// The lowest and highest versions for which this client supports both the request and the
+    /// response.
     const VERSIONS: (i16, i16);
-    /// Whether brokers sometimes stall on this request. A broker handles one request per connection at a time, so such
-    /// requests use dedicated connections and are hedged on a second one when slow. Only read-only requests may set
-    /// this.
+    /// Whether brokers sometimes stall on this request. A broker handles one request per connection
+    /// at a time, so such requests use dedicated connections and are hedged on a second one when
+    /// slow. Only read-only requests may set this.
     const MAY_STALL: bool = false;
-    /// Whether this request needs the separate produce connection, because a produce quota mutes a whole connection.
+    /// Whether this request needs the separate produce connection, because a produce quota mutes a
+    /// whole connection.
     const USES_PRODUCE_CONNECTION: bool = matches!(Self::API, ApiKey::Produce);
 
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), String>;
@@ -38,8 +41,8 @@ pub trait Call: Send + Sync {
     }
 }
 
-/// Implements [`Call`] for a kafka-protocol request, given its response, its first flexible version and, if later
-/// versions change the semantics, the last version to use.
+/// Implements [`Call`] for a kafka-protocol request, given its response, its first flexible version
+/// and, if later versions change the semantics, the last version to use.
 macro_rules! calls {
     ($($api:ident: $request:ty => $response:ty, from $first:literal$( to $last:literal)?$(, searches if $searches:path)?;)*) => {$(
         impl Call for $request {
@@ -80,8 +83,9 @@ calls! {
     DeleteTopics: DeleteTopicsRequest => DeleteTopicsResponse, from 6;
     ListConfigResources: ListConfigResourcesRequest => ListConfigResourcesResponse, from 1;
     Produce: ProduceRequest => ProduceResponse, from 9;
-    // In these versions the client registers partitions with the coordinator, and an epoch spans several transactions.
-    // Every cluster accepts them, regardless of transaction.version (KIP-890).
+    // In these versions the client registers partitions with the coordinator, and an epoch spans
+    // several transactions. Every cluster accepts them, regardless of transaction.version
+    // (KIP-890).
     InitProducerId: InitProducerIdRequest => InitProducerIdResponse, from 2 to 4;
     AddPartitionsToTxn: AddPartitionsToTxnRequest => AddPartitionsToTxnResponse, from 3 to 3;
     EndTxn: EndTxnRequest => EndTxnResponse, from 3 to 4;
@@ -97,7 +101,11 @@ calls! {
 
 /// The timestamps -2 and -1 select the start and end of a log, which need no search.
 fn searches_by_time(request: &ListOffsetsRequest) -> bool {
-    request.topics.iter().flat_map(|topic| &topic.partitions).any(|partition| !matches!(partition.timestamp, -2 | -1))
+    request
+        .topics
+        .iter()
+        .flat_map(|topic| &topic.partitions)
+        .any(|partition| !matches!(partition.timestamp, -2 | -1))
 }
 
 const fn min_version(a: i16, b: i16) -> i16 {
@@ -105,7 +113,13 @@ const fn min_version(a: i16, b: i16) -> i16 {
 }
 
 /// Frames a request: its size, a version 2 request header, then the body.
-pub fn frame(api: i16, version: i16, correlation_id: i32, client_id: &str, body: &[u8]) -> Result<BytesMut, String> {
+pub fn frame(
+    api: i16,
+    version: i16,
+    correlation_id: i32,
+    client_id: &str,
+    body: &[u8],
+) -> Result<BytesMut, String> {
     let too_long = |what: &str| format!("{what} is too long");
     let client_id_size = i16::try_from(client_id.len()).map_err(|_| too_long("the client id"))?;
     let size = 2 + 2 + 4 + 2 + client_id.len() + 1 + body.len();
@@ -114,7 +128,8 @@ pub fn frame(api: i16, version: i16, correlation_id: i32, client_id: &str, body:
     out.put_i16(api);
     out.put_i16(version);
     out.put_i32(correlation_id);
-    // The client ID is the only non-compact string in the flexible header, so that brokers of any version can read it.
+    // The client ID is the only non-compact string in the flexible header, so that brokers of any
+    // version can read it.
     out.put_i16(client_id_size);
     out.put_slice(client_id.as_bytes());
     out.put_u8(0);
@@ -125,9 +140,12 @@ pub fn frame(api: i16, version: i16, correlation_id: i32, client_id: &str, body:
 /// Decodes everything after a response's correlation ID. Trailing bytes are an error.
 pub fn read_response<C: Call>(response: Bytes, version: i16) -> Result<C::Response, String> {
     let mut buffer = CheckedBuf::new(response);
-    // ApiVersions responses use the oldest header, because the broker may not support the requested version.
+    // ApiVersions responses use the oldest header, because the broker may not support the requested
+    // version.
     if C::API != ApiKey::ApiVersions {
-        FieldReader(&mut buffer).tags().map_err(|error| error.to_string())?;
+        FieldReader(&mut buffer)
+            .tags()
+            .map_err(|error| error.to_string())?;
     }
     let response = C::read(&mut buffer, version)?;
     match bytes::Buf::remaining(&buffer) {
@@ -144,7 +162,10 @@ mod tests {
     #[test]
     fn frame_has_size_and_flexible_header() {
         let framed = frame(3, 12, 7, "ab", b"body").unwrap();
-        assert_eq!(&framed[..], b"\0\0\0\x11\0\x03\0\x0c\0\0\0\x07\0\x02ab\0body");
+        assert_eq!(
+            &framed[..],
+            b"\0\0\0\x11\0\x03\0\x0c\0\0\0\x07\0\x02ab\0body"
+        );
     }
 
     #[test]

@@ -1,10 +1,11 @@
 //! A buffer that validates lengths, so that a garbage response cannot exhaust memory.
 //!
-//! kafka-protocol allocates an array's claimed length before it reads the first element, so five bad bytes can request
-//! hundreds of gigabytes and abort the process. In a flexible message, every length, count and size is an unsigned
-//! varint (KIP-482) that implies at least its value minus one in bytes. A varint may therefore exceed the remaining
-//! length by at most one. The decoder reads varints as runs of single bytes, which is where this buffer checks them.
-//! Tag numbers are also varints but have no such bound, so small values, which are harmless, always pass.
+//! kafka-protocol allocates an array's claimed length before it reads the first element, so five
+//! bad bytes can request hundreds of gigabytes and abort the process. In a flexible message, every
+//! length, count and size is an unsigned varint (KIP-482) that implies at least its value minus one
+//! in bytes. A varint may therefore exceed the remaining length by at most one. The decoder reads
+//! varints as runs of single bytes, which is where this buffer checks them. Tag numbers are also
+//! varints but have no such bound, so small values, which are harmless, always pass.
 
 use bytes::{Buf, Bytes, TryGetError};
 use kafka_protocol::protocol::buf::ByteBuf;
@@ -24,7 +25,11 @@ pub struct CheckedBuf {
 
 impl CheckedBuf {
     pub fn new(bytes: Bytes) -> Self {
-        Self { bytes, value: 0, bytes_read: 0 }
+        Self {
+            bytes,
+            value: 0,
+            bytes_read: 0,
+        }
     }
 
     fn check(&mut self, byte: u8) -> Result<(), TryGetError> {
@@ -38,7 +43,14 @@ impl CheckedBuf {
         if is_last || !fits {
             self.reset_varint();
         }
-        if fits { Ok(()) } else { Err(TryGetError { requested, available }) }
+        if fits {
+            Ok(())
+        } else {
+            Err(TryGetError {
+                requested,
+                available,
+            })
+        }
     }
 
     fn reset_varint(&mut self) {

@@ -18,13 +18,19 @@ pub struct Deadline {
 
 impl Deadline {
     pub fn within(time: Duration) -> Self {
-        Self { at: Instant::now() + time, is_patient: false }
+        Self {
+            at: Instant::now() + time,
+            is_patient: false,
+        }
     }
 
-    /// A deadline that only ends the retries. Each request gets the full response time, so that a slow broker delays a
-    /// call instead of failing it.
+    /// A deadline that only ends the retries. Each request gets the full response time, so that a
+    /// slow broker delays a call instead of failing it.
     pub fn patient(time: Duration) -> Self {
-        Self { is_patient: true, ..Self::within(time) }
+        Self {
+            is_patient: true,
+            ..Self::within(time)
+        }
     }
 
     pub(super) fn is_patient(self) -> bool {
@@ -33,7 +39,14 @@ impl Deadline {
 
     /// The deadline of a response for which the broker could start working at `start`.
     pub(super) fn for_response(self, start: Instant) -> Self {
-        if self.is_patient { Self { at: self.at.max(start + RESPONSE_TIME), ..self } } else { self }
+        if self.is_patient {
+            Self {
+                at: self.at.max(start + RESPONSE_TIME),
+                ..self
+            }
+        } else {
+            self
+        }
     }
 
     pub fn remaining(self) -> Duration {
@@ -47,12 +60,18 @@ impl Deadline {
 
     /// This deadline, or `time` from now if that is earlier.
     pub fn at_most(self, time: Duration) -> Self {
-        Self { at: self.at.min(Instant::now() + time), ..self }
+        Self {
+            at: self.at.min(Instant::now() + time),
+            ..self
+        }
     }
 
     /// This deadline, or `time` from now if that is later.
     pub fn at_least(self, time: Duration) -> Self {
-        Self { at: self.at.max(Instant::now() + time), ..self }
+        Self {
+            at: self.at.max(Instant::now() + time),
+            ..self
+        }
     }
 
     /// Halves the remaining time, which leaves room to retry on another broker.

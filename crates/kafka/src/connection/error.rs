@@ -16,7 +16,11 @@ pub enum ConnectionError {
     #[error("Kafka broker {address} cannot be reached: {reason}")]
     Unreachable { address: String, reason: String },
     #[error("Kafka broker {address} did not respond to {api} within {}", seconds(.after))]
-    TimedOut { address: String, api: String, after: Duration },
+    TimedOut {
+        address: String,
+        api: String,
+        after: Duration,
+    },
     /// A patient call has timed out on an established connection.
     #[error("Kafka is slow: broker {address} is connected, but did not respond to {api} within {} s", RESPONSE_TIME.as_secs())]
     Slow { address: String, api: String },
@@ -25,11 +29,21 @@ pub enum ConnectionError {
     #[error("the connection to Kafka broker {address} broke: {reason}")]
     Disconnected { address: String, reason: String },
     #[error(
-        "Kafka broker {address} supports {offered} of {api}, but version {required} is needed. Redrive needs the protocol of Kafka 3.1 or later"
+        "Kafka broker {address} supports {offered} of {api}, but version {required} is needed. \
+         Redrive needs the protocol of Kafka 3.1 or later"
     )]
-    UnsupportedVersion { address: String, api: String, offered: String, required: String },
+    UnsupportedVersion {
+        address: String,
+        api: String,
+        offered: String,
+        required: String,
+    },
     #[error("Kafka broker {address} sent a malformed {api} response: {reason}")]
-    MalformedResponse { address: String, api: String, reason: String },
+    MalformedResponse {
+        address: String,
+        api: String,
+        reason: String,
+    },
     #[error("Kafka broker {address} rejected the credentials: {reason}")]
     AuthenticationFailed { address: String, reason: String },
     #[error("Kafka broker {address} is not trusted: {reason}")]
@@ -57,7 +71,10 @@ impl ConnectionError {
     pub fn may_have_executed(&self) -> bool {
         matches!(
             self,
-            Self::TimedOut { .. } | Self::Slow { .. } | Self::Disconnected { .. } | Self::MalformedResponse { .. }
+            Self::TimedOut { .. }
+                | Self::Slow { .. }
+                | Self::Disconnected { .. }
+                | Self::MalformedResponse { .. }
         )
     }
 
@@ -88,7 +105,9 @@ impl ConnectionError {
             | Self::AuthenticationFailed { reason, .. }
             | Self::UntrustedBroker { reason, .. } => reason.clone(),
             Self::Disconnected { reason, .. } => format!("the connection broke: {reason}"),
-            Self::TimedOut { api, after, .. } => format!("no response to {api} within {}", seconds(after)),
+            Self::TimedOut { api, after, .. } => {
+                format!("no response to {api} within {}", seconds(after))
+            }
             other => other.to_string(),
         }
     }

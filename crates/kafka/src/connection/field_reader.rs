@@ -1,4 +1,5 @@
-//! Decodes messages that kafka-protocol lacks, field by field, in the flexible (KIP-482) or legacy encoding.
+//! Decodes messages that kafka-protocol lacks, field by field, in the flexible (KIP-482) or legacy
+//! encoding.
 
 use bytes::{Buf, Bytes, TryGetError};
 use kafka_protocol::protocol::buf::ByteBuf;
@@ -49,7 +50,8 @@ impl FieldReader<'_> {
     }
 
     pub fn compact_string(&mut self) -> Result<String, FieldError> {
-        self.compact_nullable_string()?.ok_or(FieldError::UnexpectedNull)
+        self.compact_nullable_string()?
+            .ok_or(FieldError::UnexpectedNull)
     }
 
     pub fn compact_nullable_string(&mut self) -> Result<Option<String>, FieldError> {
@@ -59,7 +61,8 @@ impl FieldReader<'_> {
         }
     }
 
-    /// Skips the tagged fields that end a structure. Brokers may add them without a new API version.
+    /// Skips the tagged fields that end a structure. Brokers may add them without a new API
+    /// version.
     pub fn tags(&mut self) -> Result<(), FieldError> {
         for _ in 0..self.varint()? {
             self.varint()?;
@@ -104,7 +107,13 @@ impl FieldReader<'_> {
 
     fn bytes(&mut self, length: usize) -> Result<Bytes, FieldError> {
         let available = self.0.remaining();
-        self.0.try_get_bytes(length).map_err(|_| TryGetError { requested: length, available }.into())
+        self.0.try_get_bytes(length).map_err(|_| {
+            TryGetError {
+                requested: length,
+                available,
+            }
+            .into()
+        })
     }
 }
 
@@ -112,31 +121,65 @@ impl FieldReader<'_> {
 mod tests {
     use super::*;
 
-    fn read<T>(bytes: &[u8], read: impl FnOnce(&mut FieldReader) -> Result<T, FieldError>) -> Result<T, FieldError> {
-        read(&mut FieldReader(&mut CheckedBuf::new(Bytes::copy_from_slice(bytes))))
+    fn read<T>(
+        bytes: &[u8],
+        read: impl FnOnce(&mut FieldReader) -> Result<T, FieldError>,
+    ) -> Result<T, FieldError> {
+        read(&mut FieldReader(&mut CheckedBuf::new(
+            Bytes::copy_from_slice(bytes),
+        )))
     }
 
     #[test]
     fn flexible_fields_are_read() {
         assert_eq!(read(b"\x03ab", |f| f.compact_string()), Ok("ab".into()));
         assert_eq!(read(b"\x00", |f| f.compact_nullable_string()), Ok(None));
-        assert_eq!(read(b"\x00", |f| f.compact_string()), Err(FieldError::UnexpectedNull));
-        assert_eq!(read(b"\x03\x00\x01\x00\x02", |f| f.compact_array(FieldReader::i16)), Ok(vec![1, 2]));
-        assert_eq!(read(b"\x01\x07\x02xy\x00\x05", |f| f.tags().and_then(|()| f.i16())), Ok(5));
+        assert_eq!(
+            read(b"\x00", |f| f.compact_string()),
+            Err(FieldError::UnexpectedNull)
+        );
+        assert_eq!(
+            read(b"\x03\x00\x01\x00\x02", |f| f
+                .compact_array(FieldReader::i16)),
+            Ok(vec![1, 2])
+        );
+        assert_eq!(
+            read(b"\x01\x07\x02xy\x00\x05", |f| f
+                .tags()
+                .and_then(|()| f.i16())),
+            Ok(5)
+        );
     }
 
     #[test]
     fn legacy_fields_are_read() {
         assert_eq!(read(b"\x00\x02ab", |f| f.legacy_string()), Ok("ab".into()));
-        assert_eq!(read(b"\x00\x00\x00\x01\x00\x07", |f| f.legacy_array(FieldReader::i16)), Ok(vec![7]));
-        assert_eq!(read(b"\xff\xff\xff\xff", |f| f.legacy_array(FieldReader::i16)), Ok(vec![]));
+        assert_eq!(
+            read(b"\x00\x00\x00\x01\x00\x07", |f| f
+                .legacy_array(FieldReader::i16)),
+            Ok(vec![7])
+        );
+        assert_eq!(
+            read(b"\xff\xff\xff\xff", |f| f.legacy_array(FieldReader::i16)),
+            Ok(vec![])
+        );
     }
 
     #[test]
     fn bad_lengths_are_errors() {
-        assert_eq!(read(b"\xff\xff", |f| f.legacy_string()), Err(FieldError::InvalidLength(-1)));
-        assert!(read(b"\x7f\xff\xff\xff\x00", |f| f.legacy_array(FieldReader::i16)).is_err());
+        assert_eq!(
+            read(b"\xff\xff", |f| f.legacy_string()),
+            Err(FieldError::InvalidLength(-1))
+        );
+        assert!(
+            read(b"\x7f\xff\xff\xff\x00", |f| f
+                .legacy_array(FieldReader::i16))
+            .is_err()
+        );
         assert!(read(b"\x09ab", |f| f.compact_string()).is_err());
-        assert_eq!(read(b"\x02\xff", |f| f.compact_string()), Err(FieldError::InvalidUtf8));
+        assert_eq!(
+            read(b"\x02\xff", |f| f.compact_string()),
+            Err(FieldError::InvalidUtf8)
+        );
     }
 }

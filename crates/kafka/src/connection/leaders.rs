@@ -6,7 +6,10 @@ use kafka_protocol::messages::MetadataResponse;
 
 impl Connection {
     pub fn leader_of(&self, partition: &TopicPartition) -> Option<i32> {
-        self.cache().leaders.get(partition).map(|(leader, _)| *leader)
+        self.cache()
+            .leaders
+            .get(partition)
+            .map(|(leader, _)| *leader)
     }
 
     /// The topic's ID when the partition's leader was cached.

@@ -1,4 +1,5 @@
-//! Broker connections by address and traffic class. They are opened on first use and reopened after a failure.
+//! Broker connections by address and traffic class. They are opened on first use and reopened after
+//! a failure.
 
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -18,7 +19,8 @@ pub struct Pool {
     slots: Mutex<BTreeMap<(Address, TrafficClass), Arc<Slot>>>,
 }
 
-/// Selects one of several connections to the same broker, so that slow or throttled requests do not block others.
+/// Selects one of several connections to the same broker, so that slow or throttled requests do not
+/// block others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TrafficClass(u8);
 
@@ -27,7 +29,8 @@ impl TrafficClass {
     pub const GENERAL: Self = Self(0);
     /// Requests that may stall and are then repeated on the other connection.
     pub const HEDGED: [Self; 2] = [Self(1), Self(2)];
-    /// Produce requests and topic mutations have their own quotas, whose throttle times must not delay other requests.
+    /// Produce requests and topic mutations have their own quotas, whose throttle times must not
+    /// delay other requests.
     const PRODUCE: Self = Self(3);
     pub const MUTATION: Self = Self(4);
     /// Log searches are slow, and a broker handles one request per connection at a time.
@@ -62,11 +65,14 @@ struct State {
 
 impl Pool {
     pub fn new(settings: Settings) -> Self {
-        Self { settings, slots: Mutex::default() }
+        Self {
+            settings,
+            slots: Mutex::default(),
+        }
     }
 
-    /// Returns the connection, opening it if necessary. Callers that wait for the same connect attempt share its
-    /// failure.
+    /// Returns the connection, opening it if necessary. Callers that wait for the same connect
+    /// attempt share its failure.
     pub async fn broker(
         &self,
         address: &Address,
@@ -78,15 +84,17 @@ impl Pool {
             return Ok(broker);
         }
         let requested_at = Instant::now();
-        let _opening =
-            timeout_at(deadline.into(), slot.opening.lock()).await.map_err(|_| connect_timed_out(address))?;
+        let _opening = timeout_at(deadline.into(), slot.opening.lock())
+            .await
+            .map_err(|_| connect_timed_out(address))?;
         if let Some(broker) = slot.open_broker() {
             return Ok(broker);
         }
         if let Some(failure) = slot.failure_since(requested_at) {
             return Err(failure);
         }
-        // Boxed because this future is large and rarely needed. Inline, it would enlarge every request's future.
+        // Boxed because this future is large and rarely needed. Inline, it would enlarge every
+        // request's future.
         match Box::pin(BrokerConnection::open(address, &self.settings, deadline)).await {
             Ok(broker) => Ok(slot.set_broker(broker)),
             Err(error) => {
@@ -107,26 +115,37 @@ impl Pool {
         let slot = self.slot(address, class);
         let mut state = slot.state.lock();
         state.failure = Some((Instant::now(), error.clone()));
-        if state.broker.as_ref().is_some_and(|current| Arc::ptr_eq(current, broker)) {
+        if state
+            .broker
+            .as_ref()
+            .is_some_and(|current| Arc::ptr_eq(current, broker))
+        {
             state.broker = None;
         }
     }
 
     pub fn close_throttled(&self, longer_than: Duration) {
         for slot in self.slots.lock().values() {
-            slot.state.lock().broker.take_if(|broker| broker.throttle_time() > longer_than);
+            slot.state
+                .lock()
+                .broker
+                .take_if(|broker| broker.throttle_time() > longer_than);
         }
     }
 
-    /// Picks the address to try first, preferring one without a failure, then one with an open connection.
+    /// Picks the address to try first, preferring one without a failure, then one with an open
+    /// connection.
     pub fn best_address(&self, addresses: impl Iterator<Item = Address>) -> Option<Address> {
         let ranked = addresses.map(|address| {
             let slot = self.slot(&address, TrafficClass::GENERAL);
             let failed = slot.state.lock().failure.as_ref().map(|(at, _)| *at);
             ((failed, slot.open_broker().is_none()), address)
         });
-        // min_by_key returns the first of equals, so bootstrap servers are tried in their configured order.
-        ranked.min_by_key(|(rank, _)| *rank).map(|(_, address)| address)
+        // min_by_key returns the first of equals, so bootstrap servers are tried in their
+        // configured order.
+        ranked
+            .min_by_key(|(rank, _)| *rank)
+            .map(|(_, address)| address)
     }
 
     /// The most recent failure at an address, unless a connect has succeeded since.
@@ -139,14 +158,21 @@ impl Pool {
     /// Whether the last attempt at an address failed less than `time` ago.
     pub fn has_failed_within(&self, address: &Address, time: Duration) -> bool {
         let slot = self.slot(address, TrafficClass::GENERAL);
-        slot.state.lock().failure.as_ref().is_some_and(|(at, _)| at.elapsed() < time)
+        slot.state
+            .lock()
+            .failure
+            .as_ref()
+            .is_some_and(|(at, _)| at.elapsed() < time)
     }
 
     /// The two hedged classes, starting with the one that has fewer requests in flight.
     pub fn hedged_classes(&self, address: &Address) -> [TrafficClass; 2] {
         let mut classes = TrafficClass::HEDGED;
-        classes
-            .sort_by_key(|class| self.slot(address, *class).open_broker().map_or(0, |broker| broker.in_flight_count()));
+        classes.sort_by_key(|class| {
+            self.slot(address, *class)
+                .open_broker()
+                .map_or(0, |broker| broker.in_flight_count())
+        });
         classes
     }
 
@@ -158,17 +184,28 @@ impl Pool {
 
 impl Slot {
     fn open_broker(&self) -> Option<Arc<BrokerConnection>> {
-        self.state.lock().broker.clone().filter(|broker| broker.is_open())
+        self.state
+            .lock()
+            .broker
+            .clone()
+            .filter(|broker| broker.is_open())
     }
 
     fn failure_since(&self, requested_at: Instant) -> Option<ConnectionError> {
         let state = self.state.lock();
-        state.failure.as_ref().filter(|(at, _)| *at >= requested_at).map(|(_, error)| error.clone())
+        state
+            .failure
+            .as_ref()
+            .filter(|(at, _)| *at >= requested_at)
+            .map(|(_, error)| error.clone())
     }
 
     fn set_broker(&self, broker: BrokerConnection) -> Arc<BrokerConnection> {
         let broker = Arc::new(broker);
-        *self.state.lock() = State { broker: Some(Arc::clone(&broker)), failure: None };
+        *self.state.lock() = State {
+            broker: Some(Arc::clone(&broker)),
+            failure: None,
+        };
         broker
     }
 }

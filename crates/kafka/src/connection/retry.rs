@@ -16,12 +16,18 @@ pub enum Attempt<A> {
 }
 
 /// Marks every item of a request that got no response as failed.
-pub fn all_failed<K, A>(items: impl IntoIterator<Item = K>, error: &ConnectionError) -> Vec<(K, Attempt<A>)> {
-    items.into_iter().map(|item| (item, Attempt::Failed(error.clone()))).collect()
+pub fn all_failed<K, A>(
+    items: impl IntoIterator<Item = K>,
+    error: &ConnectionError,
+) -> Vec<(K, Attempt<A>)> {
+    items
+        .into_iter()
+        .map(|item| (item, Attempt::Failed(error.clone())))
+        .collect()
 }
 
-/// Calls `round` with the pending items until none remain. An item that no response mentions by the deadline is missing
-/// from the result.
+/// Calls `round` with the pending items until none remain. An item that no response mentions by the
+/// deadline is missing from the result.
 pub async fn retry_pending<K, A, F>(
     items: BTreeSet<K>,
     deadline: Deadline,
@@ -79,40 +85,58 @@ mod tests {
     #[tokio::test]
     async fn retries_only_pending_items() {
         let mut rounds = Vec::new();
-        let results = retry_pending(items(), Deadline::within(Duration::from_secs(10)), |pending| {
-            let attempts = pending.iter().map(|&item| {
-                if item == 1 || rounds.len() == 2 {
-                    (item, Attempt::Done("done"))
-                } else {
-                    (item, Attempt::Retry("again"))
-                }
-            });
-            let attempts: Vec<_> = attempts.collect();
-            rounds.push(pending);
-            async { attempts }
-        });
+        let results = retry_pending(
+            items(),
+            Deadline::within(Duration::from_secs(10)),
+            |pending| {
+                let attempts = pending.iter().map(|&item| {
+                    if item == 1 || rounds.len() == 2 {
+                        (item, Attempt::Done("done"))
+                    } else {
+                        (item, Attempt::Retry("again"))
+                    }
+                });
+                let attempts: Vec<_> = attempts.collect();
+                rounds.push(pending);
+                async { attempts }
+            },
+        );
         assert_eq!(results.await, Ok([(1, "done"), (2, "done")].into()));
         assert_eq!(rounds, [items(), [2].into(), [2].into()]);
     }
 
     #[tokio::test]
     async fn returns_last_result_at_deadline() {
-        let results = retry_pending(items(), Deadline::within(Duration::from_millis(1200)), |pending| async {
-            pending.into_iter().map(|item| (item, Attempt::Retry(item))).collect()
-        });
+        let results = retry_pending(
+            items(),
+            Deadline::within(Duration::from_millis(1200)),
+            |pending| async {
+                pending
+                    .into_iter()
+                    .map(|item| (item, Attempt::Retry(item)))
+                    .collect()
+            },
+        );
         assert_eq!(results.await, Ok([(1, 1), (2, 2)].into()));
     }
 
     #[tokio::test]
     async fn unreachable_broker_fails_at_deadline() {
-        let unreachable = || ConnectionError::Unreachable { address: "a:1".into(), reason: "refused".into() };
-        let results = retry_pending(items(), Deadline::within(Duration::from_millis(1200)), |pending| {
-            let attempts = pending.into_iter().map(|item| match item {
-                1 => (item, Attempt::Done(())),
-                _ => (item, Attempt::Failed(unreachable())),
-            });
-            std::future::ready(attempts.collect())
-        });
+        let unreachable = || ConnectionError::Unreachable {
+            address: "a:1".into(),
+            reason: "refused".into(),
+        };
+        let results = retry_pending(
+            items(),
+            Deadline::within(Duration::from_millis(1200)),
+            |pending| {
+                let attempts = pending.into_iter().map(|item| match item {
+                    1 => (item, Attempt::Done(())),
+                    _ => (item, Attempt::Failed(unreachable())),
+                });
+                std::future::ready(attempts.collect())
+            },
+        );
         assert_eq!(results.await, Err(unreachable()));
     }
 }

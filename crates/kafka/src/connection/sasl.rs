@@ -15,7 +15,8 @@ use crate::secret::Redacted;
 use crate::settings::{Credentials, Mechanism, OAUTHBEARER, Sasl};
 use crate::transport::{Address, Transport};
 
-/// The only SaslHandshake version that is followed by SaslAuthenticate. It predates flexible versions (KIP-482).
+/// The only SaslHandshake version that is followed by SaslAuthenticate. It predates flexible
+/// versions (KIP-482).
 const HANDSHAKE_VERSION: i16 = 1;
 const AUTHENTICATE_VERSION: i16 = 2;
 
@@ -24,7 +25,10 @@ static NO_EXTENSIONS: BTreeMap<String, String> = BTreeMap::new();
 /// The credentials to present to a broker.
 pub enum Credential<'s> {
     Password(&'s Credentials),
-    Token { token: Redacted, extensions: &'s BTreeMap<String, String> },
+    Token {
+        token: Redacted,
+        extensions: &'s BTreeMap<String, String>,
+    },
 }
 
 impl<'s> Credential<'s> {
@@ -32,10 +36,14 @@ impl<'s> Credential<'s> {
     pub async fn resolve(sasl: &'s Sasl) -> Result<Self, ConnectionError> {
         match sasl {
             Sasl::Password(credentials) => Ok(Self::Password(credentials)),
-            Sasl::Token(provider) => {
-                Ok(Self::Token { token: provider.token().await?.value, extensions: provider.extensions() })
-            }
-            Sasl::Iam(login) => Ok(Self::Token { token: login.token().await?, extensions: &NO_EXTENSIONS }),
+            Sasl::Token(provider) => Ok(Self::Token {
+                token: provider.token().await?.value,
+                extensions: provider.extensions(),
+            }),
+            Sasl::Iam(login) => Ok(Self::Token {
+                token: login.token().await?,
+                extensions: &NO_EXTENSIONS,
+            }),
         }
     }
 
@@ -54,7 +62,12 @@ pub async fn authenticate(
     client_id: &str,
     credential: &Credential<'_>,
 ) -> Result<Option<Duration>, ConnectionError> {
-    let mut exchange = Exchange { stream, address, client_id, lifetime: None };
+    let mut exchange = Exchange {
+        stream,
+        address,
+        client_id,
+        lifetime: None,
+    };
     exchange.negotiate(credential.mechanism()).await?;
     match credential {
         Credential::Token { token, extensions } => exchange.bearer(token, extensions).await,
@@ -73,15 +86,23 @@ struct Exchange<'a> {
 
 impl Exchange<'_> {
     async fn negotiate(&mut self, mechanism: &str) -> Result<(), ConnectionError> {
-        let response = self.round_trip(&handshake(self.client_id, mechanism)).await?;
-        let (code, offered) = read_handshake(&response).ok_or_else(|| self.failed("the response is malformed"))?;
+        let response = self
+            .round_trip(&handshake(self.client_id, mechanism))
+            .await?;
+        let (code, offered) =
+            read_handshake(&response).ok_or_else(|| self.failed("the response is malformed"))?;
         if code == 0 {
             return Ok(());
         }
         let reason = if offered.is_empty() {
-            "this listener does not use SASL: remove spec.kafka.sasl, or use the port of another listener".into()
+            "this listener does not use SASL: remove spec.kafka.sasl, or use the port of another \
+             listener"
+                .into()
         } else {
-            format!("this listener does not offer {mechanism}, only {} (spec.kafka.sasl.mechanism)", offered.join(", "))
+            format!(
+                "this listener does not offer {mechanism}, only {} (spec.kafka.sasl.mechanism)",
+                offered.join(", ")
+            )
         };
         Err(self.rejected(reason))
     }
@@ -102,15 +123,30 @@ impl Exchange<'_> {
     }
 
     async fn plain(&mut self, credentials: &Credentials) -> Result<(), ConnectionError> {
-        let message = format!("\0{}\0{}", credentials.username, credentials.password.reveal());
+        let message = format!(
+            "\0{}\0{}",
+            credentials.username,
+            credentials.password.reveal()
+        );
         self.send(message.into_bytes()).await.map(drop)
     }
 
-    /// The broker sends error details as a challenge, which the client must acknowledge before it is rejected (RFC
-    /// 7628).
-    async fn bearer(&mut self, token: &Redacted, extensions: &BTreeMap<String, String>) -> Result<(), ConnectionError> {
-        let extensions: Vec<_> = extensions.iter().map(|(name, value)| format!("{name}={value}\x01")).collect();
-        let message = format!("n,,\x01auth=Bearer {}\x01{}\x01", token.reveal(), extensions.concat());
+    /// The broker sends error details as a challenge, which the client must acknowledge before it
+    /// is rejected (RFC 7628).
+    async fn bearer(
+        &mut self,
+        token: &Redacted,
+        extensions: &BTreeMap<String, String>,
+    ) -> Result<(), ConnectionError> {
+        let extensions: Vec<_> = extensions
+            .iter()
+            .map(|(name, value)| format!("{name}={value}\x01"))
+            .collect();
+        let message = format!(
+            "n,,\x01auth=Bearer {}\x01{}\x01",
+            token.reveal(),
+            extensions.concat()
+        );
         let details = self.send(message.into_bytes()).await?;
         if details.is_empty() {
             return Ok(());
@@ -122,10 +158,20 @@ impl Exchange<'_> {
         }
     }
 
-    async fn scram(&mut self, credentials: &Credentials, hash: Hash) -> Result<(), ConnectionError> {
-        let first = ClientFirst::new(hash, &credentials.username, uuid::Uuid::new_v4().simple().to_string());
+    async fn scram(
+        &mut self,
+        credentials: &Credentials,
+        hash: Hash,
+    ) -> Result<(), ConnectionError> {
+        let first = ClientFirst::new(
+            hash,
+            &credentials.username,
+            uuid::Uuid::new_v4().simple().to_string(),
+        );
         let challenge = self.send(first.message().into_bytes()).await?;
-        let last = first.respond(&challenge, credentials.password.reveal()).map_err(|error| self.untrusted(error))?;
+        let last = first
+            .respond(&challenge, credentials.password.reveal())
+            .map_err(|error| self.untrusted(error))?;
         let response = self.send(last.message.clone().into_bytes()).await?;
         last.check(&response).map_err(|error| self.untrusted(error))
     }
@@ -134,9 +180,19 @@ impl Exchange<'_> {
     async fn send(&mut self, message: Vec<u8>) -> Result<Bytes, ConnectionError> {
         let request = SaslAuthenticateRequest::default().with_auth_bytes(message.into());
         let mut body = BytesMut::new();
-        request.write(&mut body, AUTHENTICATE_VERSION).map_err(|reason| self.failed(&reason))?;
-        let framed = frame(SaslAuthenticateRequest::API as i16, AUTHENTICATE_VERSION, 0, self.client_id, &body);
-        let response = self.round_trip(&framed.map_err(|reason| self.failed(&reason))?).await?;
+        request
+            .write(&mut body, AUTHENTICATE_VERSION)
+            .map_err(|reason| self.failed(&reason))?;
+        let framed = frame(
+            SaslAuthenticateRequest::API as i16,
+            AUTHENTICATE_VERSION,
+            0,
+            self.client_id,
+            &body,
+        );
+        let response = self
+            .round_trip(&framed.map_err(|reason| self.failed(&reason))?)
+            .await?;
         let response: SaslAuthenticateResponse =
             read_response::<SaslAuthenticateRequest>(response, AUTHENTICATE_VERSION)
                 .map_err(|reason| self.failed(&reason))?;
@@ -147,10 +203,15 @@ impl Exchange<'_> {
                 Ok(response.auth_bytes)
             }
             code => {
-                let reason =
-                    response.error_message.map_or_else(|| format!("error {code}"), |message| message.to_string());
+                let reason = response
+                    .error_message
+                    .map_or_else(|| format!("error {code}"), |message| message.to_string());
                 // Amazon MSK limits the rate of logins, and reports that as a failed one.
-                Err(if reason.contains("Too many connects") { self.failed(&reason) } else { self.rejected(reason) })
+                Err(if reason.contains("Too many connects") {
+                    self.failed(&reason)
+                } else {
+                    self.rejected(reason)
+                })
             }
         }
     }
@@ -162,16 +223,24 @@ impl Exchange<'_> {
         };
         self.stream.write_all(framed).await.map_err(failed)?;
         self.stream.flush().await.map_err(failed)?;
-        let (_, response) = read_frame(self.stream, |_| MAX_HANDSHAKE_RESPONSE_BYTES).await.map_err(failed)?;
+        let (_, response) = read_frame(self.stream, |_| MAX_HANDSHAKE_RESPONSE_BYTES)
+            .await
+            .map_err(failed)?;
         Ok(response)
     }
 
     fn rejected(&self, reason: String) -> ConnectionError {
-        ConnectionError::AuthenticationFailed { address: self.address.to_string(), reason }
+        ConnectionError::AuthenticationFailed {
+            address: self.address.to_string(),
+            reason,
+        }
     }
 
     fn untrusted(&self, error: impl ToString) -> ConnectionError {
-        ConnectionError::UntrustedBroker { address: self.address.to_string(), reason: error.to_string() }
+        ConnectionError::UntrustedBroker {
+            address: self.address.to_string(),
+            reason: error.to_string(),
+        }
     }
 
     fn failed(&self, reason: &str) -> ConnectionError {
@@ -218,13 +287,19 @@ mod tests {
     #[test]
     fn handshake_names_mechanism() {
         let framed = handshake("me", "PLAIN");
-        assert_eq!(&framed[..], b"\0\0\0\x13\0\x11\0\x01\0\0\0\0\0\x02me\0\x05PLAIN");
+        assert_eq!(
+            &framed[..],
+            b"\0\0\0\x13\0\x11\0\x01\0\0\0\0\0\x02me\0\x05PLAIN"
+        );
     }
 
     #[test]
     fn handshake_response_lists_mechanisms() {
         let response = b"\0\x21\0\0\0\x02\0\x05PLAIN\0\x01X";
-        assert_eq!(read_handshake(response), Some((33, vec!["PLAIN".into(), "X".into()])));
+        assert_eq!(
+            read_handshake(response),
+            Some((33, vec!["PLAIN".into(), "X".into()]))
+        );
         for cut in 0..response.len() {
             assert_eq!(read_handshake(&response[..cut]), None, "{cut}");
         }

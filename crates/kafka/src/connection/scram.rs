@@ -1,5 +1,5 @@
-//! The client side of SCRAM (RFC 5802, RFC 7677), without channel binding. The caller supplies the nonce, so this is
-//! pure.
+//! The client side of SCRAM (RFC 5802, RFC 7677), without channel binding. The caller supplies the
+//! nonce, so this is pure.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -21,7 +21,10 @@ pub enum ScramError {
     KeyDerivationFailed,
     #[error("it requests {0} SCRAM iterations, which is out of range")]
     InvalidIterations(u32),
-    #[error("it failed to prove that it knows the password, so another server may be impersonating the broker")]
+    #[error(
+        "it failed to prove that it knows the password, so another server may be impersonating \
+         the broker"
+    )]
     InvalidServerSignature,
 }
 
@@ -47,7 +50,11 @@ pub struct ClientFinal {
 impl ClientFirst {
     pub fn new(hash: Hash, username: &str, nonce: String) -> Self {
         let username = username.replace('=', "=3D").replace(',', "=2C");
-        Self { hash, message_bare: format!("n={username},r={nonce}"), nonce }
+        Self {
+            hash,
+            message_bare: format!("n={username},r={nonce}"),
+            nonce,
+        }
     }
 
     pub fn message(&self) -> String {
@@ -57,33 +64,55 @@ impl ClientFirst {
     /// Computes the client-final message for the server's challenge.
     pub fn respond(&self, challenge: &[u8], password: &str) -> Result<ClientFinal, ScramError> {
         let challenge = std::str::from_utf8(challenge).map_err(|_| ScramError::InvalidChallenge)?;
-        let field = |name: &str| challenge.split(',').find_map(|part| part.strip_prefix(name));
+        let field = |name: &str| {
+            challenge
+                .split(',')
+                .find_map(|part| part.strip_prefix(name))
+        };
         let (nonce, salt, iterations) = match (field("r="), field("s="), field("i=")) {
-            (Some(nonce), Some(salt), Some(iterations)) if nonce.starts_with(&self.nonce) => (nonce, salt, iterations),
+            (Some(nonce), Some(salt), Some(iterations)) if nonce.starts_with(&self.nonce) => {
+                (nonce, salt, iterations)
+            }
             _ => return Err(ScramError::InvalidChallenge),
         };
-        let salt = BASE64_STANDARD.decode(salt).map_err(|_| ScramError::InvalidChallenge)?;
-        let iterations: u32 = iterations.parse().map_err(|_| ScramError::InvalidChallenge)?;
+        let salt = BASE64_STANDARD
+            .decode(salt)
+            .map_err(|_| ScramError::InvalidChallenge)?;
+        let iterations: u32 = iterations
+            .parse()
+            .map_err(|_| ScramError::InvalidChallenge)?;
         if !ITERATIONS.contains(&iterations) {
             return Err(ScramError::InvalidIterations(iterations));
         }
         let without_proof = format!("c={},r={nonce}", BASE64_STANDARD.encode(GS2_HEADER));
         let auth_message = format!("{},{challenge},{without_proof}", self.message_bare);
-        let salted = SaltedPassword { password: password.as_bytes(), salt: &salt, iterations };
+        let salted = SaltedPassword {
+            password: password.as_bytes(),
+            salt: &salt,
+            iterations,
+        };
         let (proof, signature) = match self.hash {
             Hash::Sha256 => salted.prove::<Hmac<Sha256>, Sha256>(auth_message.as_bytes())?,
             Hash::Sha512 => salted.prove::<Hmac<Sha512>, Sha512>(auth_message.as_bytes())?,
         };
-        Ok(ClientFinal { message: format!("{without_proof},p={}", BASE64_STANDARD.encode(proof)), signature })
+        Ok(ClientFinal {
+            message: format!("{without_proof},p={}", BASE64_STANDARD.encode(proof)),
+            signature,
+        })
     }
 }
 
 impl ClientFinal {
     pub fn check(&self, response: &[u8]) -> Result<(), ScramError> {
-        let received =
-            std::str::from_utf8(response).ok().and_then(|response| response.split(',').next()?.strip_prefix("v="));
+        let received = std::str::from_utf8(response)
+            .ok()
+            .and_then(|response| response.split(',').next()?.strip_prefix("v="));
         let received = received.and_then(|signature| BASE64_STANDARD.decode(signature).ok());
-        if received.as_ref() == Some(&self.signature) { Ok(()) } else { Err(ScramError::InvalidServerSignature) }
+        if received.as_ref() == Some(&self.signature) {
+            Ok(())
+        } else {
+            Err(ScramError::InvalidServerSignature)
+        }
     }
 }
 
@@ -105,7 +134,11 @@ impl SaltedPassword<'_> {
             .map_err(|_| ScramError::KeyDerivationFailed)?;
         let client_key = sign::<M>(&salted, b"Client Key")?;
         let signature = sign::<M>(&H::digest(&client_key), auth_message)?;
-        let proof = client_key.iter().zip(signature).map(|(key, signature)| key ^ signature).collect();
+        let proof = client_key
+            .iter()
+            .zip(signature)
+            .map(|(key, signature)| key ^ signature)
+            .collect();
         let server_key = sign::<M>(&salted, b"Server Key")?;
         Ok((proof, sign::<M>(&server_key, auth_message)?))
     }
@@ -125,27 +158,38 @@ mod tests {
         ClientFirst::new(Hash::Sha256, "user", "rOprNGfwEbeRWgbNEkqO".into())
     }
 
-    const CHALLENGE: &str = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
+    const CHALLENGE: &str =
+        "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
 
     #[test]
     fn matches_rfc_example() {
         assert_eq!(first().message(), "n,,n=user,r=rOprNGfwEbeRWgbNEkqO");
         let response = first().respond(CHALLENGE.as_bytes(), "pencil").unwrap();
-        let expected = "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
+        let expected = "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,\
+                        p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
         assert_eq!(response.message, expected);
-        assert_eq!(response.check(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="), Ok(()));
+        assert_eq!(
+            response.check(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="),
+            Ok(())
+        );
         assert_eq!(
             response.check(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G5="),
             Err(ScramError::InvalidServerSignature)
         );
-        assert_eq!(response.check(b"e=invalid-proof"), Err(ScramError::InvalidServerSignature));
+        assert_eq!(
+            response.check(b"e=invalid-proof"),
+            Err(ScramError::InvalidServerSignature)
+        );
     }
 
     #[test]
     fn invalid_challenge_is_rejected() {
-        for challenge in
-            ["", "r=other,s=AA==,i=4096", "r=rOprNGfwEbeRWgbNEkqO,s=?,i=4096", "r=rOprNGfwEbeRWgbNEkqO,s=AA==,i=x"]
-        {
+        for challenge in [
+            "",
+            "r=other,s=AA==,i=4096",
+            "r=rOprNGfwEbeRWgbNEkqO,s=?,i=4096",
+            "r=rOprNGfwEbeRWgbNEkqO,s=AA==,i=x",
+        ] {
             assert_eq!(
                 first().respond(challenge.as_bytes(), "x").err(),
                 Some(ScramError::InvalidChallenge),
@@ -153,11 +197,17 @@ mod tests {
             );
         }
         let few = b"r=rOprNGfwEbeRWgbNEkqO1,s=AA==,i=1";
-        assert_eq!(first().respond(few, "x").err(), Some(ScramError::InvalidIterations(1)));
+        assert_eq!(
+            first().respond(few, "x").err(),
+            Some(ScramError::InvalidIterations(1))
+        );
     }
 
     #[test]
     fn names_are_escaped() {
-        assert_eq!(ClientFirst::new(Hash::Sha512, "a=b,c", "n".into()).message(), "n,,n=a=3Db=2Cc,r=n");
+        assert_eq!(
+            ClientFirst::new(Hash::Sha512, "a=b,c", "n".into()).message(),
+            "n,,n=a=3Db=2Cc,r=n"
+        );
     }
 }

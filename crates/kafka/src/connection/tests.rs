@@ -35,21 +35,34 @@ impl Peer {
 
     async fn frame(&mut self, correlation_id: i32, body: &[u8]) {
         let size = i32::try_from(4 + body.len()).unwrap();
-        self.send(&[&size.to_be_bytes(), &correlation_id.to_be_bytes(), body].concat()).await;
+        self.send(&[&size.to_be_bytes(), &correlation_id.to_be_bytes(), body].concat())
+            .await;
     }
 
-    /// Responds to ApiVersions. The only other API that this broker supports is ListGroups version 5.
+    /// Responds to ApiVersions. The only other API that this broker supports is ListGroups
+    /// version 5.
     async fn negotiate(&mut self) {
         if let Some(correlation_id) = self.request().await {
-            let supported = [&LIST_GROUPS[..], &[0, 5, 0, 5, 0], &API_VERSIONS, &[0, 0, 0, 3, 0]].concat();
-            self.frame(correlation_id, &[&[0, 0, 3], &supported[..], &[0, 0, 0, 0, 0]].concat()).await;
+            let supported = [
+                &LIST_GROUPS[..],
+                &[0, 5, 0, 5, 0],
+                &API_VERSIONS,
+                &[0, 0, 0, 3, 0],
+            ]
+            .concat();
+            self.frame(
+                correlation_id,
+                &[&[0, 0, 3], &supported[..], &[0, 0, 0, 0, 0]].concat(),
+            )
+            .await;
         }
     }
 
     /// Responds with an empty group list and the given error code.
     async fn response(&mut self, correlation_id: i32, code: i16) {
         let [high, low] = code.to_be_bytes();
-        self.frame(correlation_id, &[0, 0, 0, 0, 0, high, low, 1, 0]).await;
+        self.frame(correlation_id, &[0, 0, 0, 0, 0, high, low, 1, 0])
+            .await;
     }
 }
 
@@ -73,12 +86,22 @@ where
             tokio::spawn(serve(counted.fetch_add(1, Ordering::SeqCst), Peer(stream)));
         }
     });
-    FakeBroker { connection: Connection::new(&Settings::plaintext(&address)), address, connections }
+    FakeBroker {
+        connection: Connection::new(&Settings::plaintext(&address)),
+        address,
+        connections,
+    }
 }
 
 impl FakeBroker {
     async fn request_within(&self, time: Duration) -> Result<ListGroupsResponse, ConnectionError> {
-        self.connection.request(Route::Any, &ListGroupsRequest::default(), Deadline::within(time)).await
+        self.connection
+            .request(
+                Route::Any,
+                &ListGroupsRequest::default(),
+                Deadline::within(time),
+            )
+            .await
     }
 
     async fn request(&self) -> Result<ListGroupsResponse, ConnectionError> {
@@ -96,7 +119,10 @@ async fn out_of_order_responses_reach_their_callers() {
     })
     .await;
     let (first, second) = tokio::join!(fake.request(), fake.request());
-    assert_eq!((first.unwrap().error_code, second.unwrap().error_code), (1, 2));
+    assert_eq!(
+        (first.unwrap().error_code, second.unwrap().error_code),
+        (1, 2)
+    );
     assert_eq!(fake.connections.load(Ordering::SeqCst), 1);
 }
 
@@ -147,9 +173,15 @@ async fn timeout_names_the_broker() {
     })
     .await;
     let started = Instant::now();
-    let error = fake.request_within(Duration::from_millis(1500)).await.unwrap_err();
+    let error = fake
+        .request_within(Duration::from_millis(1500))
+        .await
+        .unwrap_err();
     assert!(started.elapsed() < Duration::from_secs(2));
-    assert!(matches!(error, ConnectionError::TimedOut { .. }) && error.address() == fake.address, "{error}");
+    assert!(
+        matches!(error, ConnectionError::TimedOut { .. }) && error.address() == fake.address,
+        "{error}"
+    );
 }
 
 #[tokio::test]
@@ -161,14 +193,21 @@ async fn falls_back_to_last_seen_brokers() {
     })
     .await;
     let Address { host, port } = bootstrap::parse_servers(&fake.address).unwrap().remove(0);
-    let broker = MetadataResponseBroker::default().with_host(text(&host)).with_port(port.into());
+    let broker = MetadataResponseBroker::default()
+        .with_host(text(&host))
+        .with_port(port.into());
     let settings = Settings::plaintext("127.0.0.1:1");
     let existing = Connection::new(&settings);
     existing.cache_brokers(&MetadataResponse::default().with_brokers(vec![broker]));
     existing.cache_brokers(&MetadataResponse::default());
     for connection in [existing, Connection::new(&settings)] {
         let deadline = Deadline::within(Duration::from_secs(10));
-        assert!(connection.request(Route::Any, &ListGroupsRequest::default(), deadline).await.is_ok());
+        assert!(
+            connection
+                .request(Route::Any, &ListGroupsRequest::default(), deadline)
+                .await
+                .is_ok()
+        );
     }
 }
 
@@ -178,15 +217,23 @@ async fn error_names_first_bootstrap_server() {
     for _ in 0..3 {
         // This allows one attempt, and successive attempts alternate between the servers.
         let deadline = Deadline::within(Duration::from_millis(500));
-        let error = connection.request(Route::Any, &ListGroupsRequest::default(), deadline).await.unwrap_err();
+        let error = connection
+            .request(Route::Any, &ListGroupsRequest::default(), deadline)
+            .await
+            .unwrap_err();
         assert_eq!(error.address(), "127.0.0.1:1");
     }
 }
 
 #[tokio::test]
 async fn non_kafka_port_is_an_error() {
-    let fake = fake(|_, mut peer| async move { peer.send(b"HTTP/1.1 400 Bad Request\r\n\r\n").await }).await;
-    let error = fake.request_within(Duration::from_millis(1500)).await.unwrap_err();
+    let fake =
+        fake(|_, mut peer| async move { peer.send(b"HTTP/1.1 400 Bad Request\r\n\r\n").await })
+            .await;
+    let error = fake
+        .request_within(Duration::from_millis(1500))
+        .await
+        .unwrap_err();
     assert_eq!(error.reason(), "the response is not in Kafka's protocol");
     assert_eq!(error.address(), fake.address);
 }
@@ -196,11 +243,18 @@ async fn malformed_response_is_not_retried() {
     let fake = fake(|_, mut peer| async move {
         peer.negotiate().await;
         let correlation_id = peer.request().await.unwrap();
-        peer.frame(correlation_id, &[0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f]).await;
+        peer.frame(
+            correlation_id,
+            &[0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f],
+        )
+        .await;
     })
     .await;
     let error = fake.request().await.unwrap_err();
-    assert!(matches!(error, ConnectionError::MalformedResponse { .. }), "{error}");
+    assert!(
+        matches!(error, ConnectionError::MalformedResponse { .. }),
+        "{error}"
+    );
 }
 
 #[tokio::test]
@@ -208,7 +262,15 @@ async fn unknown_correlation_id_closes_connection() {
     let fake = fake(|number, mut peer| async move {
         peer.negotiate().await;
         let correlation_id = peer.request().await.unwrap();
-        peer.response(if number == 0 { correlation_id + 7 } else { correlation_id }, 0).await;
+        peer.response(
+            if number == 0 {
+                correlation_id + 7
+            } else {
+                correlation_id
+            },
+            0,
+        )
+        .await;
         peer.request().await;
     })
     .await;
@@ -228,7 +290,15 @@ async fn retries_retriable_error_codes() {
     .await;
     let deadline = Deadline::within(Duration::from_secs(10));
     let is_final = |response: &ListGroupsResponse| is_final_code(response.error_code);
-    let response = fake.connection.request_until(Route::Any, &ListGroupsRequest::default(), deadline, is_final).await;
+    let response = fake
+        .connection
+        .request_until(
+            Route::Any,
+            &ListGroupsRequest::default(),
+            deadline,
+            is_final,
+        )
+        .await;
     assert_eq!(response.unwrap().error_code, 0);
 }
 

@@ -9,20 +9,25 @@ use std::time::Duration;
 /// Caps the wait for a throttle time, because the quota may have been raised in the meantime.
 const MAX_THROTTLE: Duration = Duration::from_secs(300);
 
-/// Reads a response's throttle time, which is the first field in all but two APIs. The request's caller reports
-/// decoding errors.
+/// Reads a response's throttle time, which is the first field in all but two APIs. The request's
+/// caller reports decoding errors.
 pub(super) fn throttle_time_of(response: &Bytes, api: ApiKey, version: i16) -> Duration {
     let response = response.clone();
     let millis = match api {
-        ApiKey::Produce => {
-            read_response::<ProduceRequest>(response, version).ok().map(|decoded| decoded.throttle_time_ms)
-        }
-        ApiKey::ApiVersions => {
-            read_response::<ApiVersionsRequest>(response, version).ok().map(|decoded| decoded.throttle_time_ms)
-        }
+        ApiKey::Produce => read_response::<ProduceRequest>(response, version)
+            .ok()
+            .map(|decoded| decoded.throttle_time_ms),
+        ApiKey::ApiVersions => read_response::<ApiVersionsRequest>(response, version)
+            .ok()
+            .map(|decoded| decoded.throttle_time_ms),
         _ => first_field(&mut FieldReader(&mut CheckedBuf::new(response))),
     };
-    Duration::from_millis(millis.and_then(|millis| millis.try_into().ok()).unwrap_or(0)).min(MAX_THROTTLE)
+    Duration::from_millis(
+        millis
+            .and_then(|millis| millis.try_into().ok())
+            .unwrap_or(0),
+    )
+    .min(MAX_THROTTLE)
 }
 
 fn first_field(fields: &mut FieldReader) -> Option<i32> {

@@ -1,7 +1,7 @@
 //! Serializes an offset set as base64 of the portable 64-bit Roaring format, with run compression.
 //!
-//! Most sets in the ledger of a busy service have one member, and a restart reads millions of them. Those are encoded and
-//! decoded without building a bitmap.
+//! Most sets in the ledger of a busy service have one member, and a restart reads millions of them.
+//! Those are encoded and decoded without building a bitmap.
 
 use super::OffsetSet;
 use super::members::Members;
@@ -12,7 +12,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use std::fmt;
 
 /// The encoding of the set that holds only 0.
-const SINGLE: [u8; 30] = [1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 58, 48, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 16, 0, 0, 0, 0, 0];
+const SINGLE: [u8; 30] = [
+    1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 58, 48, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 16, 0, 0, 0, 0, 0,
+];
 /// Where that encoding has the bytes of its member, least significant first.
 const MEMBER_POSITIONS: [usize; 8] = [28, 29, 20, 21, 8, 9, 10, 11];
 
@@ -25,7 +27,9 @@ impl Serialize for OffsetSet {
         let mut compact = self.0.bitmap().into_owned();
         compact.optimize();
         let mut bytes = Vec::with_capacity(compact.serialized_size());
-        compact.serialize_into(&mut bytes).map_err(ser::Error::custom)?;
+        compact
+            .serialize_into(&mut bytes)
+            .map_err(ser::Error::custom)?;
         serializer.serialize_str(&STANDARD.encode(bytes))
     }
 }
@@ -50,8 +54,13 @@ impl de::Visitor<'_> for SetVisitor {
             Some(member) => Members::Ranges([(member, member)].into()),
             None => decode_bitmap(text)?,
         };
-        if members.last().is_some_and(|last| i64::try_from(last).is_err()) {
-            return Err(E::custom("the set contains a number that is too large for an offset"));
+        if members
+            .last()
+            .is_some_and(|last| i64::try_from(last).is_err())
+        {
+            return Err(E::custom(
+                "the set contains a number that is too large for an offset",
+            ));
         }
         Ok(OffsetSet(members))
     }
@@ -60,7 +69,8 @@ impl de::Visitor<'_> for SetVisitor {
 /// The result is shrunk, because the ledger's history keeps it.
 fn decode_bitmap<E: de::Error>(text: &str) -> Result<Members, E> {
     let bytes = STANDARD.decode(text).map_err(E::custom)?;
-    let mut members = Members::from(RoaringTreemap::deserialize_from(bytes.as_slice()).map_err(E::custom)?);
+    let mut members =
+        Members::from(RoaringTreemap::deserialize_from(bytes.as_slice()).map_err(E::custom)?);
     members.shrink_to_fit();
     Ok(members)
 }

@@ -1,7 +1,7 @@
 //! Stores the members of an offset set as a Roaring bitmap, or as a short list of ranges.
 //!
-//! Even the smallest bitmap takes about 400 bytes, and each replay that is decoded from the ledger has a dozen sets. Most of
-//! those are a few ranges that never change again.
+//! Even the smallest bitmap takes about 400 bytes, and each replay that is decoded from the ledger
+//! has a dozen sets. Most of those are a few ranges that never change again.
 
 use either::Either;
 use roaring::RoaringTreemap;
@@ -13,7 +13,8 @@ const MAX_RANGES: usize = 24;
 
 #[derive(Clone, Debug)]
 pub(super) enum Members {
-    /// The first and last member of each run, in ascending order. Any change converts the list to a bitmap.
+    /// The first and last member of each run, in ascending order. Any change converts the list to a
+    /// bitmap.
     Ranges(Box<[(u64, u64)]>),
     Bitmap(Box<RoaringTreemap>),
 }
@@ -62,7 +63,11 @@ impl Members {
 
     /// Converts a bitmap to a list of ranges, if it has few.
     pub fn shrink_to_fit(&mut self) {
-        let ranges: Vec<_> = self.ranges().take(MAX_RANGES + 1).map(RangeInclusive::into_inner).collect();
+        let ranges: Vec<_> = self
+            .ranges()
+            .take(MAX_RANGES + 1)
+            .map(RangeInclusive::into_inner)
+            .collect();
         if ranges.len() <= MAX_RANGES {
             *self = Self::Ranges(ranges.as_slice().into());
         }
@@ -71,7 +76,9 @@ impl Members {
     pub fn contains(&self, member: u64) -> bool {
         match self {
             Self::Bitmap(bitmap) => bitmap.contains(member),
-            Self::Ranges(ranges) => ranges.iter().any(|&(first, last)| (first..=last).contains(&member)),
+            Self::Ranges(ranges) => ranges
+                .iter()
+                .any(|&(first, last)| (first..=last).contains(&member)),
         }
     }
 
@@ -109,7 +116,9 @@ impl Members {
             Self::Bitmap(bitmap) => bitmap.rank(limit),
             Self::Ranges(ranges) => {
                 let started = ranges.iter().take_while(|(first, _)| *first <= limit);
-                started.map(|&(first, last)| last.min(limit) - first + 1).sum()
+                started
+                    .map(|&(first, last)| last.min(limit) - first + 1)
+                    .sum()
             }
         }
     }
@@ -131,7 +140,9 @@ impl Members {
     pub fn iter(&self) -> impl Iterator<Item = u64> + '_ {
         match self {
             Self::Bitmap(bitmap) => Either::Left(bitmap.iter()),
-            Self::Ranges(ranges) => Either::Right(ranges.iter().flat_map(|&(first, last)| first..=last)),
+            Self::Ranges(ranges) => {
+                Either::Right(ranges.iter().flat_map(|&(first, last)| first..=last))
+            }
         }
     }
 
@@ -144,12 +155,16 @@ impl Members {
     }
 }
 
-/// Roaring splits each member into two 32-bit halves, so a run that spans two values of the high half has to be joined.
+/// Roaring splits each member into two 32-bit halves, so a run that spans two values of the high
+/// half has to be joined.
 fn ranges_of(bitmap: &RoaringTreemap) -> impl Iterator<Item = RangeInclusive<u64>> + '_ {
     let parts = bitmap.bitmaps().flat_map(|(high, lows)| {
         let member = move |low: &u32| (u64::from(high) << 32) | u64::from(*low);
         let mut lows = lows.iter();
-        std::iter::from_fn(move || lows.next_range().map(|range| (member(range.start()), member(range.end()))))
+        std::iter::from_fn(move || {
+            lows.next_range()
+                .map(|range| (member(range.start()), member(range.end())))
+        })
     });
     let mut parts = parts.peekable();
     std::iter::from_fn(move || {

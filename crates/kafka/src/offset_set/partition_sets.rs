@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, btree_map};
 use std::ops::Deref;
 
-/// Offsets by partition. It can be read as a map, and the ledger and preview tokens serialize it as one.
+/// Offsets by partition. It can be read as a map, and the ledger and preview tokens serialize it as
+/// one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct PartitionSets(BTreeMap<i32, OffsetSet>);
@@ -36,7 +37,9 @@ impl PartitionSets {
     }
 
     pub fn contains(&self, partition: i32, offset: i64) -> bool {
-        self.0.get(&partition).is_some_and(|set| set.contains(offset))
+        self.0
+            .get(&partition)
+            .is_some_and(|set| set.contains(offset))
     }
 
     /// Returns the range from the first to the last offset of each partition.
@@ -44,19 +47,32 @@ impl PartitionSets {
         let mut spans = Vec::new();
         for (&partition, set) in &self.0 {
             if let (Some(first), Some(last)) = (set.first(), set.last()) {
-                spans.push(Span { partition, from: first, until: last + 1 });
+                spans.push(Span {
+                    partition,
+                    from: first,
+                    until: last + 1,
+                });
             }
         }
         spans
     }
 
-    /// Returns one span for each run of consecutive offsets, or [`Self::spans`] if there are more than `limit`.
+    /// Returns one span for each run of consecutive offsets, or [`Self::spans`] if there are more
+    /// than `limit`.
     pub fn runs_or_spans(&self, limit: usize) -> Vec<Span> {
         let runs = self.0.iter().flat_map(|(&partition, set)| {
-            set.ranges().map(move |range| Span { partition, from: *range.start(), until: range.end() + 1 })
+            set.ranges().map(move |range| Span {
+                partition,
+                from: *range.start(),
+                until: range.end() + 1,
+            })
         });
         let runs: Vec<_> = runs.take(limit + 1).collect();
-        if runs.len() <= limit { runs } else { self.spans() }
+        if runs.len() <= limit {
+            runs
+        } else {
+            self.spans()
+        }
     }
 
     /// Lists the partition if it is missing.
@@ -71,7 +87,9 @@ impl PartitionSets {
 
     /// Returns whether the offset was present. Also removes its partition if that becomes empty.
     pub fn remove(&mut self, partition: i32, offset: i64) -> bool {
-        let Some(set) = self.0.get_mut(&partition) else { return false };
+        let Some(set) = self.0.get_mut(&partition) else {
+            return false;
+        };
         let was_present = set.remove(offset);
         if set.is_empty() {
             self.0.remove(&partition);
@@ -97,8 +115,9 @@ impl PartitionSets {
 
     /// Omits the partitions that share no offset.
     pub fn intersection(&self, other: &Self) -> Self {
-        let shared =
-            self.iter().filter_map(|(partition, set)| Some((*partition, set.intersection(other.get(partition)?))));
+        let shared = self.iter().filter_map(|(partition, set)| {
+            Some((*partition, set.intersection(other.get(partition)?)))
+        });
         shared.filter(|(_, set)| !set.is_empty()).collect()
     }
 
@@ -155,19 +174,29 @@ mod tests {
         sets.subtract(&PartitionSets::from_pairs([(0, 5), (1, 5), (3, 1)]));
         assert_eq!(sets, PartitionSets::from_pairs([(0, 6), (2, 1)]));
         sets.add(&PartitionSets::from_pairs([(0, 6), (0, 7)]));
-        assert_eq!((sets.count(), sets.contains(0, 7), sets.contains(1, 5)), (3, true, false));
-        assert_eq!([sets.remove(2, 1), sets.remove(2, 1), sets.contains_key(&2)], [true, false, false]);
+        assert_eq!(
+            (sets.count(), sets.contains(0, 7), sets.contains(1, 5)),
+            (3, true, false)
+        );
+        assert_eq!(
+            [sets.remove(2, 1), sets.remove(2, 1), sets.contains_key(&2)],
+            [true, false, false]
+        );
     }
 
     #[test]
     fn serialized_form_is_a_map_by_partition() {
         let sets = PartitionSets::from_pairs([(0, 5), (0, 6), (12, 1)]);
         let json = serde_json::to_string(&sets).expect("JSON");
-        // The ledger stores this text. Each value is a 64-bit Roaring bitmap in its portable format.
+        // The ledger stores this text. Each value is a 64-bit Roaring bitmap in its portable
+        // format.
         assert_eq!(
             json,
             r#"{"0":"AQAAAAAAAAAAAAAAOjAAAAEAAAAAAAEAEAAAAAUABgA=","12":"AQAAAAAAAAAAAAAAOjAAAAEAAAAAAAAAEAAAAAEA"}"#
         );
-        assert_eq!(serde_json::from_str::<PartitionSets>(&json).expect("the sets"), sets);
+        assert_eq!(
+            serde_json::from_str::<PartitionSets>(&json).expect("the sets"),
+            sets
+        );
     }
 }

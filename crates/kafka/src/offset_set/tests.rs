@@ -3,12 +3,20 @@ use proptest::collection::{btree_set, vec};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
-/// Generates clustered offsets, so that runs form. Some straddle the boundary between Roaring's 32-bit halves.
+/// Generates clustered offsets, so that runs form. Some straddle the boundary between Roaring's
+/// 32-bit halves.
 fn offsets() -> impl Strategy<Value = BTreeSet<i64>> {
-    let near = prop_oneof![0..200i64, (1i64 << 32) - 40..(1i64 << 32) + 40, Just(i64::MAX)];
+    let near = prop_oneof![
+        0..200i64,
+        (1i64 << 32) - 40..(1i64 << 32) + 40,
+        Just(i64::MAX)
+    ];
     let runs = vec((near.clone(), 0..30i64), 0..6);
-    let runs =
-        runs.prop_map(|runs| runs.into_iter().flat_map(|(first, more)| first..=first.saturating_add(more)).collect());
+    let runs = runs.prop_map(|runs| {
+        runs.into_iter()
+            .flat_map(|(first, more)| first..=first.saturating_add(more))
+            .collect()
+    });
     prop_oneof![btree_set(near, 0..120), runs]
 }
 
@@ -34,16 +42,25 @@ fn formats_as_ranges() {
 
 #[test]
 fn parses_ranges_in_any_order() {
-    assert_eq!(OffsetSet::parse(" 12, 3-4 ,0-3,,").map(|set| set.to_ranges()), Ok("0-4,12".into()));
+    assert_eq!(
+        OffsetSet::parse(" 12, 3-4 ,0-3,,").map(|set| set.to_ranges()),
+        Ok("0-4,12".into())
+    );
     assert_eq!(OffsetSet::parse(""), Ok(OffsetSet::new()));
 }
 
 #[test]
 fn parse_error_names_bad_range() {
     for bad in ["a", "1-", "-1", "1-2-3", "+1", "99999999999999999999"] {
-        assert_eq!(OffsetSet::parse(&format!("5,{bad}")), Err(ParseOffsetsError::InvalidRange(bad.into())));
+        assert_eq!(
+            OffsetSet::parse(&format!("5,{bad}")),
+            Err(ParseOffsetsError::InvalidRange(bad.into()))
+        );
     }
-    assert_eq!(OffsetSet::parse("9-3"), Err(ParseOffsetsError::ReversedRange("9-3".into())));
+    assert_eq!(
+        OffsetSet::parse("9-3"),
+        Err(ParseOffsetsError::ReversedRange("9-3".into()))
+    );
 }
 
 #[test]
@@ -82,8 +99,13 @@ fn invalid_serialization_is_rejected() {
 #[test]
 fn too_many_runs_become_one_span_for_each_partition() {
     let sets = PartitionSets::from_pairs([(0, 1), (0, 2), (0, 900), (1, 5)]);
-    let spans =
-        |limit| Vec::from_iter(sets.runs_or_spans(limit).iter().map(|span| (span.partition, span.from..span.until)));
+    let spans = |limit| {
+        Vec::from_iter(
+            sets.runs_or_spans(limit)
+                .iter()
+                .map(|span| (span.partition, span.from..span.until)),
+        )
+    };
     assert_eq!(spans(3), [(0, 1..3), (0, 900..901), (1, 5..6)]);
     assert_eq!(spans(2), [(0, 1..901), (1, 5..6)]);
 }

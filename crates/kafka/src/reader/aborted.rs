@@ -1,5 +1,5 @@
-//! Filters out aborted transactions for read_committed. Brokers return their record batches anyway, along with a list
-//! of the aborted transactions (KIP-98).
+//! Filters out aborted transactions for read_committed. Brokers return their record batches anyway,
+//! along with a list of the aborted transactions (KIP-98).
 
 use super::batch::Batch;
 use super::batch_error::BatchError;
@@ -17,12 +17,19 @@ impl AbortedTransactions {
     /// Takes the first offset and producer ID of each aborted transaction.
     pub(super) fn new(mut transactions: Vec<(i64, i64)>) -> Self {
         transactions.sort_unstable_by(|a, b| b.cmp(a));
-        Self { upcoming: transactions, open: BTreeSet::new() }
+        Self {
+            upcoming: transactions,
+            open: BTreeSet::new(),
+        }
     }
 
-    /// Whether the batch belongs to an aborted transaction. Must be called for every batch, in order.
+    /// Whether the batch belongs to an aborted transaction. Must be called for every batch, in
+    /// order.
     pub(super) fn is_aborted(&mut self, batch: &Batch) -> Result<bool, BatchError> {
-        while let Some((_, producer)) = self.upcoming.pop_if(|(first, _)| *first <= batch.last_offset) {
+        while let Some((_, producer)) = self
+            .upcoming
+            .pop_if(|(first, _)| *first <= batch.last_offset)
+        {
             self.open.insert(producer);
         }
         if batch.is_control() {
@@ -38,7 +45,9 @@ impl AbortedTransactions {
 /// A transaction marker's key is a version and a type. Type 0 is an abort.
 fn is_abort(batch: &Batch) -> Result<bool, BatchError> {
     let mut has_abort_key = false;
-    let check = |record: crate::record::Record| has_abort_key = record.key.is_some_and(|key| key.ends_with(&[0, 0]));
+    let check = |record: crate::record::Record| {
+        has_abort_key = record.key.is_some_and(|key| key.ends_with(&[0, 0]))
+    };
     batch.read(0, |_| true, check)?;
     Ok(has_abort_key)
 }
@@ -52,7 +61,9 @@ mod tests {
 
     fn batch(offset: i64, producer: i64, transactional: bool) -> Batch {
         let written = written(offset, producer, transactional);
-        Batch::split_first(&mut log(&[written], Compression::None)).expect("a batch").expect("all of it")
+        Batch::split_first(&mut log(&[written], Compression::None))
+            .expect("a batch")
+            .expect("all of it")
     }
 
     /// Builds a transaction marker: type 0 aborts and type 1 commits.
@@ -60,7 +71,9 @@ mod tests {
         let mut written = written(offset, producer, true);
         written.control = true;
         written.key = Some(Bytes::copy_from_slice(&[0, 0, 0, marker_type]));
-        Batch::split_first(&mut log(&[written], Compression::None)).expect("a batch").expect("all of it")
+        Batch::split_first(&mut log(&[written], Compression::None))
+            .expect("a batch")
+            .expect("all of it")
     }
 
     #[test]
@@ -68,7 +81,10 @@ mod tests {
         // One transaction began before the fetched range, and the other two share a producer.
         let mut aborted = AbortedTransactions::new(vec![(5, 1), (2, 7), (12, 1)]);
         let mut is_aborted = |batch: Batch| aborted.is_aborted(&batch).expect("no garbage");
-        assert!(!is_aborted(batch(4, 1, true)), "belongs to an earlier transaction");
+        assert!(
+            !is_aborted(batch(4, 1, true)),
+            "belongs to an earlier transaction"
+        );
         assert!(is_aborted(batch(5, 1, true)));
         assert!(is_aborted(batch(6, 7, true)));
         assert!(!is_aborted(batch(7, 2, true)) && !is_aborted(batch(8, 1, false)));

@@ -38,14 +38,18 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    /// Splits off the first batch. Returns `None` for a partial batch, which may end a fetch response.
+    /// Splits off the first batch. Returns `None` for a partial batch, which may end a fetch
+    /// response.
     pub(super) fn split_first(log: &mut Bytes) -> Result<Option<Self>, BatchError> {
         if log.len() <= MAGIC_POSITION {
             return Ok(None);
         }
-        let size = usize::try_from((&log[8..]).get_i32()).map_err(|_| BatchError::InvalidLength)? + LENGTH_END;
+        let size = usize::try_from((&log[8..]).get_i32()).map_err(|_| BatchError::InvalidLength)?
+            + LENGTH_END;
         if log[MAGIC_POSITION] != 2 {
-            return Err(BatchError::UnsupportedFormat { magic: log[MAGIC_POSITION] });
+            return Err(BatchError::UnsupportedFormat {
+                magic: log[MAGIC_POSITION],
+            });
         }
         if size < HEADER_BYTES {
             return Err(BatchError::InvalidLength);
@@ -105,14 +109,18 @@ impl Batch {
         }
         let decompressed = codec::decompress(
             self.attributes & CODEC_MASK,
-            self.checksummed.slice(HEADER_BYTES - MAGIC_POSITION - 1 - 4..),
+            self.checksummed
+                .slice(HEADER_BYTES - MAGIC_POSITION - 1 - 4..),
         )?;
         let mut records = VarintReader(&decompressed);
         let mut budget = limit::max_decoded_bytes();
         for _ in 0..self.count {
-            let (offset, timestamp, body) = self.next_record(&mut records).ok_or(BatchError::InvalidLength)?;
+            let (offset, timestamp, body) = self
+                .next_record(&mut records)
+                .ok_or(BatchError::InvalidLength)?;
             if is_wanted(offset) {
-                let (key, value, headers) = read_content(body, &decompressed).ok_or(BatchError::InvalidLength)?;
+                let (key, value, headers) =
+                    read_content(body, &decompressed).ok_or(BatchError::InvalidLength)?;
                 // Records and headers take a few bytes on the wire but many times that in memory.
                 budget = budget
                     .checked_sub(size_of::<Record>() + headers.count() * DECODED_HEADER_BYTES)
@@ -132,19 +140,37 @@ impl Batch {
     }
 
     /// Returns the next record's offset, timestamp and remaining bytes.
-    fn next_record<'b>(&self, records: &mut VarintReader<'b>) -> Option<(i64, i64, VarintReader<'b>)> {
+    fn next_record<'b>(
+        &self,
+        records: &mut VarintReader<'b>,
+    ) -> Option<(i64, i64, VarintReader<'b>)> {
         // Skip the record attributes, which are unused.
         let mut body = VarintReader(records.bytes()?.get(1..)?);
         let time = self.base_timestamp.wrapping_add(body.varint()?);
         let offset = self.base_offset.wrapping_add(body.varint()?);
-        Some((offset, if self.attributes & LOG_APPEND_TIME != 0 { self.max_timestamp } else { time }, body))
+        Some((
+            offset,
+            if self.attributes & LOG_APPEND_TIME != 0 {
+                self.max_timestamp
+            } else {
+                time
+            },
+            body,
+        ))
     }
 }
 
 /// Decodes the key, value and headers without copying. `body` must point into `buffer`.
-fn read_content(mut body: VarintReader<'_>, buffer: &Bytes) -> Option<(Option<Bytes>, Option<Bytes>, Headers)> {
+fn read_content(
+    mut body: VarintReader<'_>,
+    buffer: &Bytes,
+) -> Option<(Option<Bytes>, Option<Bytes>, Headers)> {
     let shared = |part| buffer.slice_ref(part);
-    Some((body.nullable()?.map(shared), body.nullable()?.map(shared), Headers::read(body, buffer)?))
+    Some((
+        body.nullable()?.map(shared),
+        body.nullable()?.map(shared),
+        Headers::read(body, buffer)?,
+    ))
 }
 
 #[cfg(test)]
@@ -172,14 +198,20 @@ pub(super) mod tests {
             timestamp: 1000 + offset,
             key: (offset % 2 == 0).then(|| Bytes::from(format!("key-{offset}"))),
             value: Some(Bytes::new()),
-            headers: [(StrBytes::from_static_str("h"), None), (StrBytes::from_static_str("i"), Some(Bytes::new()))]
-                .into(),
+            headers: [
+                (StrBytes::from_static_str("h"), None),
+                (StrBytes::from_static_str("i"), Some(Bytes::new())),
+            ]
+            .into(),
         }
     }
 
     pub fn log(records: &[Written], compression: Compression) -> Bytes {
         let mut log = BytesMut::new();
-        let options = RecordEncodeOptions { version: 2, compression };
+        let options = RecordEncodeOptions {
+            version: 2,
+            compression,
+        };
         RecordBatchEncoder::encode(&mut log, records, &options).expect("a batch");
         log.freeze()
     }
@@ -199,12 +231,30 @@ pub(super) mod tests {
         for codec in [None, Gzip, Snappy, Lz4, Zstd] {
             let records = read(&mut log(&all, codec), |offset| offset != 41).expect("records");
             assert_eq!(records.len(), 19, "{codec:?}");
-            for (record, written) in records.iter().zip(all.iter().filter(|written| written.offset != 41)) {
-                assert_eq!((record.partition, record.offset, record.timestamp), (3, written.offset, written.timestamp));
+            for (record, written) in records
+                .iter()
+                .zip(all.iter().filter(|written| written.offset != 41))
+            {
+                assert_eq!(
+                    (record.partition, record.offset, record.timestamp),
+                    (3, written.offset, written.timestamp)
+                );
                 assert_eq!((&record.key, &record.value), (&written.key, &written.value));
-                let headers: Vec<_> = written.headers.iter().map(|(key, value)| (&**key, value.as_deref())).collect();
-                let decoded = record.headers.iter().map(|header| (std::str::from_utf8(header.key), header.value));
-                assert_eq!(decoded.map(|(key, value)| (key.expect("text"), value)).collect::<Vec<_>>(), headers);
+                let headers: Vec<_> = written
+                    .headers
+                    .iter()
+                    .map(|(key, value)| (&**key, value.as_deref()))
+                    .collect();
+                let decoded = record
+                    .headers
+                    .iter()
+                    .map(|header| (std::str::from_utf8(header.key), header.value));
+                assert_eq!(
+                    decoded
+                        .map(|(key, value)| (key.expect("text"), value))
+                        .collect::<Vec<_>>(),
+                    headers
+                );
             }
         }
     }
@@ -212,13 +262,20 @@ pub(super) mod tests {
     #[test]
     fn skips_partial_and_rejects_corrupt_batches() {
         let whole = log(&[written(0, -1, false)], Compression::None);
-        assert!(read(&mut whole.slice(..whole.len() - 1), |_| true).expect("no error").is_empty());
+        assert!(
+            read(&mut whole.slice(..whole.len() - 1), |_| true)
+                .expect("no error")
+                .is_empty()
+        );
         let with = |position: usize, byte: u8| {
             let mut changed = BytesMut::from(&whole[..]);
             changed[position] = byte;
             read(&mut changed.freeze(), |_| true).expect_err("an error")
         };
-        assert_eq!(with(MAGIC_POSITION, 1), BatchError::UnsupportedFormat { magic: 1 });
+        assert_eq!(
+            with(MAGIC_POSITION, 1),
+            BatchError::UnsupportedFormat { magic: 1 }
+        );
         assert_eq!(with(whole.len() - 1, 0xff), BatchError::ChecksumMismatch);
         assert_eq!(with(8, 0xff), BatchError::InvalidLength);
     }
@@ -226,9 +283,17 @@ pub(super) mod tests {
     #[test]
     fn too_many_headers_are_rejected() {
         let many = limit::max_decoded_bytes() / DECODED_HEADER_BYTES + 1;
-        let headers = (0..many).map(|index| (StrBytes::from_string(format!("{index:x}")), None)).collect();
-        let record = Written { headers, ..written(0, -1, false) };
-        assert_eq!(read(&mut log(&[record], Compression::Zstd), |_| true), Err(BatchError::TooLarge));
+        let headers = (0..many)
+            .map(|index| (StrBytes::from_string(format!("{index:x}")), None))
+            .collect();
+        let record = Written {
+            headers,
+            ..written(0, -1, false)
+        };
+        assert_eq!(
+            read(&mut log(&[record], Compression::Zstd), |_| true),
+            Err(BatchError::TooLarge)
+        );
     }
 
     proptest! {

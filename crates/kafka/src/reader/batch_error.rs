@@ -2,7 +2,10 @@
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
-    #[error("it is in a format from before Kafka 0.11 (magic {magic}), which this version does not read")]
+    #[error(
+        "it is in a format from before Kafka 0.11 (magic {magic}), which this version does not \
+         read"
+    )]
     UnsupportedFormat { magic: u8 },
     #[error("its checksum does not match, so it is corrupt")]
     ChecksumMismatch,

@@ -15,13 +15,19 @@ pub(super) struct ByPartition {
 }
 
 impl ByPartition {
-    pub(super) fn start(readers: impl Iterator<Item = PartitionReader>, max_fetches: usize) -> Self {
+    pub(super) fn start(
+        readers: impl Iterator<Item = PartitionReader>,
+        max_fetches: usize,
+    ) -> Self {
         let fetches = Arc::new(Semaphore::new(max_fetches));
         let (sender, chunks) = mpsc::channel(PREFETCH_CHUNKS);
         for reader in readers {
             tokio::spawn(prefetch(reader, sender.clone(), fetches.clone()));
         }
-        Self { chunks, chunk: None }
+        Self {
+            chunks,
+            chunk: None,
+        }
     }
 
     pub(super) async fn next_batch(&mut self) -> Option<Result<Vec<Record>, ReadError>> {
@@ -47,6 +53,10 @@ impl ByPartition {
                 None => self.chunk = None,
             }
         }
-        Ok(if batch.records.is_empty() { None } else { Some(batch.records) })
+        Ok(if batch.records.is_empty() {
+            None
+        } else {
+            Some(batch.records)
+        })
     }
 }

@@ -10,8 +10,8 @@ use tokio::sync::{Semaphore, mpsc};
 
 pub(super) struct ByTime {
     inputs: Vec<Input>,
-    /// The timestamp and index of each input's next record. Ties go by partition order, so that a repeated read gives
-    /// the same order.
+    /// The timestamp and index of each input's next record. Ties go by partition order, so that a
+    /// repeated read gives the same order.
     heads: BinaryHeap<Reverse<(i64, usize)>>,
     /// The inputs whose next record is not in `heads` yet.
     pending: Vec<usize>,
@@ -38,7 +38,12 @@ impl ByTime {
     pub(super) fn start(readers: impl Iterator<Item = PartitionReader>) -> Self {
         let inputs: Vec<Input> = readers.map(Input::start).collect();
         let pending = (0..inputs.len()).collect();
-        Self { inputs, heads: BinaryHeap::new(), pending, error: None }
+        Self {
+            inputs,
+            heads: BinaryHeap::new(),
+            pending,
+            error: None,
+        }
     }
 
     pub(super) async fn next_batch(&mut self) -> Option<Result<Vec<Record>, ReadError>> {
@@ -47,17 +52,23 @@ impl ByTime {
         }
         let mut batch = Output::default();
         while !batch.is_full() && self.fill_heads(batch.records.is_empty()).await {
-            let Some(Reverse((_, index))) = self.heads.pop() else { break };
+            let Some(Reverse((_, index))) = self.heads.pop() else {
+                break;
+            };
             if let Some(record) = self.inputs[index].records.pop_front() {
                 batch.add(record);
             }
             self.pending.push(index);
         }
-        if batch.records.is_empty() { self.error.take().map(Err) } else { Some(Ok(batch.records)) }
+        if batch.records.is_empty() {
+            self.error.take().map(Err)
+        } else {
+            Some(Ok(batch.records))
+        }
     }
 
-    /// Returns whether every input's next record is known. Without `may_wait` it never blocks, so merged records are
-    /// not held back.
+    /// Returns whether every input's next record is known. Without `may_wait` it never blocks, so
+    /// merged records are not held back.
     async fn fill_heads(&mut self, may_wait: bool) -> bool {
         while let Some(index) = self.pending.last().copied() {
             match self.inputs[index].head(may_wait).await {
@@ -79,7 +90,11 @@ impl Input {
     fn start(reader: PartitionReader) -> Self {
         let (sender, chunks) = mpsc::channel(1);
         tokio::spawn(prefetch(reader, sender, Semaphore::new(1).into()));
-        Self { chunks, chunk: None, records: VecDeque::new() }
+        Self {
+            chunks,
+            chunk: None,
+            records: VecDeque::new(),
+        }
     }
 
     async fn head(&mut self, may_wait: bool) -> Result<Head, ReadError> {
@@ -93,10 +108,20 @@ impl Input {
                 },
             }
         }
-        Ok(self.records.front().map_or(Head::Finished, |record| Head::At(record.timestamp)))
+        Ok(self
+            .records
+            .front()
+            .map_or(Head::Finished, |record| Head::At(record.timestamp)))
     }
 
-    async fn next_chunk(&mut self, may_wait: bool) -> Result<Result<Chunk, ReadError>, TryRecvError> {
-        if may_wait { self.chunks.recv().await.ok_or(TryRecvError::Disconnected) } else { self.chunks.try_recv() }
+    async fn next_chunk(
+        &mut self,
+        may_wait: bool,
+    ) -> Result<Result<Chunk, ReadError>, TryRecvError> {
+        if may_wait {
+            self.chunks.recv().await.ok_or(TryRecvError::Disconnected)
+        } else {
+            self.chunks.try_recv()
+        }
     }
 }

@@ -20,8 +20,11 @@ pub(super) fn decompress(codec: u16, bytes: Bytes) -> Result<Bytes, BatchError> 
 
 fn read_limited(decoder: io::Result<impl Read>) -> Result<Bytes, BatchError> {
     let mut uncompressed = Vec::new();
-    let read = decoder
-        .and_then(|decoder| decoder.take(limit::max_decompressed_bytes() as u64 + 1).read_to_end(&mut uncompressed));
+    let read = decoder.and_then(|decoder| {
+        decoder
+            .take(limit::max_decompressed_bytes() as u64 + 1)
+            .read_to_end(&mut uncompressed)
+    });
     match read.map_err(|error| BatchError::DecompressionFailed(error.to_string()))? {
         size if size > limit::max_decompressed_bytes() => Err(BatchError::TooLarge),
         _ => Ok(uncompressed.into()),
@@ -33,10 +36,16 @@ fn snappy(compressed: &[u8]) -> Result<Bytes, BatchError> {
     let failed = |error: snap::Error| BatchError::DecompressionFailed(error.to_string());
     let mut uncompressed = Vec::new();
     for block in blocks(compressed).ok_or(BatchError::InvalidLength)? {
-        if uncompressed.len() + snap::raw::decompress_len(block).map_err(failed)? > limit::max_decompressed_bytes() {
+        if uncompressed.len() + snap::raw::decompress_len(block).map_err(failed)?
+            > limit::max_decompressed_bytes()
+        {
             return Err(BatchError::TooLarge);
         }
-        uncompressed.extend(snap::raw::Decoder::new().decompress_vec(block).map_err(failed)?);
+        uncompressed.extend(
+            snap::raw::Decoder::new()
+                .decompress_vec(block)
+                .map_err(failed)?,
+        );
     }
     Ok(uncompressed.into())
 }
@@ -66,10 +75,23 @@ mod tests {
         let zstd = zstd::encode_all(&zeros[..], 1).expect("compressed");
         let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
         gzip.write_all(&zeros).expect("compressed");
-        let snappy = snap::raw::Encoder::new().compress_vec(&zeros).expect("compressed");
-        for (codec, compressed) in [(1, gzip.finish().expect("compressed")), (2, snappy), (4, zstd)] {
-            assert_eq!(decompress(codec, compressed.into()), Err(BatchError::TooLarge), "{codec}");
+        let snappy = snap::raw::Encoder::new()
+            .compress_vec(&zeros)
+            .expect("compressed");
+        for (codec, compressed) in [
+            (1, gzip.finish().expect("compressed")),
+            (2, snappy),
+            (4, zstd),
+        ] {
+            assert_eq!(
+                decompress(codec, compressed.into()),
+                Err(BatchError::TooLarge),
+                "{codec}"
+            );
         }
-        assert_eq!(decompress(7, Bytes::new()), Err(BatchError::UnknownCodec(7)));
+        assert_eq!(
+            decompress(7, Bytes::new()),
+            Err(BatchError::UnknownCodec(7))
+        );
     }
 }

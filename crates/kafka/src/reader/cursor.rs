@@ -1,4 +1,5 @@
-//! Tracks which offsets of a partition are wanted and how far the read has advanced. It performs no I/O.
+//! Tracks which offsets of a partition are wanted and how far the read has advanced. It performs no
+//! I/O.
 
 use crate::Span;
 use std::collections::BTreeMap;
@@ -31,7 +32,10 @@ impl OffsetRanges {
     }
 
     pub(super) fn offsets(&self) -> usize {
-        self.0.iter().map(|&(from, until)| (from..until).count()).sum()
+        self.0
+            .iter()
+            .map(|&(from, until)| (from..until).count())
+            .sum()
     }
 
     /// The offset after the last wanted one.
@@ -39,11 +43,15 @@ impl OffsetRanges {
         self.0.last().map_or(0, |range| range.1)
     }
 
-    /// Returns a test of whether an offset in `first..=last` is wanted, which searches only the ranges in between.
+    /// Returns a test of whether an offset in `first..=last` is wanted, which searches only the
+    /// ranges in between.
     pub(super) fn filter(&self, first: i64, last: i64) -> impl Fn(i64) -> bool {
         let ranges = &self.0[self.0.partition_point(|range| range.1 <= first)..];
         let ranges = &ranges[..ranges.partition_point(|range| range.0 <= last)];
-        move |offset| offset >= first && first_ending_after(ranges, offset).is_some_and(|range| range.0 <= offset)
+        move |offset| {
+            offset >= first
+                && first_ending_after(ranges, offset).is_some_and(|range| range.0 <= offset)
+        }
     }
 
     /// Whether any offset in `first..=last` is wanted.
@@ -53,7 +61,9 @@ impl OffsetRanges {
 }
 
 fn first_ending_after(ranges: &[(i64, i64)], offset: i64) -> Option<(i64, i64)> {
-    ranges.get(ranges.partition_point(|range| range.1 <= offset)).copied()
+    ranges
+        .get(ranges.partition_point(|range| range.1 <= offset))
+        .copied()
 }
 
 #[derive(Debug)]
@@ -63,17 +73,32 @@ pub(super) struct Cursor {
 }
 
 impl Cursor {
-    /// Returns a cursor for each partition with something to read, merging adjacent and overlapping spans.
+    /// Returns a cursor for each partition with something to read, merging adjacent and overlapping
+    /// spans.
     pub(super) fn by_partition(spans: impl IntoIterator<Item = Span>) -> BTreeMap<i32, Self> {
         let mut by_partition: BTreeMap<i32, Vec<(i64, i64)>> = BTreeMap::new();
-        for Span { partition, from, until } in spans.into_iter().filter(|span| span.from < span.until) {
-            by_partition.entry(partition).or_default().push((from.max(0), until));
+        for Span {
+            partition,
+            from,
+            until,
+        } in spans.into_iter().filter(|span| span.from < span.until)
+        {
+            by_partition
+                .entry(partition)
+                .or_default()
+                .push((from.max(0), until));
         }
-        by_partition.into_iter().map(|(partition, spans)| (partition, Self::new(OffsetRanges::new(spans)))).collect()
+        by_partition
+            .into_iter()
+            .map(|(partition, spans)| (partition, Self::new(OffsetRanges::new(spans))))
+            .collect()
     }
 
     fn new(wanted: OffsetRanges) -> Self {
-        let mut cursor = Self { wanted, position: 0 };
+        let mut cursor = Self {
+            wanted,
+            position: 0,
+        };
         cursor.advance_to(0);
         cursor
     }
@@ -94,13 +119,19 @@ impl Cursor {
     /// Marks all offsets below `offset` as done and moves to the next wanted one.
     pub(super) fn advance_to(&mut self, offset: i64) {
         let reached = offset.max(self.position);
-        self.position = self.wanted.after(reached).map_or(reached, |range| range.0.max(reached));
+        self.position = self
+            .wanted
+            .after(reached)
+            .map_or(reached, |range| range.0.max(reached));
     }
 
-    /// Returns how many offsets to fetch in one request: at most `max_offsets`, and not across more than `max_gap`
-    /// unwanted ones.
+    /// Returns how many offsets to fetch in one request: at most `max_offsets`, and not across more
+    /// than `max_gap` unwanted ones.
     pub(super) fn fetch_length(&self, max_gap: i64, max_offsets: i64) -> i64 {
-        let next = self.wanted.0.partition_point(|range| range.1 <= self.position);
+        let next = self
+            .wanted
+            .0
+            .partition_point(|range| range.1 <= self.position);
         let mut until = self.position;
         for (from, end) in &self.wanted.0[next..] {
             if from - until > max_gap || until - self.position >= max_offsets {
@@ -119,13 +150,24 @@ mod tests {
     use proptest::prelude::*;
 
     fn cursor(spans: &[(i64, i64)]) -> Cursor {
-        let spans = spans.iter().map(|&(from, until)| Span { partition: 0, from, until });
+        let spans = spans.iter().map(|&(from, until)| Span {
+            partition: 0,
+            from,
+            until,
+        });
         Cursor::by_partition(spans).remove(&0).unwrap()
     }
 
     #[test]
     fn empty_spans_have_no_cursor() {
-        assert!(Cursor::by_partition([Span { partition: 3, from: 5, until: 5 }]).is_empty());
+        assert!(
+            Cursor::by_partition([Span {
+                partition: 3,
+                from: 5,
+                until: 5
+            }])
+            .is_empty()
+        );
     }
 
     #[test]

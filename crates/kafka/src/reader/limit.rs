@@ -1,5 +1,5 @@
-//! The limit on a record batch's decompressed size. It protects the process's memory, so all clusters and readers share
-//! it.
+//! The limit on a record batch's decompressed size. It protects the process's memory, so all
+//! clusters and readers share it.
 
 use std::sync::atomic::{AtomicU16, Ordering};
 

@@ -1,5 +1,5 @@
-//! Sends Fetch requests to partition leaders, or to the replicas that they prefer (KIP-392). Topics are pinned by ID, so a
-//! recreated topic is never read in place of the original.
+//! Sends Fetch requests to partition leaders, or to the replicas that they prefer (KIP-392). Topics
+//! are pinned by ID, so a recreated topic is never read in place of the original.
 
 use super::ReadError;
 use crate::admin::{Admin, BrokerError, OffsetSpec, Topic, TopicLookup};
@@ -24,7 +24,8 @@ const INCONSISTENT_TOPIC_ID: i16 = 103;
 /// The fetch session epoch that neither continues nor creates a session.
 const SESSIONLESS: i32 = -1;
 
-/// Fetches from a cluster's logs. Each topic name stays bound to the ID it had when this client first looked it up.
+/// Fetches from a cluster's logs. Each topic name stays bound to the ID it had when this client
+/// first looked it up.
 pub(super) struct LogClient {
     admin: Admin,
     isolation: Isolation,
@@ -78,17 +79,32 @@ pub(super) enum FetchError {
 
 impl LogClient {
     pub(super) fn new(settings: &Settings, isolation: Isolation) -> Self {
-        Self { admin: Admin::connect(settings), isolation, cache: Mutex::default(), first_lookup: OnceCell::new() }
+        Self {
+            admin: Admin::connect(settings),
+            isolation,
+            cache: Mutex::default(),
+            first_lookup: OnceCell::new(),
+        }
     }
 
     /// Returns a client with new connection settings and the same pinned topic IDs.
     pub(super) fn with_settings(&self, settings: &Settings) -> Self {
         let ids = self.cache.lock().ids.clone();
-        let cache = Mutex::new(TopicCache { ids, ..TopicCache::default() });
-        Self { cache, ..Self::new(settings, self.isolation) }
+        let cache = Mutex::new(TopicCache {
+            ids,
+            ..TopicCache::default()
+        });
+        Self {
+            cache,
+            ..Self::new(settings, self.isolation)
+        }
     }
 
-    pub(super) async fn fetch(&self, at: &Coordinates, limits: FetchLimits) -> Result<LogData, FetchError> {
+    pub(super) async fn fetch(
+        &self,
+        at: &Coordinates,
+        limits: FetchLimits,
+    ) -> Result<LogData, FetchError> {
         let outcome = self.attempt(at, limits).await;
         if !matches!(outcome, Ok(_) | Err(FetchError::Throttled)) {
             self.cache.lock().topics.remove(&at.topic);
@@ -98,15 +114,25 @@ impl LogClient {
 
     async fn attempt(&self, at: &Coordinates, limits: FetchLimits) -> Result<LogData, FetchError> {
         let topic = self.topic(at).await?;
-        let partition = topic.partitions.iter().find(|partition| partition.id == at.partition);
+        let partition = topic
+            .partitions
+            .iter()
+            .find(|partition| partition.id == at.partition);
         let leader = partition.ok_or(FetchError::Missing)?.leader;
-        let leader = leader.ok_or_else(|| FetchError::Transient("the partition has no leader".into()))?;
+        let leader =
+            leader.ok_or_else(|| FetchError::Transient("the partition has no leader".into()))?;
         let request = self.request(topic.id, at, limits);
-        let known_replica = self.cache.lock().read_replicas.remove(&at.topic_partition());
+        let known_replica = self
+            .cache
+            .lock()
+            .read_replicas
+            .remove(&at.topic_partition());
         let replica = match known_replica {
             Some(replica) => replica,
             None => match self.fetch_from(leader, &request, at).await? {
-                redirect if redirect.preferred_read_replica.0 >= 0 => redirect.preferred_read_replica.0,
+                redirect if redirect.preferred_read_replica.0 >= 0 => {
+                    redirect.preferred_read_replica.0
+                }
                 partition => return Ok(self.to_log_data(partition)),
             },
         };
@@ -129,7 +155,10 @@ impl LogClient {
             partition => self.to_log_data(partition?),
         };
         if !data.log.is_empty() {
-            self.cache.lock().read_replicas.insert(at.topic_partition(), replica);
+            self.cache
+                .lock()
+                .read_replicas
+                .insert(at.topic_partition(), replica);
         }
         Ok(data)
     }
@@ -141,13 +170,22 @@ impl LogClient {
         at: &Coordinates,
     ) -> Result<PartitionData, FetchError> {
         let deadline = Deadline::patient(FETCH_TIMEOUT);
-        let response = self.admin.connection.attempt(Route::Broker(broker), request, deadline).await;
-        partition_of(response.map_err(|error| FetchError::Transient(error.to_string()))?, at)
+        let response = self
+            .admin
+            .connection
+            .attempt(Route::Broker(broker), request, deadline)
+            .await;
+        partition_of(
+            response.map_err(|error| FetchError::Transient(error.to_string()))?,
+            at,
+        )
     }
 
     async fn topic(&self, at: &Coordinates) -> Result<Arc<Topic>, FetchError> {
         let mut first = None;
-        self.first_lookup.get_or_init(|| async { first = Some(self.look_up(at).await) }).await;
+        self.first_lookup
+            .get_or_init(|| async { first = Some(self.look_up(at).await) })
+            .await;
         match first {
             Some(outcome) => outcome,
             None => self.look_up(at).await,
@@ -159,16 +197,23 @@ impl LogClient {
             return Ok(Arc::clone(topic));
         }
         let lookups = self.admin.topics(&BTreeSet::from([at.topic.clone()])).await;
-        let topic = match lookups.map_err(|error| FetchError::Transient(error.to_string()))?.remove(&at.topic) {
+        let topic = match lookups
+            .map_err(|error| FetchError::Transient(error.to_string()))?
+            .remove(&at.topic)
+        {
             Some(TopicLookup::Found(topic)) => Arc::new(topic),
             Some(TopicLookup::NotAuthorized) => {
-                return Err(FetchError::Terminal(ReadError::NotAuthorized { at: at.clone() }));
+                return Err(FetchError::Terminal(ReadError::NotAuthorized {
+                    at: at.clone(),
+                }));
             }
             _ => return Err(FetchError::Missing),
         };
         let mut cache = self.cache.lock();
         if *cache.ids.entry(at.topic.clone()).or_insert(topic.id) != topic.id {
-            return Err(FetchError::Terminal(ReadError::TopicGone { at: at.clone() }));
+            return Err(FetchError::Terminal(ReadError::TopicGone {
+                at: at.clone(),
+            }));
         }
         cache.topics.insert(at.topic.clone(), Arc::clone(&topic));
         Ok(topic)
@@ -187,14 +232,21 @@ impl LogClient {
             .with_max_bytes(max_bytes)
             .with_isolation_level(i8::from(self.isolation == Isolation::ReadCommitted))
             .with_session_epoch(SESSIONLESS)
-            .with_topics(vec![FetchTopic::default().with_topic_id(id).with_partitions(vec![partition])])
+            .with_topics(vec![
+                FetchTopic::default()
+                    .with_topic_id(id)
+                    .with_partitions(vec![partition]),
+            ])
     }
 
     fn to_log_data(&self, partition: PartitionData) -> LogData {
         let aborted = partition.aborted_transactions.unwrap_or_default();
         LogData {
             log: partition.records.unwrap_or_default(),
-            aborted: aborted.iter().map(|transaction| (transaction.first_offset, transaction.producer_id.0)).collect(),
+            aborted: aborted
+                .iter()
+                .map(|transaction| (transaction.first_offset, transaction.producer_id.0))
+                .collect(),
             end: match self.isolation {
                 Isolation::ReadCommitted => partition.last_stable_offset,
                 Isolation::ReadUncommitted => partition.high_watermark,
@@ -202,20 +254,33 @@ impl LogClient {
         }
     }
 
-    /// Returns a partition's start and end offsets, including uncommitted records. Waits until a new leader knows its
-    /// end offset.
+    /// Returns a partition's start and end offsets, including uncommitted records. Waits until a
+    /// new leader knows its end offset.
     pub(super) async fn log_bounds(&self, at: &Coordinates) -> Result<(i64, i64), ReadError> {
         let partition = BTreeSet::from([at.topic_partition()]);
-        // Callers use this to confirm that offsets are missing, which a deposed leader could confirm wrongly.
-        self.admin.connection.invalidate_leader(&at.topic_partition());
-        let list_offsets = |spec| self.admin.offsets(&partition, spec, Isolation::ReadUncommitted);
-        let (start, end) = tokio::try_join!(list_offsets(OffsetSpec::Earliest), list_offsets(OffsetSpec::Latest))
-            .map_err(|source| ReadError::OffsetLookupFailed { at: at.clone(), source })?;
-        let offset = |offsets: BTreeMap<_, Result<i64, BrokerError>>| match offsets.into_values().next() {
-            Some(Ok(offset)) => Ok(offset),
-            Some(Err(broker_error)) => Err(read_error(broker_error, at)),
-            None => Err(ReadError::TopicGone { at: at.clone() }),
+        // Callers use this to confirm that offsets are missing, which a deposed leader could
+        // confirm wrongly.
+        self.admin
+            .connection
+            .invalidate_leader(&at.topic_partition());
+        let list_offsets = |spec| {
+            self.admin
+                .offsets(&partition, spec, Isolation::ReadUncommitted)
         };
+        let (start, end) = tokio::try_join!(
+            list_offsets(OffsetSpec::Earliest),
+            list_offsets(OffsetSpec::Latest)
+        )
+        .map_err(|source| ReadError::OffsetLookupFailed {
+            at: at.clone(),
+            source,
+        })?;
+        let offset =
+            |offsets: BTreeMap<_, Result<i64, BrokerError>>| match offsets.into_values().next() {
+                Some(Ok(offset)) => Ok(offset),
+                Some(Err(broker_error)) => Err(read_error(broker_error, at)),
+                None => Err(ReadError::TopicGone { at: at.clone() }),
+            };
         Ok((offset(start)?, offset(end)?))
     }
 }
@@ -224,13 +289,18 @@ fn partition_of(response: FetchResponse, at: &Coordinates) -> Result<PartitionDa
     if let Some(broker_error) = BrokerError::from_code(response.error_code, None) {
         return Err(fetch_error(broker_error, at));
     }
-    let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
+    let partition = response
+        .responses
+        .into_iter()
+        .flat_map(|topic| topic.partitions)
+        .next();
     let partition = partition.ok_or_else(|| match response.throttle_time_ms {
         1.. => FetchError::Throttled,
         _ => FetchError::Transient("the broker returned no data for the partition".into()),
     })?;
-    BrokerError::from_code(partition.error_code, None)
-        .map_or(Ok(partition), |broker_error| Err(fetch_error(broker_error, at)))
+    BrokerError::from_code(partition.error_code, None).map_or(Ok(partition), |broker_error| {
+        Err(fetch_error(broker_error, at))
+    })
 }
 
 fn fetch_error(broker_error: BrokerError, at: &Coordinates) -> FetchError {
@@ -249,6 +319,9 @@ fn read_error(broker_error: BrokerError, at: &Coordinates) -> ReadError {
     } else if broker_error.is_unknown() {
         ReadError::TopicGone { at: at.clone() }
     } else {
-        ReadError::Rejected { at: at.clone(), broker_error }
+        ReadError::Rejected {
+            at: at.clone(),
+            broker_error,
+        }
     }
 }

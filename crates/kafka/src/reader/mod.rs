@@ -1,5 +1,5 @@
-//! Reads records, either as a stream over offset spans or individually by coordinates. It never joins a group, so it
-//! leaves no state in the cluster.
+//! Reads records, either as a stream over offset spans or individually by coordinates. It never
+//! joins a group, so it leaves no state in the cluster.
 
 mod aborted;
 mod batch;
@@ -44,12 +44,13 @@ pub enum Order {
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Soft limits on the records returned at a time. A single record batch may exceed them.
 ///
-/// A fetch of about 5,000 dead letters must fit. Otherwise a scan that parses one batch ahead would parse only the small
-/// remainder on its second core.
+/// A fetch of about 5,000 dead letters must fit. Otherwise a scan that parses one batch ahead would
+/// parse only the small remainder on its second core.
 const MAX_OUTPUT_RECORDS: usize = 8192;
 const MAX_OUTPUT_BYTES: usize = 1 << 20;
 
-/// A stream of records. It uses tens of MiB, regardless of the span lengths and the number of partitions.
+/// A stream of records. It uses tens of MiB, regardless of the span lengths and the number of
+/// partitions.
 pub struct Reader {
     records: Records,
     failed: bool,
@@ -61,12 +62,19 @@ enum Records {
 }
 
 impl Reader {
-    /// Starts reading `spans` of `topic`, and must be called within a tokio runtime. Offsets without a record, such as
-    /// transaction markers and compacted offsets, are skipped. The read fails if a span starts below the log start, if
-    /// the topic is deleted or recreated, or if a partition makes no progress for [`IDLE_TIMEOUT`].
+    /// Starts reading `spans` of `topic`, and must be called within a tokio runtime. Offsets
+    /// without a record, such as transaction markers and compacted offsets, are skipped. The read
+    /// fails if a span starts below the log start, if the topic is deleted or recreated, or if a
+    /// partition makes no progress for [`IDLE_TIMEOUT`].
     ///
     /// Under [`Isolation::ReadCommitted`], reaching a span's end waits for open transactions.
-    pub fn open(settings: &Settings, topic: &str, spans: Vec<Span>, isolation: Isolation, order: Order) -> Self {
+    pub fn open(
+        settings: &Settings,
+        topic: &str,
+        spans: Vec<Span>,
+        isolation: Isolation,
+        order: Order,
+    ) -> Self {
         Self::open_with_timeout(settings, topic, spans, isolation, order, IDLE_TIMEOUT)
     }
 
@@ -79,11 +87,20 @@ impl Reader {
         order: Order,
         idle_timeout: Duration,
     ) -> Self {
-        Self::start(settings, topic, spans, isolation, order, idle_timeout, Semaphore::MAX_PERMITS)
+        Self::start(
+            settings,
+            topic,
+            spans,
+            isolation,
+            order,
+            idle_timeout,
+            Semaphore::MAX_PERMITS,
+        )
     }
 
-    /// Like [`Self::open`], but [`Order::ByPartition`] fetches from only so many partitions at a time. A response holds at least one
-    /// record batch, whatever size was requested, so only this bounds the memory for large records.
+    /// Like [`Self::open`], but [`Order::ByPartition`] fetches from only so many partitions at a
+    /// time. A response holds at least one record batch, whatever size was requested, so only this
+    /// bounds the memory for large records.
     pub fn open_with_max_fetches(
         settings: &Settings,
         topic: &str,
@@ -92,7 +109,15 @@ impl Reader {
         order: Order,
         max_fetches: usize,
     ) -> Self {
-        Self::start(settings, topic, spans, isolation, order, IDLE_TIMEOUT, max_fetches)
+        Self::start(
+            settings,
+            topic,
+            spans,
+            isolation,
+            order,
+            IDLE_TIMEOUT,
+            max_fetches,
+        )
     }
 
     fn start(
@@ -106,20 +131,26 @@ impl Reader {
     ) -> Self {
         let client = Arc::new(LogClient::new(settings, isolation));
         let cursors = Cursor::by_partition(spans);
-        let options =
-            ReadOptions { out_of_range: OutOfRangePolicy::Strict, max_bytes: chunk_size(cursors.len()), idle_timeout };
-        let readers = cursors
-            .into_iter()
-            .map(|(partition, cursor)| PartitionReader::new(&client, topic, partition, cursor, options));
+        let options = ReadOptions {
+            out_of_range: OutOfRangePolicy::Strict,
+            max_bytes: chunk_size(cursors.len()),
+            idle_timeout,
+        };
+        let readers = cursors.into_iter().map(|(partition, cursor)| {
+            PartitionReader::new(&client, topic, partition, cursor, options)
+        });
         let records = match order {
             Order::ByPartition => Records::ByPartition(ByPartition::start(readers, max_fetches)),
             Order::ByTime => Records::ByTime(ByTime::start(readers)),
         };
-        Self { records, failed: false }
+        Self {
+            records,
+            failed: false,
+        }
     }
 
-    /// Returns at least one record, or `None` at the end and after an error. This is cancel safe. The records share
-    /// memory; see [`Record`].
+    /// Returns at least one record, or `None` at the end and after an error. This is cancel safe.
+    /// The records share memory; see [`Record`].
     pub async fn next_batch(&mut self) -> Option<Result<Vec<Record>, ReadError>> {
         if self.failed {
             return None;
@@ -133,14 +164,16 @@ impl Reader {
     }
 }
 
-/// The fetch size per partition, which keeps the total at a few MiB unless there are very many partitions.
+/// The fetch size per partition, which keeps the total at a few MiB unless there are very many
+/// partitions.
 fn chunk_size(partitions: usize) -> usize {
     ((4 << 20) / partitions.max(1)).clamp(32 << 10, 1 << 20)
 }
 
 type ChunkSender = mpsc::Sender<Result<Chunk, ReadError>>;
 
-/// Prefetches chunks while the channel has room. Stops at the end, after an error, or when the receiver is dropped.
+/// Prefetches chunks while the channel has room. Stops at the end, after an error, or when the
+/// receiver is dropped.
 async fn prefetch(mut reader: PartitionReader, chunks: ChunkSender, fetches: Arc<Semaphore>) {
     loop {
         let _fetch = fetches.acquire().await;

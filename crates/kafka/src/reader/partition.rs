@@ -15,23 +15,25 @@ use tokio::time::sleep;
 
 /// The delay between fetch attempts. The usual cause is a leader election, which has to be polled.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
-/// Before Kafka 3.8, a fetch's wait is also the timeout of a read from tiered storage. A broker that has the records responds as
-/// soon as it has read them.
+/// Before Kafka 3.8, a fetch's wait is also the timeout of a read from tiered storage. A broker
+/// that has the records responds as soon as it has read them.
 const REMOTE_READ_WAIT: Duration = Duration::from_secs(5);
 /// How long a new topic's metadata may take to reach all brokers.
 const METADATA_PROPAGATION_TIMEOUT: Duration = Duration::from_secs(3);
 /// Gaps up to this size are read through, because skipping one costs another request.
 const MAX_GAP_BYTES: i64 = 128 << 10;
-/// A read of few ranges can afford a request for each, so the gaps that it reads through are smaller.
+/// A read of few ranges can afford a request for each, so the gaps that it reads through are
+/// smaller.
 const GAP_BYTES_PER_RANGE: i64 = 1 << 10;
-/// A broker returns the first batch whole, whatever the limit, so a fetch of one record can be small.
+/// A broker returns the first batch whole, whatever the limit, so a fetch of one record can be
+/// small.
 const MIN_FETCH_BYTES: usize = 1 << 10;
 /// With batches above this size, a fetch asks for a whole number of them.
 const LARGE_BATCH_BYTES: usize = 16 << 10;
 /// The assumed record size until a record has been seen.
 const INITIAL_BYTES_PER_OFFSET: i64 = 1000;
-/// The idle timeout while throttled. A record batch that is larger than about ten seconds' worth of the quota never
-/// arrives.
+/// The idle timeout while throttled. A record batch that is larger than about ten seconds' worth of
+/// the quota never arrives.
 const THROTTLED_IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How to treat requested offsets that are outside the log.
@@ -85,7 +87,12 @@ pub(super) struct Surplus {
 
 impl Default for LastFetch {
     fn default() -> Self {
-        Self { end: 0, bytes_per_offset: INITIAL_BYTES_PER_OFFSET, batch_bytes: 0, surplus: None }
+        Self {
+            end: 0,
+            bytes_per_offset: INITIAL_BYTES_PER_OFFSET,
+            batch_bytes: 0,
+            surplus: None,
+        }
     }
 }
 
@@ -129,37 +136,55 @@ impl PartitionReader {
         Coordinates::new(&self.topic, self.partition, self.cursor.position())
     }
 
-    /// Returns the next chunk, or `None` once all wanted offsets are read. This is not cancel safe: dropping it can
-    /// lose a chunk.
+    /// Returns the next chunk, or `None` once all wanted offsets are read. This is not cancel safe:
+    /// dropping it can lose a chunk.
     pub(super) async fn next(&mut self) -> Result<Option<Chunk>, ReadError> {
         if !self.cursor.is_done()
-            && let Some(surplus) =
-                self.last_fetch.surplus.take().filter(|surplus| surplus.from <= self.cursor.position())
+            && let Some(surplus) = self
+                .last_fetch
+                .surplus
+                .take()
+                .filter(|surplus| surplus.from <= self.cursor.position())
             && let Some(chunk) = self.take_wanted(surplus)
         {
             return Ok(Some(chunk));
         }
-        let mut stall = Stall { since: Instant::now(), cause: None, throttled: 0 };
+        let mut stall = Stall {
+            since: Instant::now(),
+            cause: None,
+            throttled: 0,
+        };
         while !self.cursor.is_done() {
             let at = self.position();
-            match self.client.fetch(&at, self.fetch_limits(stall.throttled)).await {
+            match self
+                .client
+                .fetch(&at, self.fetch_limits(stall.throttled))
+                .await
+            {
                 Ok(data) => {
                     let end = data.end;
                     self.last_fetch.end = end;
-                    let chunk = self
-                        .build_chunk(data)
-                        .map_err(|source| ReadError::InvalidBatch { at: self.position(), source })?;
+                    let chunk =
+                        self.build_chunk(data)
+                            .map_err(|source| ReadError::InvalidBatch {
+                                at: self.position(),
+                                source,
+                            })?;
                     if chunk.is_some() {
                         return Ok(chunk);
                     }
                     if self.cursor.position() > at.offset {
                         stall.since = Instant::now();
                         stall.throttled = 0;
-                    } else if self.options.out_of_range == OutOfRangePolicy::Skip && at.offset >= end {
+                    } else if self.options.out_of_range == OutOfRangePolicy::Skip
+                        && at.offset >= end
+                    {
                         self.skip_out_of_range(&at).await?;
                     }
                 }
-                Err(FetchError::OutOfRange) if self.options.out_of_range == OutOfRangePolicy::Skip => {
+                Err(FetchError::OutOfRange)
+                    if self.options.out_of_range == OutOfRangePolicy::Skip =>
+                {
                     self.skip_out_of_range(&at).await?
                 }
                 Err(error) => stall.wait_or_fail(error, &at).await?,
@@ -169,15 +194,27 @@ impl PartitionReader {
         Ok(None)
     }
 
-    /// Halves the fetch size for each throttled response, because a quota allows either the whole fetch or nothing.
+    /// Halves the fetch size for each throttled response, because a quota allows either the whole
+    /// fetch or nothing.
     fn fetch_limits(&self, throttled: u32) -> FetchLimits {
-        let LastFetch { bytes_per_offset, batch_bytes, .. } = self.last_fetch;
-        let max_offsets = i64::try_from(self.options.max_bytes).unwrap_or(i64::MAX) / bytes_per_offset;
+        let LastFetch {
+            bytes_per_offset,
+            batch_bytes,
+            ..
+        } = self.last_fetch;
+        let max_offsets =
+            i64::try_from(self.options.max_bytes).unwrap_or(i64::MAX) / bytes_per_offset;
         let gap_bytes = MAX_GAP_BYTES.min(self.cursor.wanted().count() * GAP_BYTES_PER_RANGE);
-        let offsets = self.cursor.fetch_length(gap_bytes / bytes_per_offset, max_offsets.max(1));
+        let offsets = self
+            .cursor
+            .fetch_length(gap_bytes / bytes_per_offset, max_offsets.max(1));
         // Add a quarter, because batches are fetched whole and record sizes vary.
-        let bytes = usize::try_from(offsets * bytes_per_offset * 5 / 4).unwrap_or(self.options.max_bytes);
-        let mut bytes = bytes.min(self.options.max_bytes).checked_shr(throttled).unwrap_or(0);
+        let bytes =
+            usize::try_from(offsets * bytes_per_offset * 5 / 4).unwrap_or(self.options.max_bytes);
+        let mut bytes = bytes
+            .min(self.options.max_bytes)
+            .checked_shr(throttled)
+            .unwrap_or(0);
         if batch_bytes > LARGE_BATCH_BYTES {
             // A broker cuts off the last batch at the limit, and that part has to be fetched again.
             bytes = bytes.min(bytes / batch_bytes * batch_bytes + batch_bytes / 32);
@@ -190,13 +227,18 @@ impl PartitionReader {
             Duration::ZERO
         };
         FetchLimits {
-            max_bytes: bytes.clamp(MIN_FETCH_BYTES.min(self.options.max_bytes), self.options.max_bytes),
+            max_bytes: bytes.clamp(
+                MIN_FETCH_BYTES.min(self.options.max_bytes),
+                self.options.max_bytes,
+            ),
             wait,
         }
     }
 
     fn build_chunk(&mut self, data: LogData) -> Result<Option<Chunk>, BatchError> {
-        let LogData { mut log, aborted, .. } = data;
+        let LogData {
+            mut log, aborted, ..
+        } = data;
         let bytes = log.len();
         let mut aborted = AbortedTransactions::new(aborted);
         let mut batches = Vec::new();
@@ -210,9 +252,18 @@ impl PartitionReader {
             let offsets = (last.last_offset + 1 - first.base_offset).max(1);
             let bytes = i64::try_from(bytes - log.len()).unwrap_or(i64::MAX);
             self.last_fetch.bytes_per_offset = (bytes / offsets).clamp(1, MAX_GAP_BYTES);
-            self.last_fetch.batch_bytes = batches.iter().map(|(batch, _)| batch.size()).max().unwrap_or(0);
+            self.last_fetch.batch_bytes = batches
+                .iter()
+                .map(|(batch, _)| batch.size())
+                .max()
+                .unwrap_or(0);
         }
-        Ok(self.take_wanted(Surplus { from: self.cursor.position(), batches, bytes, fetched_at: Instant::now() }))
+        Ok(self.take_wanted(Surplus {
+            from: self.cursor.position(),
+            batches,
+            bytes,
+            fetched_at: Instant::now(),
+        }))
     }
 
     /// Moves past the batches, and keeps those that reach beyond the last wanted offset.
@@ -220,14 +271,20 @@ impl PartitionReader {
         let from = self.cursor.position();
         let wanted = self.cursor.wanted().clone();
         let mut batches = VecDeque::new();
-        for (batch, has_records) in fetched.batches.iter().filter(|(batch, _)| batch.last_offset >= from) {
+        for (batch, has_records) in fetched
+            .batches
+            .iter()
+            .filter(|(batch, _)| batch.last_offset >= from)
+        {
             self.cursor.advance_to(batch.last_offset + 1);
             if *has_records && wanted.has_any(batch.base_offset.max(from), batch.last_offset) {
                 batches.push_back(batch.clone());
             }
         }
         fetched.from = wanted.end();
-        fetched.batches.retain(|(batch, _)| batch.last_offset >= wanted.end());
+        fetched
+            .batches
+            .retain(|(batch, _)| batch.last_offset >= wanted.end());
         self.last_fetch.surplus = Some(fetched).filter(|surplus| !surplus.batches.is_empty());
         (!batches.is_empty()).then(|| Chunk {
             topic: self.topic.clone(),
@@ -238,11 +295,12 @@ impl PartitionReader {
         })
     }
 
-    /// Skips offsets below the log start or past its end. A newly elected leader may not know its end offset yet, but
-    /// it does not respond to ListOffsets until it does.
+    /// Skips offsets below the log start or past its end. A newly elected leader may not know its
+    /// end offset yet, but it does not respond to ListOffsets until it does.
     async fn skip_out_of_range(&mut self, at: &Coordinates) -> Result<(), ReadError> {
         let (start, end) = self.client.log_bounds(at).await?;
-        self.cursor.advance_to(if at.offset >= end { i64::MAX } else { start });
+        self.cursor
+            .advance_to(if at.offset >= end { i64::MAX } else { start });
         Ok(())
     }
 }
@@ -251,15 +309,24 @@ impl Chunk {
     /// Decodes the next record batch, or returns `None` after the last.
     pub(super) fn next_records(&mut self) -> Option<Result<Vec<Record>, ReadError>> {
         let mut records = Vec::new();
-        Some(self.read_next(|record| records.push(record))?.map(|()| records))
+        Some(
+            self.read_next(|record| records.push(record))?
+                .map(|()| records),
+        )
     }
 
     /// Like [`Self::next_records`], but passes each record to `emit`.
     pub(super) fn read_next(&mut self, emit: impl FnMut(Record)) -> Option<Result<(), ReadError>> {
         let batch = self.batches.pop_front()?;
-        let is_wanted = self.wanted.filter(batch.base_offset.max(self.from), batch.last_offset);
+        let is_wanted = self
+            .wanted
+            .filter(batch.base_offset.max(self.from), batch.last_offset);
         let at = || Coordinates::new(&self.topic, self.partition, batch.base_offset);
-        Some(batch.read(self.partition, is_wanted, emit).map_err(|source| ReadError::InvalidBatch { at: at(), source }))
+        Some(
+            batch
+                .read(self.partition, is_wanted, emit)
+                .map_err(|source| ReadError::InvalidBatch { at: at(), source }),
+        )
     }
 }
 
@@ -285,13 +352,21 @@ impl Stall {
 
     fn check(&self, idle_timeout: Duration, at: Coordinates) -> Result<(), ReadError> {
         let waited = self.since.elapsed();
-        let idle_timeout = if self.throttled > 0 { idle_timeout.max(THROTTLED_IDLE_TIMEOUT) } else { idle_timeout };
+        let idle_timeout = if self.throttled > 0 {
+            idle_timeout.max(THROTTLED_IDLE_TIMEOUT)
+        } else {
+            idle_timeout
+        };
         if waited < idle_timeout {
             Ok(())
         } else if self.throttled > 0 && self.cause.is_none() {
             Err(ReadError::Throttled { at })
         } else {
-            Err(ReadError::TimedOut { at, waited, cause: self.cause.clone() })
+            Err(ReadError::TimedOut {
+                at,
+                waited,
+                cause: self.cause.clone(),
+            })
         }
     }
 }

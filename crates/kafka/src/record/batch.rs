@@ -6,8 +6,8 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 const MAGIC: u8 = 2;
 const TRANSACTIONAL: u16 = 1 << 4;
-// These are byte positions in the batch header. The length field counts the bytes after it, and the checksum covers
-// everything from the attributes onward.
+// These are byte positions in the batch header. The length field counts the bytes after it, and the
+// checksum covers everything from the attributes onward.
 const LENGTH_END: usize = 12;
 const CHECKSUM: usize = 17;
 const ATTRIBUTES: usize = 21;
@@ -32,15 +32,16 @@ pub struct BatchWriter {
 }
 
 impl BatchWriter {
-    /// `time` is the first record's timestamp in milliseconds since the epoch, and `sequence` is its sequence number.
-    /// Without a producer, the batch is not transactional.
+    /// `time` is the first record's timestamp in milliseconds since the epoch, and `sequence` is
+    /// its sequence number. Without a producer, the batch is not transactional.
     pub fn new(time: i64, producer: Option<Producer>, sequence: i32) -> Self {
         let mut out = BytesMut::with_capacity(BATCH_OVERHEAD);
         let no_producer = Producer { id: -1, epoch: -1 };
         let attributes = if producer.is_some() { TRANSACTIONAL } else { 0 };
         let sequence = if producer.is_some() { sequence } else { -1 };
         let Producer { id, epoch } = producer.unwrap_or(no_producer);
-        // The broker sets the base offset and leader epoch, and `finish` sets the length and checksum.
+        // The broker sets the base offset and leader epoch, and `finish` sets the length and
+        // checksum.
         out.put_i64(0);
         out.put_i32(0);
         out.put_i32(-1);
@@ -55,7 +56,12 @@ impl BatchWriter {
         out.put_i16(epoch);
         out.put_i32(sequence);
         out.put_i32(0);
-        Self { out, count: 0, base_timestamp: time, max_timestamp: time }
+        Self {
+            out,
+            count: 0,
+            base_timestamp: time,
+            max_timestamp: time,
+        }
     }
 
     /// Reserves capacity for `bytes` more bytes, to avoid reallocating.
@@ -84,7 +90,13 @@ impl BatchWriter {
         self.push_at(self.base_timestamp, key, value, headers);
     }
 
-    pub fn push_at(&mut self, time: i64, key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers) {
+    pub fn push_at(
+        &mut self,
+        time: i64,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        headers: &Headers,
+    ) {
         self.max_timestamp = self.max_timestamp.max(time);
         let timestamp_delta = time - self.base_timestamp;
         let offset_delta = i64::from(self.count);
@@ -132,13 +144,17 @@ mod tests {
 
     const PRODUCER: Producer = Producer { id: 7, epoch: 3 };
 
-    type Content = (Option<Vec<u8>>, Option<Vec<u8>>, Vec<(String, Option<Vec<u8>>)>);
+    type Content = (
+        Option<Vec<u8>>,
+        Option<Vec<u8>>,
+        Vec<(String, Option<Vec<u8>>)>,
+    );
 
     fn content() -> impl Strategy<Value = Content> {
         let bytes = || prop::option::of(prop::collection::vec(any::<u8>(), 0..200));
         // kafka-protocol keeps only one header per key.
-        let headers =
-            prop::collection::btree_map(".{0,9}", bytes(), 0..4).prop_map(|headers| headers.into_iter().collect());
+        let headers = prop::collection::btree_map(".{0,9}", bytes(), 0..4)
+            .prop_map(|headers| headers.into_iter().collect());
         (bytes(), bytes(), headers)
     }
 
@@ -171,7 +187,12 @@ mod tests {
     fn batch_without_producer_is_not_transactional() {
         let mut writer = BatchWriter::new(5, None, 0);
         writer.push(None, Some(b"v"), &Headers::default());
-        let read = RecordBatchDecoder::decode(&mut writer.finish()).expect("a batch").records;
-        assert_eq!((read[0].transactional, read[0].producer_id, read[0].sequence), (false, -1, -1));
+        let read = RecordBatchDecoder::decode(&mut writer.finish())
+            .expect("a batch")
+            .records;
+        assert_eq!(
+            (read[0].transactional, read[0].producer_id, read[0].sequence),
+            (false, -1, -1)
+        );
     }
 }

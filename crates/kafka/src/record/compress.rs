@@ -3,15 +3,16 @@
 use super::{BATCH_OVERHEAD, BatchWriter, Codec, Compressed, Headers};
 use std::io::{self, Write};
 
-/// The magic bytes of Java's snappy framing. Two version numbers follow, then length-prefixed blocks.
+/// The magic bytes of Java's snappy framing. Two version numbers follow, then length-prefixed
+/// blocks.
 pub(crate) const SNAPPY_MAGIC: &[u8] = b"\x82SNAPPY\0";
 
 /// Higher than producers' defaults, which makes room for the headers that a replay adds.
 const LEVEL: u8 = 9;
 
 impl Compressed {
-    /// Compresses with the `original` codec, which the record's consumers can read. If the result exceeds `max_bytes`,
-    /// also tries gzip, which every client supports.
+    /// Compresses with the `original` codec, which the record's consumers can read. If the result
+    /// exceeds `max_bytes`, also tries gzip, which every client supports.
     pub fn compress(
         key: Option<&[u8]>,
         value: Option<&[u8]>,
@@ -22,13 +23,21 @@ impl Compressed {
         let mut writer = BatchWriter::new(0, None, 0);
         writer.push(key, value, headers);
         let uncompressed = writer.finish().slice(BATCH_OVERHEAD..);
-        let compress_with =
-            |codec: Codec| codec.compress(&uncompressed).map(|bytes| Self { codec, bytes: bytes.into() });
+        let compress_with = |codec: Codec| {
+            codec.compress(&uncompressed).map(|bytes| Self {
+                codec,
+                bytes: bytes.into(),
+            })
+        };
         let first = compress_with(original.unwrap_or(Codec::Gzip))?;
         if first.bytes.len() <= max_bytes || first.codec == Codec::Gzip {
             return Ok(first);
         }
-        Ok(std::cmp::min_by_key(first, compress_with(Codec::Gzip)?, |candidate| candidate.bytes.len()))
+        Ok(std::cmp::min_by_key(
+            first,
+            compress_with(Codec::Gzip)?,
+            |candidate| candidate.bytes.len(),
+        ))
     }
 }
 
@@ -88,15 +97,27 @@ mod tests {
         let value = b"order ".repeat(30_000);
         for original in Codec::ALL.map(Some).into_iter().chain([None]) {
             let compressed =
-                Compressed::compress(None, Some(&value), &Headers::default(), original, 20_000).expect("compressed");
+                Compressed::compress(None, Some(&value), &Headers::default(), original, 20_000)
+                    .expect("compressed");
             assert_eq!(compressed.codec, original.unwrap_or(Codec::Gzip));
             let mut writer = BatchWriter::new(5, None, 0);
             writer.put_compressed(&compressed);
-            let read = RecordBatchDecoder::decode(&mut writer.finish()).expect("a batch").records;
-            assert_eq!((read.len(), read[0].timestamp, read[0].value.as_deref()), (1, 5, Some(&value[..])));
+            let read = RecordBatchDecoder::decode(&mut writer.finish())
+                .expect("a batch")
+                .records;
+            assert_eq!(
+                (read.len(), read[0].timestamp, read[0].value.as_deref()),
+                (1, 5, Some(&value[..]))
+            );
         }
-        let tight = Compressed::compress(None, Some(&value), &Headers::default(), Some(Codec::Snappy), 1_000)
-            .expect("compressed");
+        let tight = Compressed::compress(
+            None,
+            Some(&value),
+            &Headers::default(),
+            Some(Codec::Snappy),
+            1_000,
+        )
+        .expect("compressed");
         assert_eq!(tight.codec, Codec::Gzip);
     }
 }

@@ -1,5 +1,5 @@
-//! Record headers, kept in their wire encoding. A replayed record has about a dozen, and allocating each separately
-//! would cost more time and memory than a small record itself.
+//! Record headers, kept in their wire encoding. A replayed record has about a dozen, and allocating
+//! each separately would cost more time and memory than a small record itself.
 
 use super::varint::{VarintReader, bytes_size, put_bytes, put_varint, varint_size};
 use super::{SHARED_BUFFER_BYTES, copy_into};
@@ -14,7 +14,10 @@ pub struct Header<'h> {
 
 impl<'h> Header<'h> {
     pub fn new(key: &'h str, value: Option<&'h [u8]>) -> Self {
-        Self { key: key.as_bytes(), value }
+        Self {
+            key: key.as_bytes(),
+            value,
+        }
     }
 
     /// The header's encoded size.
@@ -24,7 +27,10 @@ impl<'h> Header<'h> {
 
     #[inline]
     fn read(reader: &mut VarintReader<'h>) -> Option<Self> {
-        Some(Self { key: reader.bytes()?, value: reader.nullable()? })
+        Some(Self {
+            key: reader.bytes()?,
+            value: reader.nullable()?,
+        })
     }
 }
 
@@ -37,14 +43,18 @@ pub struct Headers {
 }
 
 impl Headers {
-    /// Reads headers without copying. `reader` must point into `buffer`. Returns `None` if they are malformed.
+    /// Reads headers without copying. `reader` must point into `buffer`. Returns `None` if they are
+    /// malformed.
     pub(crate) fn read(mut reader: VarintReader<'_>, buffer: &Bytes) -> Option<Self> {
         let count = usize::try_from(reader.varint()?).ok()?;
         let all = reader.0;
         for _ in 0..count {
             Header::read(&mut reader)?;
         }
-        Some(Self { count, bytes: buffer.slice_ref(&all[..all.len() - reader.0.len()]) })
+        Some(Self {
+            count,
+            bytes: buffer.slice_ref(&all[..all.len() - reader.0.len()]),
+        })
     }
 
     pub fn iter(&self) -> impl Iterator<Item = Header<'_>> {
@@ -71,13 +81,19 @@ impl Headers {
     }
 
     pub(super) fn detached(&self, buffer: &mut BytesMut) -> Self {
-        Self { count: self.count, bytes: copy_into(buffer, &self.bytes) }
+        Self {
+            count: self.count,
+            bytes: copy_into(buffer, &self.bytes),
+        }
     }
 }
 
 impl<'h> FromIterator<Header<'h>> for Headers {
     fn from_iter<I: IntoIterator<Item = Header<'h>>>(headers: I) -> Self {
-        let mut writer = HeadersWriter { count: 0, out: BytesMut::new() };
+        let mut writer = HeadersWriter {
+            count: 0,
+            out: BytesMut::new(),
+        };
         for header in headers {
             writer.push(header);
         }
@@ -94,7 +110,10 @@ pub struct HeadersWriter {
 impl Default for HeadersWriter {
     fn default() -> Self {
         // When the buffer is used up, BytesMut allocates another of the same capacity.
-        Self { count: 0, out: BytesMut::with_capacity(SHARED_BUFFER_BYTES) }
+        Self {
+            count: 0,
+            out: BytesMut::with_capacity(SHARED_BUFFER_BYTES),
+        }
     }
 }
 
@@ -112,7 +131,10 @@ impl HeadersWriter {
 
     /// Returns the headers written since the last call.
     pub fn take(&mut self) -> Headers {
-        Headers { count: std::mem::take(&mut self.count), bytes: self.out.split().freeze() }
+        Headers {
+            count: std::mem::take(&mut self.count),
+            bytes: self.out.split().freeze(),
+        }
     }
 }
 

@@ -1,8 +1,10 @@
-//! The encodings used inside records: zigzag varints and length-prefixed bytes, where a length of -1 means null.
+//! The encodings used inside records: zigzag varints and length-prefixed bytes, where a length of
+//! -1 means null.
 
 use bytes::BytesMut;
 
-/// Reads from the front of a slice. Each method returns `None` if the input is truncated or malformed.
+/// Reads from the front of a slice. Each method returns `None` if the input is truncated or
+/// malformed.
 #[derive(Clone)]
 pub(crate) struct VarintReader<'b>(pub &'b [u8]);
 
@@ -12,7 +14,9 @@ impl<'b> VarintReader<'b> {
         let mut bits = 0;
         let mut shift = 0;
         while shift < u64::BITS {
-            let [byte, rest @ ..] = self.0 else { return None };
+            let [byte, rest @ ..] = self.0 else {
+                return None;
+            };
             bits |= u64::from(byte & 0x7f) << shift;
             shift += 7;
             self.0 = rest;
@@ -56,11 +60,15 @@ pub(super) fn put_bytes(out: &mut BytesMut, bytes: Option<&[u8]>) {
 }
 
 pub(super) fn varint_size(value: i64) -> usize {
-    (u64::BITS - zigzag(value).leading_zeros()).max(1).div_ceil(7) as usize
+    (u64::BITS - zigzag(value).leading_zeros())
+        .max(1)
+        .div_ceil(7) as usize
 }
 
 pub(super) fn bytes_size(bytes: Option<&[u8]>) -> usize {
-    bytes.map_or(varint_size(-1), |bytes| varint_size(bytes.len() as i64) + bytes.len())
+    bytes.map_or(varint_size(-1), |bytes| {
+        varint_size(bytes.len() as i64) + bytes.len()
+    })
 }
 
 fn zigzag(value: i64) -> u64 {
@@ -73,12 +81,24 @@ mod tests {
 
     #[test]
     fn varint_sizes_match_kafka() {
-        let table =
-            [(-1, 1), (0, 1), (63, 1), (64, 2), (8191, 2), (8192, 3), (1 << 20, 4), (i64::MIN, 10), (i64::MAX, 10)];
+        let table = [
+            (-1, 1),
+            (0, 1),
+            (63, 1),
+            (64, 2),
+            (8191, 2),
+            (8192, 3),
+            (1 << 20, 4),
+            (i64::MIN, 10),
+            (i64::MAX, 10),
+        ];
         for (value, bytes) in table {
             let mut out = BytesMut::new();
             put_varint(&mut out, value);
-            assert_eq!((varint_size(value), out.len(), VarintReader(&out).varint()), (bytes, bytes, Some(value)));
+            assert_eq!(
+                (varint_size(value), out.len(), VarintReader(&out).varint()),
+                (bytes, bytes, Some(value))
+            );
             assert_eq!(VarintReader(&out[..bytes - 1]).varint(), None);
         }
         assert_eq!(VarintReader(&[0x80; 20]).varint(), None);

@@ -1,5 +1,5 @@
-//! Requests to the transaction coordinator, which tracks a transactional ID's producer and the partitions of its open
-//! transaction.
+//! Requests to the transaction coordinator, which tracks a transactional ID's producer and the
+//! partitions of its open transaction.
 
 use super::error::RequestError;
 use super::{INITIAL_BACKOFF, TRANSACTION_TIMEOUT};
@@ -45,11 +45,16 @@ impl Coordinator {
     }
 
     /// Fences the ID's previous producer and aborts its open transaction.
-    pub(super) async fn init_producer(&mut self, deadline: Deadline) -> Result<Producer, RequestError> {
-        self.begin_epoch(Producer { id: -1, epoch: -1 }, deadline).await
+    pub(super) async fn init_producer(
+        &mut self,
+        deadline: Deadline,
+    ) -> Result<Producer, RequestError> {
+        self.begin_epoch(Producer { id: -1, epoch: -1 }, deadline)
+            .await
     }
 
-    /// Bumps the producer's epoch, which invalidates all its earlier requests. Fails if the producer was fenced.
+    /// Bumps the producer's epoch, which invalidates all its earlier requests. Fails if the
+    /// producer was fenced.
     pub(super) async fn begin_epoch(
         &mut self,
         producer: Producer,
@@ -61,13 +66,19 @@ impl Coordinator {
             .with_transaction_timeout_ms(timeout)
             .with_producer_id(ProducerId(producer.id))
             .with_producer_epoch(producer.epoch);
-        let response =
-            self.request(&request, deadline, |response| BrokerError::from_code(response.error_code, None)).await?;
-        Ok(Producer { id: response.producer_id.0, epoch: response.producer_epoch })
+        let response = self
+            .request(&request, deadline, |response| {
+                BrokerError::from_code(response.error_code, None)
+            })
+            .await?;
+        Ok(Producer {
+            id: response.producer_id.0,
+            epoch: response.producer_epoch,
+        })
     }
 
-    /// Registers partitions with the transaction, which must precede any write to them. An error names the rejected
-    /// partition.
+    /// Registers partitions with the transaction, which must precede any write to them. An error
+    /// names the rejected partition.
     pub(super) async fn add_partitions(
         &mut self,
         producer: Producer,
@@ -79,7 +90,9 @@ impl Coordinator {
             topics.entry(&tp.topic).or_default().push(tp.partition);
         }
         let topic = |(name, partitions)| {
-            AddPartitionsToTxnTopic::default().with_name(topic_name(name)).with_partitions(partitions)
+            AddPartitionsToTxnTopic::default()
+                .with_name(topic_name(name))
+                .with_partitions(partitions)
         };
         let request = AddPartitionsToTxnRequest::default()
             .with_v3_and_below_transactional_id(self.id())
@@ -96,20 +109,29 @@ impl Coordinator {
         response.map(drop).map_err(|cause| (rejected, cause))
     }
 
-    /// Commits the transaction, which is idempotent and retried after a lost response. Returns whether an earlier
-    /// attempt may still arrive, in which case it would commit the next transaction of the same epoch (KIP-890).
-    pub(super) async fn commit(&mut self, producer: Producer, deadline: Deadline) -> Result<bool, RequestError> {
+    /// Commits the transaction, which is idempotent and retried after a lost response. Returns
+    /// whether an earlier attempt may still arrive, in which case it would commit the next
+    /// transaction of the same epoch (KIP-890).
+    pub(super) async fn commit(
+        &mut self,
+        producer: Producer,
+        deadline: Deadline,
+    ) -> Result<bool, RequestError> {
         self.has_lost_response = false;
         let request = EndTxnRequest::default()
             .with_transactional_id(self.id())
             .with_producer_id(ProducerId(producer.id))
             .with_producer_epoch(producer.epoch)
             .with_committed(true);
-        self.request(&request, deadline, |response| BrokerError::from_code(response.error_code, None)).await?;
+        self.request(&request, deadline, |response| {
+            BrokerError::from_code(response.error_code, None)
+        })
+        .await?;
         Ok(self.has_lost_response)
     }
 
-    /// Retries until the request succeeds, fails with a non-retriable error, or reaches the deadline.
+    /// Retries until the request succeeds, fails with a non-retriable error, or reaches the
+    /// deadline.
     async fn request<C: Call>(
         &mut self,
         call: &C,
@@ -127,26 +149,36 @@ impl Coordinator {
             };
             let is_retriable = match &cause {
                 // An unknown topic may only mean that the coordinator's metadata is stale.
-                RequestError::Broker(broker_error) => broker_error.is_retriable() || broker_error.is_unknown(),
+                RequestError::Broker(broker_error) => {
+                    broker_error.is_retriable() || broker_error.is_unknown()
+                }
                 RequestError::Connection(error) => error.is_retriable(),
             };
             if !is_retriable || !backoff.wait(deadline).await {
                 return Err(cause);
             }
-            if !matches!(&cause, RequestError::Broker(broker_error) if broker_error.code == CONCURRENT_TRANSACTIONS) {
+            if !matches!(&cause, RequestError::Broker(broker_error) if broker_error.code == CONCURRENT_TRANSACTIONS)
+            {
                 self.broker = None;
                 self.connection.invalidate_brokers();
             }
         }
     }
 
-    async fn attempt<C: Call>(&mut self, call: &C, deadline: Deadline) -> Result<C::Response, RequestError> {
+    async fn attempt<C: Call>(
+        &mut self,
+        call: &C,
+        deadline: Deadline,
+    ) -> Result<C::Response, RequestError> {
         let broker = match self.broker {
             Some(broker) => broker,
             None => self.find_coordinator(deadline).await?,
         };
         self.broker = Some(broker);
-        let response = self.connection.attempt(Route::Broker(broker), call, deadline).await;
+        let response = self
+            .connection
+            .attempt(Route::Broker(broker), call, deadline)
+            .await;
         self.has_lost_response |= response.is_err();
         response.map_err(RequestError::Connection)
     }
@@ -155,23 +187,40 @@ impl Coordinator {
         let request = FindCoordinatorRequest::default()
             .with_key_type(TRANSACTION_KEY_TYPE)
             .with_coordinator_keys(vec![self.id.clone()]);
-        let response =
-            self.connection.attempt(Route::Any, &request, deadline).await.map_err(RequestError::Connection)?;
+        let response = self
+            .connection
+            .attempt(Route::Any, &request, deadline)
+            .await
+            .map_err(RequestError::Connection)?;
         let Some(coordinator) = response.coordinators.first() else {
-            return Err(RequestError::Connection(ConnectionError::UnknownBroker { id: -1 }));
+            return Err(RequestError::Connection(ConnectionError::UnknownBroker {
+                id: -1,
+            }));
         };
-        let broker_error = BrokerError::from_code(coordinator.error_code, coordinator.error_message.as_deref());
-        broker_error.map_or(Ok(coordinator.node_id.0), |broker_error| Err(RequestError::Broker(broker_error)))
+        let broker_error =
+            BrokerError::from_code(coordinator.error_code, coordinator.error_message.as_deref());
+        broker_error.map_or(Ok(coordinator.node_id.0), |broker_error| {
+            Err(RequestError::Broker(broker_error))
+        })
     }
 }
 
-/// When one partition is rejected, the others report OPERATION_NOT_ATTEMPTED. This prefers the real error.
-fn find_partition_error(response: &AddPartitionsToTxnResponse) -> Option<(TopicPartition, BrokerError)> {
-    let errors = response.results_by_topic_v3_and_below.iter().flat_map(|topic| {
-        topic.results_by_partition.iter().filter_map(|result| {
-            let tp = TopicPartition::new(topic.name.as_str(), result.partition_index);
-            Some((tp, BrokerError::from_code(result.partition_error_code, None)?))
-        })
-    });
+/// When one partition is rejected, the others report OPERATION_NOT_ATTEMPTED. This prefers the real
+/// error.
+fn find_partition_error(
+    response: &AddPartitionsToTxnResponse,
+) -> Option<(TopicPartition, BrokerError)> {
+    let errors = response
+        .results_by_topic_v3_and_below
+        .iter()
+        .flat_map(|topic| {
+            topic.results_by_partition.iter().filter_map(|result| {
+                let tp = TopicPartition::new(topic.name.as_str(), result.partition_index);
+                Some((
+                    tp,
+                    BrokerError::from_code(result.partition_error_code, None)?,
+                ))
+            })
+        });
     errors.min_by_key(|(_, broker_error)| broker_error.code == OPERATION_NOT_ATTEMPTED)
 }

@@ -5,26 +5,41 @@ use crate::connection::ConnectionError;
 use crate::{ErrorKind, TopicPartition};
 use std::fmt;
 
-/// A failed transaction. Only the next owner of the transactional ID can determine whether it was committed.
+/// A failed transaction. Only the next owner of the transactional ID can determine whether it was
+/// committed.
 #[derive(Debug, thiserror::Error)]
 pub enum SendError {
     #[error("could not take over the transactional id {transactional_id}: {cause}")]
-    InitFailed { transactional_id: String, cause: RequestError },
+    InitFailed {
+        transactional_id: String,
+        cause: RequestError,
+    },
     /// Also returned when the coordinator has aborted a transaction that timed out.
     #[error(
-        "another process has taken over the transactional id {transactional_id}, or the transaction took too long: {broker_error}"
+        "another process has taken over the transactional id {transactional_id}, or the \
+         transaction took too long: {broker_error}"
     )]
-    Fenced { transactional_id: String, broker_error: BrokerError },
+    Fenced {
+        transactional_id: String,
+        broker_error: BrokerError,
+    },
     #[error("could not begin the transaction: {cause}")]
     BeginFailed { cause: RequestError },
-    /// A record or its target was rejected, and a retry would be rejected too. Brokers reject whole record batches and
-    /// do not always identify the offending record, in which case `index` is the batch's first record. Callers that
-    /// need the exact record must check beforehand for records above the topic's `max.message.bytes` and for null keys
-    /// in compacted topics.
+    /// A record or its target was rejected, and a retry would be rejected too. Brokers reject whole
+    /// record batches and do not always identify the offending record, in which case `index` is the
+    /// batch's first record. Callers that need the exact record must check beforehand for records
+    /// above the topic's `max.message.bytes` and for null keys in compacted topics.
     #[error("record {index} of the transaction was rejected by {target}: {broker_error}")]
-    Rejected { index: usize, target: TopicPartition, broker_error: BrokerError },
+    Rejected {
+        index: usize,
+        target: TopicPartition,
+        broker_error: BrokerError,
+    },
     #[error("records for {target} were not acknowledged: {cause}")]
-    NotAcknowledged { target: TopicPartition, cause: RequestError },
+    NotAcknowledged {
+        target: TopicPartition,
+        cause: RequestError,
+    },
     #[error("records for {target} were acknowledged without an offset")]
     MissingOffset { target: TopicPartition },
     #[error("the outcome of the transaction commit is unknown: {cause}")]
@@ -62,8 +77,8 @@ pub enum Rejection {
 }
 
 impl SendError {
-    /// Only a rejected record or target is `Terminal`. After a `Transient` error, fencing included, a new sender may
-    /// succeed.
+    /// Only a rejected record or target is `Terminal`. After a `Transient` error, fencing included,
+    /// a new sender may succeed.
     pub fn kind(&self) -> ErrorKind {
         if self.denied_transactional_id().is_some() {
             return ErrorKind::Denied;
@@ -87,9 +102,10 @@ impl SendError {
     pub fn denied_transactional_id(&self) -> Option<&str> {
         const TRANSACTIONAL_ID_AUTHORIZATION_FAILED: i16 = 53;
         match self {
-            Self::InitFailed { transactional_id, cause: RequestError::Broker(broker_error) }
-                if broker_error.code == TRANSACTIONAL_ID_AUTHORIZATION_FAILED =>
-            {
+            Self::InitFailed {
+                transactional_id,
+                cause: RequestError::Broker(broker_error),
+            } if broker_error.code == TRANSACTIONAL_ID_AUTHORIZATION_FAILED => {
                 Some(transactional_id)
             }
             _ => None,
@@ -100,16 +116,29 @@ impl SendError {
     pub(super) fn detect_fencing(self, transactional_id: &str) -> Self {
         let broker_error = match &self {
             Self::Rejected { broker_error, .. } => broker_error,
-            Self::InitFailed { cause: RequestError::Broker(broker_error), .. }
-            | Self::BeginFailed { cause: RequestError::Broker(broker_error) }
-            | Self::NotAcknowledged { cause: RequestError::Broker(broker_error), .. }
-            | Self::CommitUnknown { cause: RequestError::Broker(broker_error) } => broker_error,
+            Self::InitFailed {
+                cause: RequestError::Broker(broker_error),
+                ..
+            }
+            | Self::BeginFailed {
+                cause: RequestError::Broker(broker_error),
+            }
+            | Self::NotAcknowledged {
+                cause: RequestError::Broker(broker_error),
+                ..
+            }
+            | Self::CommitUnknown {
+                cause: RequestError::Broker(broker_error),
+            } => broker_error,
             _ => return self,
         };
         if !is_fencing(broker_error) {
             return self;
         }
-        Self::Fenced { transactional_id: transactional_id.to_owned(), broker_error: broker_error.clone() }
+        Self::Fenced {
+            transactional_id: transactional_id.to_owned(),
+            broker_error: broker_error.clone(),
+        }
     }
 }
 
@@ -129,9 +158,11 @@ pub(super) fn classify_rejection(broker_error: &BrokerError) -> Option<Rejection
     const POLICY_VIOLATION: i16 = 44;
     const INVALID_RECORD: i16 = 87;
     match broker_error.code {
-        CORRUPT_MESSAGE | MESSAGE_TOO_LARGE | RECORD_LIST_TOO_LARGE | INVALID_TIMESTAMP | INVALID_RECORD => {
-            Some(Rejection::Record)
-        }
+        CORRUPT_MESSAGE
+        | MESSAGE_TOO_LARGE
+        | RECORD_LIST_TOO_LARGE
+        | INVALID_TIMESTAMP
+        | INVALID_RECORD => Some(Rejection::Record),
         INVALID_TOPIC_EXCEPTION => Some(Rejection::Topic),
         POLICY_VIOLATION => Some(Rejection::Other),
         _ if broker_error.is_unknown() => Some(Rejection::Topic),

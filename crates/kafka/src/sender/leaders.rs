@@ -1,7 +1,8 @@
 //! Writes record batches to their partition leaders.
 //!
-//! Each partition has at most one batch in flight, and a retried batch keeps its sequence number, so it can be neither
-//! duplicated nor reordered. A recreated topic has no sequence state, so the topic ID is checked before each retry.
+//! Each partition has at most one batch in flight, and a retried batch keeps its sequence number,
+//! so it can be neither duplicated nor reordered. A recreated topic has no sequence state, so the
+//! topic ID is checked before each retry.
 
 use super::INITIAL_BACKOFF;
 use super::error::RequestError;
@@ -21,10 +22,12 @@ use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// Several connections let writes overlap, because a broker handles one request per connection at a time.
+/// Several connections let writes overlap, because a broker handles one request per connection at a
+/// time.
 const CONNECTIONS_PER_BROKER: usize = 3;
-/// An open transaction does not wait out a longer throttle time, because it blocks readers and could time out. It
-/// finishes on a new connection instead, and the caller waits before the next transaction.
+/// An open transaction does not wait out a longer throttle time, because it blocks readers and
+/// could time out. It finishes on a new connection instead, and the caller waits before the next
+/// transaction.
 const MAX_THROTTLE_WAIT: Duration = Duration::from_secs(1);
 
 /// A record batch's base offset, or the leader's error.
@@ -47,7 +50,10 @@ pub(super) struct Leaders {
 
 impl Leaders {
     pub(super) fn new(settings: &Settings) -> Self {
-        Self { clients: std::array::from_fn(|_| Admin::connect(settings)), topic_ids: Mutex::default() }
+        Self {
+            clients: std::array::from_fn(|_| Admin::connect(settings)),
+            topic_ids: Mutex::default(),
+        }
     }
 
     /// Retries each batch until its leader accepts or rejects it, or the deadline passes.
@@ -61,7 +67,9 @@ impl Leaders {
         let all = batches.keys().map(|tp| TopicPartition::clone(tp)).collect();
         // A leader may need a few milliseconds to write the previous transaction's marker.
         let backoff = Backoff::starting_at(INITIAL_BACKOFF);
-        retry_pending_with(backoff, all, deadline, round).await.map_err(RequestError::Connection)
+        retry_pending_with(backoff, all, deadline, round)
+            .await
+            .map_err(RequestError::Connection)
     }
 
     async fn round(
@@ -75,22 +83,29 @@ impl Leaders {
             client.connection.close_throttled(MAX_THROTTLE_WAIT);
         }
         let metadata_client = &self.clients[0];
-        let (mut by_leader, leaderless) = match metadata_client.by_leader(&pending, deadline).await {
+        let (mut by_leader, leaderless) = match metadata_client.by_leader(&pending, deadline).await
+        {
             Ok(grouped) => grouped,
             Err(error) => return all_failed(pending, &error),
         };
         let mut attempts = self.reject_recreated(&mut by_leader);
-        let requests = by_connection(by_leader).into_iter().map(|((leader, client), partitions)| async move {
-            let request = request(id, batches, &partitions, deadline);
-            let connection = &self.clients[client].connection;
-            match connection.attempt(Route::Broker(leader), &request, deadline).await {
-                Ok(response) => read(&response),
-                Err(error) => {
-                    connection.invalidate_brokers();
-                    all_failed(partitions, &error)
-                }
-            }
-        });
+        let requests =
+            by_connection(by_leader)
+                .into_iter()
+                .map(|((leader, client), partitions)| async move {
+                    let request = request(id, batches, &partitions, deadline);
+                    let connection = &self.clients[client].connection;
+                    match connection
+                        .attempt(Route::Broker(leader), &request, deadline)
+                        .await
+                    {
+                        Ok(response) => read(&response),
+                        Err(error) => {
+                            connection.invalidate_brokers();
+                            all_failed(partitions, &error)
+                        }
+                    }
+                });
         let rejected = |(tp, attempt)| match attempt {
             Attempt::Done(Err(broker_error)) | Attempt::Retry(Err(broker_error)) => {
                 Some((tp, classify(broker_error, 0)))
@@ -107,37 +122,49 @@ impl Leaders {
         attempts
     }
 
-    /// Removes and rejects the partitions of recreated topics. Each retry looks up leaders again, which also refreshes
-    /// topic IDs.
+    /// Removes and rejects the partitions of recreated topics. Each retry looks up leaders again,
+    /// which also refreshes topic IDs.
     fn reject_recreated(&self, by_leader: &mut BTreeMap<i32, Vec<TopicPartition>>) -> Attempts {
         let mut ids = self.topic_ids.lock();
         let mut is_recreated = |tp: &mut TopicPartition| {
             let current_id = self.clients[0].connection.topic_id_of(tp);
-            current_id.is_some_and(|current_id| *ids.entry(tp.topic.clone()).or_insert(current_id) != current_id)
+            current_id.is_some_and(|current_id| {
+                *ids.entry(tp.topic.clone()).or_insert(current_id) != current_id
+            })
         };
-        let rejected = Rejected { broker_error: BrokerError::new(UnknownTopicId.code(), None), record: 0 };
+        let rejected = Rejected {
+            broker_error: BrokerError::new(UnknownTopicId.code(), None),
+            record: 0,
+        };
         let mut attempts = Attempts::new();
         for partitions in by_leader.values_mut() {
             attempts.extend(
-                partitions.extract_if(.., &mut is_recreated).map(|tp| (tp, Attempt::Done(Err(rejected.clone())))),
+                partitions
+                    .extract_if(.., &mut is_recreated)
+                    .map(|tp| (tp, Attempt::Done(Err(rejected.clone())))),
             );
         }
         attempts
     }
 }
 
-fn by_connection(by_leader: BTreeMap<i32, Vec<TopicPartition>>) -> BTreeMap<(i32, usize), Vec<TopicPartition>> {
+fn by_connection(
+    by_leader: BTreeMap<i32, Vec<TopicPartition>>,
+) -> BTreeMap<(i32, usize), Vec<TopicPartition>> {
     let mut by_connection = BTreeMap::<_, Vec<_>>::new();
     for (leader, partitions) in by_leader {
         for tp in partitions {
-            by_connection.entry((leader, tp.partition as usize % CONNECTIONS_PER_BROKER)).or_default().push(tp);
+            by_connection
+                .entry((leader, tp.partition as usize % CONNECTIONS_PER_BROKER))
+                .or_default()
+                .push(tp);
         }
     }
     by_connection
 }
 
-/// Produce, limited to the versions in which the client registers partitions with the coordinator (before part 2 of
-/// KIP-890). Every cluster accepts these, regardless of transaction.version.
+/// Produce, limited to the versions in which the client registers partitions with the coordinator
+/// (before part 2 of KIP-890). Every cluster accepts these, regardless of transaction.version.
 struct Produce(ProduceRequest);
 
 impl Call for Produce {
@@ -155,7 +182,12 @@ impl Call for Produce {
     }
 }
 
-fn request(id: &TransactionalId, batches: &Batches, partitions: &[TopicPartition], deadline: Deadline) -> Produce {
+fn request(
+    id: &TransactionalId,
+    batches: &Batches,
+    partitions: &[TopicPartition],
+    deadline: Deadline,
+) -> Produce {
     let mut topics: BTreeMap<&str, Vec<PartitionProduceData>> = BTreeMap::new();
     for tp in partitions {
         let data = PartitionProduceData::default()
@@ -163,9 +195,19 @@ fn request(id: &TransactionalId, batches: &Batches, partitions: &[TopicPartition
             .with_records(batches.get(tp).map(|batch| batch.bytes.clone()));
         topics.entry(&tp.topic).or_default().push(data);
     }
-    let topic = |(name, data)| TopicProduceData::default().with_name(topic_name(name)).with_partition_data(data);
-    let request = ProduceRequest::default().with_transactional_id(Some(id.clone())).with_acks(ACKS_ALL);
-    Produce(request.with_timeout_ms(deadline.milliseconds()).with_topic_data(topics.into_iter().map(topic).collect()))
+    let topic = |(name, data)| {
+        TopicProduceData::default()
+            .with_name(topic_name(name))
+            .with_partition_data(data)
+    };
+    let request = ProduceRequest::default()
+        .with_transactional_id(Some(id.clone()))
+        .with_acks(ACKS_ALL);
+    Produce(
+        request
+            .with_timeout_ms(deadline.milliseconds())
+            .with_topic_data(topics.into_iter().map(topic).collect()),
+    )
 }
 
 fn read(response: &ProduceResponse) -> Attempts {
@@ -174,12 +216,21 @@ fn read(response: &ProduceResponse) -> Attempts {
         for partition in &topic.partition_responses {
             let offender = partition.record_errors.first();
             let message = offender.and_then(|record| record.batch_index_error_message.as_deref());
-            let broker_error =
-                BrokerError::from_code(partition.error_code, message.or(partition.error_message.as_deref()));
-            let record = offender.and_then(|record| usize::try_from(record.batch_index).ok()).unwrap_or(0);
+            let broker_error = BrokerError::from_code(
+                partition.error_code,
+                message.or(partition.error_message.as_deref()),
+            );
+            let record = offender
+                .and_then(|record| usize::try_from(record.batch_index).ok())
+                .unwrap_or(0);
             let attempt = broker_error
-                .map_or(Attempt::Done(Ok(partition.base_offset)), |broker_error| classify(broker_error, record));
-            attempts.push((TopicPartition::new(topic.name.as_str(), partition.index), attempt));
+                .map_or(Attempt::Done(Ok(partition.base_offset)), |broker_error| {
+                    classify(broker_error, record)
+                });
+            attempts.push((
+                TopicPartition::new(topic.name.as_str(), partition.index),
+                attempt,
+            ));
         }
     }
     attempts
@@ -187,6 +238,13 @@ fn read(response: &ProduceResponse) -> Attempts {
 
 fn classify(broker_error: BrokerError, record: usize) -> Attempt<Outcome> {
     let is_retriable = broker_error.is_retriable_at_leader();
-    let rejected = Err(Rejected { broker_error, record });
-    if is_retriable { Attempt::Retry(rejected) } else { Attempt::Done(rejected) }
+    let rejected = Err(Rejected {
+        broker_error,
+        record,
+    });
+    if is_retriable {
+        Attempt::Retry(rejected)
+    } else {
+        Attempt::Done(rejected)
+    }
 }

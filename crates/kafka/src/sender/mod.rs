@@ -1,12 +1,14 @@
 //! A transactional producer that sends each batch of records in one transaction.
 //!
-//! Taking over a transactional ID fences every earlier producer: brokers reject its late requests and abort its open
-//! transaction. Fencing is what prevents duplicates, and these rules preserve it:
+//! Taking over a transactional ID fences every earlier producer: brokers reject its late requests
+//! and abort its open transaction. Fencing is what prevents duplicates, and these rules preserve
+//! it:
 //!
-//! - Any failure consumes the sender, so it never gets another record. It never requests an abort, which would keep the
-//!   producer alive. The next owner aborts the open transaction when it starts.
-//! - A record batch that is retried after a lost response or a leader change keeps its epoch and sequence numbers, so
-//!   it can neither be duplicated nor land after fencing.
+//! - Any failure consumes the sender, so it never gets another record. It never requests an abort,
+//!   which would keep the producer alive. The next owner aborts the open transaction when it
+//!   starts.
+//! - A record batch that is retried after a lost response or a leader change keeps its epoch and
+//!   sequence numbers, so it can neither be duplicated nor land after fencing.
 //! - A dropped sender sends nothing more, except the rest of a partly written request.
 
 mod coordinator;
@@ -40,18 +42,30 @@ pub struct OutgoingRecord {
     pub headers: Headers,
     /// Milliseconds since the epoch. `None` uses the time of sending.
     pub timestamp: Option<i64>,
-    /// If set, this is sent instead of the key, value and headers. It is boxed because few records have it.
+    /// If set, this is sent instead of the key, value and headers. It is boxed because few records
+    /// have it.
     pub compressed: Option<Box<Compressed>>,
 }
 
 impl OutgoingRecord {
     pub fn new(to: Arc<TopicPartition>, key: Option<Bytes>, value: Option<Bytes>) -> Self {
-        Self { to, key, value, headers: Headers::default(), timestamp: None, compressed: None }
+        Self {
+            to,
+            key,
+            value,
+            headers: Headers::default(),
+            timestamp: None,
+            compressed: None,
+        }
     }
 
     /// The size of a record batch that contains only this record.
     pub fn batch_bytes(&self) -> usize {
-        BATCH_OVERHEAD + self.compressed.as_ref().map_or_else(|| self.framed_size(), |record| record.bytes.len())
+        BATCH_OVERHEAD
+            + self
+                .compressed
+                .as_ref()
+                .map_or_else(|| self.framed_size(), |record| record.bytes.len())
     }
 
     fn framed_size(&self) -> usize {
@@ -75,20 +89,22 @@ pub struct Acknowledgment {
 
 /// The broker aborts a transaction that stays open for this long.
 pub const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(20);
-/// The time for brokers to acknowledge a transaction's records. It is below the transaction timeout, which leaves time
-/// to commit.
+/// The time for brokers to acknowledge a transaction's records. It is below the transaction
+/// timeout, which leaves time to commit.
 const ACK_TIMEOUT: Duration = Duration::from_secs(12);
 /// A transaction is cut short when less than this remains of [`ACK_TIMEOUT`].
 const CUT_SHORT_MARGIN: Duration = Duration::from_secs(8);
-/// The record batch size when the topic's limit is unknown. That limit may be below 1 MiB, and brokers reject a batch
-/// as a whole.
+/// The record batch size when the topic's limit is unknown. That limit may be below 1 MiB, and
+/// brokers reject a batch as a whole.
 const DEFAULT_BATCH_BYTES: usize = 128 << 10;
-/// Caps the record batch size when the topic's limit is known. Larger batches cost brokers less per record.
+/// Caps the record batch size when the topic's limit is known. Larger batches cost brokers less per
+/// record.
 const MAX_BATCH_BYTES: usize = 512 << 10;
 /// The timeout for taking over the transactional ID and for a commit.
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The first retry delay is short, because brokers need only milliseconds to complete the previous transaction.
+/// The first retry delay is short, because brokers need only milliseconds to complete the previous
+/// transaction.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(2);
 
 type Partitions = BTreeSet<Arc<TopicPartition>>;
@@ -103,15 +119,16 @@ pub struct Sender {
     transactional_id: String,
     /// Whether an earlier attempt to commit the last transaction may still reach the coordinator.
     has_stray_commit: bool,
-    /// The partitions of the last transaction's closing records. The next transaction registers them together with its
-    /// first partitions, which saves the coordinator a write.
+    /// The partitions of the last transaction's closing records. The next transaction registers
+    /// them together with its first partitions, which saves the coordinator a write.
     closing_partitions: Partitions,
     /// The throttles that cut a transaction short. With `None`, all records are always sent.
     throttles: Option<Arc<Throttles>>,
 }
 
 impl Sender {
-    /// Takes over the transactional ID, which fences its previous owner and aborts that owner's open transaction.
+    /// Takes over the transactional ID, which fences its previous owner and aborts that owner's
+    /// open transaction.
     ///
     /// # Errors
     /// Fails if the coordinator rejects the request or does not respond within 15 s.
@@ -122,12 +139,12 @@ impl Sender {
         })
     }
 
-    /// Takes over the transactional ID for topics with a known size limit. Brokers reject a record batch as a whole, so
-    /// no batch of several records exceeds `max_batch_bytes`.
+    /// Takes over the transactional ID for topics with a known size limit. Brokers reject a record
+    /// batch as a whole, so no batch of several records exceeds `max_batch_bytes`.
     ///
-    /// This sender cuts a transaction short when brokers throttle it or are slow, and commits the leading records of
-    /// each partition that are already written. The rest are neither sent nor acknowledged. The caller must wait out
-    /// the throttle time.
+    /// This sender cuts a transaction short when brokers throttle it or are slow, and commits the
+    /// leading records of each partition that are already written. The rest are neither sent nor
+    /// acknowledged. The caller must wait out the throttle time.
     pub async fn take_over_with_limit(
         settings: &Settings,
         transactional_id: &str,
@@ -135,9 +152,17 @@ impl Sender {
     ) -> Result<Self, SendError> {
         let mut coordinator = Coordinator::new(Connection::new(settings), transactional_id);
         let transactional_id = transactional_id.to_owned();
-        let producer = match coordinator.init_producer(Deadline::within(COORDINATOR_TIMEOUT)).await {
+        let producer = match coordinator
+            .init_producer(Deadline::within(COORDINATOR_TIMEOUT))
+            .await
+        {
             Ok(producer) => producer,
-            Err(cause) => return Err(SendError::InitFailed { transactional_id, cause }),
+            Err(cause) => {
+                return Err(SendError::InitFailed {
+                    transactional_id,
+                    cause,
+                });
+            }
         };
         let leaders = Leaders::new(settings);
         let sequences = Sequences::default();
@@ -155,19 +180,19 @@ impl Sender {
         })
     }
 
-    /// Runs one transaction: sends `records`, passes their acknowledgments in order to `closing`, sends the records
-    /// that `closing` returns, and commits.
+    /// Runs one transaction: sends `records`, passes their acknowledgments in order to `closing`,
+    /// sends the records that `closing` returns, and commits.
     ///
-    /// Returns the sender and both lists of acknowledgments. An error consumes the sender, and the records must not be
-    /// resent until the next owner has determined whether they were committed. Dropping the future prevents the commit
-    /// unless it is already in flight.
+    /// Returns the sender and both lists of acknowledgments. An error consumes the sender, and the
+    /// records must not be resent until the next owner has determined whether they were committed.
+    /// Dropping the future prevents the commit unless it is already in flight.
     pub async fn transact(
         mut self,
         records: Vec<OutgoingRecord>,
         closing: impl FnOnce(&[Acknowledgment]) -> Vec<OutgoingRecord> + Send + 'static,
     ) -> Result<(Self, Vec<Acknowledgment>, Vec<Acknowledgment>), SendError> {
-        // A separate task lets the caller prepare the next batch meanwhile. The JoinSet aborts it if this future is
-        // dropped.
+        // A separate task lets the caller prepare the next batch meanwhile. The JoinSet aborts it
+        // if this future is dropped.
         let mut task = JoinSet::new();
         task.spawn(async move {
             match self.run(&records, closing).await {
@@ -175,7 +200,10 @@ impl Sender {
                 Err(error) => Err(error.detect_fencing(&self.transactional_id)),
             }
         });
-        task.join_next().await.and_then(Result::ok).unwrap_or(Err(SendError::TaskEnded))
+        task.join_next()
+            .await
+            .and_then(Result::ok)
+            .unwrap_or(Err(SendError::TaskEnded))
     }
 
     async fn run(
@@ -194,18 +222,31 @@ impl Sender {
             self.has_stray_commit = false;
         }
         let throttles = self.throttles.clone();
-        let is_delayed =
-            |throttles: &Throttles| !throttles.produce.remaining().is_zero() || deadline.remaining() < CUT_SHORT_MARGIN;
-        let sent =
-            self.send(records, &mut registered, deadline, || throttles.as_deref().is_some_and(is_delayed)).await?;
-        let closing_sent = self.send(&closing(&sent), &mut registered, deadline, || false).await?;
-        self.closing_partitions = closing_sent.iter().map(|record| record.to.clone()).collect();
+        let is_delayed = |throttles: &Throttles| {
+            !throttles.produce.remaining().is_zero() || deadline.remaining() < CUT_SHORT_MARGIN
+        };
+        let sent = self
+            .send(records, &mut registered, deadline, || {
+                throttles.as_deref().is_some_and(is_delayed)
+            })
+            .await?;
+        let closing_sent = self
+            .send(&closing(&sent), &mut registered, deadline, || false)
+            .await?;
+        self.closing_partitions = closing_sent
+            .iter()
+            .map(|record| record.to.clone())
+            .collect();
         if !registered.is_empty() {
-            // Yield so that an aborted task stops here. Its next chance would be after it has written the commit
-            // request.
+            // Yield so that an aborted task stops here. Its next chance would be after it has
+            // written the commit request.
             tokio::task::yield_now().await;
-            let committed = self.coordinator.commit(self.producer, Deadline::within(COORDINATOR_TIMEOUT)).await;
-            self.has_stray_commit = committed.map_err(|cause| SendError::CommitUnknown { cause })?;
+            let committed = self
+                .coordinator
+                .commit(self.producer, Deadline::within(COORDINATOR_TIMEOUT))
+                .await;
+            self.has_stray_commit =
+                committed.map_err(|cause| SendError::CommitUnknown { cause })?;
         }
         Ok((sent, closing_sent))
     }
@@ -219,10 +260,17 @@ impl Sender {
         should_cut_short: impl Fn() -> bool,
     ) -> Result<Vec<Acknowledgment>, SendError> {
         let mut queue = Queue::new(records);
-        let mut new: Partitions = queue.partitions().filter(|tp| !registered.contains(*tp)).cloned().collect();
+        let mut new: Partitions = queue
+            .partitions()
+            .filter(|tp| !registered.contains(*tp))
+            .cloned()
+            .collect();
         if !new.is_empty() {
             new.append(&mut self.closing_partitions);
-            let added = self.coordinator.add_partitions(self.producer, &new, deadline).await;
+            let added = self
+                .coordinator
+                .add_partitions(self.producer, &new, deadline)
+                .await;
             added.map_err(|(tp, cause)| add_partitions_failed(&queue, tp, cause))?;
             registered.extend(new);
         }
@@ -252,10 +300,20 @@ fn now() -> i64 {
 }
 
 /// Attributes a rejected partition to the first record that is addressed to it.
-fn add_partitions_failed(queue: &Queue<'_>, tp: Option<TopicPartition>, cause: RequestError) -> SendError {
+fn add_partitions_failed(
+    queue: &Queue<'_>,
+    tp: Option<TopicPartition>,
+    cause: RequestError,
+) -> SendError {
     match (tp, cause) {
-        (Some(target), RequestError::Broker(broker_error)) if classify_rejection(&broker_error).is_some() => {
-            SendError::Rejected { index: queue.first_index_of(&target), target, broker_error }
+        (Some(target), RequestError::Broker(broker_error))
+            if classify_rejection(&broker_error).is_some() =>
+        {
+            SendError::Rejected {
+                index: queue.first_index_of(&target),
+                target,
+                broker_error,
+            }
         }
         (_, cause) => SendError::BeginFailed { cause },
     }
@@ -267,24 +325,37 @@ fn record_outcomes(
     batches: &Batches,
     outcomes: Result<Outcomes, RequestError>,
 ) -> Result<(), SendError> {
-    let not_acknowledged =
-        |target: &TopicPartition, cause| SendError::NotAcknowledged { target: target.clone(), cause };
+    let not_acknowledged = |target: &TopicPartition, cause| SendError::NotAcknowledged {
+        target: target.clone(),
+        cause,
+    };
     let first = batches.keys().next();
-    let mut outcomes =
-        outcomes.map_err(|cause| first.map_or(SendError::TaskEnded, |tp| not_acknowledged(tp, cause)))?;
+    let mut outcomes = outcomes
+        .map_err(|cause| first.map_or(SendError::TaskEnded, |tp| not_acknowledged(tp, cause)))?;
     for (tp, batch) in batches {
         match outcomes.remove(&**tp) {
             Some(Ok(offset)) if offset >= 0 => queue.acknowledge(tp, batch, offset),
-            Some(Err(Rejected { broker_error, record })) if classify_rejection(&broker_error).is_some() => {
+            Some(Err(Rejected {
+                broker_error,
+                record,
+            })) if classify_rejection(&broker_error).is_some() => {
                 let index = queue.index_of(tp, batch, record);
-                return Err(SendError::Rejected { index, target: TopicPartition::clone(tp), broker_error });
+                return Err(SendError::Rejected {
+                    index,
+                    target: TopicPartition::clone(tp),
+                    broker_error,
+                });
             }
             Some(Err(Rejected { broker_error, .. })) => {
                 return Err(not_acknowledged(tp, RequestError::Broker(broker_error)));
             }
-            // The broker either treated the batch as a duplicate without reporting its offset, or omitted it from the
-            // response.
-            Some(Ok(_)) | None => return Err(SendError::MissingOffset { target: TopicPartition::clone(tp) }),
+            // The broker either treated the batch as a duplicate without reporting its offset, or
+            // omitted it from the response.
+            Some(Ok(_)) | None => {
+                return Err(SendError::MissingOffset {
+                    target: TopicPartition::clone(tp),
+                });
+            }
         }
     }
     Ok(())

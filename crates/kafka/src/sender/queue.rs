@@ -11,12 +11,13 @@ use std::sync::Arc;
 /// Limits the bytes in flight across all partitions, because brokers limit the request size.
 const MAX_IN_FLIGHT_BYTES: usize = 16 << 20;
 
-/// The most that a record can grow when it is not first in its batch, through its offset delta, timestamp delta and
-/// length.
+/// The most that a record can grow when it is not first in its batch, through its offset delta,
+/// timestamp delta and length.
 const MAX_DELTA_BYTES: usize = 13;
 
-/// With this many records for one partition, the last gets its own record batch. Share consumers fetch whole batches,
-/// and Kafka's console consumer stalls when a fetch ends just before a transaction marker.
+/// With this many records for one partition, the last gets its own record batch. Share consumers
+/// fetch whole batches, and Kafka's console consumer stalls when a fetch ends just before a
+/// transaction marker.
 const SEPARATE_LAST_THRESHOLD: usize = 100;
 
 /// The producer's next sequence number for each partition, which brokers use to discard duplicates.
@@ -55,9 +56,17 @@ impl Pending {
     }
 
     /// Adds as many records as fit, and at least one.
-    fn fill(&self, writer: &mut BatchWriter, records: &[OutgoingRecord], max_bytes: usize, now: i64) {
+    fn fill(
+        &self,
+        writer: &mut BatchWriter,
+        records: &[OutgoingRecord],
+        max_bytes: usize,
+        now: i64,
+    ) {
         let end = self.indexes.len() - usize::from(self.indexes.len() >= SEPARATE_LAST_THRESHOLD);
-        let next = self.indexes[self.batched..end.max(self.batched + 1)].iter().map(|index| &records[*index]);
+        let next = self.indexes[self.batched..end.max(self.batched + 1)]
+            .iter()
+            .map(|index| &records[*index]);
         if let Some(compressed) = &self.next(records).compressed {
             return writer.put_compressed(compressed);
         }
@@ -65,7 +74,9 @@ impl Pending {
         let estimated_size = self.next(records).framed_size() + 8;
         writer.reserve((next.len() * estimated_size).min(max_bytes.max(estimated_size)));
         for record in next.take_while(|record| record.compressed.is_none()) {
-            if writer.count() > 0 && writer.size() + record.framed_size() + MAX_DELTA_BYTES > max_bytes {
+            if writer.count() > 0
+                && writer.size() + record.framed_size() + MAX_DELTA_BYTES > max_bytes
+            {
                 break;
             }
             writer.push_at(
@@ -93,18 +104,28 @@ impl<'r> Queue<'r> {
         for (index, record) in records.iter().enumerate() {
             match partitions.get_mut(&record.to) {
                 Some(pending) => pending.indexes.push(index),
-                None => drop(partitions.insert(record.to.clone(), Pending { indexes: vec![index], batched: 0 })),
+                None => drop(partitions.insert(
+                    record.to.clone(),
+                    Pending {
+                        indexes: vec![index],
+                        batched: 0,
+                    },
+                )),
             }
         }
-        Self { records, partitions, offsets: vec![-1; records.len()] }
+        Self {
+            records,
+            partitions,
+            offsets: vec![-1; records.len()],
+        }
     }
 
     pub(super) fn partitions(&self) -> impl Iterator<Item = &Arc<TopicPartition>> {
         self.partitions.keys()
     }
 
-    /// Encodes the next record batch of each partition. `now` is in milliseconds since the epoch. No batch of several
-    /// records exceeds `max_bytes`, because brokers reject a batch as a whole.
+    /// Encodes the next record batch of each partition. `now` is in milliseconds since the epoch.
+    /// No batch of several records exceeds `max_bytes`, because brokers reject a batch as a whole.
     pub(super) fn next_batches(
         &mut self,
         producer: Producer,
@@ -114,7 +135,11 @@ impl<'r> Queue<'r> {
     ) -> Batches {
         let mut batches = BTreeMap::new();
         let mut size = 0;
-        for (tp, pending) in self.partitions.iter_mut().filter(|(_, pending)| pending.batched < pending.indexes.len()) {
+        for (tp, pending) in self
+            .partitions
+            .iter_mut()
+            .filter(|(_, pending)| pending.batched < pending.indexes.len())
+        {
             if size >= MAX_IN_FLIGHT_BYTES {
                 break;
             }
@@ -125,37 +150,57 @@ impl<'r> Queue<'r> {
             pending.batched = records.end;
             size += writer.size();
             sequences.advance(tp, writer.count());
-            batches.insert(tp.clone(), Batch { bytes: writer.finish(), records });
+            batches.insert(
+                tp.clone(),
+                Batch {
+                    bytes: writer.finish(),
+                    records,
+                },
+            );
         }
         batches
     }
 
-    /// Undoes `unsent`, the most recently encoded batches, and drops all pending records except a final one that needs
-    /// its own batch.
+    /// Undoes `unsent`, the most recently encoded batches, and drops all pending records except a
+    /// final one that needs its own batch.
     pub(super) fn cut_short(&mut self, unsent: &Batches, sequences: &mut Sequences) {
         for (tp, pending) in &mut self.partitions {
             if let Some(batch) = unsent.get(tp) {
                 pending.batched = batch.records.start;
                 sequences.advance(tp, -(batch.records.len() as i32));
             }
-            pending.indexes.truncate(pending.batched + usize::from(pending.batched + 1 >= SEPARATE_LAST_THRESHOLD));
+            pending.indexes.truncate(
+                pending.batched + usize::from(pending.batched + 1 >= SEPARATE_LAST_THRESHOLD),
+            );
         }
     }
 
     /// The index, among all records, of the partition's first record.
     pub(super) fn first_index_of(&self, tp: &TopicPartition) -> usize {
-        self.partitions.get(tp).and_then(|pending| pending.indexes.first()).copied().unwrap_or(0)
+        self.partitions
+            .get(tp)
+            .and_then(|pending| pending.indexes.first())
+            .copied()
+            .unwrap_or(0)
     }
 
     /// Converts an index within a record batch to an index among all records.
     pub(super) fn index_of(&self, tp: &TopicPartition, batch: &Batch, record: usize) -> usize {
-        let indexes = self.partitions.get(tp).map(|pending| &pending.indexes[batch.records.clone()]);
-        indexes.and_then(|indexes| indexes.get(record).or(indexes.first())).copied().unwrap_or(0)
+        let indexes = self
+            .partitions
+            .get(tp)
+            .map(|pending| &pending.indexes[batch.records.clone()]);
+        indexes
+            .and_then(|indexes| indexes.get(record).or(indexes.first()))
+            .copied()
+            .unwrap_or(0)
     }
 
     /// Records that the batch was written starting at `offset`.
     pub(super) fn acknowledge(&mut self, tp: &TopicPartition, batch: &Batch, offset: i64) {
-        let Some(pending) = self.partitions.get(tp) else { return };
+        let Some(pending) = self.partitions.get(tp) else {
+            return;
+        };
         let indexes = pending.indexes[batch.records.clone()].iter();
         for (index, offset) in indexes.zip(offset..) {
             self.offsets[*index] = offset;
@@ -164,8 +209,18 @@ impl<'r> Queue<'r> {
 
     /// Returns the acknowledgments of the written records, in their original order.
     pub(super) fn finish(self) -> Vec<Acknowledgment> {
-        let written = self.offsets.into_iter().enumerate().filter(|(_, offset)| *offset >= 0);
-        written.map(|(index, offset)| Acknowledgment { index, to: self.records[index].to.clone(), offset }).collect()
+        let written = self
+            .offsets
+            .into_iter()
+            .enumerate()
+            .filter(|(_, offset)| *offset >= 0);
+        written
+            .map(|(index, offset)| Acknowledgment {
+                index,
+                to: self.records[index].to.clone(),
+                offset,
+            })
+            .collect()
     }
 }
 
@@ -183,25 +238,54 @@ mod tests {
 
     /// Returns the value sizes and the first record's sequence number.
     fn read(batch: &Batch) -> (Vec<usize>, i32) {
-        let records = RecordBatchDecoder::decode(&mut batch.bytes.clone()).expect("a batch").records;
-        let sizes = records.iter().map(|record| record.value.as_ref().map_or(0, Bytes::len));
+        let records = RecordBatchDecoder::decode(&mut batch.bytes.clone())
+            .expect("a batch")
+            .records;
+        let sizes = records
+            .iter()
+            .map(|record| record.value.as_ref().map_or(0, Bytes::len));
         (sizes.collect(), records[0].sequence)
     }
 
     #[test]
     fn partitions_are_batched_and_sequenced_separately() {
         let [a, b] = [0, 1].map(|partition| Arc::new(TopicPartition::new("orders", partition)));
-        let records = [record(&a, 10), record(&b, 20), record(&a, 900), record(&a, 30), record(&a, 40), record(&b, 50)];
+        let records = [
+            record(&a, 10),
+            record(&b, 20),
+            record(&a, 900),
+            record(&a, 30),
+            record(&a, 40),
+            record(&b, 50),
+        ];
         let mut sequences = Sequences::default();
         for round in 0..2 {
             let mut queue = Queue::new(&records);
             let mut next = || queue.next_batches(PRODUCER, &mut sequences, BATCH_OVERHEAD + 200, 1);
             let [first, second, third, none] = [next(), next(), next(), next()];
-            assert_eq!((read(&first[&a]), read(&first[&b])), ((vec![10], 4 * round), (vec![20, 50], 2 * round)));
-            assert_eq!(read(&second[&a]), (vec![900], 4 * round + 1), "an oversized record gets its own batch");
-            assert_eq!((read(&third[&a]), third.len(), none.len()), ((vec![30, 40], 4 * round + 2), 1, 0));
-            assert_eq!([0, 1, 9].map(|record| queue.index_of(&a, &third[&a], record)), [3, 4, 3]);
-            for (tp, batch, offset) in [(&a, &first, 5), (&b, &first, 70), (&a, &second, 6), (&a, &third, 8)] {
+            assert_eq!(
+                (read(&first[&a]), read(&first[&b])),
+                ((vec![10], 4 * round), (vec![20, 50], 2 * round))
+            );
+            assert_eq!(
+                read(&second[&a]),
+                (vec![900], 4 * round + 1),
+                "an oversized record gets its own batch"
+            );
+            assert_eq!(
+                (read(&third[&a]), third.len(), none.len()),
+                ((vec![30, 40], 4 * round + 2), 1, 0)
+            );
+            assert_eq!(
+                [0, 1, 9].map(|record| queue.index_of(&a, &third[&a], record)),
+                [3, 4, 3]
+            );
+            for (tp, batch, offset) in [
+                (&a, &first, 5),
+                (&b, &first, 70),
+                (&a, &second, 6),
+                (&a, &third, 8),
+            ] {
                 queue.acknowledge(tp, &batch[tp], offset);
             }
             let offsets: Vec<_> = queue.finish().into_iter().map(|ack| ack.offset).collect();
@@ -216,7 +300,11 @@ mod tests {
         for max_bytes in 5_000..5_060 {
             let (mut queue, mut sequences) = (Queue::new(&records), Sequences::default());
             let batch = &queue.next_batches(PRODUCER, &mut sequences, max_bytes, 1)[&tp];
-            assert!(batch.bytes.len() <= max_bytes && batch.records.len() > 70, "{max_bytes}: {}", batch.bytes.len());
+            assert!(
+                batch.bytes.len() <= max_bytes && batch.records.len() > 70,
+                "{max_bytes}: {}",
+                batch.bytes.len()
+            );
         }
     }
 
@@ -225,11 +313,16 @@ mod tests {
         let tp = Arc::new(TopicPartition::new("orders", 0));
         let records = vec![record(&tp, 50); 900];
         let (mut queue, mut sequences) = (Queue::new(&records), Sequences::default());
-        let [first, unsent] = [(); 2].map(|()| queue.next_batches(PRODUCER, &mut sequences, 10_000, 1));
+        let [first, unsent] =
+            [(); 2].map(|()| queue.next_batches(PRODUCER, &mut sequences, 10_000, 1));
         queue.cut_short(&unsent, &mut sequences);
-        let [last, none] = [(); 2].map(|()| queue.next_batches(PRODUCER, &mut sequences, 10_000, 1));
+        let [last, none] =
+            [(); 2].map(|()| queue.next_batches(PRODUCER, &mut sequences, 10_000, 1));
         let written = first[&tp].records.len();
-        assert_eq!((read(&last[&tp]), none.len()), ((vec![50], written as i32), 0));
+        assert_eq!(
+            (read(&last[&tp]), none.len()),
+            ((vec![50], written as i32), 0)
+        );
         queue.acknowledge(&tp, &first[&tp], 0);
         queue.acknowledge(&tp, &last[&tp], 500);
         assert!(queue.finish().iter().map(|ack| ack.index).eq(0..=written));

@@ -1,4 +1,5 @@
-//! TLS client configuration and error messages. It uses rustls, which the Kubernetes client already depends on.
+//! TLS client configuration and error messages. It uses rustls, which the Kubernetes client already
+//! depends on.
 
 mod config;
 mod pem;
@@ -18,8 +19,8 @@ use super::error::OpenError;
 
 const ALGORITHMS: &str = "RSA from 2048 bits, ECDSA on P-256, P-384 or P-521, or Ed25519";
 
-/// A problem with a PEM file. The message continues a sentence that starts with the file's name, and never quotes its
-/// content.
+/// A problem with a PEM file. The message continues a sentence that starts with the file's name,
+/// and never quotes its content.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TlsError {
     #[error("contains no PEM certificate: {0}")]
@@ -30,7 +31,10 @@ pub enum TlsError {
     NoKey(&'static str),
     #[error("contains an unsupported private key{0}; it must be {ALGORITHMS}")]
     UnsupportedKey(&'static str),
-    #[error("contains a private key that matches none of its certificates; use a key and certificate issued together")]
+    #[error(
+        "contains a private key that matches none of its certificates; use a key and certificate \
+         issued together"
+    )]
     KeyMismatch,
     #[error("is not set, and the system has no root certificates; set it to a Secret with the CA")]
     NoRoots,
@@ -38,7 +42,11 @@ pub enum TlsError {
 
 /// Checks that the CA is usable. Only connecting shows whether it signed a broker's certificate.
 pub fn check_ca(pem: &str) -> Result<(), TlsError> {
-    Verifier::new(&Tls { ca: Some(pem.into()), ..Tls::default() }).map(drop)
+    Verifier::new(&Tls {
+        ca: Some(pem.into()),
+        ..Tls::default()
+    })
+    .map(drop)
 }
 
 pub fn check_system_roots() -> Result<(), TlsError> {
@@ -59,7 +67,9 @@ pub fn client_config(tls: &Tls) -> Result<Arc<ClientConfig>, String> {
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
     Ok(Arc::new(match client_key {
-        Some(client_key) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(client_key))),
+        Some(client_key) => {
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(client_key)))
+        }
         None => builder.with_no_client_auth(),
     }))
 }
@@ -71,8 +81,12 @@ fn certified_key(identity: &Identity) -> Result<CertifiedKey, TlsError> {
     let key = aws_lc_rs::sign::any_supported_type(&key)
         .map_err(|_| TlsError::UnsupportedKey(unsupported_curve_note(key.secret_der())))?;
     let public = key.public_key().ok_or(TlsError::KeyMismatch)?.to_vec();
-    // Search the raw bytes, because rustls cannot parse X.509 version 1, which openssl produces and brokers accept.
-    let leaf = chain.iter().position(|certificate| contains(certificate, &public)).ok_or(TlsError::KeyMismatch)?;
+    // Search the raw bytes, because rustls cannot parse X.509 version 1, which openssl produces and
+    // brokers accept.
+    let leaf = chain
+        .iter()
+        .position(|certificate| contains(certificate, &public))
+        .ok_or(TlsError::KeyMismatch)?;
     chain[..=leaf].reverse();
     Ok(CertifiedKey::new(chain, key))
 }
@@ -86,10 +100,16 @@ fn unsupported_curve_note(der: &[u8]) -> &'static str {
     let curves: [(&[u8], _); 4] = [
         (b"\x06\x05\x2b\x81\x04\x00\x0a", " on the curve secp256k1"),
         (b"\x06\x05\x2b\x81\x04\x00\x21", " on the curve P-224"),
-        (b"\x06\x09\x2b\x24\x03\x03\x02\x08\x01\x01", " on a Brainpool curve"),
+        (
+            b"\x06\x09\x2b\x24\x03\x03\x02\x08\x01\x01",
+            " on a Brainpool curve",
+        ),
         (b"\x06\x03\x2b\x65\x71", " on the curve Ed448"),
     ];
-    curves.into_iter().find(|(id, _)| contains(der, id)).map_or("", |(_, name)| name)
+    curves
+        .into_iter()
+        .find(|(id, _)| contains(der, id))
+        .map_or("", |(_, name)| name)
 }
 
 const NO_TLS: &str = "it does not use TLS on this port; it may be a plaintext listener";
@@ -97,9 +117,10 @@ const NO_TLS: &str = "it does not use TLS on this port; it may be a plaintext li
 /// Distinguishes an untrusted server, a server that rejects the client, and a network failure.
 pub fn classify_error(error: io::Error) -> OpenError {
     match rustls_error(&error) {
-        Some(rustls::Error::InvalidCertificate(cause)) => {
-            OpenError::Untrusted(format!("its certificate is not trusted ({})", describe(cause)))
-        }
+        Some(rustls::Error::InvalidCertificate(cause)) => OpenError::Untrusted(format!(
+            "its certificate is not trusted ({})",
+            describe(cause)
+        )),
         Some(rustls::Error::AlertReceived(
             alert @ (AlertDescription::BadCertificate | AlertDescription::CertificateRequired),
         )) => OpenError::ClientCertificateRejected(format!(
@@ -110,27 +131,41 @@ pub fn classify_error(error: io::Error) -> OpenError {
         }
         Some(rustls::Error::InvalidMessage(_)) => OpenError::Connect(io::Error::other(NO_TLS)),
         Some(other) => OpenError::Connect(io::Error::other(other.to_string())),
-        None if error.kind() == io::ErrorKind::UnexpectedEof => OpenError::Connect(io::Error::other(NO_TLS)),
+        None if error.kind() == io::ErrorKind::UnexpectedEof => {
+            OpenError::Connect(io::Error::other(NO_TLS))
+        }
         None => OpenError::Connect(error),
     }
 }
 
-/// Describes a certificate error. rustls includes the current time in validity errors, which would change the message
-/// on every retry.
+/// Describes a certificate error. rustls includes the current time in validity errors, which would
+/// change the message on every retry.
 fn describe(cause: &CertificateError) -> String {
     match cause {
-        CertificateError::ExpiredContext { not_after, .. } => format!("it expired at {}", timestamp(*not_after)),
+        CertificateError::ExpiredContext { not_after, .. } => {
+            format!("it expired at {}", timestamp(*not_after))
+        }
         CertificateError::NotValidYetContext { not_before, .. } => {
             format!("it is valid from {}", timestamp(*not_before))
         }
         CertificateError::UnknownIssuer => "no trusted CA has signed it".into(),
         CertificateError::NotValidForNameContext { expected, .. } => {
-            format!("its subjectAltName does not include {}; the common name is ignored", expected.to_str())
-        }
-        CertificateError::UnsupportedSignatureAlgorithmContext { signature_algorithm_id: id, .. }
-        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { public_key_algorithm_id: id, .. } => {
             format!(
-                "its signature{} cannot be verified; it must use {ALGORITHMS}, with SHA-256 or stronger",
+                "its subjectAltName does not include {}; the common name is ignored",
+                expected.to_str()
+            )
+        }
+        CertificateError::UnsupportedSignatureAlgorithmContext {
+            signature_algorithm_id: id,
+            ..
+        }
+        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext {
+            public_key_algorithm_id: id,
+            ..
+        } => {
+            format!(
+                "its signature{} cannot be verified; it must use {ALGORITHMS}, with SHA-256 or \
+                 stronger",
                 unsupported_curve_note(id)
             )
         }
@@ -153,7 +188,9 @@ fn timestamp(time: UnixTime) -> jiff::Timestamp {
 
 /// Extracts the TLS error, if any, from a stream's I/O error.
 pub fn rustls_error(error: &io::Error) -> Option<&rustls::Error> {
-    error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>())
+    error
+        .get_ref()
+        .and_then(|inner| inner.downcast_ref::<rustls::Error>())
 }
 
 #[cfg(test)]
@@ -165,27 +202,53 @@ mod tests {
     #[test]
     fn validity_errors_omit_current_time() {
         let at = |seconds| UnixTime::since_unix_epoch(Duration::from_secs(seconds));
-        let message = |cause| classify_error(io::Error::other(rustls::Error::InvalidCertificate(cause))).to_string();
+        let message = |cause| {
+            classify_error(io::Error::other(rustls::Error::InvalidCertificate(cause))).to_string()
+        };
         let (time, new_year) = (at(1_777_777_777), at(1_767_225_600));
         let table = [
-            (CertificateError::ExpiredContext { time, not_after: new_year }, "it expired at 2026-01-01T00:00:00Z"),
             (
-                CertificateError::NotValidYetContext { time, not_before: new_year },
+                CertificateError::ExpiredContext {
+                    time,
+                    not_after: new_year,
+                },
+                "it expired at 2026-01-01T00:00:00Z",
+            ),
+            (
+                CertificateError::NotValidYetContext {
+                    time,
+                    not_before: new_year,
+                },
                 "it is valid from 2026-01-01T00:00:00Z",
             ),
-            (CertificateError::UnknownIssuer, "no trusted CA has signed it"),
+            (
+                CertificateError::UnknownIssuer,
+                "no trusted CA has signed it",
+            ),
         ];
         for (cause, expected) in table {
-            assert_eq!(message(cause), format!("its certificate is not trusted ({expected})"));
+            assert_eq!(
+                message(cause),
+                format!("its certificate is not trusted ({expected})")
+            );
         }
     }
 
     #[test]
     fn invalid_certificates_are_rejected() {
-        assert!(matches!(check_ca("my password"), Err(TlsError::NoCertificate(_))));
+        assert!(matches!(
+            check_ca("my password"),
+            Err(TlsError::NoCertificate(_))
+        ));
         let broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
         assert_eq!(check_ca(broken), Err(TlsError::InvalidCertificate));
-        let identity = Identity { certificates: "none".into(), key: Redacted::new("none") };
-        assert!(matches!(check_identity(&identity), Err(TlsError::NoCertificate(_))));
+        let identity = Identity {
+            certificates: "none".into(),
+            key: Redacted::new("none"),
+        };
+        assert!(matches!(
+            check_identity(&identity),
+            Err(TlsError::NoCertificate(_))
+        ));
     }
 }

@@ -9,8 +9,8 @@ use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use redrive_api::dlq_query::{Change, EditDiff, MessageState, MessagesQuestion, Order};
 use redrive_api::{
-    APPROVAL_ID, APPROVED_BY, Action, DECLINE_REASON, DECLINED_BY, DLQReplay, DLQReplaySpec, MAX_DECLINE_REASON_CHARS,
-    Operation, Selection,
+    APPROVAL_ID, APPROVED_BY, Action, DECLINE_REASON, DECLINED_BY, DLQReplay, DLQReplaySpec,
+    MAX_DECLINE_REASON_CHARS, Operation, Selection,
 };
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -30,26 +30,41 @@ pub struct SharedDiff {
 
 impl Cluster {
     /// A user who may not see the queue finds out when they start.
-    pub async fn needs_approval(&self, spec: &DLQReplaySpec, operation: Operation) -> Result<bool, Failure> {
-        let approval = unless_forbidden(self.queue(&spec.dlq_ref).await)?.and_then(|queue| queue.approval());
-        Ok(approval.is_some_and(|approval| approval.covers(operation.action(), spec.edit.is_some())))
+    pub async fn needs_approval(
+        &self,
+        spec: &DLQReplaySpec,
+        operation: Operation,
+    ) -> Result<bool, Failure> {
+        let approval =
+            unless_forbidden(self.queue(&spec.dlq_ref).await)?.and_then(|queue| queue.approval());
+        Ok(approval
+            .is_some_and(|approval| approval.covers(operation.action(), spec.edit.is_some())))
     }
 
     /// Returns why this user cannot approve the replay, if there is a reason.
     pub async fn approval_denial(&self, replay: &DLQReplay) -> Result<Option<String>, Failure> {
         let user = self.known_user().await?;
-        if user.is_some() && [status::requested_by(replay), status::edited_by(replay)].contains(&user) {
-            let warning =
-                approval::names_warning(replay, user).map(|warning| format!(" {warning}")).unwrap_or_default();
-            return Ok(Some(format!("You started this or wrote its edit, so another user must approve it.{warning}")));
+        if user.is_some()
+            && [status::requested_by(replay), status::edited_by(replay)].contains(&user)
+        {
+            let warning = approval::names_warning(replay, user)
+                .map(|warning| format!(" {warning}"))
+                .unwrap_or_default();
+            return Ok(Some(format!(
+                "You started this or wrote its edit, so another user must approve it.{warning}"
+            )));
         }
-        self.missing_permission(Permission::Approve, &replay.spec.dlq_ref).await
+        self.missing_permission(Permission::Approve, &replay.spec.dlq_ref)
+            .await
     }
 
-    /// Returns every change of the replay's edit, the most common first. It fails rather than return a part.
+    /// Returns every change of the replay's edit, the most common first. It fails rather than
+    /// return a part.
     pub async fn whole_diff(&self, replay: &DLQReplay) -> Result<Vec<SharedDiff>, Failure> {
         let previewed = status::preview(replay).and_then(|preview| preview.edit.as_ref());
-        let Some(previewed) = previewed.filter(|edit| replay.spec.action == Action::Replay && edit.changed > 0) else {
+        let Some(previewed) =
+            previewed.filter(|edit| replay.spec.action == Action::Replay && edit.changed > 0)
+        else {
             return Ok(Vec::new());
         };
         let mut question = MessagesQuestion {
@@ -65,21 +80,33 @@ impl Cluster {
             whole_diff: true,
             ..MessagesQuestion::default()
         };
-        let may_resend = self.previewed_spec(replay).await?.selection.is_some_and(|selection| selection.may_resend());
+        let may_resend = self
+            .previewed_spec(replay)
+            .await?
+            .selection
+            .is_some_and(|selection| selection.may_resend());
         let mut diffs = Diffs::default();
         loop {
-            let pager = self.query_pages(&replay.spec.dlq_ref, question.clone()).await?;
+            let pager = self
+                .query_pages(&replay.spec.dlq_ref, question.clone())
+                .await?;
             for message in pager.answer.unwrap_or_default().messages {
                 let (partition, offset) = (message.partition, message.offset);
                 if message.state != MessageState::Open && !may_resend {
-                    return Err(unreviewable(&format!("{partition}@{offset} has since been sent or dismissed")));
+                    return Err(unreviewable(&format!(
+                        "{partition}@{offset} has since been sent or dismissed"
+                    )));
                 }
                 let diff = message.edit.unwrap_or_default();
                 if let Some(cause) = diff.error {
-                    return Err(unreviewable(&format!("{partition}@{offset} can no longer be edited: {cause}")));
+                    return Err(unreviewable(&format!(
+                        "{partition}@{offset} can no longer be edited: {cause}"
+                    )));
                 }
                 if diff.omitted > 0 {
-                    return Err(unreviewable(&format!("{partition}@{offset} has too many changes to show")));
+                    return Err(unreviewable(&format!(
+                        "{partition}@{offset} has too many changes to show"
+                    )));
                 }
                 diffs.add((partition, offset), diff)?;
             }
@@ -90,22 +117,46 @@ impl Cluster {
         }
     }
 
-    /// `id` comes from the status that the user has reviewed, so that a later change voids the approval.
+    /// `id` comes from the status that the user has reviewed, so that a later change voids the
+    /// approval.
     pub async fn approve(&self, replay: &DLQReplay, id: &str) -> Result<DLQReplay, Failure> {
-        self.answer(replay, id, "approve", json!({APPROVED_BY: self.known_user().await?, APPROVAL_ID: id})).await
+        self.answer(
+            replay,
+            id,
+            "approve",
+            json!({APPROVED_BY: self.known_user().await?, APPROVAL_ID: id}),
+        )
+        .await
     }
 
-    pub async fn decline(&self, replay: &DLQReplay, id: &str, reason: &str) -> Result<DLQReplay, Failure> {
+    pub async fn decline(
+        &self,
+        replay: &DLQReplay,
+        id: &str,
+        reason: &str,
+    ) -> Result<DLQReplay, Failure> {
         let reason = reason.trim();
         if reason.is_empty() || reason.chars().count() > MAX_DECLINE_REASON_CHARS {
             return Err(Failure::new(format!(
                 "Declining needs a reason of 1 to {MAX_DECLINE_REASON_CHARS} characters."
             )));
         }
-        self.answer(replay, id, "decline", json!({DECLINED_BY: self.known_user().await?, DECLINE_REASON: reason})).await
+        self.answer(
+            replay,
+            id,
+            "decline",
+            json!({DECLINED_BY: self.known_user().await?, DECLINE_REASON: reason}),
+        )
+        .await
     }
 
-    async fn answer(&self, replay: &DLQReplay, id: &str, verb: &str, annotations: Value) -> Result<DLQReplay, Failure> {
+    async fn answer(
+        &self,
+        replay: &DLQReplay,
+        id: &str,
+        verb: &str,
+        annotations: Value,
+    ) -> Result<DLQReplay, Failure> {
         let name = replay.name_any();
         let current = self.replay(&name).await?;
         if status::awaited_approval(&current) != Some(id) {
@@ -114,12 +165,19 @@ impl Cluster {
         }
 
         // The version makes the second of two simultaneous answers fail.
-        let metadata =
-            json!({"uid": replay.uid(), "resourceVersion": current.resource_version(), "annotations": annotations});
+        let metadata = json!({"uid": replay.uid(), "resourceVersion": current.resource_version(), "annotations": annotations});
         let patch = Patch::Merge(json!({"metadata": metadata}));
-        let params = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
-        let patched = call(&format!("{verb} {name}"), self.api().patch(&name, &params, &patch)).await;
-        self.explain_denial(patched, Permission::Approve, &replay.spec.dlq_ref).await
+        let params = PatchParams {
+            field_manager: Some(FIELD_MANAGER.into()),
+            ..PatchParams::default()
+        };
+        let patched = call(
+            &format!("{verb} {name}"),
+            self.api().patch(&name, &params, &patch),
+        )
+        .await;
+        self.explain_denial(patched, Permission::Approve, &replay.spec.dlq_ref)
+            .await
     }
 }
 
@@ -131,15 +189,33 @@ struct Diffs {
 }
 
 impl Diffs {
-    fn add(&mut self, position: (i32, i64), EditDiff { changes, masked, .. }: EditDiff) -> Result<(), Failure> {
+    fn add(
+        &mut self,
+        position: (i32, i64),
+        EditDiff {
+            changes, masked, ..
+        }: EditDiff,
+    ) -> Result<(), Failure> {
         let key = json!(changes).to_string();
-        self.bytes += size_of_val(&position) + if self.shared.contains_key(&key) { 0 } else { key.len() };
+        self.bytes += size_of_val(&position)
+            + if self.shared.contains_key(&key) {
+                0
+            } else {
+                key.len()
+            };
         if self.bytes > MAX_DIFF_BYTES {
-            return Err(unreviewable(&format!("the diff is larger than {} MiB", MAX_DIFF_BYTES >> 20)));
+            return Err(unreviewable(&format!(
+                "the diff is larger than {} MiB",
+                MAX_DIFF_BYTES >> 20
+            )));
         }
         self.shared
             .entry(key)
-            .or_insert(SharedDiff { changes, is_masked: masked, positions: Vec::new() })
+            .or_insert(SharedDiff {
+                changes,
+                is_masked: masked,
+                positions: Vec::new(),
+            })
             .positions
             .push(position);
         Ok(())
@@ -162,6 +238,7 @@ impl Diffs {
 
 fn unreviewable(cause: &str) -> Failure {
     Failure::new(format!(
-        "This replay cannot be reviewed, because {cause}. Decline it, or ask its author to cancel it and start a new one."
+        "This replay cannot be reviewed, because {cause}. Decline it, or ask its author to cancel \
+         it and start a new one."
     ))
 }

@@ -21,7 +21,8 @@ impl Cluster {
         Ok(results)
     }
 
-    /// Checks the versions, a test query, the schemas, what Kafka permits and the user's permissions on one queue or on all.
+    /// Checks the versions, a test query, the schemas, what Kafka permits and the user's
+    /// permissions on one queue or on all.
     pub async fn check(&self, typed: Option<&TypedName>) -> Result<Vec<CheckResult>, Failure> {
         let mut results = self.versions().await?;
         let (named, queues) = match typed {
@@ -42,7 +43,10 @@ impl Cluster {
             results.push(self.check_policies(queue.id()).await);
         }
         let subjects = named.map_or_else(|| kinds_in_use(&queues), |queue| vec![queue]);
-        results.push(Verdict::Ok.of("login", format!("{} in namespace {}", self.whoami().await?, self.namespace)));
+        results.push(Verdict::Ok.of(
+            "login",
+            format!("{} in namespace {}", self.whoami().await?, self.namespace),
+        ));
         if approving.is_some()
             && let Some(warning) = self.known_user().await?.and_then(approval::name_warning)
         {
@@ -57,8 +61,10 @@ impl Cluster {
             Permission::ReplayTo(""),
             Permission::Edit,
         ];
-        for permission in
-            always.into_iter().chain(masking.map(|_| Permission::Unmask)).chain(approving.map(|_| Permission::Approve))
+        for permission in always
+            .into_iter()
+            .chain(masking.map(|_| Permission::Unmask))
+            .chain(approving.map(|_| Permission::Approve))
         {
             results.push(self.check_permission(permission, &subjects).await?);
         }
@@ -68,7 +74,16 @@ impl Cluster {
     /// Runs the test on which the operator relies before it unmasks a value or accepts an approval.
     async fn check_policies(&self, queue: &DlqRef) -> CheckResult {
         let probe = async {
-            match self.api().create(&PostParams { dry_run: true, ..PostParams::default() }, &policy_probe(queue)).await
+            match self
+                .api()
+                .create(
+                    &PostParams {
+                        dry_run: true,
+                        ..PostParams::default()
+                    },
+                    &policy_probe(queue),
+                )
+                .await
             {
                 Err(kube::Error::Api(status)) if is_probe_denial(&status) => Ok(true),
                 result => result.map(|_| false),
@@ -76,16 +91,23 @@ impl Cluster {
         };
         match call("test the policies", probe).await {
             Ok(true) => Verdict::Ok.of("policies", "verify who unmasks and approves"),
-            Ok(false) => Verdict::Failed
-                .of("policies", format!("nothing can be unmasked or approved, because {POLICIES_MISSING}")),
-            Err(failure) if failure.kind == FailureKind::Forbidden => {
-                Verdict::Unknown.of("policies", "testing them requires the role redrive-previewer")
-            }
+            Ok(false) => Verdict::Failed.of(
+                "policies",
+                format!("nothing can be unmasked or approved, because {POLICIES_MISSING}"),
+            ),
+            Err(failure) if failure.kind == FailureKind::Forbidden => Verdict::Unknown.of(
+                "policies",
+                "testing them requires the role redrive-previewer",
+            ),
             Err(failure) => Verdict::Unknown.of("policies", failure.message),
         }
     }
 
-    async fn check_permission(&self, permission: Permission<'_>, queues: &[DlqRef]) -> Result<CheckResult, Failure> {
+    async fn check_permission(
+        &self,
+        permission: Permission<'_>,
+        queues: &[DlqRef],
+    ) -> Result<CheckResult, Failure> {
         let mut denied = Vec::new();
         for queue in queues {
             if self.missing_permission(permission, queue).await?.is_some() {
@@ -95,7 +117,8 @@ impl Cluster {
         Ok(check::permission(permission, &denied, queues.len()))
     }
 
-    /// Checks the CRDs through the OpenAPI document, which every user can read. Only administrators can read the CRDs.
+    /// Checks the CRDs through the OpenAPI document, which every user can read. Only administrators
+    /// can read the CRDs.
     async fn check_crds(&self) -> Result<CheckResult, Failure> {
         let mut request = http::Request::new(Vec::new());
         *request.uri_mut() = http::Uri::from_static("/openapi/v3/apis/redrive.dev/v1alpha1");
@@ -110,23 +133,31 @@ impl Cluster {
             }
             served => served?,
         };
-        let schema = |kind: &str| &served["components"]["schemas"][format!("dev.redrive.v1alpha1.{kind}")];
+        let schema =
+            |kind: &str| &served["components"]["schemas"][format!("dev.redrive.v1alpha1.{kind}")];
         // Share groups work without this CRD.
         let optional = QueueKind::ConsumerGroupDLQ.to_string();
         let lacks_optional = schema(&optional).is_null();
-        let mut required =
-            redrive_api::crds().into_iter().filter(|crd| !lacks_optional || crd.spec.names.kind != optional);
+        let mut required = redrive_api::crds()
+            .into_iter()
+            .filter(|crd| !lacks_optional || crd.spec.names.kind != optional);
         let missing_field = required.find_map(|crd| {
             let kind = &crd.spec.names.kind;
-            first_missing_field(kind, &json!(crd.spec.versions)[0]["schema"]["openAPIV3Schema"], schema(kind))
+            first_missing_field(
+                kind,
+                &json!(crd.spec.versions)[0]["schema"]["openAPIV3Schema"],
+                schema(kind),
+            )
         });
         Ok(match missing_field {
-            Some(field) => {
-                Verdict::Failed.of("CRDs", format!("older than the plugin: {field} is missing. Upgrade Redrive"))
-            }
-            None if lacks_optional => {
-                Verdict::Ok.of("CRDs", format!("serve share groups only: {optional} is not installed"))
-            }
+            Some(field) => Verdict::Failed.of(
+                "CRDs",
+                format!("older than the plugin: {field} is missing. Upgrade Redrive"),
+            ),
+            None if lacks_optional => Verdict::Ok.of(
+                "CRDs",
+                format!("serve share groups only: {optional} is not installed"),
+            ),
             None => Verdict::Ok.of("CRDs", "have every field that the plugin uses"),
         })
     }
@@ -153,9 +184,10 @@ impl Cluster {
             None => self.ping_placeholder(|_| ()).await,
         };
         let (verdict, message) = match result {
-            Err(failure) if failure.kind == FailureKind::Forbidden => {
-                (Verdict::Unknown, "you are not allowed to run queries".into())
-            }
+            Err(failure) if failure.kind == FailureKind::Forbidden => (
+                Verdict::Unknown,
+                "you are not allowed to run queries".into(),
+            ),
             Err(failure) => (Verdict::Failed, failure.message),
             Ok(()) => (Verdict::Ok, "the operator responds".into()),
         };
@@ -163,12 +195,21 @@ impl Cluster {
     }
 }
 
-/// Returns a reference without a name, which stands for all queues, for each kind that there are queues of.
+/// Returns a reference without a name, which stands for all queues, for each kind that there are
+/// queues of.
 fn kinds_in_use(queues: &[QueueView]) -> Vec<DlqRef> {
     let is_used = |kind: &QueueKind| {
-        queues.iter().any(|queue| queue.id().kind == *kind) || (queues.is_empty() && kind.is_default())
+        queues.iter().any(|queue| queue.id().kind == *kind)
+            || (queues.is_empty() && kind.is_default())
     };
-    QUEUE_KINDS.into_iter().filter(is_used).map(|kind| DlqRef { kind, name: String::new() }).collect()
+    QUEUE_KINDS
+        .into_iter()
+        .filter(is_used)
+        .map(|kind| DlqRef {
+            kind,
+            name: String::new(),
+        })
+        .collect()
 }
 
 /// Returns the path of the first field in `expected` that `served` lacks.
@@ -179,6 +220,15 @@ fn first_missing_field(path: &str, expected: &Value, served: &Value) -> Option<S
     if let Some(items) = expected.get("items") {
         return first_missing_field(path, items, &served["items"]);
     }
-    let mut fields = expected["properties"].as_object()?.iter().filter(|(name, _)| *name != "metadata");
-    fields.find_map(|(name, field)| first_missing_field(&format!("{path}.{name}"), field, &served["properties"][name]))
+    let mut fields = expected["properties"]
+        .as_object()?
+        .iter()
+        .filter(|(name, _)| *name != "metadata");
+    fields.find_map(|(name, field)| {
+        first_missing_field(
+            &format!("{path}.{name}"),
+            field,
+            &served["properties"][name],
+        )
+    })
 }

@@ -21,7 +21,8 @@ use std::time::Duration;
 use tokio::sync::OnceCell;
 use tokio::time::{sleep, timeout};
 
-/// The name must not start with "kubectl", because Flux reverts changes made by such field managers.
+/// The name must not start with "kubectl", because Flux reverts changes made by such field
+/// managers.
 pub(super) const FIELD_MANAGER: &str = "redrive-cli";
 /// How long the operator may take to observe a new object. This is longer than a leader failover.
 pub const OPERATOR_TIMEOUT: Duration = Duration::from_secs(25);
@@ -35,12 +36,20 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 static REQUEST_TIMEOUT: OnceLock<Duration> = OnceLock::new();
 
 pub trait Object:
-    Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + Serialize + DeserializeOwned
+    Resource<Scope = NamespaceResourceScope, DynamicType = ()>
+    + Clone
+    + Debug
+    + Serialize
+    + DeserializeOwned
 {
 }
 
 impl<K> Object for K where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + Serialize + DeserializeOwned
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
+        + Clone
+        + Debug
+        + Serialize
+        + DeserializeOwned
 {
 }
 
@@ -53,7 +62,11 @@ pub fn object_json<K: Object>(object: &K) -> Value {
 
 /// Returns `KIND.GROUP/NAME`, as `-o name` prints it.
 pub fn qualified_name<K: Object>(object: &K) -> String {
-    format!("{}.redrive.dev/{}", K::kind(&()).to_lowercase(), object.name_any())
+    format!(
+        "{}.redrive.dev/{}",
+        K::kind(&()).to_lowercase(),
+        object.name_any()
+    )
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,48 +111,69 @@ impl Cluster {
         let client = connect::client(connection).await?;
         let namespace = client.default_namespace().to_owned();
         let implied_namespace = connection.namespace.is_none().then(|| namespace.clone());
-        Ok(Cluster { implied_namespace, ..Cluster::new(client, namespace, connection.flags()) })
+        Ok(Cluster {
+            implied_namespace,
+            ..Cluster::new(client, namespace, connection.flags())
+        })
     }
 
     pub fn in_namespace(&self, namespace: &str) -> Self {
-        Self { namespace: namespace.into(), ..self.clone() }
+        Self {
+            namespace: namespace.into(),
+            ..self.clone()
+        }
     }
 
-    /// Builds `kubectl redrive WORDS` with the flags for this cluster and namespace. The caller must shell-quote
-    /// `words`.
+    /// Builds `kubectl redrive WORDS` with the flags for this cluster and namespace. The caller
+    /// must shell-quote `words`.
     pub fn command(&self, words: &str) -> String {
         if self.implied_namespace.as_ref() == Some(&self.namespace) {
             format!("kubectl redrive {words}{}", self.flags)
         } else {
-            format!("kubectl redrive {words} -n {}{}", shell_quote(&self.namespace), self.flags)
+            format!(
+                "kubectl redrive {words} -n {}{}",
+                shell_quote(&self.namespace),
+                self.flags
+            )
         }
     }
 
     /// Like [`Self::command`], without the flags that would make another user act as this one.
     pub fn command_for_other_user(&self, words: &str) -> String {
-        format!("kubectl redrive {words} -n {}", shell_quote(&self.namespace))
+        format!(
+            "kubectl redrive {words} -n {}",
+            shell_quote(&self.namespace)
+        )
     }
 
-    /// Sanitizes an operator message and adds the user's connection flags, which the operator cannot know, to its
-    /// commands.
+    /// Sanitizes an operator message and adds the user's connection flags, which the operator
+    /// cannot know, to its commands.
     pub fn with_connection_flags(&self, message: &str) -> String {
         let plain = sanitize(message).replace("kubectl ", &format!("kubectl{} ", self.flags));
         // kubectl does not accept flags before a plugin name.
-        plain.replace(&format!("kubectl{} redrive ", self.flags), &format!("kubectl redrive{} ", self.flags))
+        plain.replace(
+            &format!("kubectl{} redrive ", self.flags),
+            &format!("kubectl redrive{} ", self.flags),
+        )
     }
 
     pub fn api<K: Object>(&self) -> Api<K> {
         Api::namespaced(self.client.clone(), &encode_segment(&self.namespace))
     }
 
-    /// Kubernetes lists nothing in a namespace that does not exist, which looks as if all were well. Most users may not get
-    /// namespaces, so this fails only if it is certain.
+    /// Kubernetes lists nothing in a namespace that does not exist, which looks as if all were
+    /// well. Most users may not get namespaces, so this fails only if it is certain.
     pub async fn ensure_namespace_exists(&self) -> Result<(), Failure> {
         let api = Api::<Namespace>::all(self.client.clone());
-        match call("get the namespace", api.get(&encode_segment(&self.namespace))).await {
-            Err(failure) if failure.kind == FailureKind::NotFound => {
-                Err(failure.kind.with_message(format!("There is no namespace {}.", self.namespace)))
-            }
+        match call(
+            "get the namespace",
+            api.get(&encode_segment(&self.namespace)),
+        )
+        .await
+        {
+            Err(failure) if failure.kind == FailureKind::NotFound => Err(failure
+                .kind
+                .with_message(format!("There is no namespace {}.", self.namespace))),
             _ => Ok(()),
         }
     }
@@ -147,7 +181,9 @@ impl Cluster {
     /// Lists replays and previews, newest first.
     pub async fn replays(&self, scope: Scope) -> Result<Vec<DLQReplay>, Failure> {
         let mut replays: Vec<DLQReplay> = self.list(scope, "replays").await?;
-        replays.sort_by_key(|replay| Reverse((status::start_time(replay), !status::is_finished(replay))));
+        replays.sort_by_key(|replay| {
+            Reverse((status::start_time(replay), !status::is_finished(replay)))
+        });
         Ok(replays)
     }
 
@@ -158,21 +194,44 @@ impl Cluster {
                 Ok(replay)
             }
             Err(failure) if failure.kind == FailureKind::NotFound => {
-                Err(failure.kind.with_message(format!("{failure}{}", self.replay_hint(name).await.unwrap_or_default())))
+                Err(failure.kind.with_message(format!(
+                    "{failure}{}",
+                    self.replay_hint(name).await.unwrap_or_default()
+                )))
             }
             Err(failure) => Err(failure),
         }
     }
 
-    pub(super) async fn list<K: Object>(&self, scope: Scope, noun: &str) -> Result<Vec<K>, Failure> {
-        let api = if scope == Scope::AllNamespaces { Api::all(self.client.clone()) } else { self.api::<K>() };
-        Ok(call(&format!("list {noun}"), api.list(&ListParams::default())).await?.items)
+    pub(super) async fn list<K: Object>(
+        &self,
+        scope: Scope,
+        noun: &str,
+    ) -> Result<Vec<K>, Failure> {
+        let api = if scope == Scope::AllNamespaces {
+            Api::all(self.client.clone())
+        } else {
+            self.api::<K>()
+        };
+        Ok(
+            call(&format!("list {noun}"), api.list(&ListParams::default()))
+                .await?
+                .items,
+        )
     }
 
     pub(super) async fn get<K: Object>(&self, name: &str, noun: &str) -> Result<K, Failure> {
-        match call(&format!("get {noun} {name}"), self.api::<K>().get(&encode_segment(name))).await {
+        match call(
+            &format!("get {noun} {name}"),
+            self.api::<K>().get(&encode_segment(name)),
+        )
+        .await
+        {
             Err(failure) if failure.kind == FailureKind::NotFound => {
-                Err(failure.kind.with_message(format!("There is no {noun} {name} in namespace {}.", self.namespace)))
+                Err(failure.kind.with_message(format!(
+                    "There is no {noun} {name} in namespace {}.",
+                    self.namespace
+                )))
             }
             result => result,
         }
@@ -180,9 +239,14 @@ impl Cluster {
 
     /// Suggests a similar name or another namespace. Users who cannot list replays get no hint.
     async fn replay_hint(&self, name: &str) -> Option<String> {
-        if let Some((queue, _)) = name.rsplit_once("-auto-").filter(|(_, run)| run.parse::<u32>().is_ok()) {
+        if let Some((queue, _)) = name
+            .rsplit_once("-auto-")
+            .filter(|(_, run)| run.parse::<u32>().is_ok())
+        {
             let log = self.command(&format!("log {}", shell_quote(queue)));
-            return Some(format!(" Only the latest automatic replays are kept. For earlier ones:   {log}"));
+            return Some(format!(
+                " Only the latest automatic replays are kept. For earlier ones:   {log}"
+            ));
         }
         let local: Vec<DLQReplay> = self.list(Scope::Namespace, "names").await.ok()?;
         if let Some(similar) = closest_match(name, local.iter().map(ResourceExt::name_any)) {
@@ -194,19 +258,38 @@ impl Cluster {
     pub(super) async fn other_namespace_hint<K: Object>(&self, name: &str) -> Option<String> {
         let all = Api::<K>::all(self.client.clone());
         let selector = format!("metadata.name={name}");
-        let elsewhere = call("list names", all.list(&ListParams::default().fields(&selector))).await.ok()?;
+        let elsewhere = call(
+            "list names",
+            all.list(&ListParams::default().fields(&selector)),
+        )
+        .await
+        .ok()?;
         let namespace = elsewhere.items.first()?.namespace()?;
-        let remedy = if self.is_for_dashboard { String::new() } else { format!(": add -n {namespace}") };
+        let remedy = if self.is_for_dashboard {
+            String::new()
+        } else {
+            format!(": add -n {namespace}")
+        };
         Some(format!(" There is one in {namespace}{remedy}."))
     }
 
     /// Creates the object with a generated name that starts with the queue name.
-    pub(super) async fn create<K: Object>(&self, operation: &str, queue: &str, mut object: K) -> Result<K, Failure> {
+    pub(super) async fn create<K: Object>(
+        &self,
+        operation: &str,
+        queue: &str,
+        mut object: K,
+    ) -> Result<K, Failure> {
         let prefix: String = queue.chars().take(50).collect();
-        object.labels_mut().insert(redrive_api::EXCLUDE_FROM_BACKUP.into(), "true".into());
+        object
+            .labels_mut()
+            .insert(redrive_api::EXCLUDE_FROM_BACKUP.into(), "true".into());
         object.meta_mut().name = None;
         object.meta_mut().generate_name = Some(format!("{}-", prefix.trim_end_matches('.')));
-        let params = PostParams { field_manager: Some(FIELD_MANAGER.into()), ..PostParams::default() };
+        let params = PostParams {
+            field_manager: Some(FIELD_MANAGER.into()),
+            ..PostParams::default()
+        };
         call(operation, self.api::<K>().create(&params, &object)).await
     }
 
@@ -223,19 +306,27 @@ impl Cluster {
         }
     }
 
-    /// Returns whether the watch reported a change. Errors are ignored because the caller's next request reports them.
+    /// Returns whether the watch reported a change. Errors are ignored because the caller's next
+    /// request reports them.
     async fn watch_once<K: Object>(&self, object: &K) -> bool {
-        let params = WatchParams::default().fields(&format!("metadata.name={}", object.name_any())).disable_bookmarks();
+        let params = WatchParams::default()
+            .fields(&format!("metadata.name={}", object.name_any()))
+            .disable_bookmarks();
         let api = self.api::<K>();
         let version = object.resource_version().unwrap_or_default();
-        let Ok(events) = api.watch(&params, &version).await else { return false };
-        matches!(std::pin::pin!(events).next().await, Some(Ok(WatchEvent::Modified(_) | WatchEvent::Deleted(_))))
+        let Ok(events) = api.watch(&params, &version).await else {
+            return false;
+        };
+        matches!(
+            std::pin::pin!(events).next().await,
+            Some(Ok(WatchEvent::Modified(_) | WatchEvent::Deleted(_)))
+        )
     }
 
     pub fn operator_timeout(&self) -> Failure {
         FailureKind::Unavailable.with_message(format!(
-            "The operator is not responding. It is down or does not watch namespace {}. Check its pods:\n  \
-             kubectl get pods -A -l app.kubernetes.io/name=redrive{}",
+            "The operator is not responding. It is down or does not watch namespace {}. Check its \
+             pods:\n  kubectl get pods -A -l app.kubernetes.io/name=redrive{}",
             self.namespace, self.flags
         ))
     }
@@ -251,16 +342,24 @@ pub(super) fn request_timeout() -> Option<Duration> {
 }
 
 /// Runs one request with a timeout. For `operation`, see [`Failure::from_kube`].
-pub async fn call<T>(operation: &str, request: impl Future<Output = kube::Result<T>>) -> Result<T, Failure> {
+pub async fn call<T>(
+    operation: &str,
+    request: impl Future<Output = kube::Result<T>>,
+) -> Result<T, Failure> {
     let timed_out = |_| {
-        FailureKind::Unavailable
-            .with_message(format!("The cluster is not responding: the request to {operation} timed out."))
+        FailureKind::Unavailable.with_message(format!(
+            "The cluster is not responding: the request to {operation} timed out."
+        ))
     };
     let limit = request_timeout().unwrap_or(DEFAULT_REQUEST_TIMEOUT);
-    timeout(limit, request).await.map_err(timed_out)?.map_err(|error| Failure::from_kube(operation, &error))
+    timeout(limit, request)
+        .await
+        .map_err(timed_out)?
+        .map_err(|error| Failure::from_kube(operation, &error))
 }
 
-/// Encodes a URL path segment. kube inserts names unescaped, so a `/` or `?` would change the request.
+/// Encodes a URL path segment. kube inserts names unescaped, so a `/` or `?` would change the
+/// request.
 pub(super) fn encode_segment(name: &str) -> String {
     form_urlencoded::byte_serialize(name.as_bytes()).collect()
 }

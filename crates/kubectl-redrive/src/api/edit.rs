@@ -7,9 +7,12 @@ use crate::views::payload::{Part, position};
 use crate::views::text::{ago, sanitize};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{
-    Content, Decoded, Draft, Message, MessageAnswer, MessageQuestion, MessageState, MessagesQuestion, NewValue, Order,
+    Content, Decoded, Draft, Message, MessageAnswer, MessageQuestion, MessageState,
+    MessagesQuestion, NewValue, Order,
 };
-use redrive_api::{DLQReplay, DLQReplaySpec, DlqRef, Edit, MAX_SEALED_VALUE_BYTES, PartitionRanges, Selection};
+use redrive_api::{
+    DLQReplay, DLQReplaySpec, DlqRef, Edit, MAX_SEALED_VALUE_BYTES, PartitionRanges, Selection,
+};
 
 /// The largest text that can replace a value.
 pub const MAX_DOCUMENT_BYTES: usize = 4 << 20;
@@ -31,69 +34,123 @@ pub enum Checked {
 impl MessageToEdit {
     /// The value as text, or why it has no such form.
     pub fn document(&self) -> Result<&str, &str> {
-        self.draft.document.as_ref().and_then(Content::text).ok_or(self.draft.error.as_deref().unwrap_or_default())
+        self.draft
+            .document
+            .as_ref()
+            .and_then(Content::text)
+            .ok_or(self.draft.error.as_deref().unwrap_or_default())
     }
 
     pub fn is_unconfirmed(&self) -> bool {
         self.answer.message.unconfirmed.is_some()
     }
 
-    /// Fails if the message is closed or being sent, because its original and its edit would then both be sent.
+    /// Fails if the message is closed or being sent, because its original and its edit would then
+    /// both be sent.
     pub fn ensure_open(&self) -> Result<(), Failure> {
         let message = &self.answer.message;
         let (action, remedy) = match message.state {
             MessageState::Open => return Ok(()),
             MessageState::Uncertain if self.is_unconfirmed() => return Ok(()),
             MessageState::Uncertain => ("is being sent", " Wait for that replay to end."),
-            MessageState::Replayed => ("was already sent", " If it failed again, edit its newer dead letter."),
+            MessageState::Replayed => (
+                "was already sent",
+                " If it failed again, edit its newer dead letter.",
+            ),
             MessageState::Dismissed => ("was dismissed", ""),
         };
-        let last = self.answer.attempts.last().filter(|attempt| !attempt.came_back).map(|attempt| {
-            let edit = if attempt.edited { " with an edit" } else { "" };
-            let by = attempt.by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
-            format!("{edit}{by} {} ({})", ago(attempt.at.0, Timestamp::now()), attempt.replay)
-        });
+        let last = self
+            .answer
+            .attempts
+            .last()
+            .filter(|attempt| !attempt.came_back)
+            .map(|attempt| {
+                let edit = if attempt.edited { " with an edit" } else { "" };
+                let by = attempt
+                    .by
+                    .as_ref()
+                    .map(|by| format!(" by {by}"))
+                    .unwrap_or_default();
+                format!(
+                    "{edit}{by} {} ({})",
+                    ago(attempt.at.0, Timestamp::now()),
+                    attempt.replay
+                )
+            });
         let cause = format!("{} {action}{}", position(message), last.unwrap_or_default());
-        Err(Failure::new(sanitize(&format!("{cause}, so it cannot be edited.{remedy}"))))
+        Err(Failure::new(sanitize(&format!(
+            "{cause}, so it cannot be edited.{remedy}"
+        ))))
     }
 
     /// Whether the text is the document, apart from what editors add unasked.
     pub fn is_unchanged(&self, text: &str) -> bool {
-        self.document().is_ok_and(|original| is_same_text(original, text))
+        self.document()
+            .is_ok_and(|original| is_same_text(original, text))
     }
 
     /// What the user should know before editing.
     pub fn warnings(&self) -> Vec<String> {
         let value = Part::value(&self.answer.message);
         let mut warnings = value.warnings();
-        let is_partial =
-            |decoded: &Decoded| decoded.error.is_some() && ["Avro", "Protobuf"].contains(&&*decoded.format);
+        let is_partial = |decoded: &Decoded| {
+            decoded.error.is_some() && ["Avro", "Protobuf"].contains(&&*decoded.format)
+        };
         if value.decoded.is_some_and(is_partial) {
-            warnings.push("The fields from the defect on are empty or missing. Fill in every one of them.".into());
+            warnings.push(
+                "The fields from the defect on are empty or missing. Fill in every one of them."
+                    .into(),
+            );
         }
         warnings
     }
 
     fn offsets(&self) -> Vec<PartitionRanges> {
-        let Message { partition, offset, .. } = self.answer.message;
-        vec![OffsetRange { partition, first: offset, last: offset }.ranges()]
+        let Message {
+            partition, offset, ..
+        } = self.answer.message;
+        vec![
+            OffsetRange {
+                partition,
+                first: offset,
+                last: offset,
+            }
+            .ranges(),
+        ]
     }
 
     fn seal(&self, document: String) -> Result<String, Failure> {
-        let Message { partition, offset, .. } = self.answer.message;
+        let Message {
+            partition, offset, ..
+        } = self.answer.message;
         let salt = uuid::Uuid::new_v4().to_string();
-        let value = NewValue { salt, queue: self.draft.queue.clone(), partition, offset, document };
-        value.seal(&self.draft.key).map_err(|error| Failure::new(format!("Could not encrypt the new value: {error}")))
+        let value = NewValue {
+            salt,
+            queue: self.draft.queue.clone(),
+            partition,
+            offset,
+            document,
+        };
+        value
+            .seal(&self.draft.key)
+            .map_err(|error| Failure::new(format!("Could not encrypt the new value: {error}")))
     }
 }
 
 /// Browsers and some editors end every line with CRLF.
 fn with_line_endings_of(original: &str, edited: &str) -> String {
-    if original.contains('\r') { edited.to_owned() } else { edited.replace("\r\n", "\n") }
+    if original.contains('\r') {
+        edited.to_owned()
+    } else {
+        edited.replace("\r\n", "\n")
+    }
 }
 
 fn is_same_text(original: &str, edited: &str) -> bool {
-    edited.trim_start_matches('\u{feff}').lines().eq(original.lines())
+    edited
+        .trim_start_matches('\u{feff}')
+        .lines()
+        .eq(original.lines())
 }
 
 impl Cluster {
@@ -110,10 +167,19 @@ impl Cluster {
         queue: &DlqRef,
         (partition, offset): (i32, i64),
     ) -> Result<MessageToEdit, Failure> {
-        let question = MessageQuestion { partition, offset, draft: true, ..MessageQuestion::default() };
+        let question = MessageQuestion {
+            partition,
+            offset,
+            draft: true,
+            ..MessageQuestion::default()
+        };
         let mut answer = self.query(queue, question).await?;
         let draft = answer.draft.take().ok_or_else(Failure::cannot_edit)?;
-        Ok(MessageToEdit { queue: queue.clone(), answer, draft })
+        Ok(MessageToEdit {
+            queue: queue.clone(),
+            answer,
+            draft,
+        })
     }
 
     /// Encrypts `document` and has the operator try it. `headers` holds any changes to the headers.
@@ -124,35 +190,65 @@ impl Cluster {
         headers: &Edit,
     ) -> Result<Checked, Failure> {
         let document = with_line_endings_of(message.document().unwrap_or_default(), document);
-        let sealed = (document.len() <= MAX_DOCUMENT_BYTES).then(|| message.seal(document)).transpose()?;
+        let sealed = (document.len() <= MAX_DOCUMENT_BYTES)
+            .then(|| message.seal(document))
+            .transpose()?;
         let Some(sealed) = sealed.filter(|sealed| sealed.len() <= MAX_SEALED_VALUE_BYTES) else {
             let limits = "The limits are 4 MiB of text, and 768 KiB once it is compressed";
-            return Ok(Checked::Invalid(format!("The new value is too large. {limits}. Shorten it, or use a rule.")));
+            return Ok(Checked::Invalid(format!(
+                "The new value is too large. {limits}. Shorten it, or use a rule."
+            )));
         };
-        let edit = Edit { sealed_value: Some(sealed), ..headers.clone() };
+        let edit = Edit {
+            sealed_value: Some(sealed),
+            ..headers.clone()
+        };
         let rows = self.diffs(&message.queue, message.offsets(), &edit).await?;
-        let diff = rows.into_iter().find_map(|row| row.edit).ok_or_else(Failure::cannot_edit)?;
+        let diff = rows
+            .into_iter()
+            .find_map(|row| row.edit)
+            .ok_or_else(Failure::cannot_edit)?;
         if let Some(error) = diff.error {
-            let lead = if diff.read_only { "The value cannot be replaced" } else { "The new value is not valid" };
+            let lead = if diff.read_only {
+                "The value cannot be replaced"
+            } else {
+                "The new value is not valid"
+            };
             return Ok(Checked::Invalid(sanitize(&format!("{lead}: {error}."))));
         }
         if diff.changes.is_empty() {
             return Ok(Checked::Invalid(
-                "The new value is the same as the old one. Change it, or replay the message.".into(),
+                "The new value is the same as the old one. Change it, or replay the message."
+                    .into(),
             ));
         }
-        let selection =
-            Selection { offsets: message.offsets(), unconfirmed: message.is_unconfirmed(), ..Selection::default() };
-        let spec =
-            DLQReplaySpec { selection: Some(selection), edit: Some(edit), ..self.preview_spec(&message.queue).await? };
+        let selection = Selection {
+            offsets: message.offsets(),
+            unconfirmed: message.is_unconfirmed(),
+            ..Selection::default()
+        };
+        let spec = DLQReplaySpec {
+            selection: Some(selection),
+            edit: Some(edit),
+            ..self.preview_spec(&message.queue).await?
+        };
         Ok(Checked::Valid(spec.into()))
     }
 
-    /// Returns the preview's samples of changed messages and of those that cannot be edited, each with its `edit`.
+    /// Returns the preview's samples of changed messages and of those that cannot be edited, each
+    /// with its `edit`.
     pub async fn edit_samples(&self, replay: &DLQReplay) -> Result<Vec<Message>, Failure> {
         let previewed = status::preview(replay).and_then(|preview| preview.edit.as_ref());
-        let Some((edit, previewed)) = replay.spec.edit.as_ref().zip(previewed) else { return Ok(Vec::new()) };
-        let offsets = by_partition(previewed.changed_sample.iter().chain(&previewed.failed_sample).cloned());
+        let Some((edit, previewed)) = replay.spec.edit.as_ref().zip(previewed) else {
+            return Ok(Vec::new());
+        };
+        let offsets = by_partition(
+            previewed
+                .changed_sample
+                .iter()
+                .chain(&previewed.failed_sample)
+                .cloned(),
+        );
         // A selection without offsets would select every message.
         if offsets.is_empty() {
             return Ok(Vec::new());
@@ -160,9 +256,18 @@ impl Cluster {
         self.diffs(&replay.spec.dlq_ref, offsets, edit).await
     }
 
-    async fn diffs(&self, queue: &DlqRef, offsets: Vec<PartitionRanges>, edit: &Edit) -> Result<Vec<Message>, Failure> {
+    async fn diffs(
+        &self,
+        queue: &DlqRef,
+        offsets: Vec<PartitionRanges>,
+        edit: &Edit,
+    ) -> Result<Vec<Message>, Failure> {
         let question = MessagesQuestion {
-            selection: Some(Selection { offsets, include_replayed: true, ..Selection::default() }),
+            selection: Some(Selection {
+                offsets,
+                include_replayed: true,
+                ..Selection::default()
+            }),
             order: Order::Oldest,
             max_value_bytes: Some(0),
             edit: Some(edit.clone()),

@@ -5,7 +5,9 @@ use crate::args::{Address, Filters};
 use crate::failure::Failure;
 use futures::stream::{self, BoxStream, StreamExt};
 use jiff::Timestamp;
-use redrive_api::dlq_query::{Content, MAX_LIMIT, Message, MessageState, MessagesQuestion, QueryPager};
+use redrive_api::dlq_query::{
+    Content, MAX_LIMIT, Message, MessageState, MessagesQuestion, QueryPager,
+};
 use redrive_api::{FilterReport, Selection};
 use std::time::{Duration, Instant};
 
@@ -31,7 +33,8 @@ pub struct SearchPage {
     pub queue: QueueId,
     /// The new matches, newest first.
     pub messages: Vec<Message>,
-    /// Those that have the text only as a part of a longer word or number. They fill what is left of the limit, on the last page.
+    /// Those that have the text only as a part of a longer word or number. They fill what is left
+    /// of the limit, on the last page.
     pub partial: Vec<Message>,
     pub scanned: i64,
     pub states_unknown: bool,
@@ -57,39 +60,63 @@ impl Search {
         let mut filters = filters.clone();
         let limit = filters.limit.take().unwrap_or(DEFAULT_LIMIT);
         // The results and a consumer's log name a message by its address.
-        match text.and_then(|text| text.parse::<Address>().ok()).filter(|address| address.topic.is_some()) {
+        match text
+            .and_then(|text| text.parse::<Address>().ok())
+            .filter(|address| address.topic.is_some())
+        {
             Some(address) => filters.message.push(address),
             None => filters.contains.extend(text.map(String::from)),
         }
         let now = Timestamp::now();
         if filters.selection(now)?.is_none() {
-            return Err(Failure::new("Specify a text to find, such as an order number, or a filter."));
+            return Err(Failure::new(
+                "Specify a text to find, such as an order number, or a filter.",
+            ));
         }
         filters.include_replayed |= !filters.chooses_state();
-        let texts = filters.contains.iter().flat_map(|text| redrive_payload::Search::new(text)).collect();
-        Ok(Self { selection: filters.selection(now)?, limit, texts, timeout: None })
+        let texts = filters
+            .contains
+            .iter()
+            .flat_map(|text| redrive_payload::Search::new(text))
+            .collect();
+        Ok(Self {
+            selection: filters.selection(now)?,
+            limit,
+            texts,
+            timeout: None,
+        })
     }
 
     fn is_whole(&self, message: &Message) -> bool {
         let excerpts = || message.matches.iter().filter_map(Content::text);
-        self.texts.iter().all(|text| excerpts().any(|excerpt| text.find_whole(excerpt).is_some()))
+        self.texts
+            .iter()
+            .all(|text| excerpts().any(|excerpt| text.find_whole(excerpt).is_some()))
     }
 }
 
 impl Cluster {
-    /// Pages of different queues arrive in any order. A queue that fails does not affect the others.
+    /// Pages of different queues arrive in any order. A queue that fails does not affect the
+    /// others.
     pub fn find(&self, queues: &[QueueView], search: &Search) -> BoxStream<'static, SearchPage> {
-        let searches: Vec<_> = queues.iter().map(|queue| self.find_in(queue, search)).collect();
-        stream::iter(searches).flatten_unordered(MAX_CONCURRENT_QUEUES).boxed()
+        let searches: Vec<_> = queues
+            .iter()
+            .map(|queue| self.find_in(queue, search))
+            .collect();
+        stream::iter(searches)
+            .flatten_unordered(MAX_CONCURRENT_QUEUES)
+            .boxed()
     }
 
     fn find_in(&self, queue: &QueueView, search: &Search) -> BoxStream<'static, SearchPage> {
-        let question = queue.resolve(search.selection.clone()).map(|selection| MessagesQuestion {
-            selection,
-            limit: Some(search.limit),
-            max_value_bytes: Some(0),
-            ..MessagesQuestion::default()
-        });
+        let question = queue
+            .resolve(search.selection.clone())
+            .map(|selection| MessagesQuestion {
+                selection,
+                limit: Some(search.limit),
+                max_value_bytes: Some(0),
+                ..MessagesQuestion::default()
+            });
         let state = QueueSearch {
             cluster: self.in_namespace(queue.namespace()),
             queue: queue.id().clone(),
@@ -145,14 +172,20 @@ impl QueueSearch {
         let question = self.question.clone()?;
         let mut pager = QueryPager::new(self.queue.dlq_ref.clone(), question.clone());
         self.cluster.query_page(&mut pager, |_| ()).await?;
-        let answer = pager.answer.ok_or_else(|| self.cluster.operator_timeout())?;
+        let answer = pager
+            .answer
+            .ok_or_else(|| self.cluster.operator_timeout())?;
         page.scanned = pager.scanned;
         page.states_unknown = answer.states_unknown;
         self.coverage.unsearchable += answer.unsearchable;
         FilterReport::join(&mut self.coverage.filters, answer.filters);
 
         self.found.extend_from_slice(&answer.messages);
-        for message in answer.messages.into_iter().filter(|message| !has_later_attempt(message, &self.found)) {
+        for message in answer
+            .messages
+            .into_iter()
+            .filter(|message| !has_later_attempt(message, &self.found))
+        {
             if !self.search.is_whole(&message) {
                 self.partial.push(message);
             } else if self.room > 0 {
@@ -166,14 +199,29 @@ impl QueueSearch {
         let is_at_limit = self.room == 0 || self.partial.len() >= MAX_PARTIAL.max(self.room);
         if pager.cursor.is_some()
             && !is_at_limit
-            && self.search.timeout.is_none_or(|timeout| started.elapsed() < timeout)
+            && self
+                .search
+                .timeout
+                .is_none_or(|timeout| started.elapsed() < timeout)
         {
-            let limit = if self.partial.is_empty() { self.room as i32 } else { MAX_LIMIT };
-            self.question = Ok(MessagesQuestion { cursor: pager.cursor, limit: Some(limit), ..question });
+            let limit = if self.partial.is_empty() {
+                self.room as i32
+            } else {
+                MAX_LIMIT
+            };
+            self.question = Ok(MessagesQuestion {
+                cursor: pager.cursor,
+                limit: Some(limit),
+                ..question
+            });
             return Ok(None);
         }
         self.coverage.omitted += self.partial.len().saturating_sub(self.room);
-        Ok(Some(Coverage { remaining: pager.remaining, is_at_limit, ..std::mem::take(&mut self.coverage) }))
+        Ok(Some(Coverage {
+            remaining: pager.remaining,
+            is_at_limit,
+            ..std::mem::take(&mut self.coverage)
+        }))
     }
 }
 
@@ -181,5 +229,7 @@ impl QueueSearch {
 fn has_later_attempt(message: &Message, all: &[Message]) -> bool {
     let origin = message.first_source.as_ref().unwrap_or(&message.source);
     message.state == MessageState::Replayed
-        && all.iter().any(|other| other.returns > message.returns && other.first_source.as_ref() == Some(origin))
+        && all.iter().any(|other| {
+            other.returns > message.returns && other.first_source.as_ref() == Some(origin)
+        })
 }

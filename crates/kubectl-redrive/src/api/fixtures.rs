@@ -6,7 +6,8 @@ use redrive_api::dlq_query::{MessageAnswer, MessagesAnswer};
 use redrive_api::{DLQReplay, DlqRef, Progress, outcome::Reason};
 use serde_json::{Value, json};
 
-/// Builds a started replay of the queue `orders`. `spec` and `progress` hold the fields that differ from the defaults.
+/// Builds a started replay of the queue `orders`. `spec` and `progress` hold the fields that differ
+/// from the defaults.
 pub fn replay(name: &str, spec: Value, reason: &str, progress: Value) -> DLQReplay {
     let time = "2026-12-24T12:00:00Z";
     let is_final = reason.parse::<Reason>().expect("a reason").is_final();
@@ -48,23 +49,33 @@ fn merge(mut base: Value, fields: Value) -> Value {
     base
 }
 
-/// Builds a message of the queue `orders`. `fields` holds its headers and the fields that differ from the defaults.
+/// Builds a message of the queue `orders`. `fields` holds its headers and the fields that differ
+/// from the defaults.
 pub fn message(fields: Value) -> MessageAnswer {
     let mut answer = json!({"headers": [], "attempts": [], "message": {
         "partition": 0, "offset": 7, "deadLetteredAt": "2026-12-24T12:00:00Z", "cause": "Rejected", "error": "", "returns": 0,
         "source": {"topic": "orders", "partition": 1, "offset": 81}, "state": "Open", "origin": "Source",
     }});
     for (name, value) in fields.as_object().expect("an object") {
-        let parent = if name == "headers" { &mut answer } else { &mut answer["message"] };
+        let parent = if name == "headers" {
+            &mut answer
+        } else {
+            &mut answer["message"]
+        };
         parent[name] = value.clone();
     }
     serde_json::from_value(answer).expect("a message")
 }
 
-/// Builds a list with the dead letter 0@7, whose message was produced as orders-1@5 and replayed as orders-1@81.
+/// Builds a list with the dead letter 0@7, whose message was produced as orders-1@5 and replayed as
+/// orders-1@81.
 pub fn returned_message_list() -> MessagesAnswer {
-    let fields = json!({"returns": 1, "firstSource": {"topic": "orders", "partition": 1, "offset": 5}});
-    MessagesAnswer { messages: vec![message(fields).message], ..MessagesAnswer::default() }
+    let fields =
+        json!({"returns": 1, "firstSource": {"topic": "orders", "partition": 1, "offset": 5}});
+    MessagesAnswer {
+        messages: vec![message(fields).message],
+        ..MessagesAnswer::default()
+    }
 }
 
 /// The first cause looks fixed, and eleven of its messages match the second too.
@@ -80,9 +91,35 @@ pub fn two_causes() -> redrive_api::dlq_query::WhyAnswer {
         })
     };
     let causes = json!([
-        cause(157, ["shop.NoRate", "No rate for CHF", r#".currency == "CHF""#, "0-156", "249", "LooksFixed"]),
-        cause(93, ["KeyError", "'code'", r#".payment.method == "voucher""#, "157-249", "0-10", "StillFailing"]),
+        cause(
+            157,
+            [
+                "shop.NoRate",
+                "No rate for CHF",
+                r#".currency == "CHF""#,
+                "0-156",
+                "249",
+                "LooksFixed"
+            ]
+        ),
+        cause(
+            93,
+            [
+                "KeyError",
+                "'code'",
+                r#".payment.method == "voucher""#,
+                "157-249",
+                "0-10",
+                "StillFailing"
+            ]
+        ),
     ]);
     let causes = serde_json::from_value(causes).expect("causes");
-    redrive_api::dlq_query::WhyAnswer { messages: 250, failed: 250, others: 410, causes, ..Default::default() }
+    redrive_api::dlq_query::WhyAnswer {
+        messages: 250,
+        failed: 250,
+        others: 410,
+        causes,
+        ..Default::default()
+    }
 }

@@ -1,9 +1,12 @@
-//! Quick queries that add to a screen. Each gives up after a few seconds, because the screen is useful without it.
+//! Quick queries that add to a screen. Each gives up after a few seconds, because the screen is
+//! useful without it.
 
 use super::{Cluster, QueueView};
 use crate::args::{OffsetRange, QUEUE_KINDS};
 use crate::failure::{Failure, FailureKind};
-use redrive_api::dlq_query::{ActivityQuestion, GroupsQuestion, MessagesQuestion, OpenCount, QueryPager};
+use redrive_api::dlq_query::{
+    ActivityQuestion, GroupsQuestion, MessagesQuestion, OpenCount, QueryPager,
+};
 use redrive_api::{DlqRef, Selection};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -18,14 +21,20 @@ pub enum Liveness {
     Unknown,
 }
 
-/// Returns a placeholder queue of each kind, because a user may have permissions on only one. The operator reports it as not
-/// found without calling Kafka.
+/// Returns a placeholder queue of each kind, because a user may have permissions on only one. The
+/// operator reports it as not found without calling Kafka.
 pub fn ping_queues() -> [DlqRef; 2] {
-    QUEUE_KINDS.map(|kind| DlqRef { kind, name: "check".into() })
+    QUEUE_KINDS.map(|kind| DlqRef {
+        kind,
+        name: "check".into(),
+    })
 }
 
 fn ping_question() -> ActivityQuestion {
-    ActivityQuestion { limit: Some(1), ..ActivityQuestion::default() }
+    ActivityQuestion {
+        limit: Some(1),
+        ..ActivityQuestion::default()
+    }
 }
 
 impl Cluster {
@@ -47,10 +56,16 @@ impl Cluster {
     }
 
     /// Like [`Self::ping`], without a queue. "Not found" proves that the operator responds.
-    pub(super) async fn ping_placeholder(&self, mut on_wait: impl FnMut(&str)) -> Result<(), Failure> {
+    pub(super) async fn ping_placeholder(
+        &self,
+        mut on_wait: impl FnMut(&str),
+    ) -> Result<(), Failure> {
         let mut result = Ok(());
         for queue in ping_queues() {
-            result = match self.query_page(&mut QueryPager::new(queue, ping_question()), &mut on_wait).await {
+            result = match self
+                .query_page(&mut QueryPager::new(queue, ping_question()), &mut on_wait)
+                .await
+            {
                 Err(failure) if failure.kind == FailureKind::Forbidden => Err(failure),
                 Err(failure) if failure.kind != FailureKind::NotFound => return Err(failure),
                 _ => return Ok(()),
@@ -59,7 +74,8 @@ impl Cluster {
         result
     }
 
-    /// Returns the operator's current count, or `None` if the caller has to fall back to the queue's status.
+    /// Returns the operator's current count, or `None` if the caller has to fall back to the
+    /// queue's status.
     pub async fn live_count(&self, queue: &DlqRef) -> Option<OpenCount> {
         let question = MessagesQuestion {
             selection: Some(without_scan()),
@@ -67,22 +83,44 @@ impl Cluster {
             max_value_bytes: Some(0),
             ..MessagesQuestion::default()
         };
-        timeout(TIMEOUT, self.query(queue, question)).await.ok()?.ok()?.open
+        timeout(TIMEOUT, self.query(queue, question))
+            .await
+            .ok()?
+            .ok()?
+            .open
     }
 
-    /// Returns the other groups that would block a replay. Every preview repeats the check, so a slow or failed query finds none.
+    /// Returns the other groups that would block a replay. Every preview repeats the check, so a
+    /// slow or failed query finds none.
     pub async fn other_readers(&self, queue: &QueueView, within: Duration) -> Vec<String> {
         if queue.replay_topic().is_some() {
             return Vec::new();
         }
-        let question =
-            GroupsQuestion { selection: Some(without_scan()), other_readers: true, ..GroupsQuestion::default() };
+        let question = GroupsQuestion {
+            selection: Some(without_scan()),
+            other_readers: true,
+            ..GroupsQuestion::default()
+        };
         let answer = timeout(within, self.query(queue.id(), question)).await;
-        answer.into_iter().flatten().flat_map(|answer| answer.other_readers).collect()
+        answer
+            .into_iter()
+            .flatten()
+            .flat_map(|answer| answer.other_readers)
+            .collect()
     }
 }
 
 /// Selects a single offset, for the parts of an answer that ignore the selection.
 fn without_scan() -> Selection {
-    Selection { offsets: vec![OffsetRange { partition: 0, first: 0, last: 0 }.ranges()], ..Selection::default() }
+    Selection {
+        offsets: vec![
+            OffsetRange {
+                partition: 0,
+                first: 0,
+                last: 0,
+            }
+            .ranges(),
+        ],
+        ..Selection::default()
+    }
 }

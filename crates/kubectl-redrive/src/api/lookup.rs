@@ -1,4 +1,5 @@
-//! Finds queues of both kinds. A kind that is not installed, or that the user may not see, never hides the other one.
+//! Finds queues of both kinds. A kind that is not installed, or that the user may not see, never
+//! hides the other one.
 
 use super::queue::QueueObject;
 use super::{Cluster, QueueId, QueueView, Scope};
@@ -11,8 +12,8 @@ use redrive_api::{CONSUMER_GROUP_FIRST_STEP, DLQReplay, DLQReplaySpec, DlqRef};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The namespaces and names that queues of both kinds had when they were last looked up. Commands and links for a
-/// ShareGroupDLQ name its kind only then.
+/// The namespaces and names that queues of both kinds had when they were last looked up. Commands
+/// and links for a ShareGroupDLQ name its kind only then.
 #[derive(Clone, Default)]
 pub(super) struct AmbiguousNames(Arc<Mutex<BTreeSet<(String, String)>>>);
 
@@ -27,7 +28,12 @@ impl AmbiguousNames {
     }
 
     fn id(&self, namespace: &str, dlq_ref: DlqRef) -> QueueId {
-        QueueId { is_ambiguous: self.lock().contains(&(namespace.into(), dlq_ref.name.clone())), dlq_ref }
+        QueueId {
+            is_ambiguous: self
+                .lock()
+                .contains(&(namespace.into(), dlq_ref.name.clone())),
+            dlq_ref,
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeSet<(String, String)>> {
@@ -47,16 +53,24 @@ impl Cluster {
     }
 
     pub async fn queue_list(&self, scope: Scope) -> Result<QueueList, Failure> {
-        let (share, consumer) = tokio::join!(self.list(scope, "queues"), self.list(scope, "queues"));
+        let (share, consumer) =
+            tokio::join!(self.list(scope, "queues"), self.list(scope, "queues"));
         let share = share.map(|all| all.into_iter().map(QueueObject::share).collect());
         let consumer = consumer.map(|all| all.into_iter().map(QueueObject::consumer).collect());
         let (objects, forbidden) = combine(share, consumer)?;
         let mut seen = BTreeSet::new();
         for queue in objects.iter().map(QueueObject::resource) {
             let (namespace, name) = (queue.queue_namespace(), queue.queue_name());
-            self.ambiguous.record(namespace, name, !seen.insert((namespace, name)));
+            self.ambiguous
+                .record(namespace, name, !seen.insert((namespace, name)));
         }
-        Ok(QueueList { queues: objects.into_iter().map(|object| self.view(object)).collect(), forbidden })
+        Ok(QueueList {
+            queues: objects
+                .into_iter()
+                .map(|object| self.view(object))
+                .collect(),
+            forbidden,
+        })
     }
 
     pub async fn queue(&self, queue: &DlqRef) -> Result<QueueView, Failure> {
@@ -74,15 +88,18 @@ impl Cluster {
         }
     }
 
-    /// Like [`Self::find_queue`], for operations that need no permission to get the queue. If the user cannot see it, a name
-    /// without a kind is a ShareGroupDLQ's.
+    /// Like [`Self::find_queue`], for operations that need no permission to get the queue. If the
+    /// user cannot see it, a name without a kind is a ShareGroupDLQ's.
     pub async fn identify_queue(&self, typed: &TypedName) -> Result<QueueId, Failure> {
         let kind = match self.look_up(typed).await {
             Ok(object) => object.resource().queue_kind(),
             Err(failure) if failure.is_invisible() => typed.kind.unwrap_or_default(),
             Err(failure) => return Err(failure),
         };
-        Ok(self.queue_id(&DlqRef { kind, name: typed.name.clone() }))
+        Ok(self.queue_id(&DlqRef {
+            kind,
+            name: typed.name.clone(),
+        }))
     }
 
     pub fn queue_id(&self, queue: &DlqRef) -> QueueId {
@@ -90,14 +107,19 @@ impl Cluster {
     }
 
     pub fn queue_of(&self, replay: &DLQReplay) -> QueueId {
-        self.ambiguous.id(&replay.namespace().unwrap_or_default(), replay.spec.dlq_ref.clone())
+        self.ambiguous.id(
+            &replay.namespace().unwrap_or_default(),
+            replay.spec.dlq_ref.clone(),
+        )
     }
 
-    /// Finds out whether commands for this queue have to name its kind. If that fails, they ask for it when they are run.
+    /// Finds out whether commands for this queue have to name its kind. If that fails, they ask for
+    /// it when they are run.
     pub(super) async fn check_ambiguity(&self, queue: &DlqRef) {
         if queue.kind == ShareGroupDLQ {
             let has_twin = self.get_queue(ConsumerGroupDLQ, &queue.name).await.is_ok();
-            self.ambiguous.record(&self.namespace, &queue.name, has_twin);
+            self.ambiguous
+                .record(&self.namespace, &queue.name, has_twin);
         }
     }
 
@@ -116,16 +138,21 @@ impl Cluster {
 
     /// See [`QueueView::delay_warning`]. A user who may not see the queue gets none.
     pub async fn delay_warning(&self, spec: &DLQReplaySpec) -> Result<Option<String>, Failure> {
-        let (queue, replays) = tokio::join!(self.queue(&spec.dlq_ref), self.replays(Scope::Namespace));
+        let (queue, replays) =
+            tokio::join!(self.queue(&spec.dlq_ref), self.replays(Scope::Namespace));
         let replays = unless_forbidden(replays)?.unwrap_or_default();
-        Ok(unless_forbidden(queue)?.and_then(|queue| queue.delay_warning(&replays, spec.edit.is_some())))
+        Ok(unless_forbidden(queue)?
+            .and_then(|queue| queue.delay_warning(&replays, spec.edit.is_some())))
     }
 
     async fn look_up(&self, typed: &TypedName) -> Result<QueueObject, Failure> {
         let name = &typed.name;
-        let (share, consumer) =
-            tokio::join!(self.get_queue(ShareGroupDLQ, name), self.get_queue(ConsumerGroupDLQ, name));
-        self.ambiguous.record(&self.namespace, name, share.is_ok() && consumer.is_ok());
+        let (share, consumer) = tokio::join!(
+            self.get_queue(ShareGroupDLQ, name),
+            self.get_queue(ConsumerGroupDLQ, name)
+        );
+        self.ambiguous
+            .record(&self.namespace, name, share.is_ok() && consumer.is_ok());
         choose(typed, share, consumer)
     }
 
@@ -137,7 +164,10 @@ impl Cluster {
     }
 
     fn view(&self, object: QueueObject) -> QueueView {
-        let id = self.ambiguous.id(object.resource().queue_namespace(), object.resource().dlq_ref());
+        let id = self.ambiguous.id(
+            object.resource().queue_namespace(),
+            object.resource().dlq_ref(),
+        );
         QueueView::new(object, id)
     }
 
@@ -147,38 +177,71 @@ impl Cluster {
         }
         match self.queue_hint(name).await {
             Some(hint) => failure.kind.with_message(format!("{failure}{hint}")),
-            None => self.ensure_namespace_exists().await.err().unwrap_or(failure),
+            None => self
+                .ensure_namespace_exists()
+                .await
+                .err()
+                .unwrap_or(failure),
         }
     }
 
-    /// Suggests the other kind, the queue of a group or topic, a replay, a similar name or another namespace.
-    /// Users who cannot list queues get no hint.
+    /// Suggests the other kind, the queue of a group or topic, a replay, a similar name or another
+    /// namespace. Users who cannot list queues get no hint.
     async fn queue_hint(&self, name: &str) -> Option<String> {
         let local = self.queues(Scope::Namespace).await.ok()?;
-        if let Some(other) = local.iter().find(|queue| queue.name() == name).map(QueueView::id) {
-            return Some(format!(" There is one of the other kind: {}/{name}.", short_name(other.kind)));
+        if let Some(other) = local
+            .iter()
+            .find(|queue| queue.name() == name)
+            .map(QueueView::id)
+        {
+            return Some(format!(
+                " There is one of the other kind: {}/{name}.",
+                short_name(other.kind)
+            ));
         }
-        if let Some(queue) = local.iter().find(|queue| queue.group_id() == name || queue.topic() == Some(name)) {
-            let role = if queue.group_id() == name { "group" } else { "dead-letter topic" };
-            return Some(format!(" That is the {role} of the queue {}.", queue.id().label()));
+        if let Some(queue) = local
+            .iter()
+            .find(|queue| queue.group_id() == name || queue.topic() == Some(name))
+        {
+            let role = if queue.group_id() == name {
+                "group"
+            } else {
+                "dead-letter topic"
+            };
+            return Some(format!(
+                " That is the {role} of the queue {}.",
+                queue.id().label()
+            ));
         }
         if !self.is_for_dashboard && self.get::<DLQReplay>(name, "replay").await.is_ok() {
-            return Some(format!(" That is a replay:   {}", self.command(&format!("status {name}"))));
+            return Some(format!(
+                " That is a replay:   {}",
+                self.command(&format!("status {name}"))
+            ));
         }
         if let Some(similar) = closest_match(name, local.iter().map(|queue| queue.name().into())) {
             return Some(format!(" Did you mean {similar}?"));
         }
-        let share = self.other_namespace_hint::<redrive_api::ShareGroupDLQ>(name).await;
-        share.or(self.other_namespace_hint::<redrive_api::ConsumerGroupDLQ>(name).await)
+        let share = self
+            .other_namespace_hint::<redrive_api::ShareGroupDLQ>(name)
+            .await;
+        share.or(self
+            .other_namespace_hint::<redrive_api::ConsumerGroupDLQ>(name)
+            .await)
     }
 }
 
-fn choose<T>(typed: &TypedName, share: Result<T, Failure>, consumer: Result<T, Failure>) -> Result<T, Failure> {
+fn choose<T>(
+    typed: &TypedName,
+    share: Result<T, Failure>,
+    consumer: Result<T, Failure>,
+) -> Result<T, Failure> {
     let name = &typed.name;
     match (typed.kind, share, consumer) {
         (Some(ShareGroupDLQ), result, _) | (Some(ConsumerGroupDLQ), _, result) => result,
         (None, Ok(_), Ok(_)) => Err(FailureKind::Ambiguous.with_message(format!(
-            "Both a ShareGroupDLQ and a ConsumerGroupDLQ are named {name}. Specify sgdlq/{name} or cgdlq/{name}."
+            "Both a ShareGroupDLQ and a ConsumerGroupDLQ are named {name}. Specify sgdlq/{name} \
+             or cgdlq/{name}."
         ))),
         // After any other error, the name may belong to both.
         (None, Ok(queue), Err(other)) | (None, Err(other), Ok(queue)) => {
@@ -198,7 +261,9 @@ fn combine<T>(
     consumer: Result<Vec<T>, Failure>,
 ) -> Result<(Vec<T>, Option<QueueKind>), Failure> {
     let (listed, missing, failure) = match (share, consumer) {
-        (Ok(share), Ok(consumer)) => return Ok((share.into_iter().chain(consumer).collect(), None)),
+        (Ok(share), Ok(consumer)) => {
+            return Ok((share.into_iter().chain(consumer).collect(), None));
+        }
         (Err(share), Err(consumer)) => return Err(more_relevant(share, consumer)),
         (Ok(share), Err(failure)) => (share, ConsumerGroupDLQ, failure),
         (Err(failure), Ok(consumer)) => (consumer, ShareGroupDLQ, failure),
@@ -206,12 +271,19 @@ fn combine<T>(
     if !failure.is_invisible() {
         return Err(failure);
     }
-    Ok((listed, (failure.kind == FailureKind::Forbidden).then_some(missing)))
+    Ok((
+        listed,
+        (failure.kind == FailureKind::Forbidden).then_some(missing),
+    ))
 }
 
 fn more_relevant(share: Failure, consumer: Failure) -> Failure {
     let is_real_error = share.is_invisible() && !consumer.is_invisible();
-    if is_real_error || share.kind == FailureKind::NotInstalled { consumer } else { share }
+    if is_real_error || share.kind == FailureKind::NotInstalled {
+        consumer
+    } else {
+        share
+    }
 }
 
 #[cfg(test)]
@@ -222,15 +294,23 @@ mod tests {
     type Lookup = Result<QueueKind, FailureKind>;
 
     fn resolve(name: &str, share: Lookup, consumer: Lookup) -> Lookup {
-        let [share, consumer] = [share, consumer].map(|result| result.map_err(|kind| kind.with_message("")));
-        choose(&TypedName::parse(name).expect("a name"), share, consumer).map_err(|failure| failure.kind)
+        let [share, consumer] =
+            [share, consumer].map(|result| result.map_err(|kind| kind.with_message("")));
+        choose(&TypedName::parse(name).expect("a name"), share, consumer)
+            .map_err(|failure| failure.kind)
     }
 
     #[test]
     fn plain_name_is_the_only_visible_queue() {
         for absent in [NotFound, NotInstalled, Forbidden] {
-            assert_eq!(resolve("a", Ok(ShareGroupDLQ), Err(absent)), Ok(ShareGroupDLQ));
-            assert_eq!(resolve("a", Err(absent), Ok(ConsumerGroupDLQ)), Ok(ConsumerGroupDLQ));
+            assert_eq!(
+                resolve("a", Ok(ShareGroupDLQ), Err(absent)),
+                Ok(ShareGroupDLQ)
+            );
+            assert_eq!(
+                resolve("a", Err(absent), Ok(ConsumerGroupDLQ)),
+                Ok(ConsumerGroupDLQ)
+            );
             assert_eq!(resolve("a", Err(NotFound), Err(absent)), Err(NotFound));
             assert_eq!(resolve("a", Err(Forbidden), Err(absent)), Err(Forbidden));
         }
@@ -238,21 +318,41 @@ mod tests {
 
     #[test]
     fn plain_name_is_never_guessed() {
-        assert_eq!(resolve("a", Ok(ShareGroupDLQ), Ok(ConsumerGroupDLQ)), Err(Ambiguous));
-        assert_eq!(resolve("a", Ok(ShareGroupDLQ), Err(Unavailable)), Err(Unavailable));
-        assert_eq!(resolve("a", Err(NotFound), Err(Unavailable)), Err(Unavailable));
+        assert_eq!(
+            resolve("a", Ok(ShareGroupDLQ), Ok(ConsumerGroupDLQ)),
+            Err(Ambiguous)
+        );
+        assert_eq!(
+            resolve("a", Ok(ShareGroupDLQ), Err(Unavailable)),
+            Err(Unavailable)
+        );
+        assert_eq!(
+            resolve("a", Err(NotFound), Err(Unavailable)),
+            Err(Unavailable)
+        );
     }
 
     #[test]
     fn qualified_name_ignores_the_other_kind() {
-        assert_eq!(resolve("sgdlq/a", Ok(ShareGroupDLQ), Ok(ConsumerGroupDLQ)), Ok(ShareGroupDLQ));
-        assert_eq!(resolve("cgdlq/a", Err(Unavailable), Ok(ConsumerGroupDLQ)), Ok(ConsumerGroupDLQ));
-        assert_eq!(resolve("cgdlq/a", Ok(ShareGroupDLQ), Err(Forbidden)), Err(Forbidden));
+        assert_eq!(
+            resolve("sgdlq/a", Ok(ShareGroupDLQ), Ok(ConsumerGroupDLQ)),
+            Ok(ShareGroupDLQ)
+        );
+        assert_eq!(
+            resolve("cgdlq/a", Err(Unavailable), Ok(ConsumerGroupDLQ)),
+            Ok(ConsumerGroupDLQ)
+        );
+        assert_eq!(
+            resolve("cgdlq/a", Ok(ShareGroupDLQ), Err(Forbidden)),
+            Err(Forbidden)
+        );
     }
 
     #[test]
     fn list_survives_a_missing_kind_but_not_an_outage() {
-        let without = |kind: FailureKind| combine(Ok(vec![1]), Err(kind.with_message(""))).map_err(|error| error.kind);
+        let without = |kind: FailureKind| {
+            combine(Ok(vec![1]), Err(kind.with_message(""))).map_err(|error| error.kind)
+        };
         assert_eq!(without(NotInstalled), Ok((vec![1], None)));
         assert_eq!(without(Forbidden), Ok((vec![1], Some(ConsumerGroupDLQ))));
         assert_eq!(without(Unavailable), Err(Unavailable));

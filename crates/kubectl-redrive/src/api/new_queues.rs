@@ -40,7 +40,11 @@ pub struct NewQueue {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Settings {
-    Share { copy_records: bool, isolation: Isolation, retention: Option<Retention> },
+    Share {
+        copy_records: bool,
+        isolation: Isolation,
+        retention: Option<Retention>,
+    },
     Consumer(DeadLetterFormat),
 }
 
@@ -66,7 +70,8 @@ pub struct Plan {
     pub without_topic: Vec<String>,
     /// The commands that give the named group's existing queues the requested replay topic.
     pub replay_topic_commands: Vec<String>,
-    /// The formats of existing queues that were created for an empty topic, each with the command that sets it.
+    /// The formats of existing queues that were created for an empty topic, each with the command
+    /// that sets it.
     pub late_formats: Vec<(Detected, String)>,
 }
 
@@ -90,38 +95,65 @@ pub struct Planner<'a> {
 
 impl Planner<'_> {
     pub fn plan(&self) -> Plan {
-        let local = self.existing.iter().filter(|queue| queue.namespace() == self.namespace);
+        let local = self
+            .existing
+            .iter()
+            .filter(|queue| queue.namespace() == self.namespace);
         let mut names = Names::new(local.map(QueueView::name));
         let mut plan = Plan::default();
-        // A group whose ID is a valid name comes first, so that `orders` and not `Orders` gets the queue of that name.
+        // A group whose ID is a valid name comes first, so that `orders` and not `Orders` gets the
+        // queue of that name.
         let mut groups: Vec<_> = self.discovered.groups.iter().collect();
         groups.sort_by_key(|group| names::simplify(&group.id) != group.id);
         for group in groups {
             let names_topic = self.is_named(group) && self.args.dead_letter_topic.is_some();
             let result = match group.kind {
-                Some(QueueKind::ConsumerGroupDLQ) => self.add_consumer_group(group, &mut names, &mut plan),
+                Some(QueueKind::ConsumerGroupDLQ) => {
+                    self.add_consumer_group(group, &mut names, &mut plan)
+                }
                 None if names_topic => self.add_consumer_group(group, &mut names, &mut plan),
                 _ => self.add_share_group(group, &mut names, &mut plan),
             };
-            plan.skipped.extend(result.err().map(|cause| (group.id.clone(), cause)));
+            plan.skipped
+                .extend(result.err().map(|cause| (group.id.clone(), cause)));
         }
-        if self.args.retention.is_some() && plan.queues.iter().any(|queue| queue.kind() == QueueKind::ConsumerGroupDLQ)
+        if self.args.retention.is_some()
+            && plan
+                .queues
+                .iter()
+                .any(|queue| queue.kind() == QueueKind::ConsumerGroupDLQ)
         {
-            plan.warnings
-                .push("--retention does not apply to a consumer group, whose topic Redrive only reads.".into());
+            plan.warnings.push(
+                "--retention does not apply to a consumer group, whose topic Redrive only reads."
+                    .into(),
+            );
         }
-        plan.warnings.extend(plan.queues.iter().find_map(|queue| self.unknown_topics_warning(queue)));
+        plan.warnings.extend(
+            plan.queues
+                .iter()
+                .find_map(|queue| self.unknown_topics_warning(queue)),
+        );
         plan.replay_topic_commands = self.replay_topic_commands();
         plan
     }
 
     fn replay_topic_commands(&self) -> Vec<String> {
-        let Some(replay_topic) = &self.args.replay_topic else { return Vec::new() };
-        let of_group = self.existing.iter().filter(|queue| self.args.group.as_deref() == Some(queue.group_id()));
+        let Some(replay_topic) = &self.args.replay_topic else {
+            return Vec::new();
+        };
+        let of_group = self
+            .existing
+            .iter()
+            .filter(|queue| self.args.group.as_deref() == Some(queue.group_id()));
         let lacking = of_group.filter(|queue| {
-            self.is_same_cluster(queue) && queue.replay_topic().is_none_or(|current| current.name != replay_topic.name)
+            self.is_same_cluster(queue)
+                && queue
+                    .replay_topic()
+                    .is_none_or(|current| current.name != replay_topic.name)
         });
-        lacking.map(|queue| replay_topic.patch_command(queue.namespace(), queue.id())).collect()
+        lacking
+            .map(|queue| replay_topic.patch_command(queue.namespace(), queue.id()))
+            .collect()
     }
 
     fn is_same_cluster(&self, queue: &QueueView) -> bool {
@@ -135,14 +167,29 @@ impl Planner<'_> {
         self.args.group.as_ref() == Some(&group.id)
     }
 
-    /// Returns the group's queue on this cluster. A consumer group has one for each dead-letter topic.
-    fn existing_queue(&self, group: &str, kind: QueueKind, topic: Option<&str>) -> Option<&QueueView> {
-        let of_group = self.existing.iter().filter(|queue| queue.group_id() == group && queue.id().kind == kind);
-        let mut matching = of_group.filter(|queue| topic.is_none() || queue.declared_topic() == topic);
+    /// Returns the group's queue on this cluster. A consumer group has one for each dead-letter
+    /// topic.
+    fn existing_queue(
+        &self,
+        group: &str,
+        kind: QueueKind,
+        topic: Option<&str>,
+    ) -> Option<&QueueView> {
+        let of_group = self
+            .existing
+            .iter()
+            .filter(|queue| queue.group_id() == group && queue.id().kind == kind);
+        let mut matching =
+            of_group.filter(|queue| topic.is_none() || queue.declared_topic() == topic);
         matching.find(|queue| self.is_same_cluster(queue))
     }
 
-    fn queue_name(&self, group: &DiscoveredGroup, stem: &str, names: &mut Names) -> Result<String, String> {
+    fn queue_name(
+        &self,
+        group: &DiscoveredGroup,
+        stem: &str,
+        names: &mut Names,
+    ) -> Result<String, String> {
         match &self.args.name {
             Some(name) if self.is_named(group) => names.claim(name),
             _ => Ok(names.derive(stem)),
@@ -159,7 +206,9 @@ impl Planner<'_> {
     ) -> NewQueue {
         spec["kafka"] = json!(self.template.kafka);
         spec["groupId"] = json!(group.id);
-        let Template { payload, approval, .. } = self.protected_template(group, &topic);
+        let Template {
+            payload, approval, ..
+        } = self.protected_template(group, &topic);
         if let Some(payload) = payload {
             spec["payload"] = json!(payload);
         }
@@ -167,15 +216,33 @@ impl Planner<'_> {
             spec["approval"] = json!(approval);
         }
         // A message can move between a group's queues, so a further one sends where the others do.
-        let mut siblings =
-            self.existing.iter().filter(|queue| queue.group_id() == group.id && self.is_same_cluster(queue));
-        let requested = self.args.replay_topic.as_ref().filter(|_| self.is_named(group));
-        if let Some(replay_topic) = requested.or_else(|| siblings.find_map(QueueView::replay_topic)) {
+        let mut siblings = self
+            .existing
+            .iter()
+            .filter(|queue| queue.group_id() == group.id && self.is_same_cluster(queue));
+        let requested = self
+            .args
+            .replay_topic
+            .as_ref()
+            .filter(|_| self.is_named(group));
+        if let Some(replay_topic) = requested.or_else(|| siblings.find_map(QueueView::replay_topic))
+        {
             spec["replayTopic"] = json!(replay_topic);
         }
-        let history = group.histories.iter().find(|history| history.topic == topic).cloned();
-        let mut queue =
-            NewQueue { history, detected: None, name, group: group.id.clone(), topic, settings, manifest: Value::Null };
+        let history = group
+            .histories
+            .iter()
+            .find(|history| history.topic == topic)
+            .cloned();
+        let mut queue = NewQueue {
+            history,
+            detected: None,
+            name,
+            group: group.id.clone(),
+            topic,
+            settings,
+            manifest: Value::Null,
+        };
         queue.manifest = json!({
             "apiVersion": "redrive.dev/v1alpha1",
             "kind": queue.kind(),
@@ -192,16 +259,24 @@ fn full_name(queue: &QueueView) -> String {
 
 fn check_group(group: &DiscoveredGroup) -> Result<(), String> {
     check_group_id(&group.id)?;
-    group.error.as_ref().map_or(Ok(()), |error| Err(format!("{error}.")))
+    group
+        .error
+        .as_ref()
+        .map_or(Ok(()), |error| Err(format!("{error}.")))
 }
 
 /// The CRD rejects these IDs, which Kafka allows.
 fn check_group_id(id: &str) -> Result<(), String> {
-    let is_odd =
-        |c: char| is_unsafe_char(c) || (c.is_whitespace() && c != ' ') || ('\u{2018}'..='\u{201f}').contains(&c);
+    let is_odd = |c: char| {
+        is_unsafe_char(c)
+            || (c.is_whitespace() && c != ' ')
+            || ('\u{2018}'..='\u{201f}').contains(&c)
+    };
     if id.chars().count() > 249 || id.trim() != id || id.contains(is_odd) {
         return Err(
-            "its ID is too long, or has an invisible character or a curly quote. Check the consumers' group.id.".into(),
+            "its ID is too long, or has an invisible character or a curly quote. Check the \
+             consumers' group.id."
+                .into(),
         );
     }
     Ok(())
@@ -211,6 +286,13 @@ fn new_group_warning(group: &DiscoveredGroup, noun: &str) -> Option<String> {
     if group.kind.is_some() {
         return None;
     }
-    let similar = group.similar.as_ref().map(|similar| format!(" Did you mean {similar}?")).unwrap_or_default();
-    Some(format!("Kafka has no group {} yet, so it is taken for a new {noun}.{similar}", group.id))
+    let similar = group
+        .similar
+        .as_ref()
+        .map(|similar| format!(" Did you mean {similar}?"))
+        .unwrap_or_default();
+    Some(format!(
+        "Kafka has no group {} yet, so it is taken for a new {noun}.{similar}",
+        group.id
+    ))
 }

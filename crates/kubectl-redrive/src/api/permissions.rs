@@ -1,9 +1,12 @@
-//! Permission checks. The API server enforces permissions; these checks only give the user an earlier, clearer message.
+//! Permission checks. The API server enforces permissions; these checks only give the user an
+//! earlier, clearer message.
 
 use super::{Cluster, call};
 use crate::failure::{Failure, FailureKind};
 use k8s_openapi::api::authentication::v1::SelfSubjectReview;
-use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
+use k8s_openapi::api::authorization::v1::{
+    ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec,
+};
 use kube::Api;
 use kube::api::PostParams;
 use redrive_api::{Action, DLQReplaySpec, DlqRef, QueueKind};
@@ -26,9 +29,15 @@ pub enum Permission<'a> {
 }
 
 impl<'a> Permission<'a> {
-    /// Returns the permission needed to start the action, and to pause, cancel or change the rate of it.
+    /// Returns the permission needed to start the action, and to pause, cancel or change the rate
+    /// of it.
     pub fn for_action(action: Action, spec: &'a DLQReplaySpec) -> Self {
-        match (action, spec.target.as_ref().and_then(|target| target.topic.as_deref())) {
+        match (
+            action,
+            spec.target
+                .as_ref()
+                .and_then(|target| target.topic.as_deref()),
+        ) {
             (Action::Preview, _) => Self::Preview,
             (Action::Dismiss, _) => Self::Dismiss,
             (Action::Replay, None) => Self::Replay,
@@ -76,21 +85,31 @@ impl<'a> Permission<'a> {
             Self::View => vec![on_queue("get")],
             Self::ReadMessages => vec![on_queue("preview"), ["create", "dlqqueries", ""]],
             Self::Preview => vec![on_queue("preview"), ["create", "dlqreplays", ""]],
-            Self::Dismiss => vec![on_queue("preview"), on_queue("replay"), ["patch", "dlqreplays", ""]],
-            Self::Replay => [Self::Dismiss.required_rules(queue), vec![on_queue("publish")]].concat(),
+            Self::Dismiss => vec![
+                on_queue("preview"),
+                on_queue("replay"),
+                ["patch", "dlqreplays", ""],
+            ],
+            Self::Replay => [
+                Self::Dismiss.required_rules(queue),
+                vec![on_queue("publish")],
+            ]
+            .concat(),
             Self::Edit => vec![on_queue("edit")],
             Self::Unmask => vec![on_queue("unmask")],
             Self::Approve => vec![on_queue("approve"), ["patch", "dlqreplays", ""]],
-            Self::ReplayTo(topic) => {
-                [Self::Dismiss.required_rules(queue), vec![["publish", "targettopics", topic]]].concat()
-            }
+            Self::ReplayTo(topic) => [
+                Self::Dismiss.required_rules(queue),
+                vec![["publish", "targettopics", topic]],
+            ]
+            .concat(),
         }
     }
 }
 
 impl Cluster {
-    /// If the user lacks the permission, returns a message that names the role to request. An empty name means all
-    /// queues of the kind.
+    /// If the user lacks the permission, returns a message that names the role to request. An empty
+    /// name means all queues of the kind.
     pub async fn missing_permission(
         &self,
         permission: Permission<'_>,
@@ -98,20 +117,25 @@ impl Cluster {
     ) -> Result<Option<String>, Failure> {
         for [verb, resource, name] in permission.required_rules(queue) {
             if !self.is_allowed(verb, resource, name).await? {
-                let object = if name.is_empty() { resource.into() } else { format!("{resource}/{name}") };
+                let object = if name.is_empty() {
+                    resource.into()
+                } else {
+                    format!("{resource}/{name}")
+                };
                 let operation = permission.operation();
                 let role = permission.role();
                 let namespace = &self.namespace;
                 return Ok(Some(format!(
-                    "You are not allowed to {operation}: this requires the verb {verb} on {object}. \
-                     Ask for the role {role} in namespace {namespace}."
+                    "You are not allowed to {operation}: this requires the verb {verb} on \
+                     {object}. Ask for the role {role} in namespace {namespace}."
                 )));
             }
         }
         Ok(None)
     }
 
-    /// Adds the required role to a Forbidden error caused by this permission. Other results pass through.
+    /// Adds the required role to a Forbidden error caused by this permission. Other results pass
+    /// through.
     pub(super) async fn explain_denial<T>(
         &self,
         result: Result<T, Failure>,
@@ -153,8 +177,15 @@ impl Cluster {
     pub async fn whoami(&self) -> Result<String, Failure> {
         let api = Api::all(self.client.clone());
         let review = SelfSubjectReview::default();
-        let response = call("look up your identity", api.create(&PostParams::default(), &review)).await?;
-        Ok(response.status.and_then(|status| status.user_info?.username).unwrap_or_default())
+        let response = call(
+            "look up your identity",
+            api.create(&PostParams::default(), &review),
+        )
+        .await?;
+        Ok(response
+            .status
+            .and_then(|status| status.user_info?.username)
+            .unwrap_or_default())
     }
 
     async fn is_allowed(&self, verb: &str, resource: &str, name: &str) -> Result<bool, Failure> {
@@ -166,10 +197,20 @@ impl Cluster {
             verb: Some(verb.into()),
             ..ResourceAttributes::default()
         };
-        let spec = SelfSubjectAccessReviewSpec { resource_attributes: Some(attributes), ..Default::default() };
+        let spec = SelfSubjectAccessReviewSpec {
+            resource_attributes: Some(attributes),
+            ..Default::default()
+        };
         let api = Api::all(self.client.clone());
-        let review = SelfSubjectAccessReview { spec, ..Default::default() };
-        let response = call("check your permissions", api.create(&PostParams::default(), &review)).await?;
+        let review = SelfSubjectAccessReview {
+            spec,
+            ..Default::default()
+        };
+        let response = call(
+            "check your permissions",
+            api.create(&PostParams::default(), &review),
+        )
+        .await?;
         Ok(response.status.is_some_and(|status| status.allowed))
     }
 }

@@ -5,84 +5,135 @@ use crate::args::{Address, Filters};
 use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::DeleteParams;
-use redrive_api::dlq_query::{MessagesQuestion, PagerError, QueryPager, QueryReason, Question, WhyAnswer, WhyQuestion};
+use redrive_api::dlq_query::{
+    MessagesQuestion, PagerError, QueryPager, QueryReason, Question, WhyAnswer, WhyQuestion,
+};
 use redrive_api::{DLQQuery, DlqRef, QUERIED_BY, QueueKind, Selection};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
-/// How long the status of an unfinished query may stay the same. The operator enforces the query's own time limits.
+/// How long the status of an unfinished query may stay the same. The operator enforces the query's
+/// own time limits.
 const STALLED_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// After this time a search fetches no more pages, unless at most [`FINISH_SEARCH_BELOW`] messages remain to scan.
+/// After this time a search fetches no more pages, unless at most [`FINISH_SEARCH_BELOW`] messages
+/// remain to scan.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(8);
 const FINISH_SEARCH_BELOW: i64 = 2000;
 
 impl Cluster {
     /// Fetches as many pages as needed to reach the query's limit.
-    pub async fn query<Q: Question>(&self, queue: &DlqRef, question: Q) -> Result<Q::Answer, Failure> {
-        self.query_pages(queue, question).await?.answer.ok_or_else(|| self.operator_timeout())
+    pub async fn query<Q: Question>(
+        &self,
+        queue: &DlqRef,
+        question: Q,
+    ) -> Result<Q::Answer, Failure> {
+        self.query_pages(queue, question)
+            .await?
+            .answer
+            .ok_or_else(|| self.operator_timeout())
     }
 
-    /// Like [`Self::query`], but also returns the cursor, which is set if the limit truncated the result.
-    pub async fn query_pages<Q: Question>(&self, queue: &DlqRef, question: Q) -> Result<QueryPager<Q>, Failure> {
+    /// Like [`Self::query`], but also returns the cursor, which is set if the limit truncated the
+    /// result.
+    pub async fn query_pages<Q: Question>(
+        &self,
+        queue: &DlqRef,
+        question: Q,
+    ) -> Result<QueryPager<Q>, Failure> {
         let mut pager = QueryPager::new(queue.clone(), question);
         while self.query_page(&mut pager, |_| ()).await? {}
         Ok(pager)
     }
 
     /// Runs a query for about [`SEARCH_TIMEOUT`] and returns the possibly partial result.
-    pub async fn search<Q: Question>(&self, queue: &DlqRef, question: Q) -> Result<QueryPager<Q>, Failure> {
+    pub async fn search<Q: Question>(
+        &self,
+        queue: &DlqRef,
+        question: Q,
+    ) -> Result<QueryPager<Q>, Failure> {
         let mut pager = QueryPager::new(queue.clone(), question);
         let started = Instant::now();
         while self.query_page(&mut pager, |_| ()).await?
             && (started.elapsed() < SEARCH_TIMEOUT || pager.remaining <= FINISH_SEARCH_BELOW)
-        {}
+        {
+        }
         Ok(pager)
     }
 
-    /// Adds one page to `pager` and returns whether more follow. `on_wait` receives the reason while the query is
-    /// queued or takes long.
+    /// Adds one page to `pager` and returns whether more follow. `on_wait` receives the reason
+    /// while the query is queued or takes long.
     pub async fn query_page<Q: Question>(
         &self,
         pager: &mut QueryPager<Q>,
         on_wait: impl FnMut(&str),
     ) -> Result<bool, Failure> {
-        let Some(mut query) = pager.next_query() else { return Ok(false) };
+        let Some(mut query) = pager.next_query() else {
+            return Ok(false);
+        };
         // An older API server cannot record the name itself, but it verifies this one.
         if let Some(user) = self.known_user().await? {
-            query.annotations_mut().insert(QUERIED_BY.into(), user.into());
+            query
+                .annotations_mut()
+                .insert(QUERIED_BY.into(), user.into());
         }
-        let has_contents = matches!(query.spec.query_type(), "messages" | "message" | "export" | "groups" | "why");
+        let has_contents = matches!(
+            query.spec.query_type(),
+            "messages" | "message" | "export" | "groups" | "why"
+        );
         query.spec.unmask = self.unmask.clone().filter(|_| has_contents);
         let queue = query.spec.dlq_ref.clone();
         let requested = optional_fields(&query);
         reject_share_group_filters(&queue, selection(&query))?;
-        let created = self.create(&format!("query {}", queue.name), &queue.name, query).await;
-        let mut created = self.explain_denial(created, Permission::ReadMessages, &queue).await;
+        let created = self
+            .create(&format!("query {}", queue.name), &queue.name, query)
+            .await;
+        let mut created = self
+            .explain_denial(created, Permission::ReadMessages, &queue)
+            .await;
         if self.unmask.is_some() {
-            created = self.explain_denial(created, Permission::Unmask, &queue).await;
+            created = self
+                .explain_denial(created, Permission::Unmask, &queue)
+                .await;
         }
         let created = created?;
         let name = created.name_any();
-        // The API server drops fields that the CRD lacks, and a dropped filter or kind would match other messages.
+        // The API server drops fields that the CRD lacks, and a dropped filter or kind would match
+        // other messages.
         let result = if optional_fields(&created) == requested {
             self.wait_for_result(created, on_wait).await
         } else {
             Err(Failure::outdated_crds())
         };
-        // Deleting early only saves space in etcd. If it fails, the operator deletes the query later.
-        drop(call("delete the query", self.api::<DLQQuery>().delete(&name, &DeleteParams::default())).await);
+        // Deleting early only saves space in etcd. If it fails, the operator deletes the query
+        // later.
+        drop(
+            call(
+                "delete the query",
+                self.api::<DLQQuery>()
+                    .delete(&name, &DeleteParams::default()),
+            )
+            .await,
+        );
         pager.take(&result?)?;
         Ok(pager.next_query().is_some())
     }
 
-    /// Returns the partition and offset of the dead letter at the start of `address`. For a source address, that is the
-    /// message's newest dead letter, even if it was replayed or dismissed.
-    pub async fn locate(&self, queue: &QueueView, address: &Address) -> Result<(i32, i64), Failure> {
+    /// Returns the partition and offset of the dead letter at the start of `address`. For a source
+    /// address, that is the message's newest dead letter, even if it was replayed or dismissed.
+    pub async fn locate(
+        &self,
+        queue: &QueueView,
+        address: &Address,
+    ) -> Result<(i32, i64), Failure> {
         if address.topic.is_none() || address.topic.as_deref() == Some(queue.known_topic()?) {
             return Ok((address.range.partition, address.range.first));
         }
-        let filters = Filters { message: vec![address.clone()], include_replayed: true, ..Filters::default() };
+        let filters = Filters {
+            message: vec![address.clone()],
+            include_replayed: true,
+            ..Filters::default()
+        };
         let question = MessagesQuestion {
             selection: filters.selection(jiff::Timestamp::now())?,
             limit: Some(1),
@@ -90,27 +141,44 @@ impl Cluster {
             ..MessagesQuestion::default()
         };
         let messages = self.query(queue.id(), question).await?.messages;
-        messages.first().map(|message| (message.partition, message.offset)).ok_or_else(|| {
-            FailureKind::NotFound.with_message(format!(
-                "{} has no dead letter for {address}. Check the topic, partition and offset. If they are right, the message did not fail in this group, or its dead letter has expired.",
-                queue.name()
-            ))
-        })
+        messages
+            .first()
+            .map(|message| (message.partition, message.offset))
+            .ok_or_else(|| {
+                FailureKind::NotFound.with_message(format!(
+                    "{} has no dead letter for {address}. Check the topic, partition and offset. \
+                     If they are right, the message did not fail in this group, or its dead \
+                     letter has expired.",
+                    queue.name()
+                ))
+            })
     }
 
-    /// Compares the selected messages with neighbors that did not fail. Returns `None` if the installed Redrive is too old
-    /// for that. It requires the permission to read messages.
-    pub async fn why(&self, queue: &DlqRef, selection: Option<Selection>) -> Result<Option<WhyAnswer>, Failure> {
+    /// Compares the selected messages with neighbors that did not fail. Returns `None` if the
+    /// installed Redrive is too old for that. It requires the permission to read messages.
+    pub async fn why(
+        &self,
+        queue: &DlqRef,
+        selection: Option<Selection>,
+    ) -> Result<Option<WhyAnswer>, Failure> {
         match self.query(queue, WhyQuestion { selection }).await {
             Err(failure) if failure.is_unknown_query() => Ok(None),
             result => result.map(Some),
         }
     }
 
-    async fn wait_for_result(&self, mut query: DLQQuery, mut on_wait: impl FnMut(&str)) -> Result<DLQQuery, Failure> {
+    async fn wait_for_result(
+        &self,
+        mut query: DLQQuery,
+        mut on_wait: impl FnMut(&str),
+    ) -> Result<DLQQuery, Failure> {
         let mut changed_at = Instant::now();
         while !query.is_finished() {
-            let timeout_after = if query.state().is_some() { STALLED_TIMEOUT } else { OPERATOR_TIMEOUT };
+            let timeout_after = if query.state().is_some() {
+                STALLED_TIMEOUT
+            } else {
+                OPERATOR_TIMEOUT
+            };
             if changed_at.elapsed() > timeout_after {
                 return Err(self.operator_timeout());
             }
@@ -128,13 +196,19 @@ impl Cluster {
 }
 
 /// They would match nothing, which looks as if nothing were open.
-fn reject_share_group_filters(queue: &DlqRef, selection: Option<&Selection>) -> Result<(), Failure> {
-    let Some(selection) = selection.filter(|_| queue.kind == QueueKind::ConsumerGroupDLQ) else { return Ok(()) };
+fn reject_share_group_filters(
+    queue: &DlqRef,
+    selection: Option<&Selection>,
+) -> Result<(), Failure> {
+    let Some(selection) = selection.filter(|_| queue.kind == QueueKind::ConsumerGroupDLQ) else {
+        return Ok(());
+    };
     if selection.causes.is_empty() && selection.min_deliveries.is_none() {
         return Ok(());
     }
     Err(FailureKind::Rejected.with_message(format!(
-        "--cause and --min-deliveries apply only to share groups, and {} belongs to a consumer group. Use --error-contains to select by exception.",
+        "--cause and --min-deliveries apply only to share groups, and {} belongs to a consumer \
+         group. Use --error-contains to select by exception.",
         queue.name
     )))
 }
@@ -142,21 +216,41 @@ fn reject_share_group_filters(queue: &DlqRef, selection: Option<&Selection>) -> 
 /// Returns the fields that an older CRD may lack.
 fn optional_fields(query: &DLQQuery) -> Value {
     let spec = &query.spec;
-    json!([spec.dlq_ref, selection(query), spec.unmask, spec.messages.as_ref().map(|question| question.whole_diff)])
+    json!([
+        spec.dlq_ref,
+        selection(query),
+        spec.unmask,
+        spec.messages.as_ref().map(|question| question.whole_diff)
+    ])
 }
 
 fn selection(query: &DLQQuery) -> Option<&Selection> {
-    let of_messages = query.spec.messages.as_ref().and_then(|question| question.selection.as_ref());
-    let of_why = query.spec.why.as_ref().and_then(|question| question.selection.as_ref());
-    let of_export = query.spec.export.as_ref().and_then(|question| question.selection.as_ref());
-    of_messages.or(of_export).or(of_why).or_else(|| query.spec.groups.as_ref()?.selection.as_ref())
+    let of_messages = query
+        .spec
+        .messages
+        .as_ref()
+        .and_then(|question| question.selection.as_ref());
+    let of_why = query
+        .spec
+        .why
+        .as_ref()
+        .and_then(|question| question.selection.as_ref());
+    let of_export = query
+        .spec
+        .export
+        .as_ref()
+        .and_then(|question| question.selection.as_ref());
+    of_messages
+        .or(of_export)
+        .or(of_why)
+        .or_else(|| query.spec.groups.as_ref()?.selection.as_ref())
 }
 
 impl From<PagerError> for Failure {
     fn from(error: PagerError) -> Self {
-        let is_missing = matches!(&error, PagerError::Refused { reason, .. } if reason.ends_with("NotFound"));
-        let is_slow =
-            matches!(&error, PagerError::Refused { reason, .. } if *reason == QueryReason::KafkaSlow.to_string());
+        let is_missing =
+            matches!(&error, PagerError::Refused { reason, .. } if reason.ends_with("NotFound"));
+        let is_slow = matches!(&error, PagerError::Refused { reason, .. } if *reason == QueryReason::KafkaSlow.to_string());
         let kind = if is_missing {
             FailureKind::NotFound
         } else if is_slow {
@@ -164,6 +258,13 @@ impl From<PagerError> for Failure {
         } else {
             FailureKind::Rejected
         };
-        kind.with_message(format!("{}: {error}", if is_missing { "Not found" } else { "Query failed" }))
+        kind.with_message(format!(
+            "{}: {error}",
+            if is_missing {
+                "Not found"
+            } else {
+                "Query failed"
+            }
+        ))
     }
 }

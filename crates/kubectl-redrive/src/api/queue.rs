@@ -7,9 +7,10 @@ use crate::failure::Failure;
 use jiff::Timestamp;
 use redrive_api::outcome::Reason;
 use redrive_api::{
-    Action, Approval, AutoReplay, AutoReplayStatus, Backlog, BrokerStatus, Condition, ConsumerGroupDLQ, CopyFidelity,
-    DLQReplay, DLQReplaySpec, DeadLetterFormat, DeadLetterTime, Kafka, PayloadSpec, Provisioner, QueueResource,
-    ReplayTopic, ReplayTopicStatus, Selection, ShareGroupDLQ, ShareGroupDLQStatus, conditions,
+    Action, Approval, AutoReplay, AutoReplayStatus, Backlog, BrokerStatus, Condition,
+    ConsumerGroupDLQ, CopyFidelity, DLQReplay, DLQReplaySpec, DeadLetterFormat, DeadLetterTime,
+    Kafka, PayloadSpec, Provisioner, QueueResource, ReplayTopic, ReplayTopicStatus, Selection,
+    ShareGroupDLQ, ShareGroupDLQStatus, conditions,
 };
 use redrive_payload::Column;
 use serde_json::Value;
@@ -45,7 +46,11 @@ pub struct QueueView {
 
 impl QueueView {
     pub(super) fn new(object: QueueObject, id: QueueId) -> Self {
-        Self { policy: object.resource().auto_replay().map(Cow::into_owned), object, id }
+        Self {
+            policy: object.resource().auto_replay().map(Cow::into_owned),
+            object,
+            id,
+        }
     }
 
     pub fn id(&self) -> &QueueId {
@@ -65,7 +70,12 @@ impl QueueView {
     }
 
     pub fn uid(&self) -> &str {
-        self.object.resource().object_meta().uid.as_deref().unwrap_or_default()
+        self.object
+            .resource()
+            .object_meta()
+            .uid
+            .as_deref()
+            .unwrap_or_default()
     }
 
     pub fn replay_topic(&self) -> Option<&ReplayTopic> {
@@ -78,10 +88,19 @@ impl QueueView {
 
     /// Returns the fields that the queue names for its lists, or a warning.
     pub fn columns(&self) -> Result<Vec<Column>, String> {
-        let lists = self.object.resource().payload().into_iter().flat_map(|payload| &payload.columns);
-        let columns = lists.map(|list| Column::parse_list(list)).collect::<Result<Vec<_>, _>>();
+        let lists = self
+            .object
+            .resource()
+            .payload()
+            .into_iter()
+            .flat_map(|payload| &payload.columns);
+        let columns = lists
+            .map(|list| Column::parse_list(list))
+            .collect::<Result<Vec<_>, _>>();
         Ok(columns
-            .map_err(|error| format!("The queue's spec.payload.columns is ignored until you correct it: {error}"))?
+            .map_err(|error| {
+                format!("The queue's spec.payload.columns is ignored until you correct it: {error}")
+            })?
             .concat())
     }
 
@@ -97,7 +116,10 @@ impl QueueView {
     }
 
     pub fn replay_topics(&self) -> &[ReplayTopicStatus] {
-        self.object.resource().queue_status().map_or(&[], |status| &status.replay_topics)
+        self.object
+            .resource()
+            .queue_status()
+            .map_or(&[], |status| &status.replay_topics)
     }
 
     /// Returns the name as `-o name` prints it.
@@ -120,7 +142,8 @@ impl QueueView {
         self.object.resource().group_id()
     }
 
-    /// Returns the dead-letter topic, or `None` if the operator has never reached Kafka for this queue.
+    /// Returns the dead-letter topic, or `None` if the operator has never reached Kafka for this
+    /// queue.
     pub fn topic(&self) -> Option<&str> {
         Some(&self.status()?.topic.as_ref()?.name)
     }
@@ -140,7 +163,10 @@ impl QueueView {
             QueueObject::Consumer(queue) => (Provisioner::default(), &queue.spec.payload),
         };
         // Another group's messages have other fields.
-        let payload = payload.clone().map(|payload| PayloadSpec { columns: Vec::new(), ..payload });
+        let payload = payload.clone().map(|payload| PayloadSpec {
+            columns: Vec::new(),
+            ..payload
+        });
         Template {
             kafka: self.kafka().clone(),
             provisioner,
@@ -155,9 +181,13 @@ impl QueueView {
 
     /// Whether the operator has finished setting the queue up, or cannot without help.
     pub fn has_settled(&self) -> bool {
-        let is_true = |type_| self.condition(type_).is_some_and(|condition| condition.status == "True");
+        let is_true = |type_| {
+            self.condition(type_)
+                .is_some_and(|condition| condition.status == "True")
+        };
         // A consumer group's queue has nothing to set up, so its first result stands.
-        let is_observed = self.id().is_consumer_group() && self.condition(conditions::READY).is_some();
+        let is_observed =
+            self.id().is_consumer_group() && self.condition(conditions::READY).is_some();
         is_observed || is_true(conditions::READY) || is_true(conditions::STALLED)
     }
 
@@ -166,24 +196,36 @@ impl QueueView {
         Some(self.object.resource().application()?.format)
     }
 
-    /// Returns how an application's dead letters relate to the originals, or `None` for a share group.
+    /// Returns how an application's dead letters relate to the originals, or `None` for a share
+    /// group.
     pub fn copy_fidelity(&self) -> Option<CopyFidelity> {
         Some(self.object.resource().application()?.mapping().copy)
     }
 
     /// Whether the dead letters describe their errors, but name no class.
     pub fn has_only_error_texts(&self) -> bool {
-        self.object.resource().application().map(|spec| spec.mapping()).is_some_and(|mapping| {
-            let envelope = mapping.envelope.unwrap_or_default();
-            let has_class = envelope.error_class.is_some() || !mapping.error.class.is_empty();
-            !has_class && (envelope.error_message.is_some() || !mapping.error.message.is_empty())
-        })
+        self.object
+            .resource()
+            .application()
+            .map(|spec| spec.mapping())
+            .is_some_and(|mapping| {
+                let envelope = mapping.envelope.unwrap_or_default();
+                let has_class = envelope.error_class.is_some() || !mapping.error.class.is_empty();
+                !has_class
+                    && (envelope.error_message.is_some() || !mapping.error.message.is_empty())
+            })
     }
 
-    /// Whether the times of dead letters say when their messages were produced, instead of when they failed.
+    /// Whether the times of dead letters say when their messages were produced, instead of when
+    /// they failed.
     pub fn has_original_timestamps(&self) -> bool {
-        self.object.resource().application().is_some_and(|spec| spec.mapping().timestamp == DeadLetterTime::Original)
-            || self.backlog().is_some_and(|backlog| backlog.original_timestamps)
+        self.object
+            .resource()
+            .application()
+            .is_some_and(|spec| spec.mapping().timestamp == DeadLetterTime::Original)
+            || self
+                .backlog()
+                .is_some_and(|backlog| backlog.original_timestamps)
     }
 
     /// A dead letter that does not name its source has its own position in that place.
@@ -194,7 +236,10 @@ impl QueueView {
     /// Returns the spec that previews every open message, in steps that suit the queue.
     pub fn preview_spec(&self) -> DLQReplaySpec {
         let canary = self.object.resource().default_canary();
-        DLQReplaySpec { canary, ..DLQReplaySpec::preview_of(self.id.dlq_ref.clone()) }
+        DLQReplaySpec {
+            canary,
+            ..DLQReplaySpec::preview_of(self.id.dlq_ref.clone())
+        }
     }
 
     pub fn backlog(&self) -> Option<&Backlog> {
@@ -203,17 +248,23 @@ impl QueueView {
 
     /// Makes addresses such as `dlq.orders-0@3` select offsets of this queue's dead-letter topic.
     pub fn resolve(&self, selection: Option<Selection>) -> Result<Option<Selection>, Failure> {
-        let Some(mut selection) = selection else { return Ok(None) };
+        let Some(mut selection) = selection else {
+            return Ok(None);
+        };
         if names_topics(&selection) {
             resolve_dead_letter_topic(&mut selection, self.known_topic()?);
         }
         Ok(Some(selection))
     }
 
-    /// Like [`Self::topic`], for callers that must distinguish the dead-letter topic from a source topic.
+    /// Like [`Self::topic`], for callers that must distinguish the dead-letter topic from a source
+    /// topic.
     pub(super) fn known_topic(&self) -> Result<&str, Failure> {
         self.topic().ok_or_else(|| {
-            Failure::new(format!("{} has no dead-letter topic yet. Try again when it is ready.", self.name()))
+            Failure::new(format!(
+                "{} has no dead-letter topic yet. Try again when it is ready.",
+                self.name()
+            ))
         })
     }
 
@@ -252,7 +303,9 @@ impl QueueView {
 
     /// Returns `None` until the operator has seen the policy. An older operator never does.
     pub fn auto_replay_status(&self) -> Option<&AutoReplayStatus> {
-        self.policy.as_ref().and(self.status()?.auto_replay.as_deref())
+        self.policy
+            .as_ref()
+            .and(self.status()?.auto_replay.as_deref())
     }
 
     pub fn parked_count(&self) -> i64 {
@@ -264,8 +317,8 @@ impl QueueView {
         matches!(&self.object, QueueObject::Share(queue) if !queue.spec.copy_records)
     }
 
-    /// Returns this queue's started replays: first the active one, then those waiting for it, then the finished ones.
-    /// Each of these groups keeps the order of `all`.
+    /// Returns this queue's started replays: first the active one, then those waiting for it, then
+    /// the finished ones. Each of these groups keeps the order of `all`.
     pub fn replays<'r>(&self, all: &'r [DLQReplay]) -> Vec<&'r DLQReplay> {
         let is_started_here = |replay: &&DLQReplay| {
             replay.spec.dlq_ref == self.id.dlq_ref
@@ -274,18 +327,22 @@ impl QueueView {
         };
         let mut started: Vec<_> = all.iter().filter(is_started_here).collect();
         started.sort_by_key(|replay| {
-            (status::is_finished(replay), status::reason(replay) == Some(Reason::WaitingForReplay))
+            (
+                status::is_finished(replay),
+                status::reason(replay) == Some(Reason::WaitingForReplay),
+            )
         });
         started
     }
 
-    /// Returns the running replay, or else the most recent one. One that awaits approval goes before an automatic run.
+    /// Returns the running replay, or else the most recent one. One that awaits approval goes
+    /// before an automatic run.
     pub fn latest_replay<'r>(&self, all: &'r [DLQReplay]) -> Option<&'r DLQReplay> {
         let replays = self.replays(all);
         let first = replays.first()?;
-        let request = replays
-            .iter()
-            .find(|replay| first.auto_replay_run().is_some() && status::awaited_approval(replay).is_some());
+        let request = replays.iter().find(|replay| {
+            first.auto_replay_run().is_some() && status::awaited_approval(replay).is_some()
+        });
         Some(request.unwrap_or(first))
     }
 

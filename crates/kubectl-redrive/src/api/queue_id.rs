@@ -16,7 +16,11 @@ pub struct QueueId {
 impl QueueId {
     /// Returns the name for tables and sentences, which has the kind only if the reader needs it.
     pub fn label(&self) -> String {
-        if self.is_ambiguous { self.to_string() } else { self.name.clone() }
+        if self.is_ambiguous {
+            self.to_string()
+        } else {
+            self.name.clone()
+        }
     }
 
     pub fn for_url(&self) -> String {
@@ -28,7 +32,8 @@ impl QueueId {
         self.kind == QueueKind::ConsumerGroupDLQ
     }
 
-    /// A ConsumerGroupDLQ always has its kind, because commands and links get passed to users who may not look it up.
+    /// A ConsumerGroupDLQ always has its kind, because commands and links get passed to users who
+    /// may not look it up.
     fn joined(&self, separator: char) -> String {
         if self.is_ambiguous || self.is_consumer_group() {
             format!("{}{separator}{}", short_name(self.kind), self.name)
@@ -40,7 +45,10 @@ impl QueueId {
 
 impl From<DlqRef> for QueueId {
     fn from(dlq_ref: DlqRef) -> Self {
-        Self { dlq_ref, is_ambiguous: false }
+        Self {
+            dlq_ref,
+            is_ambiguous: false,
+        }
     }
 }
 
@@ -71,9 +79,18 @@ mod tests {
             (QueueKind::ConsumerGroupDLQ, false, "cgdlq/a", "a"),
             (QueueKind::ConsumerGroupDLQ, true, "cgdlq/a", "cgdlq/a"),
         ] {
-            let id = QueueId { dlq_ref: DlqRef { kind, name: "a".into() }, is_ambiguous };
+            let id = QueueId {
+                dlq_ref: DlqRef {
+                    kind,
+                    name: "a".into(),
+                },
+                is_ambiguous,
+            };
             assert_eq!((&*id.to_string(), &*id.label()), (argument, label));
-            assert_eq!(TypedName::parse(argument), Ok(TypedName::from_url(&id.for_url())));
+            assert_eq!(
+                TypedName::parse(argument),
+                Ok(TypedName::from_url(&id.for_url()))
+            );
         }
     }
 }

@@ -7,7 +7,9 @@ use crate::args::Overrides;
 use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
-use redrive_api::{Action, DLQReplay, DLQReplaySpec, EDITED_BY, Operation, REPLAY_REQUESTED_BY, VERIFY_NAMES};
+use redrive_api::{
+    Action, DLQReplay, DLQReplaySpec, EDITED_BY, Operation, REPLAY_REQUESTED_BY, VERIFY_NAMES,
+};
 use serde_json::{Value, json};
 
 /// A preview that is never started is deleted after an hour.
@@ -48,16 +50,38 @@ impl Cluster {
         let edit = spec.edit.clone();
         let requested = optional_fields(&spec);
         let ttl_seconds_after_finished = Some(PREVIEW_TTL_SECONDS);
-        let mut object = DLQReplay::new("", DLQReplaySpec { ttl_seconds_after_finished, ..spec });
-        object.labels_mut().insert(MANAGED_BY.into(), FIELD_MANAGER.into());
-        // An older API server cannot record names itself, but it verifies the ones that a client states.
+        let mut object = DLQReplay::new(
+            "",
+            DLQReplaySpec {
+                ttl_seconds_after_finished,
+                ..spec
+            },
+        );
+        object
+            .labels_mut()
+            .insert(MANAGED_BY.into(), FIELD_MANAGER.into());
+        // An older API server cannot record names itself, but it verifies the ones that a client
+        // states.
         if let Some(user) = self.known_user().await? {
-            object.annotations_mut().insert(VERIFY_NAMES.into(), "true".into());
-            object.annotations_mut().extend(edit.as_ref().map(|_| (EDITED_BY.into(), user.into())));
+            object
+                .annotations_mut()
+                .insert(VERIFY_NAMES.into(), "true".into());
+            object
+                .annotations_mut()
+                .extend(edit.as_ref().map(|_| (EDITED_BY.into(), user.into())));
         }
-        let created = self.create(&format!("preview a replay of {}", queue.name), &queue.name, object).await;
-        let created = self.explain_denial(created, Permission::Preview, &queue).await?;
-        // The API server drops fields that the CRD lacks, which would send messages unedited, or select more of them.
+        let created = self
+            .create(
+                &format!("preview a replay of {}", queue.name),
+                &queue.name,
+                object,
+            )
+            .await;
+        let created = self
+            .explain_denial(created, Permission::Preview, &queue)
+            .await?;
+        // The API server drops fields that the CRD lacks, which would send messages unedited, or
+        // select more of them.
         if created.spec.edit != edit {
             self.discard(&created).await?;
             return Err(Failure::cannot_edit());
@@ -69,19 +93,27 @@ impl Cluster {
         Ok(created)
     }
 
-    /// Deletes a preview. Fails if another user has started it, because deleting it would cancel their replay.
+    /// Deletes a preview. Fails if another user has started it, because deleting it would cancel
+    /// their replay.
     pub async fn discard(&self, preview: &DLQReplay) -> Result<(), Failure> {
         let name = preview.name_any();
         let api = self.api::<DLQReplay>();
         let current = call(&format!("get {name}"), api.get_opt(&name)).await?;
-        let Some(current) = current else { return Ok(()) };
+        let Some(current) = current else {
+            return Ok(());
+        };
         self.ensure_not_started(&current)?;
-        let unchanged = Preconditions { resource_version: current.resource_version(), uid: preview.uid() };
+        let unchanged = Preconditions {
+            resource_version: current.resource_version(),
+            uid: preview.uid(),
+        };
         let params = DeleteParams::default().preconditions(unchanged);
         let deletion = async {
             match api.delete(&name, &params).await {
                 // The TTL removes the preview within an hour anyway.
-                Err(kube::Error::Api(response)) if matches!(response.code, 403 | 404 | 409) => Ok(()),
+                Err(kube::Error::Api(response)) if matches!(response.code, 403 | 404 | 409) => {
+                    Ok(())
+                }
                 other => other.map(drop),
             }
         };
@@ -89,9 +121,17 @@ impl Cluster {
     }
 
     /// Updates the preview's overrides. The operator then checks the same messages again.
-    pub async fn apply_overrides(&self, preview: &DLQReplay, overrides: &Overrides) -> Result<DLQReplay, Failure> {
+    pub async fn apply_overrides(
+        &self,
+        preview: &DLQReplay,
+        overrides: &Overrides,
+    ) -> Result<DLQReplay, Failure> {
         self.ensure_not_started(preview)?;
-        let spec = Overrides { reason: None, ..overrides.clone() }.patch(&preview.spec);
+        let spec = Overrides {
+            reason: None,
+            ..overrides.clone()
+        }
+        .patch(&preview.spec);
         self.patch(preview, Action::Preview, spec, false).await
     }
 
@@ -104,12 +144,15 @@ impl Cluster {
         overrides: &Overrides,
     ) -> Result<DLQReplay, Failure> {
         let spec = self.start_patch(preview, token, operation, overrides)?;
-        self.patch(preview, operation.action(), spec, false).await.map_err(|failure| match failure.kind {
-            FailureKind::Unavailable => {
-                self.failure_with_status_hint(preview, &format!("{failure}\nThe replay may have started anyway."))
-            }
-            _ => failure,
-        })
+        self.patch(preview, operation.action(), spec, false)
+            .await
+            .map_err(|failure| match failure.kind {
+                FailureKind::Unavailable => self.failure_with_status_hint(
+                    preview,
+                    &format!("{failure}\nThe replay may have started anyway."),
+                ),
+                _ => failure,
+            })
     }
 
     /// Fails if [`Self::start`] would fail, but changes nothing.
@@ -120,9 +163,14 @@ impl Cluster {
         operation: Operation,
         overrides: &Overrides,
     ) -> Result<(), Failure> {
-        self.patch(preview, operation.action(), self.start_patch(preview, token, operation, overrides)?, true)
-            .await
-            .map(drop)
+        self.patch(
+            preview,
+            operation.action(),
+            self.start_patch(preview, token, operation, overrides)?,
+            true,
+        )
+        .await
+        .map(drop)
     }
 
     fn start_patch(
@@ -137,13 +185,16 @@ impl Cluster {
         status::ensure_spec_applied(preview)?;
         // The operator would accept another object's token, and then replay that object's messages.
         if status::preview(preview).is_none_or(|current| current.token != token) {
-            let message =
-                format!("The token does not match the preview of {}. Nothing was started.", preview.name_any());
+            let message = format!(
+                "The token does not match the preview of {}. Nothing was started.",
+                preview.name_any()
+            );
             return Err(self.failure_with_status_hint(preview, &message));
         }
         let mut spec = overrides.patch(&preview.spec);
         spec["action"] = json!(operation.action());
-        // A CRD without this field has no selection of dismissed messages either, so it cannot turn a reopening into a dismissal.
+        // A CRD without this field has no selection of dismissed messages either, so it cannot turn
+        // a reopening into a dismissal.
         if operation == Operation::Reopen {
             if !preview.spec.selects_dismissed() {
                 return Err(Failure::new(format!(
@@ -156,14 +207,23 @@ impl Cluster {
             spec["reopen"] = Value::Null;
         }
         spec["previewToken"] = json!(token);
-        if preview.labels().get(MANAGED_BY).is_some_and(|manager| manager == FIELD_MANAGER) {
+        if preview
+            .labels()
+            .get(MANAGED_BY)
+            .is_some_and(|manager| manager == FIELD_MANAGER)
+        {
             spec["ttlSecondsAfterFinished"] = Value::Null;
         }
         Ok(spec)
     }
 
-    /// Returns immediately. Use [`status::is_observed`] to find out when the operator has seen the change.
-    pub async fn control(&self, replay: &DLQReplay, control: Control) -> Result<DLQReplay, Failure> {
+    /// Returns immediately. Use [`status::is_observed`] to find out when the operator has seen the
+    /// change.
+    pub async fn control(
+        &self,
+        replay: &DLQReplay,
+        control: Control,
+    ) -> Result<DLQReplay, Failure> {
         self.ensure_not_finished(replay)?;
         let spec = match control {
             Control::Pause => json!({"suspend": true}),
@@ -181,7 +241,11 @@ impl Cluster {
         spec: Value,
         dry_run: bool,
     ) -> Result<DLQReplay, Failure> {
-        let params = PatchParams { field_manager: Some(FIELD_MANAGER.into()), dry_run, ..PatchParams::default() };
+        let params = PatchParams {
+            field_manager: Some(FIELD_MANAGER.into()),
+            dry_run,
+            ..PatchParams::default()
+        };
         let is_stop = spec["suspend"] == true || spec["cancel"] == true;
         let sends_edit = action == Action::Replay && replay.spec.edit.is_some() && !is_stop;
         // The UID keeps the patch from applying to a recreated object with the same name.
@@ -194,29 +258,46 @@ impl Cluster {
         }
         let patch = Patch::Merge(patch);
         let name = replay.name_any();
-        let patched = call(&format!("update {name}"), self.api().patch(&name, &params, &patch)).await;
+        let patched = call(
+            &format!("update {name}"),
+            self.api().patch(&name, &params, &patch),
+        )
+        .await;
         let queue = &replay.spec.dlq_ref;
-        let patched = self.explain_denial(patched, Permission::for_action(action, &replay.spec), queue).await;
-        if sends_edit { self.explain_denial(patched, Permission::Edit, queue).await } else { patched }
+        let patched = self
+            .explain_denial(patched, Permission::for_action(action, &replay.spec), queue)
+            .await;
+        if sends_edit {
+            self.explain_denial(patched, Permission::Edit, queue).await
+        } else {
+            patched
+        }
     }
 
     fn ensure_not_started(&self, replay: &DLQReplay) -> Result<(), Failure> {
         match replay.spec.action {
             Action::Preview => Ok(()),
-            _ => {
-                Err(self.failure_with_status_hint(replay, &format!("{} has already been started.", replay.name_any())))
-            }
+            _ => Err(self.failure_with_status_hint(
+                replay,
+                &format!("{} has already been started.", replay.name_any()),
+            )),
         }
     }
 
     fn ensure_not_finished(&self, replay: &DLQReplay) -> Result<(), Failure> {
         if status::is_finished(replay) {
-            return Err(self.failure_with_status_hint(replay, &format!("{} has already ended.", replay.name_any())));
+            return Err(self.failure_with_status_hint(
+                replay,
+                &format!("{} has already ended.", replay.name_any()),
+            ));
         }
         Ok(())
     }
 
     pub(super) fn failure_with_status_hint(&self, replay: &DLQReplay, message: &str) -> Failure {
-        Failure::new(format!("{message}\n  {}", self.command(&format!("status {}", replay.name_any()))))
+        Failure::new(format!(
+            "{message}\n  {}",
+            self.command(&format!("status {}", replay.name_any()))
+        ))
     }
 }

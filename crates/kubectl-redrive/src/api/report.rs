@@ -21,26 +21,40 @@ type ReportFile = (String, Result<String, Failure>);
 impl Cluster {
     /// Returns the zip file and a list of what could not be included.
     pub async fn report(&self, scope: Scope) -> Result<(Vec<u8>, Vec<String>), Failure> {
-        let replays = self.replays(scope).await.map(|all| all.into_iter().map(redact).collect());
+        let replays = self
+            .replays(scope)
+            .await
+            .map(|all| all.into_iter().map(redact).collect());
         let mut files = vec![
-            ("check.json".into(), Ok(format!("{:#}", json!(self.check(None).await?)))),
+            (
+                "check.json".into(),
+                Ok(format!("{:#}", json!(self.check(None).await?))),
+            ),
             (
                 "queues.json".into(),
-                self.queues(scope).await.map(|all| to_json(all.iter().map(QueueView::to_json).collect())),
+                self.queues(scope)
+                    .await
+                    .map(|all| to_json(all.iter().map(QueueView::to_json).collect())),
             ),
             ("replays.json".into(), replays.map(to_json)),
             ("events.json".into(), self.events(scope).await.map(to_json)),
         ];
         files.extend(self.logs().await);
-        let omission = |(name, text): &ReportFile| Some(format!("{name}: {}", text.as_ref().err()?));
+        let omission =
+            |(name, text): &ReportFile| Some(format!("{name}: {}", text.as_ref().err()?));
         let omissions: Vec<_> = files.iter().filter_map(omission).collect();
         files.push(("missing.txt".into(), Ok(omissions.join("\n"))));
-        let zip = zip_files(files).map_err(|error| Failure::new(format!("Could not create the report: {error}")))?;
+        let zip = zip_files(files)
+            .map_err(|error| Failure::new(format!("Could not create the report: {error}")))?;
         Ok((zip, omissions))
     }
 
     async fn events(&self, scope: Scope) -> Result<Vec<Event>, Failure> {
-        let api = if scope == Scope::AllNamespaces { Api::all(self.client.clone()) } else { self.api() };
+        let api = if scope == Scope::AllNamespaces {
+            Api::all(self.client.clone())
+        } else {
+            self.api()
+        };
         let params = ListParams::default().fields("involvedObject.apiVersion=redrive.dev/v1alpha1");
         Ok(call("list events", api.list(&params)).await?.items)
     }
@@ -49,14 +63,24 @@ impl Cluster {
         let api = Api::<Pod>::all(self.client.clone());
         let params = ListParams::default().labels(OPERATOR_SELECTOR);
         match call("list the operator's pods", api.list(&params)).await {
-            Ok(pods) => futures::future::join_all(pods.items.into_iter().map(|pod| self.log(pod))).await,
+            Ok(pods) => {
+                futures::future::join_all(pods.items.into_iter().map(|pod| self.log(pod))).await
+            }
             Err(failure) => vec![("logs".into(), Err(failure))],
         }
     }
 
     async fn log(&self, pod: Pod) -> ReportFile {
-        let container = pod.spec.as_ref().and_then(|spec| spec.containers.first()).map(|first| first.name.clone());
-        let params = LogParams { container, tail_lines: Some(LOG_LINES), ..LogParams::default() };
+        let container = pod
+            .spec
+            .as_ref()
+            .and_then(|spec| spec.containers.first())
+            .map(|first| first.name.clone());
+        let params = LogParams {
+            container,
+            tail_lines: Some(LOG_LINES),
+            ..LogParams::default()
+        };
         let cluster = self.in_namespace(&pod.namespace().unwrap_or_default());
         let name = pod.name_any();
         let log = call("read the log", cluster.api::<Pod>().logs(&name, &params)).await;
@@ -68,21 +92,38 @@ impl Cluster {
 fn redact(mut replay: DLQReplay) -> DLQReplay {
     if let Some(selection) = &mut replay.spec.selection {
         let headers = selection.headers.iter_mut().map(|header| &mut header.value);
-        let texts = selection.contains.iter_mut().chain(&mut selection.payload_contains);
-        let values = selection.keys.iter_mut().chain(headers).chain(texts).chain(&mut selection.r#where);
+        let texts = selection
+            .contains
+            .iter_mut()
+            .chain(&mut selection.payload_contains);
+        let values = selection
+            .keys
+            .iter_mut()
+            .chain(headers)
+            .chain(texts)
+            .chain(&mut selection.r#where);
         // An application's exception can quote the payload.
-        let exception =
-            selection.error_contains.as_mut().filter(|_| replay.spec.dlq_ref.kind == QueueKind::ConsumerGroupDLQ);
-        values.chain(exception).for_each(|value| *value = REDACTED.into());
+        let exception = selection
+            .error_contains
+            .as_mut()
+            .filter(|_| replay.spec.dlq_ref.kind == QueueKind::ConsumerGroupDLQ);
+        values
+            .chain(exception)
+            .for_each(|value| *value = REDACTED.into());
     }
     if let Some(edit) = &mut replay.spec.edit {
         let headers = edit.set_headers.iter_mut().map(|header| &mut header.value);
-        edit.rules.iter_mut().chain(headers).chain(&mut edit.sealed_value).for_each(|value| *value = REDACTED.into());
+        edit.rules
+            .iter_mut()
+            .chain(headers)
+            .chain(&mut edit.sealed_value)
+            .for_each(|value| *value = REDACTED.into());
     }
     replay
 }
 
-/// Drops managed fields and other tools' annotations, because they can repeat redacted parts of the spec.
+/// Drops managed fields and other tools' annotations, because they can repeat redacted parts of the
+/// spec.
 fn to_json<K: Serialize>(objects: Vec<K>) -> String {
     let strip_metadata = |object: K| {
         let mut object = json!(object);
@@ -94,7 +135,10 @@ fn to_json<K: Serialize>(objects: Vec<K>) -> String {
         }
         object
     };
-    format!("{:#}", objects.into_iter().map(strip_metadata).collect::<Value>())
+    format!(
+        "{:#}",
+        objects.into_iter().map(strip_metadata).collect::<Value>()
+    )
 }
 
 fn zip_files(files: Vec<ReportFile>) -> ZipResult<Vec<u8>> {

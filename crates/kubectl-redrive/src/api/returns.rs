@@ -1,4 +1,5 @@
-//! Reads the messages that failed again after a replay, with their earlier errors and the causes that they share with others.
+//! Reads the messages that failed again after a replay, with their earlier errors and the causes
+//! that they share with others.
 
 use super::causes::dead_letters;
 use super::{Cluster, status};
@@ -20,7 +21,8 @@ pub struct Returns {
     pub messages: Vec<FailedAgain>,
     /// The causes of the queue's open messages.
     pub causes: Vec<FailureCause>,
-    /// The causes of these messages alone, which set them apart from the replayed ones that succeeded.
+    /// The causes of these messages alone, which set them apart from the replayed ones that
+    /// succeeded.
     pub own_causes: Vec<FailureCause>,
     /// Whether some live messages fail although they look like those that succeed.
     pub fails_at_random: bool,
@@ -39,27 +41,46 @@ pub struct FailedAgain {
 }
 
 impl Cluster {
-    /// The replays must be of one queue. A replay's result does not depend on this, so a failure is part of the answer.
+    /// The replays must be of one queue. A replay's result does not depend on this, so a failure is
+    /// part of the answer.
     pub async fn returns(&self, replays: &[DLQReplay]) -> Returns {
         let mut attempts = Vec::new();
         for replay in replays {
             let listed = replay.status.iter().flat_map(|status| &status.returned);
             let here = listed.filter(|entry| status::is_in_same_queue(replay, entry));
-            attempts.extend(
-                here.map(|entry| [(entry.partition, entry.offset), status::returned_dead_letter(replay, entry)]),
-            );
+            attempts.extend(here.map(|entry| {
+                [
+                    (entry.partition, entry.offset),
+                    status::returned_dead_letter(replay, entry),
+                ]
+            }));
         }
-        let Some(queue) = replays.first().map(|replay| &replay.spec.dlq_ref).filter(|_| !attempts.is_empty()) else {
+        let Some(queue) = replays
+            .first()
+            .map(|replay| &replay.spec.dlq_ref)
+            .filter(|_| !attempts.is_empty())
+        else {
             return Returns::default();
         };
 
         let cluster = self.masked();
         let mut returns = Returns::default();
-        let own = Selection { offsets: offsets(attempts.iter().map(|[_, new]| *new)), ..Selection::default() };
-        match in_time(try_join(cluster.causes(queue, None), cluster.causes(queue, Some(own)))).await {
+        let own = Selection {
+            offsets: offsets(attempts.iter().map(|[_, new]| *new)),
+            ..Selection::default()
+        };
+        match in_time(try_join(
+            cluster.causes(queue, None),
+            cluster.causes(queue, Some(own)),
+        ))
+        .await
+        {
             Ok((all, own)) => {
                 returns.fails_at_random = all.others > 0
-                    && all.causes.iter().any(|cause| !cause.is_explained() && cause.messages > cause.returned);
+                    && all
+                        .causes
+                        .iter()
+                        .any(|cause| !cause.is_explained() && cause.messages > cause.returned);
                 (returns.causes, returns.own_causes) = (all.causes, own.causes);
             }
             Err(failure) => returns.failure = Some(failure),
@@ -71,38 +92,61 @@ impl Cluster {
         returns
     }
 
-    async fn causes(&self, queue: &DlqRef, selection: Option<Selection>) -> Result<WhyAnswer, Failure> {
+    async fn causes(
+        &self,
+        queue: &DlqRef,
+        selection: Option<Selection>,
+    ) -> Result<WhyAnswer, Failure> {
         match self.why(queue, selection).await? {
             Some(answer) if answer.messages == 0 || !answer.causes.is_empty() => Ok(answer),
             _ => Err(Failure::new("The operator is too old for that.")),
         }
     }
 
-    /// Each attempt has the old and the new dead letter. The operator evaluates each cause's condition as a column.
+    /// Each attempt has the old and the new dead letter. The operator evaluates each cause's
+    /// condition as a column.
     async fn read_attempts(
         &self,
         queue: &DlqRef,
         attempts: &[[(i32, i64); 2]],
-        Returns { causes, own_causes, .. }: &Returns,
+        Returns {
+            causes, own_causes, ..
+        }: &Returns,
     ) -> Result<Vec<FailedAgain>, Failure> {
         let offsets = offsets(attempts.concat());
         let tests = columns::names(&Vec::from_iter(causes.iter().filter_map(as_column)));
         let question = MessagesQuestion {
-            selection: Some(Selection { offsets, include_replayed: true, ..Selection::default() }),
+            selection: Some(Selection {
+                offsets,
+                include_replayed: true,
+                ..Selection::default()
+            }),
             limit: Some(MAX_LIMIT),
             columns: tests.clone(),
             ..MessagesQuestion::default()
         };
         let messages = self.query(queue, question).await?.messages;
 
-        let find =
-            |at: &(i32, i64)| messages.iter().find(|message| (message.partition, message.offset) == *at).cloned();
+        let find = |at: &(i32, i64)| {
+            messages
+                .iter()
+                .find(|message| (message.partition, message.offset) == *at)
+                .cloned()
+        };
         let failed = attempts.iter().filter_map(|[old, new]| {
             let message = find(new)?;
-            let causes = (0..causes.len()).filter(|index| has_cause(&message, &tests, &causes[*index])).collect();
-            let own_cause =
-                own_causes.iter().position(|cause| cause.is_explained() && dead_letters(&cause.offsets).contains(new));
-            Some(FailedAgain { message, before: find(old), causes, own_cause })
+            let causes = (0..causes.len())
+                .filter(|index| has_cause(&message, &tests, &causes[*index]))
+                .collect();
+            let own_cause = own_causes.iter().position(|cause| {
+                cause.is_explained() && dead_letters(&cause.offsets).contains(new)
+            });
+            Some(FailedAgain {
+                message,
+                before: find(old),
+                causes,
+                own_cause,
+            })
         });
         Ok(failed.collect())
     }
@@ -113,7 +157,9 @@ fn offsets(dead_letters: impl IntoIterator<Item = (i32, i64)>) -> Vec<PartitionR
 }
 
 async fn in_time<T>(query: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    timeout(TIMEOUT, query).await.map_err(|_| Failure::new("The query timed out."))?
+    timeout(TIMEOUT, query)
+        .await
+        .map_err(|_| Failure::new("The query timed out."))?
 }
 
 fn as_column(cause: &FailureCause) -> Option<Column> {
@@ -123,11 +169,22 @@ fn as_column(cause: &FailureCause) -> Option<Column> {
 fn has_cause(message: &Message, tests: &[String], cause: &FailureCause) -> bool {
     let has_error = cause.exception.as_ref().map(|exception| {
         let text = application::text(message.error_message.as_ref());
-        exception.class == message.error && exception.wording.as_ref().is_none_or(|wording| text.contains(wording))
+        exception.class == message.error
+            && exception
+                .wording
+                .as_ref()
+                .is_none_or(|wording| text.contains(wording))
     });
     let meets_condition = as_column(cause).map(|column| {
-        let cell = tests.iter().zip(&message.columns).find(|(test, _)| *test == column.as_str());
+        let cell = tests
+            .iter()
+            .zip(&message.columns)
+            .find(|(test, _)| *test == column.as_str());
         columns::is_true(cell.and_then(|(_, result)| result.as_ref()))
     });
-    has_error.into_iter().chain(meets_condition).min().unwrap_or(false)
+    has_error
+        .into_iter()
+        .chain(meets_condition)
+        .min()
+        .unwrap_or(false)
 }

@@ -6,10 +6,12 @@ use jiff::{SignedDuration, Timestamp};
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::Reason;
 use redrive_api::{
-    APPROVAL_ID, APPROVED_BY, DECLINED_BY, EDITED_BY, REPLAY_REQUESTED_BY, SettlementStrength, conditions,
+    APPROVAL_ID, APPROVED_BY, DECLINED_BY, EDITED_BY, REPLAY_REQUESTED_BY, SettlementStrength,
+    conditions,
 };
 use redrive_api::{
-    Action, Condition, DLQReplay, DLQReplaySpec, DlqReason, Preview, Progress, Selection, Step, Strategy,
+    Action, Condition, DLQReplay, DLQReplaySpec, DlqReason, Preview, Progress, Selection, Step,
+    Strategy,
 };
 use std::time::Duration;
 
@@ -24,24 +26,37 @@ pub fn is_running(replay: &DLQReplay) -> bool {
 /// Returns whether the status reflects the current generation of the spec.
 pub fn is_observed(replay: &DLQReplay) -> bool {
     is_finished(replay)
-        || replay.status.as_ref().is_some_and(|status| status.observed_generation == replay.metadata.generation)
+        || replay
+            .status
+            .as_ref()
+            .is_some_and(|status| status.observed_generation == replay.metadata.generation)
 }
 
 /// Returns the time since the last write to the object.
 pub fn idle_time(replay: &DLQReplay, now: Timestamp) -> Duration {
-    let last = replay.metadata.managed_fields.iter().flatten().filter_map(|write| write.time.as_ref()).max();
-    last.and_then(|time| now.duration_since(time.0).try_into().ok()).unwrap_or_default()
+    let last = replay
+        .metadata
+        .managed_fields
+        .iter()
+        .flatten()
+        .filter_map(|write| write.time.as_ref())
+        .max();
+    last.and_then(|time| now.duration_since(time.0).try_into().ok())
+        .unwrap_or_default()
 }
 
-/// Returns whether the preview of the current spec is ready, or will never be because the replay has finished.
+/// Returns whether the preview of the current spec is ready, or will never be because the replay
+/// has finished.
 pub fn is_previewed(replay: &DLQReplay) -> bool {
     let is_current = |condition: &Condition| {
         condition.status == "True" && condition.observed_generation == replay.metadata.generation
     };
-    is_finished(replay) || conditions::find(conditions(replay), conditions::PREVIEWED).is_some_and(is_current)
+    is_finished(replay)
+        || conditions::find(conditions(replay), conditions::PREVIEWED).is_some_and(is_current)
 }
 
-/// Whether the preview cannot be taken until a user corrects the queue's schemas, so that waiting for it is of no use.
+/// Whether the preview cannot be taken until a user corrects the queue's schemas, so that waiting
+/// for it is of no use.
 pub fn lacks_schemas(replay: &DLQReplay) -> bool {
     conditions::find(conditions(replay), conditions::PREVIEWED).is_some_and(|condition| {
         condition.reason == DlqReason::PayloadConfigInvalid.to_string()
@@ -49,32 +64,50 @@ pub fn lacks_schemas(replay: &DLQReplay) -> bool {
     })
 }
 
-/// Fails if the preview comes from an older operator that ignores the edit or a filter, and so would send other messages
-/// than the user asked for.
+/// Fails if the preview comes from an older operator that ignores the edit or a filter, and so
+/// would send other messages than the user asked for.
 pub fn ensure_spec_applied(replay: &DLQReplay) -> Result<(), Failure> {
-    let Some(preview) = preview(replay) else { return Ok(()) };
+    let Some(preview) = preview(replay) else {
+        return Ok(());
+    };
     if replay.spec.edit.is_some() && preview.edit.is_none() {
         return Err(Failure::cannot_edit());
     }
     if !replay.spec.dlq_ref.kind.is_default() && preview.format.is_none() {
-        return Err(Failure::new("The operator is too old for a ConsumerGroupDLQ. Upgrade it."));
+        return Err(Failure::new(
+            "The operator is too old for a ConsumerGroupDLQ. Upgrade it.",
+        ));
     }
-    let required = replay.spec.selection.as_ref().map_or(1, Selection::required_version);
+    let required = replay
+        .spec
+        .selection
+        .as_ref()
+        .map_or(1, Selection::required_version);
     if preview.selection_version.unwrap_or(1) < required {
         return Err(Failure::outdated_operator());
     }
     Ok(())
 }
 
-/// Fails on an `allowOtherReaders` entry that was meant as a list or a pattern. Group IDs may contain commas and asterisks, so only
-/// the preview's groups show that it was.
+/// Fails on an `allowOtherReaders` entry that was meant as a list or a pattern. Group IDs may
+/// contain commas and asterisks, so only the preview's groups show that it was.
 pub fn ensure_readers_are_groups(entries: &[String], replay: &DLQReplay) -> Result<(), Failure> {
-    let groups = || preview(replay).into_iter().flat_map(|preview| &preview.targets).flat_map(|target| &target.groups);
+    let groups = || {
+        preview(replay)
+            .into_iter()
+            .flat_map(|preview| &preview.targets)
+            .flat_map(|target| &target.groups)
+    };
     for entry in entries {
-        let prefix = entry.strip_suffix(r"\*").or(entry.strip_suffix('*')).unwrap_or(entry);
-        if prefix.contains([',', '*']) && !groups().any(|group| group.group_id.starts_with(prefix)) {
+        let prefix = entry
+            .strip_suffix(r"\*")
+            .or(entry.strip_suffix('*'))
+            .unwrap_or(entry);
+        if prefix.contains([',', '*']) && !groups().any(|group| group.group_id.starts_with(prefix))
+        {
             return Err(Failure::new(format!(
-                "--allow-reader {} matches no group. Repeat the flag for each group, and use * only at the end, as in 'cache-*'.",
+                "--allow-reader {} matches no group. Repeat the flag for each group, and use * \
+                 only at the end, as in 'cache-*'.",
                 shell_quote(entry)
             )));
         }
@@ -82,12 +115,17 @@ pub fn ensure_readers_are_groups(entries: &[String], replay: &DLQReplay) -> Resu
     Ok(())
 }
 
-/// Stands in for the user of an automatic replay, which would otherwise be the operator's ServiceAccount.
+/// Stands in for the user of an automatic replay, which would otherwise be the operator's
+/// ServiceAccount.
 const AUTOMATIC: &str = "automatic replay";
 
 /// Returns who started a replay that the ledger records.
 pub fn recorded_requester(activity: &Activity) -> Option<&str> {
-    if activity.automatic { Some(AUTOMATIC) } else { activity.by.as_deref() }
+    if activity.automatic {
+        Some(AUTOMATIC)
+    } else {
+        activity.by.as_deref()
+    }
 }
 
 pub fn requested_by(replay: &DLQReplay) -> Option<&str> {
@@ -102,26 +140,41 @@ pub fn edited_by(replay: &DLQReplay) -> Option<&str> {
 }
 
 pub fn approved_by(replay: &DLQReplay) -> Option<&str> {
-    replay.status.as_ref()?.approval.as_ref()?.approved_by.as_deref()
+    replay
+        .status
+        .as_ref()?
+        .approval
+        .as_ref()?
+        .approved_by
+        .as_deref()
 }
 
 /// Returns the ID to approve, if the replay waits for that and has no answer yet.
 pub fn awaited_approval(replay: &DLQReplay) -> Option<&str> {
     let id = replay.status.as_ref()?.approval.as_ref()?.id.as_str();
-    let is_waiting = reason(replay) == Some(Reason::AwaitingApproval) && is_observed(replay) && !replay.spec.cancel;
-    let is_approved = annotation(replay, APPROVAL_ID) == Some(id) && annotation(replay, APPROVED_BY).is_some();
+    let is_waiting = reason(replay) == Some(Reason::AwaitingApproval)
+        && is_observed(replay)
+        && !replay.spec.cancel;
+    let is_approved =
+        annotation(replay, APPROVAL_ID) == Some(id) && annotation(replay, APPROVED_BY).is_some();
     (is_waiting && !is_approved && annotation(replay, DECLINED_BY).is_none()).then_some(id)
 }
 
 fn annotation<'a>(replay: &'a DLQReplay, name: &str) -> Option<&'a str> {
-    replay.metadata.annotations.as_ref()?.get(name).map(String::as_str)
+    replay
+        .metadata
+        .annotations
+        .as_ref()?
+        .get(name)
+        .map(String::as_str)
 }
 
 pub fn is_blocked(preview: &Preview) -> bool {
     preview.problems.iter().any(|problem| problem.blocking)
 }
 
-/// Returns what it means that a message has settled, unless a share group's acknowledgments prove it.
+/// Returns what it means that a message has settled, unless a share group's acknowledgments prove
+/// it.
 pub fn settlement(replay: &DLQReplay) -> Option<SettlementStrength> {
     match settlement_report(replay) {
         Some(report) => report.strength,
@@ -131,16 +184,25 @@ pub fn settlement(replay: &DLQReplay) -> Option<SettlementStrength> {
 
 /// Returns the finished steps that the status still lists, followed by the current step.
 pub fn steps(replay: &DLQReplay) -> Vec<&Step> {
-    let Some(status) = &replay.status else { return Vec::new() };
-    let current_step =
-        status.step.iter().filter(|step| status.steps.last().is_none_or(|last| last.number < step.number));
+    let Some(status) = &replay.status else {
+        return Vec::new();
+    };
+    let current_step = status.step.iter().filter(|step| {
+        status
+            .steps
+            .last()
+            .is_none_or(|last| last.number < step.number)
+    });
     status.steps.iter().chain(current_step).collect()
 }
 
 /// Returns the step sizes for `messages` messages, assuming that every step succeeds.
 pub fn planned_steps(spec: &DLQReplaySpec, messages: i64) -> impl Iterator<Item = i64> + use<> {
     let (mut size, max_size) = match spec.strategy {
-        Strategy::Canary => (spec.canary.initial_step_size.into(), spec.canary.max_step_size.into()),
+        Strategy::Canary => (
+            spec.canary.initial_step_size.into(),
+            spec.canary.max_step_size.into(),
+        ),
         Strategy::AllAtOnce => (messages, messages),
     };
     let mut remaining = messages;
@@ -152,16 +214,26 @@ pub fn planned_steps(spec: &DLQReplaySpec, messages: i64) -> impl Iterator<Item 
     })
 }
 
-/// Estimates the remaining time from the last finished steps. The estimate never beats the rate limit.
+/// Estimates the remaining time from the last finished steps. The estimate never beats the rate
+/// limit.
 pub fn time_left(replay: &DLQReplay) -> Option<SignedDuration> {
     let steps = steps(replay);
-    // A consumer group commits at an interval. The first step starts anywhere in one, and it takes two more to measure it.
+    // A consumer group commits at an interval. The first step starts anywhere in one, and it takes
+    // two more to measure it.
     if !replay.spec.dlq_ref.kind.is_default() && steps.len() < 4 {
         return None;
     }
-    let [.., previous, last] = steps[..] else { return None };
+    let [.., previous, last] = steps[..] else {
+        return None;
+    };
     let seconds = |step: &Step, next: &Step| {
-        Some(next.started_at.as_ref()?.0.duration_since(step.started_at.as_ref()?.0).as_secs_f64())
+        Some(
+            next.started_at
+                .as_ref()?
+                .0
+                .duration_since(step.started_at.as_ref()?.0)
+                .as_secs_f64(),
+        )
     };
     let elapsed = seconds(previous, last)?;
     // A part of each step's time, such as the wait for a commit, does not grow with its size.
@@ -171,12 +243,23 @@ pub fn time_left(replay: &DLQReplay) -> Option<SignedDuration> {
         }
         _ => elapsed / previous.size.max(1) as f64,
     };
-    let per_message = per_message.max(0.0).min(elapsed / previous.size.max(1) as f64);
+    let per_message = per_message
+        .max(0.0)
+        .min(elapsed / previous.size.max(1) as f64);
     let per_step = elapsed - per_message * previous.size as f64;
-    let Progress { remaining, selected, skipped, .. } = progress(replay);
-    let steps_left = planned_steps(&replay.spec, selected - skipped).skip(last.number as usize).count() + 1;
+    let Progress {
+        remaining,
+        selected,
+        skipped,
+        ..
+    } = progress(replay);
+    let steps_left = planned_steps(&replay.spec, selected - skipped)
+        .skip(last.number as usize)
+        .count()
+        + 1;
     let at_step_speed = per_message * remaining as f64 + per_step * steps_left as f64;
-    let seconds = (at_step_speed.round() as i64).max(remaining.checked_div(replay.spec.messages_per_second.into())?);
+    let seconds = (at_step_speed.round() as i64)
+        .max(remaining.checked_div(replay.spec.messages_per_second.into())?);
     let is_sending = matches!(reason(replay), Some(Reason::Sending | Reason::Settling));
     (is_sending && seconds > 0).then(|| SignedDuration::from_secs(seconds))
 }
@@ -193,7 +276,12 @@ mod tests {
         let spec = json!({"dlqRef": queue, "canary": {"initialStepSize": 1}});
         let starts = ["12:00:00", "12:00:29", "12:01:29", "12:02:29"];
         for (count, remaining, expected) in [(2, 17, None), (3, 13, None), (4, 5, Some(120))] {
-            let mut object = replay("a", spec.clone(), "Settling", json!({"selected": 20, "remaining": remaining}));
+            let mut object = replay(
+                "a",
+                spec.clone(),
+                "Settling",
+                json!({"selected": 20, "remaining": remaining}),
+            );
             let steps = starts.iter().zip(1..=count).map(|(start, number)| {
                 let (size, start) = (1 << (number - 1), format!("2026-12-24T{start}Z"));
                 json!({"number": number, "size": size, "sent": size, "settled": 0, "returned": 0, "startedAt": start})
@@ -203,7 +291,11 @@ mod tests {
             status["step"] = steps.pop().into();
             status["steps"] = steps.into();
             object.status = serde_json::from_value(status).expect("a status");
-            assert_eq!(time_left(&object).map(|left| left.as_secs()), expected, "{count} steps");
+            assert_eq!(
+                time_left(&object).map(|left| left.as_secs()),
+                expected,
+                "{count} steps"
+            );
         }
     }
 
@@ -217,12 +309,18 @@ mod tests {
             (json!({"where": [".a"]}), json!(2), true),
             (json!({"keys": ["a"]}), json!(null), true),
         ] {
-            let mut object = replay("a", json!({"selection": selection}), "AwaitingReplay", json!({}));
+            let mut object = replay(
+                "a",
+                json!({"selection": selection}),
+                "AwaitingReplay",
+                json!({}),
+            );
             let preview = json!({
                 "token": "t", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 3, "entries": 3,
                 "selectionVersion": version,
             });
-            object.status.as_mut().expect("a status").preview = serde_json::from_value(preview).expect("a preview");
+            object.status.as_mut().expect("a status").preview =
+                serde_json::from_value(preview).expect("a preview");
             assert_eq!(ensure_spec_applied(&object).is_ok(), is_ok, "{selection}");
         }
     }

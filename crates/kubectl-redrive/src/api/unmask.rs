@@ -17,12 +17,17 @@ impl Cluster {
         masked
     }
 
-    /// Returns the flags that a printed command needs to filter by the same values, each with a leading space.
+    /// Returns the flags that a printed command needs to filter by the same values, each with a
+    /// leading space.
     pub fn unmask_flags(&self) -> String {
-        self.unmask.iter().map(|unmask| format!(" --unmask --reason={}", shell_quote(&unmask.reason))).collect()
+        self.unmask
+            .iter()
+            .map(|unmask| format!(" --unmask --reason={}", shell_quote(&unmask.reason)))
+            .collect()
     }
 
-    /// Replaces unmasked filters with the offsets that they match, because viewers can read the selection of a DLQReplay.
+    /// Replaces unmasked filters with the offsets that they match, because viewers can read the
+    /// selection of a DLQReplay.
     pub(super) async fn without_unmasked_filters(
         &self,
         queue: &DlqRef,
@@ -34,7 +39,10 @@ impl Cluster {
         }
         let question = MessagesQuestion {
             limit: Some(selection.limit.unwrap_or(i32::MAX).min(MAX_RESOLVED + 1)),
-            selection: Some(Selection { limit: None, ..selection }),
+            selection: Some(Selection {
+                limit: None,
+                ..selection
+            }),
             order: Order::Oldest,
             max_value_bytes: Some(0),
             ..MessagesQuestion::default()
@@ -42,15 +50,22 @@ impl Cluster {
         let messages = self.query(queue, question).await?.messages;
         // A selection without offsets would select every open message.
         if messages.is_empty() {
-            return Err(Failure::new("No messages match these filters, so nothing was changed."));
+            return Err(Failure::new(
+                "No messages match these filters, so nothing was changed.",
+            ));
         }
         if messages.len() > MAX_RESOLVED as usize {
             return Err(Failure::new(format!(
-                "An unmasked filter can select at most {} messages. Add --limit {MAX_RESOLVED} and repeat the command, or filter without --unmask.",
+                "An unmasked filter can select at most {} messages. Add --limit {MAX_RESOLVED} \
+                 and repeat the command, or filter without --unmask.",
                 number(MAX_RESOLVED.into())
             )));
         }
-        let offsets = offset_ranges(messages.iter().map(|message| (message.partition, message.offset)));
+        let offsets = offset_ranges(
+            messages
+                .iter()
+                .map(|message| (message.partition, message.offset)),
+        );
         Ok(Selection {
             offsets: by_partition(offsets.iter().map(|range| range.ranges())),
             source_offsets: Vec::new(),

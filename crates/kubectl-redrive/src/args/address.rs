@@ -18,14 +18,29 @@ pub struct OffsetRange {
 
 impl OffsetRange {
     pub fn ranges(&self) -> PartitionRanges {
-        let Self { partition, first, last } = *self;
-        PartitionRanges { partition, ranges: if first == last { first.to_string() } else { format!("{first}-{last}") } }
+        let Self {
+            partition,
+            first,
+            last,
+        } = *self;
+        PartitionRanges {
+            partition,
+            ranges: if first == last {
+                first.to_string()
+            } else {
+                format!("{first}-{last}")
+            },
+        }
     }
 
     fn parse(text: &str) -> Option<Self> {
         let (partition, offsets) = text.trim().split_once('@')?;
         let (first, last) = offsets.split_once('-').unwrap_or((offsets, offsets));
-        let range = Self { partition: partition.parse().ok()?, first: first.parse().ok()?, last: last.parse().ok()? };
+        let range = Self {
+            partition: partition.parse().ok()?,
+            first: first.parse().ok()?,
+            last: last.parse().ok()?,
+        };
         (range.partition >= 0 && range.first <= range.last).then_some(range)
     }
 }
@@ -34,8 +49,10 @@ impl FromStr for OffsetRange {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        Self::parse(text)
-            .ok_or("expected PARTITION@OFFSET of a dead letter, such as 0@4711, or an ascending range such as 0@3-9")
+        Self::parse(text).ok_or(
+            "expected PARTITION@OFFSET of a dead letter, such as 0@4711, or an ascending range \
+             such as 0@3-9",
+        )
     }
 }
 
@@ -50,8 +67,16 @@ impl Address {
     pub fn ensure_single(&self) -> Result<(), Failure> {
         let Self { topic, range } = self.clone();
         if range.first != range.last {
-            let first = Self { topic, range: OffsetRange { last: range.first, ..range } };
-            return Err(Failure::new(format!("Specify a single message, such as {first}.")));
+            let first = Self {
+                topic,
+                range: OffsetRange {
+                    last: range.first,
+                    ..range
+                },
+            };
+            return Err(Failure::new(format!(
+                "Specify a single message, such as {first}."
+            )));
         }
         Ok(())
     }
@@ -60,10 +85,16 @@ impl Address {
         let (location, offsets) = text.trim().split_once('@')?;
         // A topic name can contain hyphens, so only the last one starts the partition.
         let Some((topic, partition)) = location.rsplit_once('-') else {
-            return Some(Self { topic: None, range: OffsetRange::parse(text)? });
+            return Some(Self {
+                topic: None,
+                range: OffsetRange::parse(text)?,
+            });
         };
         let range = OffsetRange::parse(&format!("{partition}@{offsets}"))?;
-        is_topic_name(topic).then(|| Self { topic: Some(topic.into()), range })
+        is_topic_name(topic).then(|| Self {
+            topic: Some(topic.into()),
+            range,
+        })
     }
 }
 
@@ -72,9 +103,9 @@ impl FromStr for Address {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         Self::parse(text).ok_or(
-            "expected PARTITION@OFFSET of a dead letter, such as 0@4711, TOPIC-PARTITION@OFFSET as in a consumer's \
-             log, such as orders-1@81, or an ascending range such as 0@3-9. To find a message by its key or content, list \
-             messages with --key or --contains",
+            "expected PARTITION@OFFSET of a dead letter, such as 0@4711, TOPIC-PARTITION@OFFSET \
+             as in a consumer's log, such as orders-1@81, or an ascending range such as 0@3-9. To \
+             find a message by its key or content, list messages with --key or --contains",
         )
     }
 }
@@ -90,14 +121,20 @@ impl fmt::Display for Address {
 
 /// Rewrites a list of addresses with spaces or newlines, as `-o name` prints it.
 pub fn comma_separated(list: &str) -> String {
-    Vec::from_iter(list.split(|c: char| c == ',' || c.is_whitespace()).filter(|word| !word.is_empty())).join(",")
+    Vec::from_iter(
+        list.split(|c: char| c == ',' || c.is_whitespace())
+            .filter(|word| !word.is_empty()),
+    )
+    .join(",")
 }
 
-/// Makes one value of each list after `--message` or `--exclude`, even if the shell has split it. clap would take the name of
-/// a queue that follows for an address too.
+/// Makes one value of each list after `--message` or `--exclude`, even if the shell has split it.
+/// clap would take the name of a queue that follows for an address too.
 pub(super) fn join_lists(words: impl Iterator<Item = OsString>) -> Vec<OsString> {
     let is_list = |word: &OsString| {
-        comma_separated(&word.to_string_lossy()).split(',').all(|text| Address::parse(text).is_some())
+        comma_separated(&word.to_string_lossy())
+            .split(',')
+            .all(|text| Address::parse(text).is_some())
     };
     let mut words = words.peekable();
     let mut joined = Vec::new();
@@ -105,20 +142,32 @@ pub(super) fn join_lists(words: impl Iterator<Item = OsString>) -> Vec<OsString>
         let text = word.to_string_lossy();
         let (flag, value) = text.split_once('=').unwrap_or((&text, ""));
         let mut list = String::new();
-        if matches!(flag, "--message" | "--offsets" | "--exclude" | "--exclude-offsets") {
+        if matches!(
+            flag,
+            "--message" | "--offsets" | "--exclude" | "--exclude-offsets"
+        ) {
             list += value;
             while let Some(next) = words.next_if(is_list) {
                 list += &format!(",{}", next.to_string_lossy());
             }
         }
-        joined.push(if list.is_empty() { word } else { format!("{flag}={}", comma_separated(&list)).into() });
+        joined.push(if list.is_empty() {
+            word
+        } else {
+            format!("{flag}={}", comma_separated(&list)).into()
+        });
     }
     joined
 }
 
 /// Returns the addresses that name no topic.
 pub(super) fn dead_letter_offsets(addresses: &[Address]) -> Vec<PartitionRanges> {
-    by_partition(addresses.iter().filter(|address| address.topic.is_none()).map(|address| address.range.ranges()))
+    by_partition(
+        addresses
+            .iter()
+            .filter(|address| address.topic.is_none())
+            .map(|address| address.range.ranges()),
+    )
 }
 
 /// Returns the addresses that name a topic, with one entry per partition.
@@ -126,12 +175,19 @@ pub(super) fn source_offsets(addresses: &[Address]) -> Vec<SourceRanges> {
     let mut joined = BTreeMap::<(&String, i32), Vec<String>>::new();
     for Address { topic, range } in addresses {
         if let Some(topic) = topic {
-            joined.entry((topic, range.partition)).or_default().push(range.ranges().ranges);
+            joined
+                .entry((topic, range.partition))
+                .or_default()
+                .push(range.ranges().ranges);
         }
     }
     joined
         .into_iter()
-        .map(|((topic, partition), ranges)| SourceRanges { topic: topic.clone(), partition, ranges: ranges.join(",") })
+        .map(|((topic, partition), ranges)| SourceRanges {
+            topic: topic.clone(),
+            partition,
+            ranges: ranges.join(","),
+        })
         .collect()
 }
 
@@ -141,18 +197,30 @@ pub fn by_partition(lists: impl IntoIterator<Item = PartitionRanges>) -> Vec<Par
     for list in lists {
         joined.entry(list.partition).or_default().push(list.ranges);
     }
-    joined.into_iter().map(|(partition, ranges)| PartitionRanges { partition, ranges: ranges.join(",") }).collect()
+    joined
+        .into_iter()
+        .map(|(partition, ranges)| PartitionRanges {
+            partition,
+            ranges: ranges.join(","),
+        })
+        .collect()
 }
 
 /// Turns the source offsets that name the dead-letter topic itself into plain offsets.
 pub fn resolve_dead_letter_topic(selection: &mut Selection, topic: &str) {
     let move_over = |from: &mut Vec<SourceRanges>, to: &mut Vec<PartitionRanges>| {
         let moved = from.extract_if(.., |entry| entry.topic == topic);
-        let moved = moved.map(|entry| PartitionRanges { partition: entry.partition, ranges: entry.ranges });
+        let moved = moved.map(|entry| PartitionRanges {
+            partition: entry.partition,
+            ranges: entry.ranges,
+        });
         *to = by_partition(std::mem::take(to).into_iter().chain(moved));
     };
     move_over(&mut selection.source_offsets, &mut selection.offsets);
-    move_over(&mut selection.exclude_source_offsets, &mut selection.exclude_offsets);
+    move_over(
+        &mut selection.exclude_source_offsets,
+        &mut selection.exclude_offsets,
+    );
 }
 
 /// Joins adjacent positions, each a partition and an offset, into sorted ranges.
@@ -160,7 +228,12 @@ pub fn offset_ranges(positions: impl IntoIterator<Item = (i32, i64)>) -> Vec<Off
     let mut positions = Vec::from_iter(positions);
     positions.sort_unstable();
     let runs = positions.chunk_by(|previous, next| *next == (previous.0, previous.1 + 1));
-    runs.map(|run| OffsetRange { partition: run[0].0, first: run[0].1, last: run[run.len() - 1].1 }).collect()
+    runs.map(|run| OffsetRange {
+        partition: run[0].0,
+        first: run[0].1,
+        last: run[run.len() - 1].1,
+    })
+    .collect()
 }
 
 #[cfg(test)]
@@ -172,7 +245,9 @@ mod tests {
     use serde_json::json;
 
     fn addresses(list: &str) -> Vec<Address> {
-        list.split(',').map(|text| text.parse().expect("an address")).collect()
+        list.split(',')
+            .map(|text| text.parse().expect("an address"))
+            .collect()
     }
 
     #[test]
@@ -184,7 +259,10 @@ mod tests {
             ("7-1@0", Some("7"), 1),
         ] {
             let address = Address::parse(text).expect(text);
-            assert_eq!((address.topic.as_deref(), address.range.partition), (topic, partition));
+            assert_eq!(
+                (address.topic.as_deref(), address.range.partition),
+                (topic, partition)
+            );
             assert_eq!(address.to_string(), text);
         }
     }
@@ -192,17 +270,36 @@ mod tests {
     #[test]
     fn lists_may_have_spaces_and_newlines() {
         for (typed, expected) in [
-            ("--message|0@1 0@2,\r\na-1@3\n|orders", "--message=0@1,0@2,a-1@3|orders"),
+            (
+                "--message|0@1 0@2,\r\na-1@3\n|orders",
+                "--message=0@1,0@2,a-1@3|orders",
+            ),
             ("--exclude=0@1,|0@2|--yes", "--exclude=0@1,0@2|--yes"),
-            ("--message| |--reason|0@1 0@2", "--message| |--reason|0@1 0@2"),
+            (
+                "--message| |--reason|0@1 0@2",
+                "--message| |--reason|0@1 0@2",
+            ),
         ] {
-            assert_eq!(join_lists(typed.split('|').map(OsString::from)), Vec::from_iter(expected.split('|')));
+            assert_eq!(
+                join_lists(typed.split('|').map(OsString::from)),
+                Vec::from_iter(expected.split('|'))
+            );
         }
     }
 
     #[test]
     fn incomplete_addresses_are_rejected() {
-        for text in ["", "81", "orders@81", "orders-@81", "orders-1@", "-1@3", "a b-1@3", "orders-1@9-3", "a-1@-3"] {
+        for text in [
+            "",
+            "81",
+            "orders@81",
+            "orders-@81",
+            "orders-1@",
+            "-1@3",
+            "a b-1@3",
+            "orders-1@9-3",
+            "a-1@-3",
+        ] {
             assert_eq!(Address::parse(text), None, "{text}");
         }
     }
@@ -214,7 +311,10 @@ mod tests {
             exclude: addresses("dlq.orders-0@4,orders-1@91"),
             ..Filters::default()
         };
-        let mut selection = filters.selection(jiff::Timestamp::UNIX_EPOCH).expect("valid").expect("a selection");
+        let mut selection = filters
+            .selection(jiff::Timestamp::UNIX_EPOCH)
+            .expect("valid")
+            .expect("a selection");
         resolve_dead_letter_topic(&mut selection, "dlq.orders");
         let expected = json!({
             "offsets": [{"partition": 0, "ranges": "1,3-4"}],
@@ -222,7 +322,10 @@ mod tests {
             "sourceOffsets": [{"topic": "orders", "partition": 1, "ranges": "81,90-92"}],
             "excludeSourceOffsets": [{"topic": "orders", "partition": 1, "ranges": "91"}],
         });
-        assert_eq!(selection, serde_json::from_value(expected).expect("a selection"));
+        assert_eq!(
+            selection,
+            serde_json::from_value(expected).expect("a selection")
+        );
     }
 
     proptest! {

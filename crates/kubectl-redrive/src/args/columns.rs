@@ -13,12 +13,13 @@ pub struct ColumnsFlag {
 }
 
 impl ColumnsFlag {
-    /// Returns one expression per column. Only the parser can split a list, because an expression may contain commas.
+    /// Returns one expression per column. Only the parser can split a list, because an expression
+    /// may contain commas.
     pub fn expressions(&self) -> Result<Vec<String>, Failure> {
         let mut expressions = Vec::new();
         for list in &self.columns {
-            let columns =
-                Column::parse_list(list).map_err(|error| Failure::new(format!("--columns {list}: {error}")))?;
+            let columns = Column::parse_list(list)
+                .map_err(|error| Failure::new(format!("--columns {list}: {error}")))?;
             for column in columns.iter().map(|column| column.as_str().to_owned()) {
                 if !expressions.contains(&column) {
                     expressions.push(column);
@@ -26,7 +27,9 @@ impl ColumnsFlag {
             }
         }
         if expressions.len() > MAX_COLUMNS {
-            return Err(Failure::new(format!("--columns has too many fields. Choose at most {MAX_COLUMNS}.")));
+            return Err(Failure::new(format!(
+                "--columns has too many fields. Choose at most {MAX_COLUMNS}."
+            )));
         }
         Ok(expressions)
     }

@@ -35,7 +35,12 @@ pub struct ConnectionFlags {
     #[arg(long = "as", global = true, value_name = "USER")]
     pub as_user: Option<String>,
     /// Group to impersonate (requires --as)
-    #[arg(long = "as-group", global = true, value_name = "GROUP", hide_short_help = true)]
+    #[arg(
+        long = "as-group",
+        global = true,
+        value_name = "GROUP",
+        hide_short_help = true
+    )]
     pub as_groups: Vec<String>,
     /// UID to impersonate (requires --as)
     #[arg(long, global = true, value_name = "UID", hide_short_help = true)]
@@ -68,23 +73,41 @@ pub struct ConnectionFlags {
 }
 
 impl ConnectionFlags {
-    /// Loads the kubeconfig. This ignores the flags that only kubectl applies; see [`Self::has_overrides`].
+    /// Loads the kubeconfig. This ignores the flags that only kubectl applies; see
+    /// [`Self::has_overrides`].
     pub async fn config(&self) -> Result<Config, Failure> {
-        let Self { context, cluster, user, .. } = self.clone();
-        let options = KubeConfigOptions { context, cluster, user };
+        let Self {
+            context,
+            cluster,
+            user,
+            ..
+        } = self.clone();
+        let options = KubeConfigOptions {
+            context,
+            cluster,
+            user,
+        };
         let mut config = match self.read()? {
             Some(file) => {
                 self.check_names(&file)?;
-                Config::from_custom_kubeconfig(with_schemes(file), &options).await.map_err(invalid_kubeconfig)?
+                Config::from_custom_kubeconfig(with_schemes(file), &options)
+                    .await
+                    .map_err(invalid_kubeconfig)?
             }
             None => match Config::incluster() {
                 Ok(config) if self.context.is_none() => config,
-                _ => return Err(Failure::new("No kubeconfig found. Specify one with --kubeconfig or $KUBECONFIG.")),
+                _ => {
+                    return Err(Failure::new(
+                        "No kubeconfig found. Specify one with --kubeconfig or $KUBECONFIG.",
+                    ));
+                }
             },
         };
         // kube panics on a URL that lacks one of these.
         if config.cluster_url.scheme().is_none() || config.cluster_url.authority().is_none() {
-            return Err(invalid_kubeconfig("the cluster's server must be a URL, such as https://HOST:6443"));
+            return Err(invalid_kubeconfig(
+                "the cluster's server must be a URL, such as https://HOST:6443",
+            ));
         }
         config.connect_timeout = Some(CONNECT_TIMEOUT);
         config.default_namespace = self.namespace.clone().unwrap_or(config.default_namespace);
@@ -100,53 +123,91 @@ impl ConnectionFlags {
     /// kube would connect anonymously for a mistyped user.
     fn check_names(&self, file: &Kubeconfig) -> Result<(), Failure> {
         let flags: [(_, _, Vec<_>); 3] = [
-            ("context", &self.context, file.contexts.iter().map(|named| &named.name).collect()),
-            ("cluster", &self.cluster, file.clusters.iter().map(|named| &named.name).collect()),
-            ("user", &self.user, file.auth_infos.iter().map(|named| &named.name).collect()),
+            (
+                "context",
+                &self.context,
+                file.contexts.iter().map(|named| &named.name).collect(),
+            ),
+            (
+                "cluster",
+                &self.cluster,
+                file.clusters.iter().map(|named| &named.name).collect(),
+            ),
+            (
+                "user",
+                &self.user,
+                file.auth_infos.iter().map(|named| &named.name).collect(),
+            ),
         ];
         for (flag, value, known) in flags {
             if let Some(name) = value.as_ref().filter(|name| !known.contains(name)) {
                 let hint = format!("List them with: kubectl config get-{flag}s");
-                return Err(Failure::new(format!("The kubeconfig has no {flag} {name}. {hint}")));
+                return Err(Failure::new(format!(
+                    "The kubeconfig has no {flag} {name}. {hint}"
+                )));
             }
         }
         Ok(())
     }
 
     pub fn context_name(&self) -> Result<Option<String>, Failure> {
-        Ok(self.context.clone().or(self.read()?.and_then(|file| file.current_context)))
+        Ok(self
+            .context
+            .clone()
+            .or(self.read()?.and_then(|file| file.current_context)))
     }
 
-    /// Whether the kubeconfig has a `proxy-url`. The loaded config cannot tell, because kube applies `NO_PROXY` to it.
+    /// Whether the kubeconfig has a `proxy-url`. The loaded config cannot tell, because kube
+    /// applies `NO_PROXY` to it.
     pub fn has_proxy_url(&self) -> bool {
-        let clusters = self.read().into_iter().flatten().flat_map(|file| file.clusters);
-        clusters.filter_map(|named| named.cluster).any(|cluster| cluster.proxy_url.is_some())
+        let clusters = self
+            .read()
+            .into_iter()
+            .flatten()
+            .flat_map(|file| file.clusters);
+        clusters
+            .filter_map(|named| named.cluster)
+            .any(|cluster| cluster.proxy_url.is_some())
     }
 
-    /// Whether a flag overrides single settings of the kubeconfig. kubectl has its own rules for merging those.
+    /// Whether a flag overrides single settings of the kubeconfig. kubectl has its own rules for
+    /// merging those.
     pub fn has_overrides(&self) -> bool {
-        self.token.is_some() || self.insecure_skip_tls_verify.is_some() || self.overrides().next().is_some()
+        self.token.is_some()
+            || self.insecure_skip_tls_verify.is_some()
+            || self.overrides().next().is_some()
     }
 
-    /// Returns the flags that a printed command needs to reach the same cluster as the same user, except for the token. Each
-    /// has a leading space.
+    /// Returns the flags that a printed command needs to reach the same cluster as the same user,
+    /// except for the token. Each has a leading space.
     pub fn flags(&self) -> String {
         let pairs = self.selectors().chain(self.overrides());
         let flags = pairs.map(|(flag, value)| [" ", flag, " ", &shell_quote(value)].concat());
-        flags.chain(self.insecure_flag().map(|flag| format!(" {flag}"))).collect()
+        flags
+            .chain(self.insecure_flag().map(|flag| format!(" {flag}")))
+            .collect()
     }
 
     /// Returns the arguments that make kubectl connect in the same way.
     pub fn kubectl_arguments(&self) -> Vec<String> {
-        let pairs = self.selectors().chain(self.overrides()).chain(self.token.iter().map(|token| ("--token", token)));
+        let pairs = self
+            .selectors()
+            .chain(self.overrides())
+            .chain(self.token.iter().map(|token| ("--token", token)));
         // kubectl takes a list of files only from the environment.
-        let pairs = pairs.filter(|(flag, _)| *flag != "--kubeconfig" || self.kubeconfig_list().is_none());
-        pairs.map(|(flag, value)| format!("{flag}={value}")).chain(self.insecure_flag()).collect()
+        let pairs =
+            pairs.filter(|(flag, _)| *flag != "--kubeconfig" || self.kubeconfig_list().is_none());
+        pairs
+            .map(|(flag, value)| format!("{flag}={value}"))
+            .chain(self.insecure_flag())
+            .collect()
     }
 
     /// Returns `--kubeconfig` if it names several files.
     pub fn kubeconfig_list(&self) -> Option<&str> {
-        self.kubeconfig.as_deref().filter(|paths| env::split_paths(paths).count() > 1)
+        self.kubeconfig
+            .as_deref()
+            .filter(|paths| env::split_paths(paths).count() > 1)
     }
 
     fn selectors(&self) -> impl Iterator<Item = (&'static str, &String)> {
@@ -164,7 +225,10 @@ impl ConnectionFlags {
         pairs([
             ("--as-uid", self.as_uid.as_slice()),
             ("--server", self.server.as_slice()),
-            ("--certificate-authority", self.certificate_authority.as_slice()),
+            (
+                "--certificate-authority",
+                self.certificate_authority.as_slice(),
+            ),
             ("--client-certificate", self.client_certificate.as_slice()),
             ("--client-key", self.client_key.as_slice()),
             ("--tls-server-name", self.tls_server_name.as_slice()),
@@ -172,33 +236,48 @@ impl ConnectionFlags {
     }
 
     fn insecure_flag(&self) -> Option<String> {
-        self.insecure_skip_tls_verify.map(|is_skipped| format!("--insecure-skip-tls-verify={is_skipped}"))
+        self.insecure_skip_tls_verify
+            .map(|is_skipped| format!("--insecure-skip-tls-verify={is_skipped}"))
     }
 
     fn read(&self) -> Result<Option<Kubeconfig>, Failure> {
         let paths = self.paths();
         if let Some(missing) = paths.iter().find(|path| !path.exists()) {
-            return Err(invalid_kubeconfig(format!("{} does not exist. Check --kubeconfig.", missing.display())));
+            return Err(invalid_kubeconfig(format!(
+                "{} does not exist. Check --kubeconfig.",
+                missing.display()
+            )));
         }
         let files = paths.into_iter().map(Kubeconfig::read_from);
-        files.reduce(|all, next| all?.merge(next?)).transpose().map_err(invalid_kubeconfig)
+        files
+            .reduce(|all, next| all?.merge(next?))
+            .transpose()
+            .map_err(invalid_kubeconfig)
     }
 
-    /// Returns the kubeconfig files. Like kubectl, this skips files in $KUBECONFIG that do not exist.
+    /// Returns the kubeconfig files. Like kubectl, this skips files in $KUBECONFIG that do not
+    /// exist.
     fn paths(&self) -> Vec<PathBuf> {
         if let Some(explicit) = &self.kubeconfig {
             return env::split_paths(explicit).collect();
         }
         let listed: Vec<_> = match env::var_os("KUBECONFIG").filter(|paths| !paths.is_empty()) {
             Some(paths) => env::split_paths(&paths).collect(),
-            None => env::home_dir().map(|home| home.join(".kube/config")).into_iter().collect(),
+            None => env::home_dir()
+                .map(|home| home.join(".kube/config"))
+                .into_iter()
+                .collect(),
         };
         listed.into_iter().filter(|path| path.exists()).collect()
     }
 }
 
-fn pairs<'a>(flags: [(&'static str, &'a [String]); 6]) -> impl Iterator<Item = (&'static str, &'a String)> {
-    flags.into_iter().flat_map(|(flag, values)| values.iter().map(move |value| (flag, value)))
+fn pairs<'a>(
+    flags: [(&'static str, &'a [String]); 6],
+) -> impl Iterator<Item = (&'static str, &'a String)> {
+    flags
+        .into_iter()
+        .flat_map(|(flag, values)| values.iter().map(move |value| (flag, value)))
 }
 
 fn request_timeout(text: &str) -> Result<Duration, &'static str> {
@@ -210,9 +289,13 @@ fn request_timeout(text: &str) -> Result<Duration, &'static str> {
     }
 }
 
-/// A server may be `HOST:PORT`. It gets TLS, so that credentials are never sent in plain text by accident.
+/// A server may be `HOST:PORT`. It gets TLS, so that credentials are never sent in plain text by
+/// accident.
 fn with_schemes(mut file: Kubeconfig) -> Kubeconfig {
-    let servers = file.clusters.iter_mut().filter_map(|named| named.cluster.as_mut()?.server.as_mut());
+    let servers = file
+        .clusters
+        .iter_mut()
+        .filter_map(|named| named.cluster.as_mut()?.server.as_mut());
     for server in servers.filter(|server| !server.contains("://")) {
         server.insert_str(0, "https://");
     }
@@ -221,5 +304,8 @@ fn with_schemes(mut file: Kubeconfig) -> Kubeconfig {
 
 pub fn invalid_kubeconfig(error: impl Display) -> Failure {
     // The other lines of a syntax error quote the file, which holds credentials.
-    Failure::new(format!("Invalid kubeconfig: {}", error.to_string().lines().next().unwrap_or_default()))
+    Failure::new(format!(
+        "Invalid kubeconfig: {}",
+        error.to_string().lines().next().unwrap_or_default()
+    ))
 }

@@ -9,7 +9,8 @@ use self::login::LoginFlags;
 use super::TypedName;
 use clap::{ArgGroup, Args};
 use redrive_api::{
-    BindingSecret, CaSecret, ClientSecret, DeadLetterFormat, Kafka, ReplayTopic, SaslMechanism, StrimziCluster, Tls,
+    BindingSecret, CaSecret, ClientSecret, DeadLetterFormat, Kafka, ReplayTopic, SaslMechanism,
+    StrimziCluster, Tls,
 };
 use std::net::Ipv6Addr;
 use std::num::NonZeroU16;
@@ -25,19 +26,23 @@ Examples:
 #[derive(Args, Default)]
 #[command(group(ArgGroup::new("groups").required(true).multiple(true)))]
 pub struct CreateArgs {
-    /// The consumers' group.id; connect-NAME for a connector, or the application.id for Kafka Streams
+    /// The consumers' group.id; connect-NAME for a connector, or the application.id for Kafka
+    /// Streams
     #[arg(value_name = "GROUP", group = "groups", value_parser = group_id)]
     pub group: Option<String>,
-    /// Cover every share group, and every consumer group whose dead-letter topic has a usual name such as orders.dlq, besides GROUP
+    /// Cover every share group, and every consumer group whose dead-letter topic has a usual name
+    /// such as orders.dlq, besides GROUP
     #[arg(long, group = "groups")]
     pub all: bool,
     /// The topic that the consumer group writes its dead letters to
     #[arg(long, alias = "topic", value_name = "TOPIC", requires = "group", value_parser = topic)]
     pub dead_letter_topic: Option<String>,
-    /// What writes them: Spring, SpringRetryTopics, SpringCloudStream, Connect, Streams or SmallRye [default: detected, or inferred as Custom]
+    /// What writes them: Spring, SpringRetryTopics, SpringCloudStream, Connect, Streams or SmallRye
+    /// [default: detected, or inferred as Custom]
     #[arg(long, value_name = "FRAMEWORK", requires = "dead_letter_topic", value_parser = format)]
     pub format: Option<DeadLetterFormat>,
-    /// Create a topic through which replays reach only GROUP, such as '{topic}.billing.replay'; its consumers must subscribe to it
+    /// Create a topic through which replays reach only GROUP, such as '{topic}.billing.replay'; its
+    /// consumers must subscribe to it
     #[arg(long, value_name = "NAME", requires = "group", value_parser = replay_topic)]
     pub replay_topic: Option<ReplayTopic>,
     /// Name of GROUP's queue [default: derived from GROUP]
@@ -49,7 +54,8 @@ pub struct CreateArgs {
     /// Do not copy the key and value into a share group's dead letters
     #[arg(long)]
     pub no_copy_records: bool,
-    /// How long a share group's dead letters are kept, such as 90d, or forever [default: 30d for a new topic]
+    /// How long a share group's dead letters are kept, such as 90d, or forever [default: 30d for a
+    /// new topic]
     #[arg(long, value_name = "TIME", value_parser = Retention::parse, allow_negative_numbers = true)]
     pub retention: Option<Retention>,
     /// Create nothing; with -o yaml, print the manifests. With =server, the API server checks them
@@ -73,7 +79,12 @@ pub struct KafkaFlags {
     #[arg(long, value_name = "QUEUE", group = "kafka_source", value_parser = TypedName::parse)]
     pub like: Option<TypedName>,
     /// Brokers, as the operator reaches them
-    #[arg(long, alias = "bootstrap-servers", value_name = "HOST:PORT", group = "kafka_source")]
+    #[arg(
+        long,
+        alias = "bootstrap-servers",
+        value_name = "HOST:PORT",
+        group = "kafka_source"
+    )]
     bootstrap_server: Option<String>,
     /// A Strimzi Kafka resource
     #[arg(long, value_name = "[NAMESPACE/]NAME", group = "kafka_source")]
@@ -98,15 +109,27 @@ pub struct KafkaFlags {
 }
 
 impl KafkaFlags {
-    /// Returns the connection that the flags describe, or `None` if it is to be copied from a queue.
+    /// Returns the connection that the flags describe, or `None` if it is to be copied from a
+    /// queue.
     pub fn connection(&self) -> Result<Option<Kafka>, &'static str> {
         self.check_addresses()?;
         let sasl = self.login.sasl()?;
-        let needs_tls = sasl.as_ref().is_some_and(|sasl| sasl.mechanism == SaslMechanism::AwsMskIam);
+        let needs_tls = sasl
+            .as_ref()
+            .is_some_and(|sasl| sasl.mechanism == SaslMechanism::AwsMskIam);
         let kafka = Kafka {
-            bootstrap_servers: self.bootstrap_server.as_ref().map(|servers| servers.trim().into()),
-            strimzi_cluster: self.strimzi_cluster.as_deref().map(|name| self.strimzi_cluster(name)),
-            binding_secret: self.binding_secret.clone().map(|name| BindingSecret { name }),
+            bootstrap_servers: self
+                .bootstrap_server
+                .as_ref()
+                .map(|servers| servers.trim().into()),
+            strimzi_cluster: self
+                .strimzi_cluster
+                .as_deref()
+                .map(|name| self.strimzi_cluster(name)),
+            binding_secret: self
+                .binding_secret
+                .clone()
+                .map(|name| BindingSecret { name }),
             tls: self.tls().or(needs_tls.then(Tls::default)),
             sasl,
         };
@@ -119,7 +142,10 @@ impl KafkaFlags {
 
     /// Returns each address with its protocol prefix, which is in uppercase or empty.
     fn addresses(&self) -> impl Iterator<Item = (String, &str)> {
-        let words = self.bootstrap_server.iter().flat_map(|list| list.split(|c: char| c == ',' || c.is_whitespace()));
+        let words = self
+            .bootstrap_server
+            .iter()
+            .flat_map(|list| list.split(|c: char| c == ',' || c.is_whitespace()));
         words.filter(|word| !word.is_empty()).map(|word| {
             let (protocol, address) = word.split_once("://").unwrap_or(("", word));
             (protocol.to_uppercase(), address)
@@ -128,46 +154,76 @@ impl KafkaFlags {
 
     /// The errors do not quote the value, because a pasted URL can hold a password.
     fn check_addresses(&self) -> Result<(), &'static str> {
-        const EXPECTED: &str =
-            "--bootstrap-server takes HOST:PORT, or several separated by commas, such as kafka-0:9092,kafka-1:9092.";
+        const EXPECTED: &str = "--bootstrap-server takes HOST:PORT, or several separated by \
+                                commas, such as kafka-0:9092,kafka-1:9092.";
         if self.bootstrap_server.is_some() && self.addresses().next().is_none() {
             return Err(EXPECTED);
         }
         for (protocol, address) in self.addresses() {
             if address.contains('@') {
-                return Err("--bootstrap-server takes no login. Put it in a Secret, and add --sasl-secret.");
+                return Err(
+                    "--bootstrap-server takes no login. Put it in a Secret, and add --sasl-secret.",
+                );
             }
             if protocol.starts_with("HTTP") || !is_host_and_port(address) {
                 return Err(EXPECTED);
             }
             if protocol.starts_with("SASL") && !self.login.is_given() {
-                return Err("The address in --bootstrap-server is for SASL. Add --sasl-secret with the login.");
+                return Err(
+                    "The address in --bootstrap-server is for SASL. Add --sasl-secret with the \
+                     login.",
+                );
             }
         }
         Ok(())
     }
 
     fn strimzi_cluster(&self, text: &str) -> StrimziCluster {
-        let (namespace, name) = text.split_once('/').map_or((None, text), |(namespace, name)| (Some(namespace), name));
-        StrimziCluster { name: name.into(), namespace: namespace.map(Into::into), listener: self.listener.clone() }
+        let (namespace, name) = text
+            .split_once('/')
+            .map_or((None, text), |(namespace, name)| (Some(namespace), name));
+        StrimziCluster {
+            name: name.into(),
+            namespace: namespace.map(Into::into),
+            listener: self.listener.clone(),
+        }
     }
 
     fn tls(&self) -> Option<Tls> {
-        let client_secret = |name| ClientSecret { name, cert_key: "user.crt".into(), key_key: "user.key".into() };
+        let client_secret = |name| ClientSecret {
+            name,
+            cert_key: "user.crt".into(),
+            key_key: "user.key".into(),
+        };
         let tls = Tls {
-            ca_secret: self.ca_secret.clone().map(|name| CaSecret { name, key: None }),
+            ca_secret: self
+                .ca_secret
+                .clone()
+                .map(|name| CaSecret { name, key: None }),
             client_secret: self.client_secret.clone().map(client_secret),
         };
         // The operator ignores the prefix, and would connect in plain text.
-        let has_tls_prefix = self.addresses().any(|(protocol, _)| protocol.ends_with("SSL"));
+        let has_tls_prefix = self
+            .addresses()
+            .any(|(protocol, _)| protocol.ends_with("SSL"));
         (self.tls || has_tls_prefix || tls != Tls::default()).then_some(tls)
     }
 }
 
 fn is_host_and_port(address: &str) -> bool {
-    let Some((host, port)) = address.rsplit_once(':') else { return false };
-    let is_ipv6 = || host.strip_prefix('[')?.strip_suffix(']')?.parse::<Ipv6Addr>().ok();
-    let is_name = !host.is_empty() && host.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+    let Some((host, port)) = address.rsplit_once(':') else {
+        return false;
+    };
+    let is_ipv6 = || {
+        host.strip_prefix('[')?
+            .strip_suffix(']')?
+            .parse::<Ipv6Addr>()
+            .ok()
+    };
+    let is_name = !host.is_empty()
+        && host
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
     (is_name || is_ipv6().is_some()) && port.parse::<NonZeroU16>().is_ok()
 }
 
@@ -178,7 +234,8 @@ fn secret(text: &str) -> Result<String, &'static str> {
         Ok(name.into())
     } else {
         Err(
-            "expected the name of a Secret in the queues' namespace, not a file. Create one with kubectl create secret generic",
+            "expected the name of a Secret in the queues' namespace, not a file. Create one with \
+             kubectl create secret generic",
         )
     }
 }
@@ -205,14 +262,20 @@ fn topic(text: &str) -> Result<String, &'static str> {
 }
 
 pub fn is_topic_name(name: &str) -> bool {
-    (1..=249).contains(&name.len()) && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
+    (1..=249).contains(&name.len())
+        && name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
 }
 
 fn format(text: &str) -> Result<DeadLetterFormat, &'static str> {
     let typed = text.replace(['-', '_', ' '], "");
-    DeadLetterFormat::named().find(|format| format.to_string().eq_ignore_ascii_case(&typed)).ok_or(
-        "expected Spring, SpringRetryTopics, SpringCloudStream, Connect, Streams or SmallRye. For any other, leave out --format",
-    )
+    DeadLetterFormat::named()
+        .find(|format| format.to_string().eq_ignore_ascii_case(&typed))
+        .ok_or(
+            "expected Spring, SpringRetryTopics, SpringCloudStream, Connect, Streams or SmallRye. \
+             For any other, leave out --format",
+        )
 }
 
 #[cfg(test)]
@@ -233,8 +296,19 @@ mod tests {
             ("a", None),
             (" ", None),
         ] {
-            let flags = KafkaFlags { bootstrap_server: Some(address.into()), ..KafkaFlags::default() };
-            assert_eq!(flags.connection().ok().flatten().map(|kafka| kafka.tls.is_some()), uses_tls, "{address}");
+            let flags = KafkaFlags {
+                bootstrap_server: Some(address.into()),
+                ..KafkaFlags::default()
+            };
+            assert_eq!(
+                flags
+                    .connection()
+                    .ok()
+                    .flatten()
+                    .map(|kafka| kafka.tls.is_some()),
+                uses_tls,
+                "{address}"
+            );
         }
     }
 }

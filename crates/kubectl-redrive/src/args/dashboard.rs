@@ -24,7 +24,12 @@ pub struct DashboardOptions {
     #[arg(long, value_name = "NAMES", requires = "shared", value_delimiter = ',', value_parser = host_name)]
     pub hosts: Vec<String>,
     /// With --shared: header in which a login proxy passes the token
-    #[arg(long, value_name = "HEADER", requires = "shared", default_value = "Authorization")]
+    #[arg(
+        long,
+        value_name = "HEADER",
+        requires = "shared",
+        default_value = "Authorization"
+    )]
     pub token_header: HeaderName,
     #[arg(skip)]
     pub context_name: Option<String>,
@@ -35,7 +40,10 @@ pub struct DashboardOptions {
 
 /// Extracts the lowercase host name from a host, `host:port` or URL.
 pub fn host_name(text: &str) -> Result<String, String> {
-    let bare = text.split_once("://").map_or(text, |(_, rest)| rest).trim_end_matches('/');
+    let bare = text
+        .split_once("://")
+        .map_or(text, |(_, rest)| rest)
+        .trim_end_matches('/');
     match bare.parse::<Authority>() {
         Ok(authority) if !bare.contains(['@', '*']) => Ok(authority.host().to_ascii_lowercase()),
         _ => Err("expected a host name without a path, such as redrive.example.com".into()),

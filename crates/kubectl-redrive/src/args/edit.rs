@@ -11,7 +11,8 @@ use std::path::PathBuf;
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Editing")]
 pub struct EditFlags {
-    /// Change each value by a rule in jq syntax, such as '.total.currency |= ascii_upcase'; can be repeated
+    /// Change each value by a rule in jq syntax, such as '.total.currency |= ascii_upcase'; can be
+    /// repeated
     #[arg(long, value_name = "RULE", value_parser = rule)]
     pub edit: Vec<String>,
     #[command(flatten)]
@@ -60,11 +61,19 @@ impl EditFlags {
     /// Returns `None` if the flags change nothing.
     pub fn to_edit(&self) -> Result<Option<Edit>, Failure> {
         check_count("--edit", self.edit.len())?;
-        let edit = Edit { rules: self.edit.clone(), ..self.headers.to_edit()? };
+        let edit = Edit {
+            rules: self.edit.clone(),
+            ..self.headers.to_edit()?
+        };
         match (edit == Edit::default(), self.skip_unchanged) {
-            (true, true) => Err(Failure::new("--skip-unchanged needs an edit. Add --edit, or remove it.")),
+            (true, true) => Err(Failure::new(
+                "--skip-unchanged needs an edit. Add --edit, or remove it.",
+            )),
             (true, false) => Ok(None),
-            (false, skip_unchanged) => Ok(Some(Edit { skip_unchanged, ..edit })),
+            (false, skip_unchanged) => Ok(Some(Edit {
+                skip_unchanged,
+                ..edit
+            })),
         }
     }
 }
@@ -78,26 +87,39 @@ impl HeaderFlags {
             remove_headers: distinct(&self.remove_header),
             ..Edit::default()
         };
-        edit.check_headers().map_err(|error| Failure::new(format!("{}.", sentence(&error.to_string()))))?;
+        edit.check_headers()
+            .map_err(|error| Failure::new(format!("{}.", sentence(&error.to_string()))))?;
         Ok(edit)
     }
 }
 
 fn check_count(flag: &str, count: usize) -> Result<(), Failure> {
     if count > MAX_EDIT_ITEMS {
-        return Err(Failure::new(format!("{flag} can be given at most {MAX_EDIT_ITEMS} times. Remove some.")));
+        return Err(Failure::new(format!(
+            "{flag} can be given at most {MAX_EDIT_ITEMS} times. Remove some."
+        )));
     }
     Ok(())
 }
 
 fn rule(text: &str) -> Result<String, FilterError> {
-    redrive_payload::edit::Edit::parse(&[text]).map(|_| text.trim().to_owned()).map_err(|error| error.error)
+    redrive_payload::edit::Edit::parse(&[text])
+        .map(|_| text.trim().to_owned())
+        .map_err(|error| error.error)
 }
 
 fn new_header(text: &str) -> Result<NewHeader, &'static str> {
-    let (name, value) = text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("expected NAME=VALUE")?;
+    let (name, value) = text
+        .split_once('=')
+        .filter(|(name, _)| !name.is_empty())
+        .ok_or("expected NAME=VALUE")?;
     if name.trim() != name {
-        return Err("the name starts or ends with a space; write NAME=VALUE without spaces around =");
+        return Err(
+            "the name starts or ends with a space; write NAME=VALUE without spaces around =",
+        );
     }
-    Ok(NewHeader { name: name.into(), value: value.into() })
+    Ok(NewHeader {
+        name: name.into(),
+        value: value.into(),
+    })
 }

@@ -32,23 +32,45 @@ pub struct Filters {
     /// Header that the message must have
     #[arg(long, alias = "headers", value_name = "NAME=VALUE", value_parser = header)]
     pub header: Vec<HeaderMatch>,
-    /// Dead-lettered since: 2h, 3d, 08:00, yesterday, "2026-11-30 08:00" (local), 2026-11-30T08:00Z. For Connect and Streams: produced since
+    /// Dead-lettered since: 2h, 3d, 08:00, yesterday, "2026-11-30 08:00" (local),
+    /// 2026-11-30T08:00Z. For Connect and Streams: produced since
     #[arg(long, alias = "since-time", value_name = "TIME")]
     pub since: Option<String>,
     /// Dead-lettered before this time, in the format of --since
     #[arg(long, value_name = "TIME")]
     pub until: Option<String>,
     /// Only these messages: 0@4711, 0@10-19,1@7, or orders-1@81 from a consumer's log
-    #[arg(long, alias = "offsets", value_name = "P@OFFSET", value_delimiter = ',')]
+    #[arg(
+        long,
+        alias = "offsets",
+        value_name = "P@OFFSET",
+        value_delimiter = ','
+    )]
     pub message: Vec<Address>,
     /// Exclude these messages, in the format of --message
-    #[arg(long, alias = "exclude-offsets", value_name = "P@OFFSET", value_delimiter = ',')]
+    #[arg(
+        long,
+        alias = "exclude-offsets",
+        value_name = "P@OFFSET",
+        value_delimiter = ','
+    )]
     pub exclude: Vec<Address>,
     /// Source topic
-    #[arg(long, alias = "source-topics", value_name = "TOPIC", value_delimiter = ',')]
+    #[arg(
+        long,
+        alias = "source-topics",
+        value_name = "TOPIC",
+        value_delimiter = ','
+    )]
     pub source_topic: Vec<String>,
     /// Source partition
-    #[arg(long, alias = "source-partitions", value_name = "N", value_delimiter = ',', hide_short_help = true)]
+    #[arg(
+        long,
+        alias = "source-partitions",
+        value_name = "N",
+        value_delimiter = ',',
+        hide_short_help = true
+    )]
     pub source_partition: Vec<i32>,
     /// Text in the broker's error message, or in an application's exception or stack trace
     #[arg(long, alias = "message-contains", value_name = "TEXT")]
@@ -83,7 +105,8 @@ pub struct Filters {
     /// Include replayed and dismissed messages; a replay sends them AGAIN
     #[arg(long)]
     pub include_replayed: bool,
-    /// Only closed messages in this state: replayed or dismissed [default: open ones]. A replay sends them AGAIN
+    /// Only closed messages in this state: replayed or dismissed [default: open ones]. A replay
+    /// sends them AGAIN
     #[arg(long, value_parser = variant::<ClosedState>, conflicts_with = "unconfirmed")]
     pub state: Option<ClosedState>,
 
@@ -91,14 +114,16 @@ pub struct Filters {
     #[arg(long, value_name = "DISMISSAL", value_parser = super::replay_name, hide_short_help = true)]
     pub dismissed_by: Option<String>,
 
-    /// Maximum number of messages. A replay or export takes the oldest; a list shows the newest (default 20)
+    /// Maximum number of messages. A replay or export takes the oldest; a list shows the newest
+    /// (default 20)
     #[arg(long, value_name = "N", value_parser = value_parser!(i32).range(1..=1_000_000_000))]
     pub limit: Option<i32>,
 }
 
 impl Filters {
-    /// Returns `None` if no filter is set, which selects every open message. Pass the result through
-    /// [`crate::api::QueueView::resolve`], because only the queue knows the name of its dead-letter topic.
+    /// Returns `None` if no filter is set, which selects every open message. Pass the result
+    /// through [`crate::api::QueueView::resolve`], because only the queue knows the name of its
+    /// dead-letter topic.
     pub fn selection(&self, now: Timestamp) -> Result<Option<Selection>, Failure> {
         let selection = Selection {
             offsets: dead_letter_offsets(&self.message),
@@ -134,16 +159,26 @@ impl Filters {
 
     /// Whether a flag selects messages other than the pending and the lost ones.
     pub fn chooses_state(&self) -> bool {
-        self.include_replayed || self.unconfirmed || self.state.is_some() || self.dismissed_by.is_some()
+        self.include_replayed
+            || self.unconfirmed
+            || self.state.is_some()
+            || self.dismissed_by.is_some()
     }
 
     fn period(&self, now: Timestamp) -> Result<Option<Period>, Failure> {
-        let parse = |flag, text: &Option<String>| text.as_ref().map(|text| time(flag, text.trim(), now)).transpose();
-        match (parse("--since", &self.since)?, parse("--until", &self.until)?) {
+        let parse = |flag, text: &Option<String>| {
+            text.as_ref()
+                .map(|text| time(flag, text.trim(), now))
+                .transpose()
+        };
+        match (
+            parse("--since", &self.since)?,
+            parse("--until", &self.until)?,
+        ) {
             (None, None) => Ok(None),
-            (Some(from), Some(until)) if from >= until => {
-                Err(Failure::new("--since must be earlier than --until, as in --since 3h --until 1h."))
-            }
+            (Some(from), Some(until)) if from >= until => Err(Failure::new(
+                "--since must be earlier than --until, as in --since 3h --until 1h.",
+            )),
             (from, until) => Ok(Some(Period { from, until })),
         }
     }
@@ -159,18 +194,27 @@ pub(super) fn search_text(text: &str) -> Result<String, SearchError> {
 
 fn repeated(flag: &str, values: &[String]) -> Result<Vec<String>, Failure> {
     if values.len() > MAX_REPEATS {
-        return Err(Failure::new(format!("{flag} can be given at most {MAX_REPEATS} times. Combine or remove some.")));
+        return Err(Failure::new(format!(
+            "{flag} can be given at most {MAX_REPEATS} times. Combine or remove some."
+        )));
     }
     Ok(values.to_vec())
 }
 
 fn header(text: &str) -> Result<HeaderMatch, &'static str> {
-    let (name, value) = text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("expected NAME=VALUE")?;
-    Ok(HeaderMatch { name: name.into(), value: value.into() })
+    let (name, value) = text
+        .split_once('=')
+        .filter(|(name, _)| !name.is_empty())
+        .ok_or("expected NAME=VALUE")?;
+    Ok(HeaderMatch {
+        name: name.into(),
+        value: value.into(),
+    })
 }
 
 fn time(flag: &str, text: &str, now: Timestamp) -> Result<Time, Failure> {
-    let hint = "expected a duration, such as 2h or 3d, or a time, such as 08:00, yesterday or 2026-11-30T08:00Z";
+    let hint = "expected a duration, such as 2h or 3d, or a time, such as 08:00, yesterday or \
+                2026-11-30T08:00Z";
     super::time::parse(text, now, TimeZone::system())
         .map(Time)
         .ok_or_else(|| Failure::new(format!("{flag} {text}: {hint}.")))

@@ -3,11 +3,32 @@
 use clap::Command;
 
 const TASKS: [(&str, &[&str]); 5] = [
-    ("See what failed", &["queues", "why", "show", "messages", "message", "find", "export", "dashboard"]),
-    ("Send or close messages", &["replay", "rest", "edit", "dismiss", "reopen"]),
+    (
+        "See what failed",
+        &[
+            "queues",
+            "why",
+            "show",
+            "messages",
+            "message",
+            "find",
+            "export",
+            "dashboard",
+        ],
+    ),
+    (
+        "Send or close messages",
+        &["replay", "rest", "edit", "dismiss", "reopen"],
+    ),
     ("Review before sending", &["preview", "start", "approve"]),
-    ("Follow a replay", &["status", "pause", "resume", "rate", "cancel", "log"]),
-    ("Set up", &["create", "check", "version", "report", "completion"]),
+    (
+        "Follow a replay",
+        &["status", "pause", "resume", "rate", "cancel", "log"],
+    ),
+    (
+        "Set up",
+        &["create", "check", "version", "report", "completion"],
+    ),
 ];
 
 const SHORT_REPLAY_HELP: &str = "\
@@ -36,11 +57,19 @@ pub fn apply(parser: Command, is_short: bool) -> Command {
     for (task, names) in TASKS {
         template += &format!("\n{task}:\n");
         for command in names.iter().filter_map(|name| parser.find_subcommand(name)) {
-            template += &format!("  {:<12}{}\n", command.get_name(), command.get_about().unwrap_or_default());
+            template += &format!(
+                "  {:<12}{}\n",
+                command.get_name(),
+                command.get_about().unwrap_or_default()
+            );
         }
     }
     let parser = parser.help_template(template + "\nOptions:\n{options}{after-help}");
-    if is_short { parser.mut_subcommand("replay", |replay| replay.override_help(SHORT_REPLAY_HELP)) } else { parser }
+    if is_short {
+        parser.mut_subcommand("replay", |replay| replay.override_help(SHORT_REPLAY_HELP))
+    } else {
+        parser
+    }
 }
 
 #[cfg(test)]
@@ -49,22 +78,37 @@ mod tests {
     use crate::args::Cli;
 
     fn help(words: &[&str]) -> String {
-        apply(Cli::parser(), words.contains(&"-h")).try_get_matches_from(words).unwrap_err().to_string()
+        apply(Cli::parser(), words.contains(&"-h"))
+            .try_get_matches_from(words)
+            .unwrap_err()
+            .to_string()
     }
 
     #[test]
     fn every_command_is_listed_once() {
         let help = help(&["redrive", "--help"]);
         for command in Cli::parser().get_subcommands() {
-            assert_eq!(help.matches(&format!("\n  {} ", command.get_name())).count(), 1, "{command} in {help}");
+            assert_eq!(
+                help.matches(&format!("\n  {} ", command.get_name()))
+                    .count(),
+                1,
+                "{command} in {help}"
+            );
         }
     }
 
     #[test]
     fn short_help_fits_a_screen_and_names_real_flags() {
         let [short, long] = ["-h", "--help"].map(|flag| help(&["redrive", "replay", flag]));
-        assert!(short.lines().count() < 24 && short.lines().all(|line| line.len() <= 80), "{short}");
-        for flag in short.split_whitespace().filter(|word| word.starts_with("--")).chain(["--trust-source"]) {
+        assert!(
+            short.lines().count() < 24 && short.lines().all(|line| line.len() <= 80),
+            "{short}"
+        );
+        for flag in short
+            .split_whitespace()
+            .filter(|word| word.starts_with("--"))
+            .chain(["--trust-source"])
+        {
             assert!(long.split_whitespace().any(|word| word == flag), "{flag}");
         }
     }

@@ -16,26 +16,42 @@ impl TypedName {
     /// Also accepts the `KIND.GROUP/NAME` form that `-o name` prints.
     pub fn parse(text: &str) -> Result<Self, String> {
         let Some((prefix, rest)) = text.split_once('/') else {
-            return if text.is_empty() { Err("the name is empty".into()) } else { Ok(Self::plain(text)) };
+            return if text.is_empty() {
+                Err("the name is empty".into())
+            } else {
+                Ok(Self::plain(text))
+            };
         };
         let kind = queue_kind(prefix);
         let is_replay = matches!(&*resource(prefix), "replay" | "dlqreplay");
         if kind.is_none() && !is_replay {
             return Err(format!("write it as {rest} -n {prefix}"));
         }
-        Ok(Self { kind, ..Self::parse(rest)? })
+        Ok(Self {
+            kind,
+            ..Self::parse(rest)?
+        })
     }
 
     /// Parses `NAME` or `KIND:NAME`, the form that fits into one segment of a URL's path.
     pub fn from_url(text: &str) -> Self {
-        match text.split_once([':', '/']).and_then(|(prefix, name)| Some((queue_kind(prefix)?, name))) {
-            Some((kind, name)) => Self { kind: Some(kind), name: name.into() },
+        match text
+            .split_once([':', '/'])
+            .and_then(|(prefix, name)| Some((queue_kind(prefix)?, name)))
+        {
+            Some((kind, name)) => Self {
+                kind: Some(kind),
+                name: name.into(),
+            },
             None => Self::plain(text),
         }
     }
 
     fn plain(name: &str) -> Self {
-        Self { kind: None, name: name.into() }
+        Self {
+            kind: None,
+            name: name.into(),
+        }
     }
 
     pub fn matches(&self, kind: QueueKind, name: &str) -> bool {
@@ -56,7 +72,9 @@ pub fn short_name(kind: QueueKind) -> &'static str {
 }
 
 pub fn queue_kind(text: &str) -> Option<QueueKind> {
-    QUEUE_KINDS.into_iter().find(|kind| [kind.singular(), short_name(*kind)].contains(&&*resource(text)))
+    QUEUE_KINDS
+        .into_iter()
+        .find(|kind| [kind.singular(), short_name(*kind)].contains(&&*resource(text)))
 }
 
 /// Returns the singular in lowercase, without the API group.
@@ -73,21 +91,52 @@ mod tests {
     #[test]
     fn kinds_are_spelled_as_in_kubectl() {
         for (kind, prefixes) in [
-            (None, &["", "replay/", "dlqreplays/", "dlqreplay.redrive.dev/"][..]),
-            (Some(ShareGroupDLQ), &["sgdlq/", "sharegroupdlqs/", "ShareGroupDLQ/", "sharegroupdlq.redrive.dev/"]),
-            (Some(ConsumerGroupDLQ), &["cgdlq/", "cgdlqs/", "consumergroupdlq/", "consumergroupdlqs.redrive.dev/"]),
+            (
+                None,
+                &["", "replay/", "dlqreplays/", "dlqreplay.redrive.dev/"][..],
+            ),
+            (
+                Some(ShareGroupDLQ),
+                &[
+                    "sgdlq/",
+                    "sharegroupdlqs/",
+                    "ShareGroupDLQ/",
+                    "sharegroupdlq.redrive.dev/",
+                ],
+            ),
+            (
+                Some(ConsumerGroupDLQ),
+                &[
+                    "cgdlq/",
+                    "cgdlqs/",
+                    "consumergroupdlq/",
+                    "consumergroupdlqs.redrive.dev/",
+                ],
+            ),
         ] {
             for prefix in prefixes {
-                assert_eq!(TypedName::parse(&format!("{prefix}a.b")), Ok(TypedName { kind, name: "a.b".into() }));
+                assert_eq!(
+                    TypedName::parse(&format!("{prefix}a.b")),
+                    Ok(TypedName {
+                        kind,
+                        name: "a.b".into()
+                    })
+                );
             }
         }
-        assert_eq!(TypedName::parse("shop/a"), Err("write it as a -n shop".into()));
+        assert_eq!(
+            TypedName::parse("shop/a"),
+            Err("write it as a -n shop".into())
+        );
         assert!(TypedName::parse("cgdlq/").is_err());
     }
 
     #[test]
     fn url_has_a_colon_after_the_kind() {
-        assert_eq!(Ok(TypedName::from_url("cgdlq:a")), TypedName::parse("cgdlq/a"));
+        assert_eq!(
+            Ok(TypedName::from_url("cgdlq:a")),
+            TypedName::parse("cgdlq/a")
+        );
         assert_eq!(TypedName::from_url("other:a"), TypedName::plain("other:a"));
     }
 }

@@ -3,15 +3,16 @@
 use super::values::{distinct, rate, seconds, variant};
 use clap::{Args, value_parser};
 use redrive_api::{
-    DLQReplaySpec, ErrorHeaders, KeyHash, OnUnsendable, Partitioning, RecordTime, Strategy, Target, Tolerance,
+    DLQReplaySpec, ErrorHeaders, KeyHash, OnUnsendable, Partitioning, RecordTime, Strategy, Target,
+    Tolerance,
 };
 use serde_json::{Value, json};
 
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Sending")]
 pub struct TargetFlags {
-    /// Send to this topic instead of the queue's replay topic or each message's source topic. A copy includes the messages
-    /// that were already replayed elsewhere
+    /// Send to this topic instead of the queue's replay topic or each message's source topic. A
+    /// copy includes the messages that were already replayed elsewhere
     #[arg(long, value_name = "TOPIC")]
     pub to: Option<String>,
     /// Send to each message's source topic, although the queue has a replay topic
@@ -65,11 +66,17 @@ pub struct StepFlags {
     /// Maximum messages per step [default: 1000]
     #[arg(long, alias = "max-step-size", value_name = "N", value_parser = value_parser!(i32).range(1..=1_000_000))]
     pub max_step: Option<i32>,
-    /// Time that consumers have to finish a step, such as 5m [default: 60s, or longer if the application commits rarely]
+    /// Time that consumers have to finish a step, such as 5m [default: 60s, or longer if the
+    /// application commits rarely]
     #[arg(long, alias = "step-timeout-seconds", value_name = "TIME", value_parser = seconds)]
     pub step_timeout: Option<i32>,
     /// Keep sending while no more than this many messages return, such as 20 or 5% [default: 0]
-    #[arg(long, alias = "max-returned", value_name = "N|N%", allow_negative_numbers = true)]
+    #[arg(
+        long,
+        alias = "max-returned",
+        value_name = "N|N%",
+        allow_negative_numbers = true
+    )]
     pub tolerate: Option<Tolerance>,
 }
 
@@ -85,8 +92,8 @@ impl StepFlags {
     }
 }
 
-// These flags can still be set after the preview. This is not a doc comment because clap would use it as the command's
-// help.
+// These flags can still be set after the preview. This is not a doc comment because clap would use
+// it as the command's help.
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Reason and overrides")]
 pub struct Overrides {
@@ -106,13 +113,22 @@ pub struct Overrides {
     #[arg(long, hide_short_help = true)]
     pub allow_uncommitted: bool,
     /// Confirm that this source topic was not recreated
-    #[arg(long, alias = "trust-sources", value_name = "TOPIC", hide_short_help = true)]
+    #[arg(
+        long,
+        alias = "trust-sources",
+        value_name = "TOPIC",
+        hide_short_help = true
+    )]
     pub trust_source: Vec<String>,
 }
 
 impl Overrides {
     pub fn apply(&self, spec: &mut DLQReplaySpec) {
-        spec.reason = self.reason.clone().filter(|reason| !reason.trim().is_empty()).or(spec.reason.take());
+        spec.reason = self
+            .reason
+            .clone()
+            .filter(|reason| !reason.trim().is_empty())
+            .or(spec.reason.take());
         extend_distinct(&mut spec.allow_other_readers, &self.allow_reader);
         extend_distinct(&mut spec.trust_sources, &self.trust_source);
         spec.allow_inexact_copies |= self.allow_inexact_copies;
@@ -128,12 +144,21 @@ impl Overrides {
         self.apply(&mut updated);
         let before = json!(spec);
         let after = json!(updated);
-        let changed = after.as_object().into_iter().flatten().filter(|(field, value)| before[field] != **value);
-        changed.map(|(field, value)| (field.clone(), value.clone())).collect()
+        let changed = after
+            .as_object()
+            .into_iter()
+            .flatten()
+            .filter(|(field, value)| before[field] != **value);
+        changed
+            .map(|(field, value)| (field.clone(), value.clone()))
+            .collect()
     }
 }
 
 fn extend_distinct(list: &mut Vec<String>, more: &[String]) {
-    let new: Vec<_> = distinct(more).into_iter().filter(|item| !list.contains(item)).collect();
+    let new: Vec<_> = distinct(more)
+        .into_iter()
+        .filter(|item| !list.contains(item))
+        .collect();
     list.extend(new);
 }

@@ -9,12 +9,21 @@ pub fn parse(text: &str, now: Timestamp, zone: TimeZone) -> Option<Timestamp> {
         Some(rest) => clock_time(rest.trim_end(), &now.to_zoned(TimeZone::UTC)),
         None => clock_time(&lowercase, &now.to_zoned(zone)),
     };
-    epoch(text).or_else(|| text.parse().ok()).or_else(on_clock).or_else(|| time_ago(text, now))
+    epoch(text)
+        .or_else(|| text.parse().ok())
+        .or_else(on_clock)
+        .or_else(|| time_ago(text, now))
 }
 
 /// Whether the time depends on the zone that [`parse`] is given.
 pub fn needs_zone(text: &str) -> bool {
-    let in_zone = |hours| parse(text, Timestamp::UNIX_EPOCH, TimeZone::fixed(jiff::tz::offset(hours)));
+    let in_zone = |hours| {
+        parse(
+            text,
+            Timestamp::UNIX_EPOCH,
+            TimeZone::fixed(jiff::tz::offset(hours)),
+        )
+    };
     in_zone(0) != in_zone(1)
 }
 
@@ -39,7 +48,12 @@ fn clock_time(text: &str, now: &Zoned) -> Option<Timestamp> {
             // After midnight, 23:00 means the evening that has just passed.
             Err(_) => {
                 let time = time_of_day(text)?;
-                if time <= now.time() { now.date() } else { yesterday }.to_datetime(time)
+                if time <= now.time() {
+                    now.date()
+                } else {
+                    yesterday
+                }
+                .to_datetime(time)
             }
         },
     };
@@ -57,7 +71,12 @@ fn time_ago(text: &str, now: Timestamp) -> Option<Timestamp> {
         return None;
     }
     let span = text.to_lowercase().parse::<Span>().ok()?;
-    now.checked_sub(span.abs().to_duration(SpanRelativeTo::days_are_24_hours()).ok()?).ok()
+    now.checked_sub(
+        span.abs()
+            .to_duration(SpanRelativeTo::days_are_24_hours())
+            .ok()?,
+    )
+    .ok()
 }
 
 #[cfg(test)]
@@ -88,9 +107,21 @@ mod tests {
             "1797984000",
             "1797984000000",
         ] {
-            assert_eq!(parsed(text).as_deref(), Some("2026-12-23T00:00:00Z"), "{text}");
+            assert_eq!(
+                parsed(text).as_deref(),
+                Some("2026-12-23T00:00:00Z"),
+                "{text}"
+            );
         }
-        for text in ["", "soon", "25:00:00", "5", "2M", "99999999999999d", "yesterday noon"] {
+        for text in [
+            "",
+            "soon",
+            "25:00:00",
+            "5",
+            "2M",
+            "99999999999999d",
+            "yesterday noon",
+        ] {
             assert_eq!(parsed(text), None, "{text}");
         }
     }
@@ -99,6 +130,9 @@ mod tests {
     fn time_of_day_is_the_most_recent_one() {
         assert_eq!(parsed("08:00").as_deref(), Some("2026-12-24T06:00:00Z"));
         assert_eq!(parsed("23:00").as_deref(), Some("2026-12-23T21:00:00Z"));
-        assert_eq!(["08:00", "today", "08:00 UTC", "2h"].map(needs_zone), [true, true, false, false]);
+        assert_eq!(
+            ["08:00", "today", "08:00 UTC", "2h"].map(needs_zone),
+            [true, true, false, false]
+        );
     }
 }

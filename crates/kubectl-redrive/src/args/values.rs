@@ -6,16 +6,33 @@ use std::collections::BTreeSet;
 
 /// Parses an API enum value written as `DeliveryLimit`, `delivery-limit` or `DELIVERY_LIMIT`.
 pub fn variant<T: DeserializeOwned>(text: &str) -> Result<T, String> {
-    let capitalize =
-        |word: &str| word.split_at_checked(1).map(|(first, rest)| first.to_uppercase() + &rest.to_lowercase());
-    let name: String = text.split(['-', '_', ' ']).map(|word| capitalize(word).unwrap_or(word.into())).collect();
-    let parsed = serde_json::from_value(json!(name)).or_else(|_| serde_json::from_value(json!(text)));
-    parsed.map_err(|error| error.to_string().replace("unknown variant", "unknown value").replace('`', ""))
+    let capitalize = |word: &str| {
+        word.split_at_checked(1)
+            .map(|(first, rest)| first.to_uppercase() + &rest.to_lowercase())
+    };
+    let name: String = text
+        .split(['-', '_', ' '])
+        .map(|word| capitalize(word).unwrap_or(word.into()))
+        .collect();
+    let parsed =
+        serde_json::from_value(json!(name)).or_else(|_| serde_json::from_value(json!(text)));
+    parsed.map_err(|error| {
+        error
+            .to_string()
+            .replace("unknown variant", "unknown value")
+            .replace('`', "")
+    })
 }
 
 /// Parses a positive duration such as `90`, `90s` or `5m`.
 pub fn seconds(text: &str) -> Result<i32, &'static str> {
-    let span = || text.parse::<jiff::SignedDuration>().ok()?.as_secs().try_into().ok();
+    let span = || {
+        text.parse::<jiff::SignedDuration>()
+            .ok()?
+            .as_secs()
+            .try_into()
+            .ok()
+    };
     text.parse()
         .ok()
         .or_else(span)
@@ -26,9 +43,17 @@ pub fn seconds(text: &str) -> Result<i32, &'static str> {
 /// Parses messages per second, such as `100`, `10/s` or `1k`.
 pub fn rate(text: &str) -> Result<i32, &'static str> {
     let text = text.trim().to_lowercase();
-    let count = text.strip_suffix("/s").or(text.strip_suffix("/sec")).unwrap_or(&text);
-    let (digits, factor) = count.strip_suffix('k').map_or((count, 1), |thousands| (thousands, 1000));
-    let rate = digits.parse::<i32>().ok().and_then(|number| number.checked_mul(factor));
+    let count = text
+        .strip_suffix("/s")
+        .or(text.strip_suffix("/sec"))
+        .unwrap_or(&text);
+    let (digits, factor) = count
+        .strip_suffix('k')
+        .map_or((count, 1), |thousands| (thousands, 1000));
+    let rate = digits
+        .parse::<i32>()
+        .ok()
+        .and_then(|number| number.checked_mul(factor));
     rate.filter(|rate| (1..=1_000_000).contains(rate))
         .ok_or("expected 1 to 1000000 messages per second, such as 100, 10/s or 1k")
 }

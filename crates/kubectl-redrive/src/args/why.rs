@@ -16,8 +16,8 @@ pub struct WhyArgs {
     pub filters: Filters,
 }
 
-/// The filter flags as the user typed them. A suggested command must repeat them, or it would select more messages than
-/// were counted.
+/// The filter flags as the user typed them. A suggested command must repeat them, or it would
+/// select more messages than were counted.
 #[derive(Default)]
 pub struct TypedFilters(Vec<(String, Option<String>)>);
 
@@ -28,13 +28,21 @@ impl TypedFilters {
             Some(value) => flag_with_value(name, value),
             None => format!(" --{name}"),
         };
-        self.0.iter().filter(|(name, _)| !omitted.contains(&name.as_str())).map(flag).collect()
+        self.0
+            .iter()
+            .filter(|(name, _)| !omitted.contains(&name.as_str()))
+            .map(flag)
+            .collect()
     }
 }
 
 /// Formats a flag for a shell, with a leading space.
 pub fn flag_with_value(name: &str, value: &str) -> String {
-    format!(" --{name}{}{}", if value.starts_with('-') { '=' } else { ' ' }, shell_quote(value))
+    format!(
+        " --{name}{}{}",
+        if value.starts_with('-') { '=' } else { ' ' },
+        shell_quote(value)
+    )
 }
 
 impl FromArgMatches for TypedFilters {
@@ -42,11 +50,18 @@ impl FromArgMatches for TypedFilters {
         let mut flags = Vec::new();
         for flag in Filters::augment_args(Command::new("filters")).get_arguments() {
             let id = flag.get_id().as_str();
-            let (Some(name), Some(ValueSource::CommandLine)) = (flag.get_long(), matches.value_source(id)) else {
+            let (Some(name), Some(ValueSource::CommandLine)) =
+                (flag.get_long(), matches.value_source(id))
+            else {
                 continue;
             };
             for value in matches.get_raw(id).into_iter().flatten() {
-                flags.push((name.into(), flag.get_action().takes_values().then(|| value.to_string_lossy().into())));
+                flags.push((
+                    name.into(),
+                    flag.get_action()
+                        .takes_values()
+                        .then(|| value.to_string_lossy().into()),
+                ));
             }
         }
         Ok(Self(flags))
@@ -76,10 +91,26 @@ mod tests {
 
     #[test]
     fn typed_filters_are_repeated() {
-        let words =
-            ["redrive", "why", "orders", "--since", "2h", "--key=-1", "--key", "a b", "--returned", "-n", "shop"];
-        let Some(Command::Why(args)) = Cli::parse_from(words).command else { panic!("another command") };
-        assert_eq!(args.typed.flags_without(&[]), " --key=-1 --key 'a b' --since 2h --returned");
+        let words = [
+            "redrive",
+            "why",
+            "orders",
+            "--since",
+            "2h",
+            "--key=-1",
+            "--key",
+            "a b",
+            "--returned",
+            "-n",
+            "shop",
+        ];
+        let Some(Command::Why(args)) = Cli::parse_from(words).command else {
+            panic!("another command")
+        };
+        assert_eq!(
+            args.typed.flags_without(&[]),
+            " --key=-1 --key 'a b' --since 2h --returned"
+        );
         assert_eq!(args.typed.flags_without(&["since", "key"]), " --returned");
     }
 }

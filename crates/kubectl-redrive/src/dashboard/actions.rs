@@ -1,4 +1,5 @@
-//! Handlers for the buttons. Only `start` sends, dismisses or reopens messages, and it requires the displayed preview's token.
+//! Handlers for the buttons. Only `start` sends, dismisses or reopens messages, and it requires the
+//! displayed preview's token.
 
 use super::context::RequestContext;
 use super::params::Params;
@@ -12,7 +13,8 @@ use kube::ResourceExt;
 use redrive_api::dlq_query::{MessagesQuestion, Order, Origin};
 use redrive_api::{Action, DLQReplay, DLQReplaySpec, KeyHash, Operation, Selection, Target};
 
-/// How many of the oldest open messages are searched for lost ones. The offsets of that many fit in one selection.
+/// How many of the oldest open messages are searched for lost ones. The offsets of that many fit in
+/// one selection.
 const MAX_SEARCHED_FOR_LOST: i32 = 5000;
 
 type ActionResult = Result<Response, Failure>;
@@ -21,15 +23,18 @@ type ActionResult = Result<Response, Failure>;
 pub async fn preview(context: RequestContext, form: String) -> ActionResult {
     let form = Params::parse(&form);
     let filters = selected_filters(&context.params, &form)?;
-    let spec =
-        DLQReplaySpec { selection: flags::selection(&filters)?, ..context.cluster.preview_spec(&context.queue).await? };
+    let spec = DLQReplaySpec {
+        selection: flags::selection(&filters)?,
+        ..context.cluster.preview_spec(&context.queue).await?
+    };
     if form.text("do") == "edit" {
         return show_edit_form(&context, spec).await;
     }
     show_preview(&context, spec, intent(&form)).await
 }
 
-/// Returns the filters in the URL, narrowed to the selected rows if the request comes from a button for those.
+/// Returns the filters in the URL, narrowed to the selected rows if the request comes from a button
+/// for those.
 pub fn selected_filters(url: &Params, form: &Params) -> Result<Params, Failure> {
     match (url.has("ticked"), form.has("message")) {
         (true, true) => Ok(url.with("message", form.all("message").join(","))),
@@ -46,29 +51,56 @@ pub async fn dismiss_lost(context: RequestContext) -> ActionResult {
         max_value_bytes: Some(0),
         ..MessagesQuestion::default()
     };
-    let messages = context.cluster.search(&context.queue, question).await?.answer.unwrap_or_default().messages;
-    let lost = messages.iter().filter(|message| message.origin == Origin::Gone);
-    let lost: Vec<_> = lost.map(|message| (message.partition, message.offset)).collect();
+    let messages = context
+        .cluster
+        .search(&context.queue, question)
+        .await?
+        .answer
+        .unwrap_or_default()
+        .messages;
+    let lost = messages
+        .iter()
+        .filter(|message| message.origin == Origin::Gone);
+    let lost: Vec<_> = lost
+        .map(|message| (message.partition, message.offset))
+        .collect();
     if lost.is_empty() {
         let searched = view::messages(messages.len() as i64);
-        return Err(Failure::new(format!("None of the oldest {searched} is lost. Replay or dismiss those first.")));
+        return Err(Failure::new(format!(
+            "None of the oldest {searched} is lost. Replay or dismiss those first."
+        )));
     }
     let ranges = offset_ranges(lost).into_iter().map(|range| range.ranges());
-    let selection = Selection { offsets: by_partition(ranges), ..Selection::default() };
-    let spec = DLQReplaySpec { selection: Some(selection), ..context.cluster.preview_spec(&context.queue).await? };
+    let selection = Selection {
+        offsets: by_partition(ranges),
+        ..Selection::default()
+    };
+    let spec = DLQReplaySpec {
+        selection: Some(selection),
+        ..context.cluster.preview_spec(&context.queue).await?
+    };
     show_preview(&context, spec, Operation::Dismiss).await
 }
 
-/// Previews the dismissal of the messages that, according to this preview, the group has received since they failed.
+/// Previews the dismissal of the messages that, according to this preview, the group has received
+/// since they failed.
 pub async fn dismiss_received(context: RequestContext) -> ActionResult {
     let replay = displayed_replay(&context).await?;
-    let received = status::preview(&replay).and_then(|preview| preview.received.clone()).unwrap_or_default();
+    let received = status::preview(&replay)
+        .and_then(|preview| preview.received.clone())
+        .unwrap_or_default();
     // A selection without offsets would select every open message.
     if received.offsets.is_empty() {
-        return Err(Failure::new("This preview lists no messages that the group has received. Refresh the preview."));
+        return Err(Failure::new(
+            "This preview lists no messages that the group has received. Refresh the preview.",
+        ));
     }
     let spec = DLQReplaySpec {
-        selection: Some(Selection { offsets: received.offsets, unconfirmed: true, ..Selection::default() }),
+        selection: Some(Selection {
+            offsets: received.offsets,
+            unconfirmed: true,
+            ..Selection::default()
+        }),
         reason: Some(format!("Received through the replay {}", received.replay)),
         ..context.cluster.preview_spec(&replay.spec.dlq_ref).await?
     };
@@ -95,7 +127,12 @@ pub async fn preview_again(context: RequestContext, form: String) -> ActionResul
 
 fn clear_settings(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure> {
     spec.selection.get_or_insert_default().limit = flags::parse::<Filters>(form)?.limit;
-    let TargetFlags { to, to_source, group, .. } = flags::parse(form)?;
+    let TargetFlags {
+        to,
+        to_source,
+        group,
+        ..
+    } = flags::parse(form)?;
     let target = spec.target.get_or_insert_default();
     target.group_id = group;
     let leaves_source = std::mem::replace(&mut target.to_source, to_source) && !to_source;
@@ -120,14 +157,22 @@ pub fn apply_remedy(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failu
     if (&topic, to_source) != (&target.topic, target.to_source) {
         // The readers and the group belong to the previous target topic.
         spec.allow_other_readers.clear();
-        target = Target { topic, to_source, group_id: None, ..target };
+        target = Target {
+            topic,
+            to_source,
+            group_id: None,
+            ..target
+        };
     }
     target.group_id = given.group.or(target.group_id);
     target.partitioning = given.partitioning.unwrap_or(target.partitioning);
     target.timestamp = given.timestamp.or(target.timestamp);
     target.error_headers = given.error_headers.or(target.error_headers);
     // The settings form always sends a hash, which must not turn an omitted field into its default.
-    if given.key_hash.is_some_and(|hash| hash != target.key_hash.unwrap_or(KeyHash::Murmur2)) {
+    if given
+        .key_hash
+        .is_some_and(|hash| hash != target.key_hash.unwrap_or(KeyHash::Murmur2))
+    {
         target.key_hash = given.key_hash;
     }
     spec.target = (target != Target::default()).then_some(target);
@@ -136,7 +181,12 @@ pub fn apply_remedy(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failu
     let mut selection = spec.selection.take().unwrap_or_default();
     selection.skip_superseded |= given.skip_superseded;
     selection.skip_republished |= given.skip_republished;
-    selection.exclude_offsets = by_partition(selection.exclude_offsets.into_iter().chain(given.exclude_offsets));
+    selection.exclude_offsets = by_partition(
+        selection
+            .exclude_offsets
+            .into_iter()
+            .chain(given.exclude_offsets),
+    );
     if !given.source_topics.is_empty() {
         selection.source_topics = given.source_topics;
     }
@@ -151,7 +201,15 @@ pub async fn start(context: RequestContext, form: String) -> ActionResult {
     let form = Params::parse(&form);
     let overrides: Overrides = flags::parse(&form)?;
     let preview = displayed_replay(&context).await?;
-    context.cluster.start(&preview, form.text("token"), intent(&context.params), &overrides).await?;
+    context
+        .cluster
+        .start(
+            &preview,
+            form.text("token"),
+            intent(&context.params),
+            &overrides,
+        )
+        .await?;
     Ok(refresh())
 }
 
@@ -162,13 +220,21 @@ pub async fn control(context: RequestContext, form: String) -> ActionResult {
         ("resume", None) => Control::Resume,
         ("cancel", None) => Control::Cancel,
         ("", Some(rate)) => Control::Rate(rate),
-        _ => return Err(Failure::new("Specify exactly one of pause, resume, cancel or a rate.")),
+        _ => {
+            return Err(Failure::new(
+                "Specify exactly one of pause, resume, cancel or a rate.",
+            ));
+        }
     };
-    context.cluster.control(&displayed_replay(&context).await?, control).await?;
+    context
+        .cluster
+        .control(&displayed_replay(&context).await?, control)
+        .await?;
     Ok(refresh())
 }
 
-/// Previews the replay's remainder, narrowed by the filters in the URL and with the tolerance in the form.
+/// Previews the replay's remainder, narrowed by the filters in the URL and with the tolerance in
+/// the form.
 pub async fn rest(context: RequestContext, form: String) -> ActionResult {
     let earlier = displayed_replay(&context).await?;
     let mut spec = context
@@ -176,13 +242,20 @@ pub async fn rest(context: RequestContext, form: String) -> ActionResult {
         .remainder(&earlier)
         .await?
         .ok_or_else(|| Failure::new("This replay has no remaining messages."))?;
-    narrow_remainder(&mut spec, flags::selection(&context.params.without(&["remainder-of", "strategy"]))?)?;
+    narrow_remainder(
+        &mut spec,
+        flags::selection(&context.params.without(&["remainder-of", "strategy"]))?,
+    )?;
     flags::parse::<StepFlags>(&context.params)?.apply(&mut spec);
     flags::parse::<StepFlags>(&Params::parse(&form))?.apply(&mut spec);
     if context.params.text("do") == "edit" {
         return show_edit_form(&context, DLQReplaySpec { edit: None, ..spec }).await;
     }
-    let intent = if context.params.has("do") { intent(&context.params) } else { earlier.spec.operation() };
+    let intent = if context.params.has("do") {
+        intent(&context.params)
+    } else {
+        earlier.spec.operation()
+    };
     if intent != Operation::Replay {
         spec.edit = None;
     }
@@ -195,7 +268,9 @@ pub fn url(replay: &DLQReplay, action: &str, intent: Operation) -> String {
 
 /// Returns the URL of an action. It includes the UID, so it cannot affect a recreated object.
 pub fn url_with(replay: &DLQReplay, action: &str, params: Params) -> String {
-    params.with("uid", replay.uid().unwrap_or_default()).url(&format!("{}/{action}", view::replay_path(replay)))
+    params
+        .with("uid", replay.uid().unwrap_or_default())
+        .url(&format!("{}/{action}", view::replay_path(replay)))
 }
 
 pub async fn displayed_replay(context: &RequestContext) -> Result<DLQReplay, Failure> {
@@ -209,7 +284,8 @@ pub async fn displayed_replay(context: &RequestContext) -> Result<DLQReplay, Fai
     Ok(replay)
 }
 
-/// Returns whether the preview is for a replay, a dismissal or a reopening. The object need not record this, so the URL does.
+/// Returns whether the preview is for a replay, a dismissal or a reopening. The object need not
+/// record this, so the URL does.
 pub fn intent(params: &Params) -> Operation {
     match params.text("do") {
         "dismiss" => Operation::Dismiss,
@@ -227,19 +303,39 @@ fn with_intent(intent: Operation) -> Params {
     Params::default().with("do", name)
 }
 
-pub async fn show_preview(context: &RequestContext, spec: DLQReplaySpec, intent: Operation) -> ActionResult {
-    create_and_show(context, DLQReplaySpec { reopen: intent == Operation::Reopen, ..spec }, with_intent(intent)).await
+pub async fn show_preview(
+    context: &RequestContext,
+    spec: DLQReplaySpec,
+    intent: Operation,
+) -> ActionResult {
+    create_and_show(
+        context,
+        DLQReplaySpec {
+            reopen: intent == Operation::Reopen,
+            ..spec
+        },
+        with_intent(intent),
+    )
+    .await
 }
 
 async fn show_edit_form(context: &RequestContext, spec: DLQReplaySpec) -> ActionResult {
     create_and_show(context, spec, Params::default().with("editing", "on")).await
 }
 
-async fn create_and_show(context: &RequestContext, spec: DLQReplaySpec, params: Params) -> ActionResult {
+async fn create_and_show(
+    context: &RequestContext,
+    spec: DLQReplaySpec,
+    params: Params,
+) -> ActionResult {
     let created = context.cluster.create_preview(spec).await?;
     Ok([("hx-redirect", params.url(&view::replay_path(&created)))].into_response())
 }
 
 pub fn refresh() -> Response {
-    (StatusCode::NO_CONTENT, [("hx-trigger", r#"{"acted": {"target": "body"}}"#)]).into_response()
+    (
+        StatusCode::NO_CONTENT,
+        [("hx-trigger", r#"{"acted": {"target": "body"}}"#)],
+    )
+        .into_response()
 }

@@ -1,4 +1,5 @@
-//! The activity page. It shows existing DLQReplays immediately, then adds deleted ones from the ledger.
+//! The activity page. It shows existing DLQReplays immediately, then adds deleted ones from the
+//! ledger.
 
 use super::context::{MAX_CONCURRENT_REQUESTS, RequestContext, VisibleObjects};
 use super::events;
@@ -41,31 +42,65 @@ struct Log {
 
 pub async fn page(context: RequestContext) -> Result<Page, Failure> {
     let visible = visible(&context).await?;
-    let rows: Vec<_> = visible.replays.iter().map(|replay| replay_row(&context.cluster, replay)).collect();
+    let rows: Vec<_> = visible
+        .replays
+        .iter()
+        .map(|replay| replay_row(&context.cluster, replay))
+        .collect();
     let states: Vec<_> = rows.iter().map(|row| (&row.uid, &row.outcome)).collect();
     let version = BuildHasherDefault::<DefaultHasher>::default().hash_one(states);
     let log = log(rows, vec!["Reading the ledger…".into()], &context.params);
-    Page::new("Activity", events::url_for_all(&visible), &ActivityPage { params: &context.params, version, log })
+    Page::new(
+        "Activity",
+        events::url_for_all(&visible),
+        &ActivityPage {
+            params: &context.params,
+            version,
+            log,
+        },
+    )
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {
-    let VisibleObjects { mut queues, replays, .. } = visible(&context).await?;
-    let mut rows: Vec<_> = replays.iter().map(|replay| replay_row(&context.cluster, replay)).collect();
+    let VisibleObjects {
+        mut queues,
+        replays,
+        ..
+    } = visible(&context).await?;
+    let mut rows: Vec<_> = replays
+        .iter()
+        .map(|replay| replay_row(&context.cluster, replay))
+        .collect();
     let mut notes = Vec::new();
     if queues.len() > MAX_LEDGERS {
         notes.push(format!(
-"Deleted replays are shown only for the {MAX_LEDGERS} queues with the most recent failures. Each queue's page links to its own activity."
+            "Deleted replays are shown only for the {MAX_LEDGERS} queues with the most recent \
+             failures. Each queue's page links to its own activity."
         ));
     }
     queues.sort_by_key(|queue| Reverse(queue.newest_time()));
-    let limit = if queues.len() == 1 { MAX_LIMIT } else { ENTRIES_PER_LEDGER };
+    let limit = if queues.len() == 1 {
+        MAX_LIMIT
+    } else {
+        ENTRIES_PER_LEDGER
+    };
     // A queue that never reached Kafka has no ledger.
     let with_ledger = queues.iter().filter(|queue| queue.topic().is_some());
     let queries: Vec<_> = with_ledger
         .take(MAX_LEDGERS)
-        .map(|queue| ledger(context.cluster.in_namespace(queue.namespace()), queue.id().clone(), limit))
+        .map(|queue| {
+            ledger(
+                context.cluster.in_namespace(queue.namespace()),
+                queue.id().clone(),
+                limit,
+            )
+        })
         .collect();
-    for (more, note) in stream::iter(queries).buffered(MAX_CONCURRENT_REQUESTS).collect::<Vec<_>>().await {
+    for (more, note) in stream::iter(queries)
+        .buffered(MAX_CONCURRENT_REQUESTS)
+        .collect::<Vec<_>>()
+        .await
+    {
         rows.extend(more);
         notes.extend(note);
     }
@@ -79,26 +114,49 @@ pub async fn fragment(context: RequestContext) -> Fragment {
 async fn visible(context: &RequestContext) -> Result<VisibleObjects, Failure> {
     let mut visible = context.visible().await?;
     let selected = context.params.get("queue").map(TypedName::from_url);
-    let is_selected =
-        |queue: &DlqRef| selected.as_ref().is_none_or(|selected| selected.matches(queue.kind, &queue.name));
+    let is_selected = |queue: &DlqRef| {
+        selected
+            .as_ref()
+            .is_none_or(|selected| selected.matches(queue.kind, &queue.name))
+    };
     visible.queues.retain(|queue| is_selected(queue.id()));
-    visible.replays.retain(|replay| replay.spec.action != Action::Preview && is_selected(&replay.spec.dlq_ref));
+    visible.replays.retain(|replay| {
+        replay.spec.action != Action::Preview && is_selected(&replay.spec.dlq_ref)
+    });
     Ok(visible)
 }
 
 /// Returns a queue's ledger entries, and a note if they are incomplete.
 async fn ledger(cluster: Cluster, id: QueueId, limit: i32) -> (Vec<ActivityRow>, Option<String>) {
     let queue = format!("{}/{}", cluster.namespace, id.label());
-    match cluster.query(&id, ActivityQuestion { limit: Some(limit), cursor: None }).await {
+    match cluster
+        .query(
+            &id,
+            ActivityQuestion {
+                limit: Some(limit),
+                cursor: None,
+            },
+        )
+        .await
+    {
         Ok(answer) => {
             let truncation_note = (answer.replays.len() >= limit as usize)
                 .then(|| format!("Showing the last {limit} entries of {queue}."));
             (
-                answer.replays.iter().map(|entry| ActivityRow::from_ledger(entry, queue.clone(), &[])).collect(),
+                answer
+                    .replays
+                    .iter()
+                    .map(|entry| ActivityRow::from_ledger(entry, queue.clone(), &[]))
+                    .collect(),
                 truncation_note,
             )
         }
-        Err(failure) => (Vec::new(), Some(format!("Deleted replays of {queue} are not shown. {failure}"))),
+        Err(failure) => (
+            Vec::new(),
+            Some(format!(
+                "Deleted replays of {queue} are not shown. {failure}"
+            )),
+        ),
     }
 }
 
@@ -106,7 +164,10 @@ fn log(mut rows: Vec<ActivityRow>, notes: Vec<String>, params: &Params) -> Log {
     activity::arrange(&mut rows, |row| row);
     rows.retain(|row| {
         let [by, reason] = [&row.by, &row.reason].map(|text| text.as_deref().unwrap_or_default());
-        view::matches_search(params.text("find"), &[&row.queue, by, &row.description, reason, &row.outcome])
+        view::matches_search(
+            params.text("find"),
+            &[&row.queue, by, &row.description, reason, &row.outcome],
+        )
     });
     let (rows, pager) = view::paged(rows, params, "/activity");
     Log { rows, pager, notes }
@@ -114,8 +175,12 @@ fn log(mut rows: Vec<ActivityRow>, notes: Vec<String>, params: &Params) -> Log {
 
 fn replay_row(cluster: &Cluster, replay: &DLQReplay) -> ActivityRow {
     let namespace = replay.metadata.namespace.as_deref().unwrap_or_default();
-    let mut row = ActivityRow::from_replay(replay, format!("{namespace}/{}", cluster.queue_of(replay).label()));
-    // A running replay is shown without counts. Each change of the outcome text makes the page reread the ledger.
+    let mut row = ActivityRow::from_replay(
+        replay,
+        format!("{namespace}/{}", cluster.queue_of(replay).label()),
+    );
+    // A running replay is shown without counts. Each change of the outcome text makes the page
+    // reread the ledger.
     if let Some(reason) = status::reason(replay).filter(|_| status::is_running(replay)) {
         row.outcome = summary::reason_label(reason).into();
     }

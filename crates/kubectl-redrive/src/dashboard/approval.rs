@@ -1,4 +1,5 @@
-//! The review of a replay that waits for approval. The button comes with the whole diff, so that no user approves without it.
+//! The review of a replay that waits for approval. The button comes with the whole diff, so that no
+//! user approves without it.
 
 use super::context::RequestContext;
 use super::page::{Fragment, render};
@@ -29,33 +30,60 @@ struct Review<'a> {
 pub async fn fragment(context: RequestContext) -> Fragment {
     let cluster = &context.cluster;
     let mut replay = cluster.replay(&context.name).await?;
-    replay.status.iter_mut().flat_map(|status| &mut status.preview).for_each(problems::forget_momentary);
-    let (Some(id), Some(preview)) = (status::awaited_approval(&replay), status::preview(&replay)) else {
+    replay
+        .status
+        .iter_mut()
+        .flat_map(|status| &mut status.preview)
+        .for_each(problems::forget_momentary);
+    let (Some(id), Some(preview)) = (status::awaited_approval(&replay), status::preview(&replay))
+    else {
         return Ok(String::new().into());
     };
     let id_of_queue = &replay.spec.dlq_ref;
-    let (diffs, denial, queue) =
-        tokio::try_join!(cluster.whole_diff(&replay), cluster.approval_denial(&replay), async {
-            unless_forbidden(cluster.queue(id_of_queue).await)
-        })?;
+    let (diffs, denial, queue) = tokio::try_join!(
+        cluster.whole_diff(&replay),
+        cluster.approval_denial(&replay),
+        async { unless_forbidden(cluster.queue(id_of_queue).await) }
+    )?;
     let has_masked_diff = !diffs.is_empty() && queue.is_some_and(|queue| queue.has_masks());
-    let first = preview.sample.iter().map(|entry| (entry.partition, entry.offset)).filter(|_| diffs.is_empty());
-    let problems = problems::of_preview(preview).filter(|_| replay.spec.action == redrive_api::Action::Replay);
+    let first = preview
+        .sample
+        .iter()
+        .map(|entry| (entry.partition, entry.offset))
+        .filter(|_| diffs.is_empty());
+    let problems =
+        problems::of_preview(preview).filter(|_| replay.spec.action == redrive_api::Action::Replay);
     let mut warnings = Vec::from_iter(problems.map(|problem| view::sentence(&problem.text)));
     if diffs.iter().any(|diff| diff.is_masked) {
-        warnings.push(format!("{} To compare them, unmask them below.", approval::CANNOT_COMPARE));
+        warnings.push(format!(
+            "{} To compare them, unmask them below.",
+            approval::CANNOT_COMPARE
+        ));
     }
     if denial.is_none() {
-        warnings.extend(approval::names_warning(&replay, cluster.known_user().await?));
+        warnings.extend(approval::names_warning(
+            &replay,
+            cluster.known_user().await?,
+        ));
     }
 
     render(&Review {
         id,
         properties: approval::request(&replay),
         warnings,
-        sample: messages::sample_url(&context.queue_path_of(&replay), first, replay.spec.selection.as_ref()),
+        sample: messages::sample_url(
+            &context.queue_path_of(&replay),
+            first,
+            replay.spec.selection.as_ref(),
+        ),
         diffs,
-        unmask: UnmaskForm::new(&context, id_of_queue, has_masked_diff, view::replay_path(&replay)).await?,
+        unmask: UnmaskForm::new(
+            &context,
+            id_of_queue,
+            has_masked_diff,
+            view::replay_path(&replay),
+        )
+        .await?,
         url: actions::url_with(&replay, "approval", Params::default()),
         decline_url: actions::url_with(&replay, "decline", Params::default()),
         denial,
@@ -64,12 +92,21 @@ pub async fn fragment(context: RequestContext) -> Fragment {
 
 pub async fn approve(context: RequestContext, form: String) -> Result<Response, Failure> {
     let replay = actions::displayed_replay(&context).await?;
-    context.cluster.approve(&replay, Params::parse(&form).text("id")).await?;
+    context
+        .cluster
+        .approve(&replay, Params::parse(&form).text("id"))
+        .await?;
     Ok(actions::refresh())
 }
 
 pub async fn decline(context: RequestContext, form: String) -> Result<Response, Failure> {
-    let (replay, form) = (actions::displayed_replay(&context).await?, Params::parse(&form));
-    context.cluster.decline(&replay, form.text("id"), form.text("reason")).await?;
+    let (replay, form) = (
+        actions::displayed_replay(&context).await?,
+        Params::parse(&form),
+    );
+    context
+        .cluster
+        .decline(&replay, form.text("id"), form.text("reason"))
+        .await?;
     Ok(actions::refresh())
 }

@@ -1,5 +1,5 @@
-//! Authentication. A local dashboard admits whoever has the one-time key, and uses the kubeconfig's credentials.
-//! A shared dashboard uses each user's own token, which the API server must accept.
+//! Authentication. A local dashboard admits whoever has the one-time key, and uses the kubeconfig's
+//! credentials. A shared dashboard uses each user's own token, which the API server must accept.
 
 use super::explanations::Explanations;
 use super::params::Params;
@@ -35,7 +35,8 @@ impl Server {
     pub async fn shared(connection: &ConnectionFlags) -> Result<Self, Failure> {
         if connection.has_overrides() {
             return Err(Failure::new(
-                "--shared takes the server and its certificate only from the kubeconfig. Put them there.",
+                "--shared takes the server and its certificate only from the kubeconfig. Put them \
+                 there.",
             ));
         }
         let mut config = connection.config().await?;
@@ -74,27 +75,37 @@ impl Auth {
         }
     }
 
-    /// Prints how to reach the dashboard. Logs in first, so that bad credentials show up in the terminal.
+    /// Prints how to reach the dashboard. Logs in first, so that bad credentials show up in the
+    /// terminal.
     pub async fn announce(&self) -> Result<(), Failure> {
         if self.options.shared {
-            print_line(&format!("The shared dashboard is listening on port {}.", self.port));
+            print_line(&format!(
+                "The shared dashboard is listening on port {}.",
+                self.port
+            ));
         } else {
             let user = &self.login(None).await?.user;
-            print_line(&format!("The dashboard acts as {user}. Ctrl-C stops it; replays keep running."));
+            print_line(&format!(
+                "The dashboard acts as {user}. Ctrl-C stops it; replays keep running."
+            ));
             self.print_login_url("Open this single-use URL:", *self.key.lock().await);
         }
         Ok(())
     }
 
     fn print_login_url(&self, intro: &str, key: Uuid) {
-        print_line(&format!("{intro}\n  http://127.0.0.1:{}/enter?key={}", self.port, key.simple()));
+        print_line(&format!(
+            "{intro}\n  http://127.0.0.1:{}/enter?key={}",
+            self.port,
+            key.simple()
+        ));
     }
 
     pub async fn authenticate(&self, headers: &HeaderMap) -> Result<Arc<Login>, Failure> {
         if self.options.shared {
-            let token = self
-                .token(headers)
-                .ok_or_else(|| FailureKind::Unauthenticated.with_message("You are not signed in."))?;
+            let token = self.token(headers).ok_or_else(|| {
+                FailureKind::Unauthenticated.with_message("You are not signed in.")
+            })?;
             self.login(Some(token.into())).await
         } else if self.has_session(headers) {
             self.login(None).await
@@ -103,9 +114,13 @@ impl Auth {
         }
     }
 
-    /// Drops a login that the cluster rejected. The next request recreates it, which reruns any credential plugin.
+    /// Drops a login that the cluster rejected. The next request recreates it, which reruns any
+    /// credential plugin.
     pub async fn evict(&self, login: &Arc<Login>) {
-        self.logins.lock().await.retain(|_, cached| !Arc::ptr_eq(cached, login));
+        self.logins
+            .lock()
+            .await
+            .retain(|_, cached| !Arc::ptr_eq(cached, login));
     }
 
     async fn login(&self, token: Option<String>) -> Result<Arc<Login>, Failure> {
@@ -141,40 +156,49 @@ impl Auth {
     }
 
     fn has_session(&self, headers: &HeaderMap) -> bool {
-        self.cookie(headers).is_some_and(|given| matches_secret(given, self.session))
+        self.cookie(headers)
+            .is_some_and(|given| matches_secret(given, self.session))
     }
 
     fn token<'h>(&self, headers: &'h HeaderMap) -> Option<&'h str> {
-        self.proxy_token(headers).or_else(|| parse_token(self.cookie(headers)?))
+        self.proxy_token(headers)
+            .or_else(|| parse_token(self.cookie(headers)?))
     }
 
     fn proxy_token<'h>(&self, headers: &'h HeaderMap) -> Option<&'h str> {
         parse_token(header(headers, self.options.token_header.as_str())?)
     }
 
-    /// Returns whether the dashboard itself handles sign-in and sign-out, rather than a proxy or a kubeconfig.
+    /// Returns whether the dashboard itself handles sign-in and sign-out, rather than a proxy or a
+    /// kubeconfig.
     pub fn handles_sign_in(&self, headers: &HeaderMap) -> bool {
         self.options.shared && self.proxy_token(headers).is_none()
     }
 
-    /// Cookies are not scoped by port, so the name includes it to keep two dashboards on localhost apart.
+    /// Cookies are not scoped by port, so the name includes it to keep two dashboards on localhost
+    /// apart.
     fn cookie_name(&self, headers: &HeaderMap) -> String {
-        let port = header(headers, "host").and_then(|host| host.rsplit_once(':')?.1.parse::<u16>().ok());
+        let port =
+            header(headers, "host").and_then(|host| host.rsplit_once(':')?.1.parse::<u16>().ok());
         format!("redrive-{}", port.unwrap_or(self.port))
     }
 
-    /// `CookieJar` is not used: it percent-encodes values, and it ignores the whole header if another application's
-    /// cookie is not ASCII.
+    /// `CookieJar` is not used: it percent-encodes values, and it ignores the whole header if
+    /// another application's cookie is not ASCII.
     fn cookie<'h>(&self, headers: &'h HeaderMap) -> Option<&'h str> {
         let name = self.cookie_name(headers);
-        let pairs = headers.get_all("cookie").iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+        let pairs = headers
+            .get_all("cookie")
+            .iter()
+            .flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
         let mut cookies = pairs.filter_map(|pair| Cookie::parse(str::from_utf8(pair).ok()?).ok());
         cookies.find(|cookie| cookie.name() == name)?.value_raw()
     }
 
     /// Builds the `Set-Cookie` header. An empty value deletes the cookie.
     fn set_cookie(&self, headers: &HeaderMap, value: &str) -> [(&'static str, String); 1] {
-        let is_secure = header(headers, "origin").is_some_and(|origin| origin.starts_with("https:"));
+        let is_secure =
+            header(headers, "origin").is_some_and(|origin| origin.starts_with("https:"));
         let mut cookie = Cookie::build((self.cookie_name(headers), value))
             .path("/")
             .http_only(true)
@@ -200,14 +224,23 @@ pub async fn enter(
         *key = Uuid::new_v4();
         auth.print_login_url("For another browser:", *key);
     }
-    Ok((auth.set_cookie(&headers, &auth.session.to_string()), Redirect::to("/")).into_response())
+    Ok((
+        auth.set_cookie(&headers, &auth.session.to_string()),
+        Redirect::to("/"),
+    )
+        .into_response())
 }
 
 /// Stores the token in a cookie, so that any replica can serve the user, even after a restart.
-pub async fn sign_in(State(auth): State<Arc<Auth>>, headers: HeaderMap, form: String) -> Result<Response, Failure> {
+pub async fn sign_in(
+    State(auth): State<Arc<Auth>>,
+    headers: HeaderMap,
+    form: String,
+) -> Result<Response, Failure> {
     let form = Params::parse(&form);
-    let token = parse_token(form.text("token"))
-        .ok_or_else(|| Failure::new("That is not a valid token. Paste it without spaces or quotes."))?;
+    let token = parse_token(form.text("token")).ok_or_else(|| {
+        Failure::new("That is not a valid token. Paste it without spaces or quotes.")
+    })?;
     if token.len() > MAX_TOKEN_BYTES {
         return Err(Failure::new(
             "The token is too long for a cookie. Use a login proxy, or kubectl redrive dashboard.",
@@ -218,11 +251,15 @@ pub async fn sign_in(State(auth): State<Arc<Auth>>, headers: HeaderMap, form: St
 }
 
 pub async fn sign_out(State(auth): State<Arc<Auth>>, headers: HeaderMap) -> Response {
-    auth.logins.lock().await.remove(&auth.token(&headers).map(String::from));
+    auth.logins
+        .lock()
+        .await
+        .remove(&auth.token(&headers).map(String::from));
     (auth.set_cookie(&headers, ""), [("hx-refresh", "true")]).into_response()
 }
 
-/// Accepts a token with or without the `Bearer` scheme. A proxy's `Basic` credentials are not a token.
+/// Accepts a token with or without the `Bearer` scheme. A proxy's `Basic` credentials are not a
+/// token.
 fn parse_token(text: &str) -> Option<&str> {
     let token = match text.trim().split_once(' ') {
         Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => token.trim(),
@@ -238,8 +275,9 @@ fn matches_secret(given: &str, secret: Uuid) -> bool {
 }
 
 fn key_required() -> Failure {
-    FailureKind::Unauthenticated
-        .with_message("Open the latest URL that kubectl redrive dashboard printed. Each URL works once.")
+    FailureKind::Unauthenticated.with_message(
+        "Open the latest URL that kubectl redrive dashboard printed. Each URL works once.",
+    )
 }
 
 fn print_line(line: &str) {
@@ -255,7 +293,8 @@ mod tests {
     use http::HeaderValue;
 
     fn auth() -> Auth {
-        let Some(Command::Dashboard(options)) = Cli::parse_from(["redrive", "dashboard"]).command else {
+        let Some(Command::Dashboard(options)) = Cli::parse_from(["redrive", "dashboard"]).command
+        else {
             unreachable!()
         };
         Auth::new(Server::Local(Box::default()), options, 80)
@@ -264,8 +303,14 @@ mod tests {
     #[test]
     fn cookie_attributes_follow_origin_and_value() {
         let mut headers = HeaderMap::new();
-        assert_eq!(auth().set_cookie(&headers, "a+b/c=")[0].1, "redrive-80=a+b/c=; HttpOnly; SameSite=Lax; Path=/");
-        headers.insert("origin", HeaderValue::from_static("https://redrive.example.com"));
+        assert_eq!(
+            auth().set_cookie(&headers, "a+b/c=")[0].1,
+            "redrive-80=a+b/c=; HttpOnly; SameSite=Lax; Path=/"
+        );
+        headers.insert(
+            "origin",
+            HeaderValue::from_static("https://redrive.example.com"),
+        );
         assert_eq!(
             auth().set_cookie(&headers, "")[0].1,
             "redrive-80=; HttpOnly; SameSite=Lax; Secure; Path=/; Max-Age=0"
@@ -275,7 +320,8 @@ mod tests {
     #[test]
     fn cookie_is_read_verbatim_among_others() {
         let mut headers = HeaderMap::new();
-        let line = HeaderValue::from_bytes(b"other=\xff; redrive-8080=x; redrive-80=a%2Bb=").expect("a valid header");
+        let line = HeaderValue::from_bytes(b"other=\xff; redrive-8080=x; redrive-80=a%2Bb=")
+            .expect("a valid header");
         headers.insert("cookie", line);
         assert_eq!(auth().cookie(&headers), Some("a%2Bb="));
     }

@@ -1,4 +1,5 @@
-//! Inline SVG charts. Sizes are attributes, because the Content-Security-Policy forbids inline styles.
+//! Inline SVG charts. Sizes are attributes, because the Content-Security-Policy forbids inline
+//! styles.
 
 use super::view::Tone;
 use crate::views::text;
@@ -29,7 +30,11 @@ impl Bar {
             (Tone::Good, 0, settled),
             (Tone::Attention, settled, settled + returned),
         ];
-        Self { segments: segments.map(|(tone, from, until)| (tone, percent(from), percent(until - from))).into() }
+        Self {
+            segments: segments
+                .map(|(tone, from, until)| (tone, percent(from), percent(until - from)))
+                .into(),
+        }
     }
 
     /// Draws the counts side by side, across the whole width.
@@ -41,7 +46,9 @@ impl Bar {
             from += count;
             segment
         };
-        Self { segments: counts.into_iter().map(segment).collect() }
+        Self {
+            segments: counts.into_iter().map(segment).collect(),
+        }
     }
 }
 
@@ -64,14 +71,35 @@ impl Trend {
         let peak_in = |hour: i64| {
             let time = now - SignedDuration::from_hours(23 - hour);
             let point = trend.iter().rfind(|point| point.hour.0 <= time)?;
-            Some((hour, if time.duration_since(point.hour.0).as_hours() == 0 { point.peak } else { point.open }))
+            Some((
+                hour,
+                if time.duration_since(point.hour.0).as_hours() == 0 {
+                    point.peak
+                } else {
+                    point.open
+                },
+            ))
         };
-        let hours: Vec<_> = (0..24).filter_map(peak_in).chain([(24, trend.last()?.open)]).collect();
-        let peak = hours.iter().map(|(_, open)| *open).max().filter(|peak| *peak > 0)?;
+        let hours: Vec<_> = (0..24)
+            .filter_map(peak_in)
+            .chain([(24, trend.last()?.open)])
+            .collect();
+        let peak = hours
+            .iter()
+            .map(|(_, open)| *open)
+            .max()
+            .filter(|peak| *peak > 0)?;
         let bar = |(hour, open): &(i64, i64)| {
             let scaled = (TREND_HEIGHT * *open as f64 / peak as f64).max(MIN_TREND_BAR_HEIGHT);
-            format!("M{} {TREND_HEIGHT}v-{:.0}", 6 * hour + 3, if *open > 0 { scaled } else { TREND_BASE_HEIGHT })
+            format!(
+                "M{} {TREND_HEIGHT}v-{:.0}",
+                6 * hour + 3,
+                if *open > 0 { scaled } else { TREND_BASE_HEIGHT }
+            )
         };
-        Some(Self { bars: hours.iter().map(bar).collect(), peak: text::number(peak) })
+        Some(Self {
+            bars: hours.iter().map(bar).collect(),
+            peak: text::number(peak),
+        })
     }
 }

@@ -24,20 +24,39 @@ struct CheckResults {
 pub async fn page(mut context: RequestContext) -> Result<Page, Failure> {
     // Prefer a namespace that has a queue. If listing fails, the findings explain why.
     if let Ok(visible) = context.visible().await
-        && visible.queues.iter().all(|queue| queue.namespace() != context.cluster.namespace)
+        && visible
+            .queues
+            .iter()
+            .all(|queue| queue.namespace() != context.cluster.namespace)
         && let Some(queue) = visible.queues.first()
     {
         context.cluster = context.cluster.in_namespace(queue.namespace());
     }
     let commands = ["check", "report"].map(|subcommand| context.cluster.command(subcommand));
-    Page::new("Check", String::new(), &Check { namespace: &context.cluster.namespace, commands })
+    Page::new(
+        "Check",
+        String::new(),
+        &Check {
+            namespace: &context.cluster.namespace,
+            commands,
+        },
+    )
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {
-    render(&CheckResults { findings: context.cluster.check(None).await? })
+    render(&CheckResults {
+        findings: context.cluster.check(None).await?,
+    })
 }
 
 pub async fn report(context: RequestContext) -> Result<Response, Failure> {
     let (zip, _) = context.cluster.report(Scope::Namespace).await?;
-    Ok(([("content-disposition", "attachment; filename=\"redrive-report.zip\"")], zip).into_response())
+    Ok((
+        [(
+            "content-disposition",
+            "attachment; filename=\"redrive-report.zip\"",
+        )],
+        zip,
+    )
+        .into_response())
 }

@@ -1,4 +1,5 @@
-//! Renders the next steps after a replay as cards. A card that changes anything opens a preview. No I/O.
+//! Renders the next steps after a replay as cards. A card that changes anything opens a preview. No
+//! I/O.
 
 use super::actions;
 use super::params::Params;
@@ -33,7 +34,11 @@ pub fn render(step: &NextStep, replay: &DLQReplay, queue_path: &str) -> Option<C
     let (id, title, text, control) = card(step, replay)?;
     let is_dismissal = matches!(control, Control::Preview("Dismiss" | "Reopen", _));
     let (label, url, is_link) = match control {
-        Control::Link(filters) => (pluralize(step.messages, "Show <it|them>"), filters.url(queue_path), true),
+        Control::Link(filters) => (
+            pluralize(step.messages, "Show <it|them>"),
+            filters.url(queue_path),
+            true,
+        ),
         Control::Preview(verb, params) => {
             let url = actions::url_with(replay, "rest", params.with("do", verb.to_lowercase()));
             (format!("{verb} {}…", number(step.messages)), url, false)
@@ -53,13 +58,17 @@ pub fn render(step: &NextStep, replay: &DLQReplay, queue_path: &str) -> Option<C
 }
 
 /// Returns the ID, the title, the text and the control.
-fn card(step: &NextStep, replay: &DLQReplay) -> Option<(&'static str, &'static str, String, Control)> {
+fn card(
+    step: &NextStep,
+    replay: &DLQReplay,
+) -> Option<(&'static str, &'static str, String, Control)> {
     let messages = counted(step.messages, "message");
     let all = Params::default();
     let (returned, others) = match status::returned_filter(replay) {
-        Some(ReturnedFilter::Addresses(addresses)) => {
-            (all.with("message", &addresses), all.with("exclude", &addresses))
-        }
+        Some(ReturnedFilter::Addresses(addresses)) => (
+            all.with("message", &addresses),
+            all.with("exclude", &addresses),
+        ),
         _ => (all.with("returned", "on"), all.with("skip-returned", "on")),
     };
     let unconfirmed = all.with("unconfirmed", "on");
@@ -69,29 +78,47 @@ fn card(step: &NextStep, replay: &DLQReplay) -> Option<(&'static str, &'static s
         Operation::Preview | Operation::Replay => "Replay",
     };
     Some(match step.type_ {
-        NextStepType::ShowQueue => ("queue", "Go to the queue", format!("{}.", step.description), Control::Link(all)),
+        NextStepType::ShowQueue => (
+            "queue",
+            "Go to the queue",
+            format!("{}.", step.description),
+            Control::Link(all),
+        ),
         NextStepType::SendRest if replay.spec.action == Action::Dismiss => (
             "rest",
-            if replay.spec.reopen { "Reopen the rest" } else { "Dismiss the rest" },
+            if replay.spec.reopen {
+                "Reopen the rest"
+            } else {
+                "Dismiss the rest"
+            },
             format!("Continue with the remaining {messages}."),
             Control::Preview(verb, all),
         ),
         NextStepType::SendRest => (
             "rest",
             "Send the rest",
-            format!("Once a working consumer is running, replay the {messages} that <is|are> left, in source order."),
+            format!(
+                "Once a working consumer is running, replay the {messages} that <is|are> left, in \
+                 source order."
+            ),
             Control::Preview(verb, all),
         ),
         NextStepType::SendAllAtOnce => (
             "all-at-once",
             "Send the rest at once",
-            format!("If the consumer uses assign(), replay the {messages} that <is|are> left in one step."),
+            format!(
+                "If the consumer uses assign(), replay the {messages} that <is|are> left in one \
+                 step."
+            ),
             Control::Preview(verb, all.with("strategy", "all-at-once")),
         ),
         NextStepType::SendOthers => (
             "others",
             "Send the others",
-            format!("Replay the {messages} that <was|were> not sent. Those that failed again stay open."),
+            format!(
+                "Replay the {messages} that <was|were> not sent. Those that failed again stay \
+                 open."
+            ),
             Control::Preview(verb, others),
         ),
         NextStepType::InspectReturned | NextStepType::InspectNew => (
@@ -109,14 +136,18 @@ fn card(step: &NextStep, replay: &DLQReplay) -> Option<(&'static str, &'static s
         NextStepType::DismissReturned => (
             "dismiss-returned",
             "Dismiss what failed again",
-            "Only if no consumer should ever process <it|them>. The ledger records who and why.".into(),
+            "Only if no consumer should ever process <it|them>. The ledger records who and why."
+                .into(),
             Control::Preview("Dismiss", returned),
         ),
         NextStepType::ListSent => (
             "list-sent",
             "Check the sent message<|s>",
             "Look for <it|them> in the consumer's log.".into(),
-            Control::Link(all.with("message", status::unsettled_addresses(replay)).with("include-replayed", "on")),
+            Control::Link(
+                all.with("message", status::unsettled_addresses(replay))
+                    .with("include-replayed", "on"),
+            ),
         ),
         NextStepType::ListUnconfirmed => (
             "list-unconfirmed",
@@ -136,7 +167,8 @@ fn card(step: &NextStep, replay: &DLQReplay) -> Option<(&'static str, &'static s
             "Close <it|them> if the consumer's log shows that it processed <it|them>.".into(),
             Control::Preview("Dismiss", unconfirmed),
         ),
-        // The page has buttons to resume and to approve, and the list of new messages has the others.
+        // The page has buttons to resume and to approve, and the list of new messages has the
+        // others.
         NextStepType::Resume
         | NextStepType::Approve
         | NextStepType::SendNew
@@ -151,14 +183,30 @@ pub fn returned_filters(replay: &DLQReplay) -> Params {
     let addresses = status::returned_addresses(replay);
     if status::has_returned_as_new(replay) {
         let is_complete = addresses.len() as i64 == status::progress(replay).returned;
-        return if is_complete { all.with("message", addresses.join(",")) } else { all };
+        return if is_complete {
+            all.with("message", addresses.join(","))
+        } else {
+            all
+        };
     }
-    match replay.status.as_ref().and_then(|status| status.returned.first()) {
+    match replay
+        .status
+        .as_ref()
+        .and_then(|status| status.returned.first())
+    {
         // They returned to another queue, so this one has only their earlier dead letters.
-        Some(first) if addresses.is_empty() => all.with("open", format!("{}@{}", first.partition, first.offset)),
-        _ if matches!(status::returned_filter(replay), Some(ReturnedFilter::Addresses(_))) => {
+        Some(first) if addresses.is_empty() => {
+            all.with("open", format!("{}@{}", first.partition, first.offset))
+        }
+        _ if matches!(
+            status::returned_filter(replay),
+            Some(ReturnedFilter::Addresses(_))
+        ) =>
+        {
             all.with("message", addresses.join(","))
         }
-        _ => all.with("remainder-of", replay.name_any()).with("returned", "on"),
+        _ => all
+            .with("remainder-of", replay.name_any())
+            .with("returned", "on"),
     }
 }

@@ -1,4 +1,5 @@
-//! The context of an authenticated request: what its URL refers to, and what the user can see and do.
+//! The context of an authenticated request: what its URL refers to, and what the user can see and
+//! do.
 
 use super::auth::{Auth, Login};
 use super::params::Params;
@@ -50,16 +51,29 @@ impl FromRequestParts<Arc<Auth>> for RequestContext {
     type Rejection = Failure;
 
     async fn from_request_parts(parts: &mut Parts, auth: &Arc<Auth>) -> Result<Self, Failure> {
-        let login: Arc<Login> =
-            parts.extensions.remove().ok_or_else(|| Failure::new("This request is not authenticated."))?;
+        let login: Arc<Login> = parts
+            .extensions
+            .remove()
+            .ok_or_else(|| Failure::new("This request is not authenticated."))?;
         let params = Params::parse(parts.uri.query().unwrap_or_default());
-        let (namespace, mut name) = match Path::<(String, String)>::from_request_parts(parts, auth).await {
-            Ok(Path(segments)) => segments,
-            Err(_) => (params.get("namespace").unwrap_or(&login.cluster.namespace).trim().into(), String::new()),
-        };
+        let (namespace, mut name) =
+            match Path::<(String, String)>::from_request_parts(parts, auth).await {
+                Ok(Path(segments)) => segments,
+                Err(_) => (
+                    params
+                        .get("namespace")
+                        .unwrap_or(&login.cluster.namespace)
+                        .trim()
+                        .into(),
+                    String::new(),
+                ),
+            };
         let mut cluster = login.cluster.in_namespace(&namespace);
         cluster.is_for_dashboard = true;
-        if UNMASKABLE_ROUTES.iter().any(|route| parts.uri.path().ends_with(route)) {
+        if UNMASKABLE_ROUTES
+            .iter()
+            .any(|route| parts.uri.path().ends_with(route))
+        {
             let unmask = params.get("unmask").map(unmask::with_reason).transpose();
             cluster.unmask = unmask.map_err(|cause| Failure::new(format!("{cause}.")))?;
         }
@@ -69,21 +83,39 @@ impl FromRequestParts<Arc<Auth>> for RequestContext {
             queue = identify_queue(&cluster, &typed).await?;
             name = typed.name;
         }
-        Ok(Self { cluster, name, queue, params, login, auth: auth.clone() })
+        Ok(Self {
+            cluster,
+            name,
+            queue,
+            params,
+            login,
+            auth: auth.clone(),
+        })
     }
 }
 
 async fn identify_queue(cluster: &Cluster, typed: &TypedName) -> Result<QueueId, Failure> {
     if let Some(kind) = typed.kind {
-        let dlq_ref = DlqRef { kind, name: typed.name.clone() };
+        let dlq_ref = DlqRef {
+            kind,
+            name: typed.name.clone(),
+        };
         // Links keep the kind that the URL has, so there is nothing to look up.
-        return Ok(QueueId { is_ambiguous: kind.is_default() || cluster.queue_id(&dlq_ref).is_ambiguous, dlq_ref });
+        return Ok(QueueId {
+            is_ambiguous: kind.is_default() || cluster.queue_id(&dlq_ref).is_ambiguous,
+            dlq_ref,
+        });
     }
-    cluster.identify_queue(typed).await.map_err(|failure| match failure.kind {
-        // The error page has a link to each.
-        FailureKind::Ambiguous => failure.kind.with_message(format!("Two queues are named {}.", typed.name)),
-        _ => failure,
-    })
+    cluster
+        .identify_queue(typed)
+        .await
+        .map_err(|failure| match failure.kind {
+            // The error page has a link to each.
+            FailureKind::Ambiguous => failure
+                .kind
+                .with_message(format!("Two queues are named {}.", typed.name)),
+            _ => failure,
+        })
 }
 
 impl RequestContext {
@@ -100,7 +132,8 @@ impl RequestContext {
         unless_forbidden(self.cluster.queue(&self.queue).await)
     }
 
-    /// Returns a denial message if the user lacks the permission on the queue. Results are cached briefly.
+    /// Returns a denial message if the user lacks the permission on the queue. Results are cached
+    /// briefly.
     pub async fn missing_permission(
         &self,
         permission: Permission<'_>,
@@ -114,32 +147,50 @@ impl RequestContext {
         }
         drop(permissions);
         let denial = self.cluster.missing_permission(permission, queue).await?;
-        self.login.permissions.lock().await.insert(key, (Instant::now(), denial.clone()));
+        self.login
+            .permissions
+            .lock()
+            .await
+            .insert(key, (Instant::now(), denial.clone()));
         Ok(denial)
     }
 
-    /// Lists the queues and replays in the URL's namespace, or else in every namespace that the user can see.
+    /// Lists the queues and replays in the URL's namespace, or else in every namespace that the
+    /// user can see.
     pub async fn visible(&self) -> Result<VisibleObjects, Failure> {
         if self.params.has("namespace") {
             return list(self.cluster.clone(), Scope::Namespace).await;
         }
-        let Some(mut all) = unless_forbidden(list(self.cluster.clone(), Scope::AllNamespaces).await)? else {
+        let Some(mut all) =
+            unless_forbidden(list(self.cluster.clone(), Scope::AllNamespaces).await)?
+        else {
             return self.search_namespaces().await;
         };
         // The user may still have that kind of queue in some namespaces.
         if let Some(kind) = all.forbidden {
-            let clusters: Vec<_> =
-                self.namespaces().await?.iter().map(|name| self.cluster.in_namespace(name)).collect();
+            let clusters: Vec<_> = self
+                .namespaces()
+                .await?
+                .iter()
+                .map(|name| self.cluster.in_namespace(name))
+                .collect();
             let lists = stream::iter(clusters).map(|cluster| queues_of_kind(cluster, kind));
-            all.queues.extend(lists.buffered(MAX_CONCURRENT_REQUESTS).try_concat().await?);
+            all.queues
+                .extend(lists.buffered(MAX_CONCURRENT_REQUESTS).try_concat().await?);
         }
         Ok(all)
     }
 
     async fn search_namespaces(&self) -> Result<VisibleObjects, Failure> {
-        let clusters: Vec<_> = self.namespaces().await?.iter().map(|name| self.cluster.in_namespace(name)).collect();
-        let lists =
-            stream::iter(clusters).map(|cluster| list(cluster, Scope::Namespace)).buffered(MAX_CONCURRENT_REQUESTS);
+        let clusters: Vec<_> = self
+            .namespaces()
+            .await?
+            .iter()
+            .map(|name| self.cluster.in_namespace(name))
+            .collect();
+        let lists = stream::iter(clusters)
+            .map(|cluster| list(cluster, Scope::Namespace))
+            .buffered(MAX_CONCURRENT_REQUESTS);
         let results: Vec<_> = lists.map(unless_forbidden).try_collect().await?;
         let mut all = VisibleObjects::default();
         let mut namespaces = Vec::new();
@@ -148,21 +199,37 @@ impl RequestContext {
             all.replays.extend(objects.replays);
             namespaces.extend(objects.namespaces.unwrap_or_default());
         }
-        Ok(VisibleObjects { namespaces: Some(namespaces), ..all })
+        Ok(VisibleObjects {
+            namespaces: Some(namespaces),
+            ..all
+        })
     }
 
-    /// Guesses the user's namespaces, because Kubernetes cannot list the namespaces in which a user has permissions.
+    /// Guesses the user's namespaces, because Kubernetes cannot list the namespaces in which a user
+    /// has permissions.
     async fn namespaces(&self) -> Result<BTreeSet<String>, Failure> {
         let mut names = self.auth.options.namespaces.clone();
         if names.is_empty() {
             let api = Api::<Namespace>::all(self.cluster.client.clone());
             let params = ListParams::default().limit(MAX_PROBED_NAMESPACES);
             let listed = unless_forbidden(call("list namespaces", api.list(&params)).await)?;
-            names.extend(listed.into_iter().flatten().map(|namespace| namespace.name_any()));
+            names.extend(
+                listed
+                    .into_iter()
+                    .flatten()
+                    .map(|namespace| namespace.name_any()),
+            );
         }
-        let own_namespace =
-            self.login.user.strip_prefix("system:serviceaccount:").and_then(|rest| rest.split(':').next());
-        Ok(names.into_iter().chain(own_namespace.map(String::from)).chain([self.cluster.namespace.clone()]).collect())
+        let own_namespace = self
+            .login
+            .user
+            .strip_prefix("system:serviceaccount:")
+            .and_then(|rest| rest.split(':').next());
+        Ok(names
+            .into_iter()
+            .chain(own_namespace.map(String::from))
+            .chain([self.cluster.namespace.clone()])
+            .collect())
     }
 }
 

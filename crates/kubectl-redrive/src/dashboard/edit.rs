@@ -21,7 +21,8 @@ pub struct EditPanel {
     /// The URL that previews again.
     url: String,
     is_open: bool,
-    /// The name, label, placeholder and values of each list of fields. The last value is empty, for one more.
+    /// The name, label, placeholder and values of each list of fields. The last value is empty, for
+    /// one more.
     fields: [(&'static str, &'static str, &'static str, Vec<String>); 3],
     skip_unchanged: bool,
     /// If the edit replaces a whole value, the URL of the page that changes it.
@@ -52,16 +53,26 @@ impl EditPanel {
         )?;
         let edit = replay.spec.edit.clone().unwrap_or_default();
         let queue_path = context.queue_path_of(replay);
-        let replaced = preview.sample.first().filter(|_| edit.sealed_value.is_some());
+        let replaced = preview
+            .sample
+            .first()
+            .filter(|_| edit.sealed_value.is_some());
         let has_diffs = preview.edit.is_some() && read_denial.is_none();
         let changes = format!("{}/changes", view::replay_path(replay));
         Ok(Self {
             url,
             is_open: replay.spec.edit.is_some() || context.params.has("editing"),
             skip_unchanged: edit.skip_unchanged,
-            replace_url: replaced
-                .map(|first| replace::url(&queue_path, &format!("{}@{}", first.partition, first.offset))),
-            counts: preview.edit.as_ref().map(|counts| Counts::new(counts, edit.skip_unchanged)),
+            replace_url: replaced.map(|first| {
+                replace::url(
+                    &queue_path,
+                    &format!("{}@{}", first.partition, first.offset),
+                )
+            }),
+            counts: preview
+                .edit
+                .as_ref()
+                .map(|counts| Counts::new(counts, edit.skip_unchanged)),
             changes_url: has_diffs.then(|| context.params.only(&["more"]).url(&changes)),
             fields: fields(edit),
             preview_denial,
@@ -70,13 +81,29 @@ impl EditPanel {
 }
 
 fn fields(edit: Edit) -> [(&'static str, &'static str, &'static str, Vec<String>); 3] {
-    let set = edit.set_headers.iter().map(|header| format!("{}={}", header.name, header.value)).collect();
+    let set = edit
+        .set_headers
+        .iter()
+        .map(|header| format!("{}={}", header.name, header.value))
+        .collect();
     let mut fields = [
-        ("edit", "Edit rule", "A rule in jq syntax, such as .field |= ascii_upcase", edit.rules),
+        (
+            "edit",
+            "Edit rule",
+            "A rule in jq syntax, such as .field |= ascii_upcase",
+            edit.rules,
+        ),
         ("set-header", "Set header", "name=value", set),
-        ("remove-header", "Remove header", "name", edit.remove_headers),
+        (
+            "remove-header",
+            "Remove header",
+            "name",
+            edit.remove_headers,
+        ),
     ];
-    fields.iter_mut().for_each(|(.., values)| values.push(String::new()));
+    fields
+        .iter_mut()
+        .for_each(|(.., values)| values.push(String::new()));
     fields
 }
 
@@ -84,7 +111,12 @@ impl Counts {
     fn new(edit: &EditPreview, skip_unchanged: bool) -> Self {
         let outcomes = outcomes(edit, skip_unchanged);
         Self {
-            bar: Bar::stacked(outcomes.iter().map(|(tone, _, count, _)| (*tone, *count)).collect()),
+            bar: Bar::stacked(
+                outcomes
+                    .iter()
+                    .map(|(tone, _, count, _)| (*tone, *count))
+                    .collect(),
+            ),
             outcomes: outcomes
                 .into_iter()
                 .map(|(tone, label, count, note)| (tone, label, number(count), note))
@@ -97,7 +129,9 @@ impl Counts {
 pub fn apply_form(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure> {
     let mut edit_flags: EditFlags = flags::parse(form)?;
     // The checkbox may still be checked after the last rule was cleared.
-    edit_flags.skip_unchanged &= ["edit", "set-header", "remove-header"].iter().any(|name| form.has(name));
+    edit_flags.skip_unchanged &= ["edit", "set-header", "remove-header"]
+        .iter()
+        .any(|name| form.has(name));
     spec.edit = edit_flags.to_edit().map_err(flags::in_form_terms)?;
     Ok(())
 }
@@ -113,7 +147,9 @@ struct Changes<'a> {
 
 impl Changes<'_> {
     fn message_url(&self, label: &MessageLabel) -> String {
-        Params::default().with("open", &label.position).url(&self.queue_path)
+        Params::default()
+            .with("open", &label.position)
+            .url(&self.queue_path)
     }
 }
 
@@ -122,8 +158,12 @@ pub async fn changes(context: RequestContext) -> Fragment {
     let samples = context.cluster.edit_samples(&replay).await?;
     render(&Changes {
         samples: EditSamples::new(&samples, context.params.has("more")),
-        counts: status::preview(&replay).and_then(|preview| preview.edit.clone()).unwrap_or_default(),
-        more_url: Params::default().with("more", "on").url(&view::replay_path(&replay)),
+        counts: status::preview(&replay)
+            .and_then(|preview| preview.edit.clone())
+            .unwrap_or_default(),
+        more_url: Params::default()
+            .with("more", "on")
+            .url(&view::replay_path(&replay)),
         queue_path: context.queue_path_of(&replay),
     })
 }

@@ -1,12 +1,15 @@
-//! What an ended replay has left open, and what else is open in its queue. The page starts with the counts in the
-//! replay's status. A fragment replaces them with live ones, because the messages may have been handled since.
+//! What an ended replay has left open, and what else is open in its queue. The page starts with the
+//! counts in the replay's status. A fragment replaces them with live ones, because the messages may
+//! have been handled since.
 
 use super::choices::{self, Choice};
 use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
 use super::{queue, view};
-use crate::api::{Permission, QueueId, QueueView, Returns, Scope, Successor, is_countable, status, successor};
+use crate::api::{
+    Permission, QueueId, QueueView, Returns, Scope, Successor, is_countable, status, successor,
+};
 use crate::failure::{Failure, FailureKind, unless_forbidden};
 use crate::views::open::OpenSummary;
 use crate::views::returns::ReturnEvidence;
@@ -18,7 +21,8 @@ use redrive_api::{Action, Advice, DLQReplay, Leftovers, NextStepType};
 pub struct Ending {
     /// Whether later replays have taken everything that this one left.
     pub is_taken_over: bool,
-    /// The URL and version of the fragment. `None` if there are no live counts for this replay or user.
+    /// The URL and version of the fragment. `None` if there are no live counts for this replay or
+    /// user.
     pub live: Option<(String, String)>,
     pub next: NextSteps,
     pub others: OtherOpen,
@@ -68,7 +72,10 @@ struct Neighbors {
 }
 
 /// Returns `None` unless the replay was started and has ended.
-pub async fn from_objects(context: &RequestContext, replay: &DLQReplay) -> Result<Option<Ending>, Failure> {
+pub async fn from_objects(
+    context: &RequestContext,
+    replay: &DLQReplay,
+) -> Result<Option<Ending>, Failure> {
     if !status::is_finished(replay) || replay.spec.action == Action::Preview {
         return Ok(None);
     }
@@ -79,24 +86,34 @@ pub async fn from_objects(context: &RequestContext, replay: &DLQReplay) -> Resul
     let later = successor(replay, &neighbors.replays);
     let live = match &neighbors.queue {
         Some(queue) if read_denial.is_none() && is_countable(replay) => {
-            let version = format!("{} {:?}", queue::version(queue, &neighbors.replays), status::progress(replay));
-            // Results that arrive after the end can change the advice. A new URL replaces the choices at once, whereas a new
-            // version waits, and until then they would contradict the headline.
+            let version = format!(
+                "{} {:?}",
+                queue::version(queue, &neighbors.replays),
+                status::progress(replay)
+            );
+            // Results that arrive after the end can change the advice. A new URL replaces the
+            // choices at once, whereas a new version waits, and until then they would contradict
+            // the headline.
             let has_successes = status::progress(replay).settled > 0;
             let is_settling = status::progress(replay).unsettled.unwrap_or(0) > 0;
             let query = format!("successes={has_successes}&settling={is_settling}");
-            Some((format!("{}/ending?{query}", view::replay_path(replay)), version))
+            Some((
+                format!("{}/ending?{query}", view::replay_path(replay)),
+                version,
+            ))
         }
         _ => None,
     };
     let at_end = Leftovers::at_end(replay);
     let left = match later {
-        // The objects do not say which of the messages a later replay took, so wait for the live counts.
+        // The objects do not say which of the messages a later replay took, so wait for the live
+        // counts.
         Some(_) if live.is_some() => Leftovers::default(),
         _ => at_end.without_taken(later),
     };
     Ok(Some(Ending {
-        is_taken_over: at_end.unconfirmed + at_end.returned_as_new == 0 && later.is_some_and(|later| later.left == 0),
+        is_taken_over: at_end.unconfirmed + at_end.returned_as_new == 0
+            && later.is_some_and(|later| later.left == 0),
         live,
         next: next_steps(context, replay, left, later, &Returns::default()).await?,
         others: OtherOpen::at_end(replay, &context.cluster.queue_of(replay)),
@@ -106,35 +123,58 @@ pub async fn from_objects(context: &RequestContext, replay: &DLQReplay) -> Resul
 pub async fn fragment(context: RequestContext) -> Fragment {
     let replay = context.cluster.replay(&context.name).await?;
     if !status::is_finished(&replay) || !is_countable(&replay) {
-        return Err(Failure::new(format!("{} has changed. Reload the page.", context.name)));
+        return Err(Failure::new(format!(
+            "{} has changed. Reload the page.",
+            context.name
+        )));
     }
-    let (neighbors, (counted, live)) =
-        tokio::try_join!(neighbors(&context, &replay), context.cluster.count_leftovers(&replay))?;
+    let (neighbors, (counted, live)) = tokio::try_join!(
+        neighbors(&context, &replay),
+        context.cluster.count_leftovers(&replay)
+    )?;
     let later = successor(&replay, &neighbors.replays);
     let at_end = Leftovers::at_end(&replay);
     let returns = context.cluster.returns(std::slice::from_ref(&replay)).await;
-    let mut next =
-        next_steps(&context, &replay, counted.unwrap_or(at_end).without_taken(later), later, &returns).await?;
-    next.is_resolved = at_end.total() > 0 && counted.is_some_and(|left| left.total() == 0) && later.is_none();
-    let open = neighbors.queue.and_then(|queue| queue.open(live.as_ref(), false));
+    let mut next = next_steps(
+        &context,
+        &replay,
+        counted.unwrap_or(at_end).without_taken(later),
+        later,
+        &returns,
+    )
+    .await?;
+    next.is_resolved =
+        at_end.total() > 0 && counted.is_some_and(|left| left.total() == 0) && later.is_none();
+    let open = neighbors
+        .queue
+        .and_then(|queue| queue.open(live.as_ref(), false));
     let id = context.cluster.queue_of(&replay);
     let others = match (open, counted) {
         (Some(open), Some(left)) => OtherOpen::current(&replay, &id, &open, left),
         _ => OtherOpen::at_end(&replay, &id),
     };
     let mut html = render(&next)?;
-    html.0 += &render(&OtherOpen { is_in_fragment: true, ..others })?.0;
+    html.0 += &render(&OtherOpen {
+        is_in_fragment: true,
+        ..others
+    })?
+    .0;
     Ok(html)
 }
 
 async fn neighbors(context: &RequestContext, replay: &DLQReplay) -> Result<Neighbors, Failure> {
-    let (queue, replays) =
-        tokio::join!(context.cluster.queue(&replay.spec.dlq_ref), context.cluster.replays(Scope::Namespace));
+    let (queue, replays) = tokio::join!(
+        context.cluster.queue(&replay.spec.dlq_ref),
+        context.cluster.replays(Scope::Namespace)
+    );
     let queue = match queue {
         Err(failure) if failure.kind == FailureKind::NotFound => None,
         result => unless_forbidden(result)?,
     };
-    Ok(Neighbors { queue, replays: unless_forbidden(replays)?.unwrap_or_default() })
+    Ok(Neighbors {
+        queue,
+        replays: unless_forbidden(replays)?.unwrap_or_default(),
+    })
 }
 
 async fn next_steps(
@@ -153,26 +193,52 @@ async fn next_steps(
     let mut advice = Advice::new(replay, &name, left);
     let evidence = ReturnEvidence::new(returns, true);
     advice.steps.retain(|step| {
-        evidence.are_alone || !matches!(step.type_, NextStepType::EditReturned | NextStepType::DismissReturned)
+        evidence.are_alone
+            || !matches!(
+                step.type_,
+                NextStepType::EditReturned | NextStepType::DismissReturned
+            )
     });
     let queue_path = context.queue_path_of(replay);
-    let choices: Vec<_> = advice.steps.iter().filter_map(|step| choices::render(step, replay, &queue_path)).collect();
+    let choices: Vec<_> = advice
+        .steps
+        .iter()
+        .filter_map(|step| choices::render(step, replay, &queue_path))
+        .collect();
     Ok(NextSteps {
         later: later.map(|later| LaterReplay {
             name: later.replay.name_any(),
             link: view::replay_path(later.replay),
-            share: if later.left == 0 { "what was left" } else { "some of what was left" },
+            share: if later.left == 0 {
+                "what was left"
+            } else {
+                "some of what was left"
+            },
             brief: summary::brief(later.replay),
         }),
-        error: evidence
-            .error_change
-            .zip(returns.messages.first().map(|failed| application::exception_line(&failed.message))),
+        error: evidence.error_change.zip(
+            returns
+                .messages
+                .first()
+                .map(|failed| application::exception_line(&failed.message)),
+        ),
         evidence: evidence.sentences,
-        notes: advice.notes.iter().map(|note| text::sentence(note)).collect(),
-        commands: advice.suggested().map(|step| context.cluster.command(&step.command)).collect(),
+        notes: advice
+            .notes
+            .iter()
+            .map(|note| text::sentence(note))
+            .collect(),
+        commands: advice
+            .suggested()
+            .map(|step| context.cluster.command(&step.command))
+            .collect(),
         is_resolved: false,
         preview_denial,
-        dismiss_denial: if choices.iter().any(|choice| choice.is_dismissal) { dismiss_denial } else { None },
+        dismiss_denial: if choices.iter().any(|choice| choice.is_dismissal) {
+            dismiss_denial
+        } else {
+            None
+        },
         choices,
     })
 }
@@ -182,7 +248,10 @@ impl OtherOpen {
         let (headline, note) = match status::progress(replay).other_open {
             _ if replay.spec.reopen => ("Reopened messages wait for you in the queue.".into(), ""),
             Some(count) => (open::others(count), "This is the count from when it ended."),
-            None => ("Other messages may be open.".into(), "They were not counted when it ended."),
+            None => (
+                "Other messages may be open.".into(),
+                "They were not counted when it ended.",
+            ),
         };
         let link = view::queue_path(&replay.namespace().unwrap_or_default(), queue);
         Self {
@@ -203,17 +272,34 @@ impl OtherOpen {
         } else {
             open::others(others)
         };
-        let note = if others > 0 { "Nothing on this page sends or dismisses them." } else { "" };
+        let note = if others > 0 {
+            "Nothing on this page sends or dismisses them."
+        } else {
+            ""
+        };
         panel.note = open::caveat(open).unwrap_or_else(|| note.into());
         if open.unconfirmed > left.unconfirmed {
             let link = Params::default().with("unconfirmed", "on").url(&panel.link);
-            panel.parts.push((format!("{} unconfirmed", text::number(open.unconfirmed - left.unconfirmed)), link));
+            panel.parts.push((
+                format!(
+                    "{} unconfirmed",
+                    text::number(open.unconfirmed - left.unconfirmed)
+                ),
+                link,
+            ));
         }
         if open.lost > 0 {
-            panel.parts.push((format!("{} lost in all", text::number(open.lost)), panel.link.clone()));
+            panel.parts.push((
+                format!("{} lost in all", text::number(open.lost)),
+                panel.link.clone(),
+            ));
         }
         if open.messages > 0 {
-            panel.link_label = format!("Show all {} open in {}", text::number(open.messages), queue.label());
+            panel.link_label = format!(
+                "Show all {} open in {}",
+                text::number(open.messages),
+                queue.label()
+            );
         }
         panel
     }

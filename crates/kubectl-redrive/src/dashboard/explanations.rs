@@ -1,5 +1,5 @@
-//! Caches the results of `why` for one login. The findings, the list's columns and every open message use the same
-//! result, and computing it can take the operator seconds.
+//! Caches the results of `why` for one login. The findings, the list's columns and every open
+//! message use the same result, and computing it can take the operator seconds.
 
 use super::context::RequestContext;
 use super::queue;
@@ -16,9 +16,11 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 const MAX_CACHED_QUEUES: usize = 50;
-/// How long the findings on a page may be reused while the queue's [version](queue::version) stays the same.
+/// How long the findings on a page may be reused while the queue's [version](queue::version) stays
+/// the same.
 const CURRENT_TTL: Duration = Duration::from_secs(20);
-/// How long they may be reused to choose columns and highlights, which stay useful when the counts change.
+/// How long they may be reused to choose columns and highlights, which stay useful when the counts
+/// change.
 const RECENT_TTL: Duration = Duration::from_secs(300);
 /// A list or a message does not wait longer than this for findings.
 const RECENT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -47,12 +49,15 @@ enum Reuse {
 
 impl RequestContext {
     /// Returns the queue, and explains its open messages as they are now.
-    pub async fn explanation(&self, queue: &DlqRef) -> Result<(QueueView, Option<Arc<WhyAnswer>>), Failure> {
+    pub async fn explanation(
+        &self,
+        queue: &DlqRef,
+    ) -> Result<(QueueView, Option<Arc<WhyAnswer>>), Failure> {
         self.explain(queue, Reuse::Current).await
     }
 
-    /// Returns findings that may be some minutes old. It returns none if they are slow or fail, which the findings'
-    /// own fragment reports.
+    /// Returns findings that may be some minutes old. It returns none if they are slow or fail,
+    /// which the findings' own fragment reports.
     pub async fn recent_findings(&self, queue: &DlqRef) -> Vec<Finding> {
         match timeout(RECENT_TIMEOUT, self.explain(queue, Reuse::Recent)).await {
             Ok(Ok((_, Some(answer)))) => answer.findings.clone(),
@@ -60,10 +65,17 @@ impl RequestContext {
         }
     }
 
-    async fn explain(&self, id: &DlqRef, reuse: Reuse) -> Result<(QueueView, Option<Arc<WhyAnswer>>), Failure> {
+    async fn explain(
+        &self,
+        id: &DlqRef,
+        reuse: Reuse,
+    ) -> Result<(QueueView, Option<Arc<WhyAnswer>>), Failure> {
         let replays = async { unless_forbidden(self.cluster.replays(Scope::Namespace).await) };
-        let (queue, replays, denial) =
-            tokio::try_join!(self.cluster.queue(id), replays, self.missing_permission(Permission::ReadMessages, id))?;
+        let (queue, replays, denial) = tokio::try_join!(
+            self.cluster.queue(id),
+            replays,
+            self.missing_permission(Permission::ReadMessages, id)
+        )?;
         // A cached result must not outlive the permission to read it.
         if let Some(denial) = denial {
             return Err(FailureKind::Forbidden.with_message(denial));
@@ -73,7 +85,9 @@ impl RequestContext {
         let version = queue::version(&queue, &replays.unwrap_or_default());
         let mut entries = self.login.explanations.0.lock().await;
         entries.retain(|entry| entry.started.elapsed() < RECENT_TTL);
-        let cached = entries.iter().find(|entry| entry.queue == queue.uid() && entry.is_usable(&version, reuse));
+        let cached = entries
+            .iter()
+            .find(|entry| entry.queue == queue.uid() && entry.is_usable(&version, reuse));
         let result = match cached {
             Some(entry) => entry.result.clone(),
             None => {
@@ -97,7 +111,12 @@ impl RequestContext {
 
     fn start_query(&self, queue: &DlqRef) -> Pending {
         let (cluster, queue) = (self.cluster.masked(), queue.clone());
-        let query = async move { cluster.why(&queue, None).await.map(|answer| answer.map(Arc::new)) };
+        let query = async move {
+            cluster
+                .why(&queue, None)
+                .await
+                .map(|answer| answer.map(Arc::new))
+        };
         let result = query.boxed().shared();
         // The query must finish and delete its object even if every request stops waiting for it.
         tokio::spawn(result.clone());

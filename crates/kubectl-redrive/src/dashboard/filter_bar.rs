@@ -1,7 +1,8 @@
-//! The filter bar of a queue's page: one chip for each filter in the URL, and a form that adds more. No I/O.
+//! The filter bar of a queue's page: one chip for each filter in the URL, and a form that adds
+//! more. No I/O.
 //!
-//! The form sends the filters that stay as one encoded field, `keep`, because a browser normalizes line breaks in
-//! hidden fields. The page then redirects to the plain URL.
+//! The form sends the filters that stay as one encoded field, `keep`, because a browser normalizes
+//! line breaks in hidden fields. The page then redirects to the plain URL.
 
 use super::flags::{self, Flag};
 use super::params::Params;
@@ -26,10 +27,19 @@ const FIELDS: [(&str, &str, &str); 7] = [
 const SWITCHES: [(&str, &str); 3] = [
     ("returned", "Only those that failed again"),
     ("unconfirmed", "Only unconfirmed messages"),
-    ("include-replayed", "Include replayed and dismissed messages"),
+    (
+        "include-replayed",
+        "Include replayed and dismissed messages",
+    ),
 ];
 /// A message must match only one value of each of these filters, so their values share a chip.
-const ANY_OF: [&str; 5] = ["cause", "key", "message", "source-topic", "source-partition"];
+const ANY_OF: [&str; 5] = [
+    "cause",
+    "key",
+    "message",
+    "source-topic",
+    "source-partition",
+];
 
 #[derive(Template)]
 #[template(path = "filter_bar.html")]
@@ -63,7 +73,8 @@ pub struct Rejection {
     pub remedies: Vec<(&'static str, String)>,
 }
 
-/// Returns the parameters to redirect to, if the form was submitted. Input that is rejected stays in `q`.
+/// Returns the parameters to redirect to, if the form was submitted. Input that is rejected stays
+/// in `q`.
 pub fn submitted(params: &Params) -> Option<Params> {
     let mut merged = Params::parse(params.text("keep"));
     for (name, value) in params.without(&["keep"]).pairs() {
@@ -80,7 +91,11 @@ pub fn submitted(params: &Params) -> Option<Params> {
 
 /// Adds the input as a `where` or a `contains` filter, or returns why it is invalid.
 fn add_input(input: &str, params: &Params) -> Result<Params, String> {
-    let name = if is_expression(input) { "where" } else { "contains" };
+    let name = if is_expression(input) {
+        "where"
+    } else {
+        "contains"
+    };
     if name == "where" {
         Filter::parse(input).map_err(|error| view::sentence(&error.to_string()))?;
     }
@@ -88,9 +103,13 @@ fn add_input(input: &str, params: &Params) -> Result<Params, String> {
     Ok(params.and(name, input))
 }
 
-/// A comparison without its leading dot counts too. As a text search, it would find nothing and not say why.
+/// A comparison without its leading dot counts too. As a text search, it would find nothing and not
+/// say why.
 fn is_expression(input: &str) -> bool {
-    input.starts_with(['.', '$', '(']) || input.starts_with("has(") || input.contains(" == ") || input.contains(" != ")
+    input.starts_with(['.', '$', '('])
+        || input.starts_with("has(")
+        || input.contains(" == ")
+        || input.contains(" != ")
 }
 
 impl FilterBar {
@@ -103,12 +122,18 @@ impl FilterBar {
                 _ => *label,
             };
         }
-        self.chips.iter_mut().filter(|chip| chip.group == "time").for_each(|chip| chip.label = "Produced".into());
-        self.error = self.error.map(|error| error.replace("'Failed ", "'Produced "));
+        self.chips
+            .iter_mut()
+            .filter(|chip| chip.group == "time")
+            .for_each(|chip| chip.label = "Produced".into());
+        self.error = self
+            .error
+            .map(|error| error.replace("'Failed ", "'Produced "));
         self
     }
 
-    /// `params` holds the filters and view settings that stay, and `input` is what the user typed into the bar.
+    /// `params` holds the filters and view settings that stay, and `input` is what the user typed
+    /// into the bar.
     pub fn new(params: &Params, input: &str, path: &str) -> Self {
         // A text field holds one value on one line. Anything else stays in `keep`.
         let editable = |name: &str| match &params.all(name)[..] {
@@ -117,8 +142,12 @@ impl FilterBar {
         };
         let fields = FIELDS.map(|(name, label, example)| (name, label, example, editable(name)));
         let known = flags::known::<Filters>(params);
-        let switches = SWITCHES.map(|(name, label)| (name, label, known.iter().any(|flag| flag.name == name)));
-        let filled = fields.iter().filter(|(.., value)| !value.is_empty()).map(|(name, ..)| *name);
+        let switches =
+            SWITCHES.map(|(name, label)| (name, label, known.iter().any(|flag| flag.name == name)));
+        let filled = fields
+            .iter()
+            .filter(|(.., value)| !value.is_empty())
+            .map(|(name, ..)| *name);
         let in_form: Vec<_> = filled.chain(SWITCHES.map(|(name, _)| name)).collect();
         Self {
             path: path.into(),
@@ -143,16 +172,28 @@ fn rejection(input: &str, params: &Params, path: &str) -> Option<Rejection> {
     let message = add_input(input, params).err()?;
     let mut remedies = Vec::new();
     if is_expression(input) {
-        let corrected = Filter::parse(input).err().and_then(|error| error.suggestion().map(String::from));
-        remedies.extend(corrected.map(|expression| ("Use that", params.and("where", &expression).url(path))));
-        remedies.push(("Search for it as text", params.and("contains", input).url(path)));
+        let corrected = Filter::parse(input)
+            .err()
+            .and_then(|error| error.suggestion().map(String::from));
+        remedies.extend(
+            corrected.map(|expression| ("Use that", params.and("where", &expression).url(path))),
+        );
+        remedies.push((
+            "Search for it as text",
+            params.and("contains", input).url(path),
+        ));
     }
     Some(Rejection { message, remedies })
 }
 
 fn chips(flags: Vec<Flag<'_>>, params: &Params) -> Vec<Chip> {
     let mut chips: Vec<Chip> = Vec::new();
-    for Flag { name, value, parameter } in flags {
+    for Flag {
+        name,
+        value,
+        parameter,
+    } in flags
+    {
         let is_time = matches!(name.as_str(), "since" | "until");
         let group = if is_time { "time" } else { name.as_str() };
         let text = match value {
@@ -169,7 +210,11 @@ fn chips(flags: Vec<Flag<'_>>, params: &Params) -> Vec<Chip> {
         chips.push(Chip {
             group: group.into(),
             label: chip_label(group),
-            value: if name == "where" { Code::colored(&text) } else { Code::plain(&text) },
+            value: if name == "where" {
+                Code::colored(&text)
+            } else {
+                Code::plain(&text)
+            },
             others: params.without_value(&parameter.0, &parameter.1),
         });
     }
@@ -177,8 +222,13 @@ fn chips(flags: Vec<Flag<'_>>, params: &Params) -> Vec<Chip> {
 }
 
 fn describe_bound(name: &str, value: &str) -> String {
-    let time = value.parse::<Timestamp>().map_or(value.into(), |time| format!("{} UTC", view::utc_time(time)));
-    format!("{} {time}", if name == "since" { "since" } else { "before" })
+    let time = value
+        .parse::<Timestamp>()
+        .map_or(value.into(), |time| format!("{} UTC", view::utc_time(time)));
+    format!(
+        "{} {time}",
+        if name == "since" { "since" } else { "before" }
+    )
 }
 
 fn chip_label(group: &str) -> String {
@@ -200,7 +250,9 @@ mod tests {
     /// Submits the bar of a page with these parameters, as a browser would.
     fn submit(page: &Params, input: &str) -> Params {
         let bar = FilterBar::new(page, "", "/");
-        let mut form = Params::default().with("keep", format!("&{}", bar.keep)).with("q", input);
+        let mut form = Params::default()
+            .with("keep", format!("&{}", bar.keep))
+            .with("q", input);
         for (name, _, _, value) in &bar.fields {
             form = form.with(name, value);
         }
@@ -215,13 +267,17 @@ mod tests {
         let none = Params::default();
         assert_eq!(submit(&none, " .a == 1 ").all("where"), [".a == 1"]);
         assert_eq!(submit(&none, "$malformed").all("where"), ["$malformed"]);
-        assert_eq!(submit(&none, r#""iban": null"#).all("contains"), [r#""iban": null"#]);
+        assert_eq!(
+            submit(&none, r#""iban": null"#).all("contains"),
+            [r#""iban": null"#]
+        );
     }
 
     #[test]
     fn submitting_keeps_every_filter_exactly() {
         let page = Params::parse(
-            "where=.a&where=.b+%3D%3D+%22%26%22&contains=x&key=a%0Ab&header=a%3D1&header=b%3D2&since=2026-01-01+08:00&returned=true&min-deliveries=2",
+            "where=.a&where=.b+%3D%3D+%22%26%22&contains=x&key=a%0Ab&header=a%3D1&header=b%3D2&\
+             since=2026-01-01+08:00&returned=true&min-deliveries=2",
         );
         let selection = |params: &Params| flags::selection(params).expect("valid filters");
         assert_eq!(selection(&submit(&page, "")), selection(&page));
@@ -231,7 +287,10 @@ mod tests {
     fn invalid_expression_is_reported_and_not_applied() {
         for input in [".a ==", "currency == \"CHF\"", ".a | map(.b)"] {
             let page = submit(&Params::parse("key=k"), input);
-            assert!(!page.has("where") && !page.has("contains") && submitted(&page).is_none(), "{input}");
+            assert!(
+                !page.has("where") && !page.has("contains") && submitted(&page).is_none(),
+                "{input}"
+            );
             let bar = FilterBar::new(&page.without(&["q"]), page.text("q"), "/");
             assert!(bar.rejection.is_some() && bar.error.is_none(), "{input}");
         }
@@ -241,7 +300,16 @@ mod tests {
     fn chips_show_only_filters_that_apply() {
         let params = Params::parse("keys=a&key=b&where=.a&where=.b&returned=off&kee=c");
         let chips = FilterBar::new(&params, "", "/").chips;
-        assert_eq!(chips.iter().map(|chip| chip.value.text()).collect::<Vec<_>>(), ["a or b", ".a", ".b"]);
-        assert_eq!(chips[0].others.encode(), "where=.a&where=.b&returned=off&kee=c");
+        assert_eq!(
+            chips
+                .iter()
+                .map(|chip| chip.value.text())
+                .collect::<Vec<_>>(),
+            ["a or b", ".a", ".b"]
+        );
+        assert_eq!(
+            chips[0].others.encode(),
+            "where=.a&where=.b&returned=off&kee=c"
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! The search for a message in every queue. Each fragment searches a few queues and ends with the fragment for the next ones,
-//! so that matches appear as they are found.
+//! The search for a message in every queue. Each fragment searches a few queues and ends with the
+//! fragment for the next ones, so that matches appear as they are found.
 
 use super::context::RequestContext;
 use super::page::{Fragment, Page, render};
@@ -50,7 +50,8 @@ struct Row {
 }
 
 pub async fn page(context: RequestContext) -> Result<Page, Failure> {
-    // The text is a filter like any other, so the command and a queue's page take the same parameters.
+    // The text is a filter like any other, so the command and a queue's page take the same
+    // parameters.
     let params = &context.params;
     let filters = flags::to_shell_args::<Filters>(params);
     let scope = if params.has("namespace") { "" } else { " -A" };
@@ -62,7 +63,8 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
     Page::new("Find a message", String::new(), &page)
 }
 
-/// `after` is the last queue of the previous fragment. `found` and `gaps` say whether earlier ones had any.
+/// `after` is the last queue of the previous fragment. `found` and `gaps` say whether earlier ones
+/// had any.
 pub async fn fragment(context: RequestContext) -> Fragment {
     let params = &context.params;
     let mut search = Search::new(None, &flags::parse(params)?).map_err(flags::in_form_terms)?;
@@ -72,13 +74,23 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let queues = &visible.queues;
     let from = queues.partition_point(|queue| sort_key(queue).as_str() <= params.text("after"));
     let searched = queues.len().min(from + QUEUES_PER_FRAGMENT);
-    let mut pages: Vec<_> = context.cluster.find(&queues[from..searched], &search).collect().await;
+    let mut pages: Vec<_> = context
+        .cluster
+        .find(&queues[from..searched], &search)
+        .collect()
+        .await;
     pages.sort_by_cached_key(queue_label);
     let whole = pages.iter().flat_map(|page| rows(page, &page.messages));
-    let rows: Vec<_> = whole.chain(pages.iter().flat_map(|page| rows(page, &page.partial))).collect();
+    let rows: Vec<_> = whole
+        .chain(pages.iter().flat_map(|page| rows(page, &page.partial)))
+        .collect();
     let mut gaps = Vec::new();
     for page in &pages {
-        gaps.extend(find::gaps(page).into_iter().map(|gap| (queue_label(page), gap)));
+        gaps.extend(
+            find::gaps(page)
+                .into_iter()
+                .map(|gap| (queue_label(page), gap)),
+        );
     }
     if let Some(kind) = visible.forbidden.filter(|_| from == 0) {
         gaps.push((
@@ -90,14 +102,24 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let has_gaps = params.has("gaps") || !gaps.is_empty();
     let next = (searched < queues.len()).then(|| {
         let after = params.with("after", sort_key(&queues[searched - 1]));
-        after.with("found", if has_matches { "on" } else { "" }).with("gaps", if has_gaps { "on" } else { "" })
+        after
+            .with("found", if has_matches { "on" } else { "" })
+            .with("gaps", if has_gaps { "on" } else { "" })
     });
-    let place = visible.namespaces.as_ref().map(|names| format!(" in {}", names.join(", "))).unwrap_or_default();
+    let place = visible
+        .namespaces
+        .as_ref()
+        .map(|names| format!(" in {}", names.join(", ")))
+        .unwrap_or_default();
     render(&Results {
         rows,
         gaps,
         searched,
-        progress: format!("Searched {} of {}{place}.", number(searched as i64), counted(queues.len() as i64, "queue")),
+        progress: format!(
+            "Searched {} of {}{place}.",
+            number(searched as i64),
+            counted(queues.len() as i64, "queue")
+        ),
         next: next.map(|next| next.url("/find/results")),
         conclusion: match (has_matches, has_gaps) {
             (true, _) => "",
@@ -119,10 +141,22 @@ fn rows(page: &SearchPage, messages: &[Message]) -> Vec<Row> {
     let path = view::queue_path(&page.namespace, &page.queue);
     let mut rows = Vec::new();
     for message in messages {
-        let found = FoundMessage::new(message, page.states_unknown, Timestamp::now(), Words::Screen);
+        let found = FoundMessage::new(
+            message,
+            page.states_unknown,
+            Timestamp::now(),
+            Words::Screen,
+        );
         let position = &found.label.position;
-        let link = Params::default().with("message", position).with("include-replayed", "on").with("open", position);
-        rows.push(Row { queue: queue_label(page), link: link.url(&path), found });
+        let link = Params::default()
+            .with("message", position)
+            .with("include-replayed", "on")
+            .with("open", position);
+        rows.push(Row {
+            queue: queue_label(page),
+            link: link.url(&path),
+            found,
+        });
     }
     rows
 }

@@ -1,4 +1,5 @@
-//! The causes of a queue's or a preview's messages. On the queue's page, each filters the list and has a Replay button.
+//! The causes of a queue's or a preview's messages. On the queue's page, each filters the list and
+//! has a Replay button.
 
 use super::context::RequestContext;
 use super::page::{Fragment, render};
@@ -72,39 +73,69 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let (queue, answer) = match context.explanation(&context.queue).await {
         Ok((queue, Some(answer))) => (queue, answer),
         Ok((_, None)) => return render(&TooOld),
-        Err(failure) => return Err(failure.kind.with_message(format!("No findings. {}", failure.message))),
+        Err(failure) => {
+            return Err(failure
+                .kind
+                .with_message(format!("No findings. {}", failure.message)));
+        }
     };
     let report = WhyReport::new(&answer, &queue, false, Timestamp::now());
-    let denial = context.missing_permission(Permission::Preview, &context.queue).await?;
-    render(&Findings { denial, ..Findings::new(&report, &context.params, &context.queue_path()) })
+    let denial = context
+        .missing_permission(Permission::Preview, &context.queue)
+        .await?;
+    render(&Findings {
+        denial,
+        ..Findings::new(&report, &context.params, &context.queue_path())
+    })
 }
 
 /// Renders the largest cause, for a row in the list of queues.
 pub async fn top(context: RequestContext) -> Fragment {
     render(&match context.explanation(&context.queue).await {
-        Ok((queue, Some(answer))) => TopCause::new(&WhyReport::new(&answer, &queue, false, Timestamp::now())),
-        Err(failure) if failure.kind != FailureKind::Forbidden => {
-            TopCause { detail: failure.message, ..TopCause::default() }
+        Ok((queue, Some(answer))) => {
+            TopCause::new(&WhyReport::new(&answer, &queue, false, Timestamp::now()))
         }
+        Err(failure) if failure.kind != FailureKind::Forbidden => TopCause {
+            detail: failure.message,
+            ..TopCause::default()
+        },
         _ => TopCause::default(),
     })
 }
 
 pub async fn of_preview(context: RequestContext) -> Fragment {
-    let answer = context.cluster.causes_of_preview(&context.cluster.replay(&context.name).await?).await?;
-    render(&PreviewCauses { causes: CauseEntry::list(&answer.unwrap_or_default(), Timestamp::now()) })
+    let answer = context
+        .cluster
+        .causes_of_preview(&context.cluster.replay(&context.name).await?)
+        .await?;
+    render(&PreviewCauses {
+        causes: CauseEntry::list(&answer.unwrap_or_default(), Timestamp::now()),
+    })
 }
 
 impl TopCause {
     fn new(report: &WhyReport<'_>) -> Self {
         let Some(cause) = report.causes.first() else {
             return Self {
-                detail: report.verdict.as_ref().map_or("", |verdict| verdict.headline).into(),
+                detail: report
+                    .verdict
+                    .as_ref()
+                    .map_or("", |verdict| verdict.headline)
+                    .into(),
                 ..Self::default()
             };
         };
-        let detail = format!("{} of {}. {}", cause.count, number(report.answer.messages.cast_signed()), cause.state);
-        Self { title: cause.title(&[]), is_condition: cause.error.is_empty() && !cause.condition.is_empty(), detail }
+        let detail = format!(
+            "{} of {}. {}",
+            cause.count,
+            number(report.answer.messages.cast_signed()),
+            cause.state
+        );
+        Self {
+            title: cause.title(&[]),
+            is_condition: cause.error.is_empty() && !cause.condition.is_empty(),
+            detail,
+        }
     }
 }
 
@@ -119,12 +150,27 @@ impl<'a> Findings<'a> {
             let is_applied = params.includes(&cause.filters);
             let mut target = unfiltered.clone();
             for (name, value) in cause.filters.iter().filter(|_| !is_applied) {
-                target = if *name == "where" { target.and(name, value) } else { target.with(name, value) };
+                target = if *name == "where" {
+                    target.and(name, value)
+                } else {
+                    target.with(name, value)
+                };
             }
-            let link = (!cause.filters.is_empty()).then(|| FilterLink { url: target.url(path), is_applied });
-            Row { cause, link, replay: ReplayButton::new(report.answer, index, path) }
+            let link = (!cause.filters.is_empty()).then(|| FilterLink {
+                url: target.url(path),
+                is_applied,
+            });
+            Row {
+                cause,
+                link,
+                replay: ReplayButton::new(report.answer, index, path),
+            }
         });
-        Self { report, rows: rows.collect(), denial: None }
+        Self {
+            report,
+            rows: rows.collect(),
+            denial: None,
+        }
     }
 }
 
@@ -136,7 +182,11 @@ impl ReplayButton {
         }
         let selection = CauseSelection::new(answer, &[index].into())?;
         let filters = Params::default().with_all(&cause_entry::filter_flags(&selection.filters));
-        let in_url = if filters.has("message") { Params::default().with("ticked", "on") } else { filters.clone() };
+        let in_url = if filters.has("message") {
+            Params::default().with("ticked", "on")
+        } else {
+            filters.clone()
+        };
         Ok(Self {
             count: cause_entry::count(selection.messages, answer.sampled),
             url: in_url.url(&format!("{path}/preview")),
@@ -154,24 +204,50 @@ mod tests {
 
     fn links(query: &str) -> Vec<String> {
         let outage = json!({"deadLettered": {"from": "2026-12-24T12:00:00Z", "until": "2026-12-24T12:05:01Z"}});
-        let causes = [json!({"where": [".a"]}), json!({"where": [".b"]}), outage]
-            .map(|selection| json!({"selection": selection, "exception": {"class": "E", "failed": 1}}));
-        let answer =
-            WhyAnswer { causes: serde_json::from_value(json!(causes)).expect("causes"), ..WhyAnswer::default() };
-        let report = WhyReport::new(&answer, &fixtures::queue("orders", json!({})), false, Timestamp::now());
+        let causes = [json!({"where": [".a"]}), json!({"where": [".b"]}), outage].map(
+            |selection| json!({"selection": selection, "exception": {"class": "E", "failed": 1}}),
+        );
+        let answer = WhyAnswer {
+            causes: serde_json::from_value(json!(causes)).expect("causes"),
+            ..WhyAnswer::default()
+        };
+        let report = WhyReport::new(
+            &answer,
+            &fixtures::queue("orders", json!({})),
+            false,
+            Timestamp::now(),
+        );
         let rows = Findings::new(&report, &Params::parse(query), "").rows;
-        rows.into_iter().map(|row| row.link.expect("a link").url.replace("%3A", ":")).collect()
+        rows.into_iter()
+            .map(|row| row.link.expect("a link").url.replace("%3A", ":"))
+            .collect()
     }
 
     #[test]
     fn one_or_two_failures_are_too_few_to_compare() {
         for (failed, others) in [(1, 0), (2, 200)] {
-            let answer = WhyAnswer { messages: failed, failed, unexplained: failed, others, ..WhyAnswer::default() };
-            let report = WhyReport::new(&answer, &fixtures::queue("orders", json!({})), false, Timestamp::now());
-            let page = Findings::new(&report, &Params::default(), "").render().expect("HTML");
+            let answer = WhyAnswer {
+                messages: failed,
+                failed,
+                unexplained: failed,
+                others,
+                ..WhyAnswer::default()
+            };
+            let report = WhyReport::new(
+                &answer,
+                &fixtures::queue("orders", json!({})),
+                false,
+                Timestamp::now(),
+            );
+            let page = Findings::new(&report, &Params::default(), "")
+                .render()
+                .expect("HTML");
             let cell = TopCause::new(&report).render().expect("HTML");
             for html in [page, cell] {
-                assert!(html.contains("There are too few messages to compare."), "{html}");
+                assert!(
+                    html.contains("There are too few messages to compare."),
+                    "{html}"
+                );
             }
         }
     }
@@ -181,7 +257,11 @@ mod tests {
         let outage = "since=2026-12-24T12:00:00Z&until=2026-12-24T12:05:01Z";
         assert_eq!(
             links("where=.own&where=.a"),
-            ["?where=.own", "?where=.own&where=.b", &format!("?where=.own&{outage}")]
+            [
+                "?where=.own",
+                "?where=.own&where=.b",
+                &format!("?where=.own&{outage}")
+            ]
         );
         assert_eq!(links(outage), ["?where=.a", "?where=.b", ""]);
     }

@@ -1,4 +1,5 @@
-//! The queue page fragment that counts the matching messages: the timeline, the causes and the bulk actions.
+//! The queue page fragment that counts the matching messages: the timeline, the causes and the bulk
+//! actions.
 
 use super::context::RequestContext;
 use super::page::{Fragment, render};
@@ -17,8 +18,8 @@ use jiff::Timestamp;
 use redrive_api::dlq_query::{Bucket, GroupsAnswer, GroupsQuestion};
 use redrive_api::{DLQReplay, Selection};
 
-/// The timeline draws the messages that do not match only if the topic has at most this many, because each kind costs
-/// another scan.
+/// The timeline draws the messages that do not match only if the topic has at most this many,
+/// because each kind costs another scan.
 const MAX_BACKGROUND_MESSAGES: i64 = 100_000;
 
 #[derive(Template)]
@@ -66,7 +67,8 @@ struct Counts {
     uncounted: Option<i64>,
 }
 
-/// The failures that the timeline draws behind the matching ones. Each is empty if it is not needed or too costly.
+/// The failures that the timeline draws behind the matching ones. Each is empty if it is not needed
+/// or too costly.
 #[derive(Default)]
 struct Background {
     open: Vec<Bucket>,
@@ -74,7 +76,9 @@ struct Background {
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {
-    let RequestContext { cluster, queue: id, .. } = &context;
+    let RequestContext {
+        cluster, queue: id, ..
+    } = &context;
     let params = context.params.without(&["before"]);
     let now = Timestamp::now();
     let (queue, replays, preview_denial, dismiss_denial) = tokio::try_join!(
@@ -83,22 +87,38 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         context.missing_permission(Permission::Preview, id),
         context.missing_permission(Permission::Dismiss, id)
     )?;
-    let selection = queue.resolve(flags::selection(&params)?)?.unwrap_or_default();
+    let selection = queue
+        .resolve(flags::selection(&params)?)?
+        .unwrap_or_default();
     let period = selection.dead_lettered.as_ref();
-    let window = Window::choose(params.text("range"), period, oldest_time(&queue, &selection), now);
+    let window = Window::choose(
+        params.text("range"),
+        period,
+        oldest_time(&queue, &selection),
+        now,
+    );
     let (counts, background) = count_with_background(&context, &queue, &selection, &window).await?;
     let answer = &counts.answer;
-    let open = OpenSummary::above_table(&queue, answer, !is_filtered(&selection) && counts.uncounted.is_none());
+    let open = OpenSummary::above_table(
+        &queue,
+        answer,
+        !is_filtered(&selection) && counts.uncounted.is_none(),
+    );
     let summary = QueueSummary::new(&queue, open.clone(), now);
     let table = CauseTable::new(&queue, &answer.groups, MAX_CAUSES);
     let path = context.queue_path();
     let series = series(&selection, answer, &background, open.as_ref());
     let events = events(&queue, &replays.unwrap_or_default());
     let has_failures = series.iter().any(|series| !series.buckets.is_empty());
-    let title = if queue.has_original_timestamps() { "Failed messages, by time produced" } else { "Failures" };
+    let title = if queue.has_original_timestamps() {
+        "Failed messages, by time produced"
+    } else {
+        "Failures"
+    };
     render(&Groups {
         open: OpenHeadline::new(&summary, true),
-        timeline: has_failures.then(|| Timeline::new(window, &series, events, period, &params, &path).titled(title)),
+        timeline: has_failures
+            .then(|| Timeline::new(window, &series, events, period, &params, &path).titled(title)),
         is_consumer_group: id.is_consumer_group(),
         // The findings list an application's exceptions, but not by source topic.
         causes: if id.is_consumer_group() && table.rows.iter().all(|row| row.detail.is_empty()) {
@@ -107,10 +127,16 @@ pub async fn fragment(context: RequestContext) -> Fragment {
             cause_links(&table, &params, &path)
         },
         notes: notes(&table, &counts, open.is_none()),
-        unconfirmed: unconfirmed_warning(&selection, answer, open.as_ref())
-            .map(|warning| (warning, Params::default().with("unconfirmed", "on").url(&path))),
+        unconfirmed: unconfirmed_warning(&selection, answer, open.as_ref()).map(|warning| {
+            (
+                warning,
+                Params::default().with("unconfirmed", "on").url(&path),
+            )
+        }),
         lists_unconfirmed: selection.unconfirmed && answer.messages > 0,
-        lost: summary.lost_warning().map(|warning| (warning, format!("{path}/lost"))),
+        lost: summary
+            .lost_warning()
+            .map(|warning| (warning, format!("{path}/lost"))),
         matching: matching(&selection, &counts, open.as_ref()),
         filter_notes: view::filter_notes(answer.filters.as_ref()),
         lists_dismissed: selection.closed_state() == Some(redrive_api::ClosedState::Dismissed),
@@ -123,17 +149,28 @@ pub async fn fragment(context: RequestContext) -> Fragment {
 /// Returns the time that the timeline should reach back to.
 fn oldest_time(queue: &QueueView, selection: &Selection) -> Option<Timestamp> {
     let oldest = queue.backlog()?.oldest_time.as_ref().map(|time| time.0);
-    if selection.includes_closed() { oldest } else { queue.oldest_open_time().or(oldest) }
+    if selection.includes_closed() {
+        oldest
+    } else {
+        queue.oldest_open_time().or(oldest)
+    }
 }
 
-async fn count(context: &RequestContext, selection: &Selection, window: &Window) -> Result<Counts, Failure> {
+async fn count(
+    context: &RequestContext,
+    selection: &Selection,
+    window: &Window,
+) -> Result<Counts, Failure> {
     let question = GroupsQuestion {
         selection: is_filtered(selection).then(|| selection.clone()),
         bucket_seconds: Some(window.bucket_seconds()),
         ..GroupsQuestion::default()
     };
     let search = context.cluster.search(&context.queue, question).await?;
-    Ok(Counts { uncounted: search.cursor.map(|_| search.remaining), answer: search.answer.unwrap_or_default() })
+    Ok(Counts {
+        uncounted: search.cursor.map(|_| search.remaining),
+        answer: search.answer.unwrap_or_default(),
+    })
 }
 
 async fn count_with_background(
@@ -145,15 +182,27 @@ async fn count_with_background(
     let total = queue.backlog().map_or(0, |backlog| backlog.messages);
     let is_affordable = total <= MAX_BACKGROUND_MESSAGES;
     let needs_open = is_affordable && is_filtered(selection) && !selection.may_resend();
-    let needs_all = is_affordable && (selection.may_resend() || queue.open_count().is_some_and(|open| open < total));
+    let needs_all = is_affordable
+        && (selection.may_resend() || queue.open_count().is_some_and(|open| open < total));
     let (counts, open, all) = tokio::try_join!(
         count(context, selection, window),
         buckets(context, needs_open.then(Selection::default), window),
-        buckets(context, needs_all.then(|| Selection { include_replayed: true, ..Selection::default() }), window)
+        buckets(
+            context,
+            needs_all.then(|| Selection {
+                include_replayed: true,
+                ..Selection::default()
+            }),
+            window
+        )
     )?;
-    // Each series shows what the ones before it lack, so after an incomplete one it would have the wrong label.
+    // Each series shows what the ones before it lack, so after an incomplete one it would have the
+    // wrong label.
     let background = match (counts.uncounted, open) {
-        (None, Some(open)) => Background { open, all: all.unwrap_or_default() },
+        (None, Some(open)) => Background {
+            open,
+            all: all.unwrap_or_default(),
+        },
         _ => Background::default(),
     };
     Ok((counts, background))
@@ -165,7 +214,9 @@ async fn buckets(
     selection: Option<Selection>,
     window: &Window,
 ) -> Result<Option<Vec<Bucket>>, Failure> {
-    let Some(selection) = selection else { return Ok(Some(Vec::new())) };
+    let Some(selection) = selection else {
+        return Ok(Some(Vec::new()));
+    };
     let counts = count(context, &selection, window).await?;
     Ok(counts.uncounted.is_none().then_some(counts.answer.buckets))
 }
@@ -190,30 +241,66 @@ fn series<'a>(
     [
         Series {
             class: "open",
-            label: if is_filtered(selection) { "Matching" } else { "Open" },
+            label: if is_filtered(selection) {
+                "Matching"
+            } else {
+                "Open"
+            },
             buckets: &answer.buckets,
         },
-        Series { class: "open-other", label: "Other open", buckets: &background.open },
-        Series { class: "ahead", label: rest, buckets: &background.all },
+        Series {
+            class: "open-other",
+            label: "Other open",
+            buckets: &background.open,
+        },
+        Series {
+            class: "ahead",
+            label: rest,
+            buckets: &background.all,
+        },
     ]
 }
 
 fn events(queue: &QueueView, replays: &[DLQReplay]) -> Vec<(Timestamp, String)> {
-    let event = |replay| Some((status::start_time(replay)?, view::capitalize(&summary::brief(replay))));
-    queue.replays(replays).into_iter().filter_map(event).collect()
+    let event = |replay| {
+        Some((
+            status::start_time(replay)?,
+            view::capitalize(&summary::brief(replay)),
+        ))
+    };
+    queue
+        .replays(replays)
+        .into_iter()
+        .filter_map(event)
+        .collect()
 }
 
 fn cause_links<'a>(table: &'a CauseTable<'a>, params: &Params, path: &str) -> Vec<CauseLink<'a>> {
     let mut links = Vec::new();
     for row in table.rows.iter().filter(|row| !row.filters.is_empty()) {
-        let is_chosen = row.filters.iter().all(|(name, value)| params.all(name) == [*value]);
-        let target = if is_chosen { params.without(&causes::FILTER_NAMES) } else { params.with_all(&row.filters) };
-        links.push(CauseLink { row, link: target.url(path), is_chosen });
+        let is_chosen = row
+            .filters
+            .iter()
+            .all(|(name, value)| params.all(name) == [*value]);
+        let target = if is_chosen {
+            params.without(&causes::FILTER_NAMES)
+        } else {
+            params.with_all(&row.filters)
+        };
+        links.push(CauseLink {
+            row,
+            link: target.url(path),
+            is_chosen,
+        });
     }
     links
 }
 
-fn unconfirmed_warning(selection: &Selection, answer: &GroupsAnswer, open: Option<&OpenSummary>) -> Option<String> {
+fn unconfirmed_warning(
+    selection: &Selection,
+    answer: &GroupsAnswer,
+    open: Option<&OpenSummary>,
+) -> Option<String> {
     match (&answer.uncertain, open) {
         _ if selection.may_resend() => None,
         (Some(uncertain), _) => Some(uncertain::warning(uncertain)),
@@ -224,14 +311,22 @@ fn unconfirmed_warning(selection: &Selection, answer: &GroupsAnswer, open: Optio
 
 impl Counts {
     fn label(&self) -> String {
-        text::number(self.answer.messages.cast_signed()) + if self.uncounted.is_some() { " or more" } else { "" }
+        text::number(self.answer.messages.cast_signed())
+            + if self.uncounted.is_some() {
+                " or more"
+            } else {
+                ""
+            }
     }
 }
 
 fn matching(selection: &Selection, counts: &Counts, open: Option<&OpenSummary>) -> String {
     match open {
         _ if !is_filtered(selection) => String::new(),
-        Some(open) if !selection.includes_closed() && open.messages >= counts.answer.messages.cast_signed() => {
+        Some(open)
+            if !selection.includes_closed()
+                && open.messages >= counts.answer.messages.cast_signed() =>
+        {
             format!("{} of {}", counts.label(), text::number(open.messages))
         }
         _ => format!("{} matching", counts.label()),
@@ -245,7 +340,8 @@ fn bulk_actions(counts: &Counts, params: &Params, path: &str) -> BulkActions {
         is_empty: counts.answer.messages == 0 && counts.uncounted.is_none(),
         preview_url: filters.url(&format!("{path}/preview")),
         export_url: filters.url(&format!("{path}/export")),
-        export_obstacle: (counts.answer.messages > export::MAX_MESSAGES as u64).then(export::too_large),
+        export_obstacle: (counts.answer.messages > export::MAX_MESSAGES as u64)
+            .then(export::too_large),
     }
 }
 
@@ -253,10 +349,14 @@ fn notes(table: &CauseTable<'_>, counts: &Counts, is_open_unknown: bool) -> Vec<
     let mut notes = Vec::from_iter(table.truncation.clone());
     if let Some(left) = counts.uncounted {
         let left = view::messages(left);
-        notes.push(format!("The oldest {left} are not in these counts or the timeline. A preview counts all."));
+        notes.push(format!(
+            "The oldest {left} are not in these counts or the timeline. A preview counts all."
+        ));
     }
     if is_open_unknown {
-        notes.push("It is not known which of these messages were already replayed or dismissed.".into());
+        notes.push(
+            "It is not known which of these messages were already replayed or dismissed.".into(),
+        );
     }
     notes
 }

@@ -27,13 +27,20 @@ pub struct Page {
 
 impl Page {
     pub fn new(title: &str, events: String, body: &impl Template) -> Result<Self, Failure> {
-        Ok(Self { title: title.into(), events, body: render(body)?.0 })
+        Ok(Self {
+            title: title.into(),
+            events,
+            body: render(body)?.0,
+        })
     }
 }
 
-/// Renders a template. askama escapes markup; this also escapes control and bidirectional formatting characters.
+/// Renders a template. askama escapes markup; this also escapes control and bidirectional
+/// formatting characters.
 pub fn render(template: &impl Template) -> Fragment {
-    let html = template.render().map_err(|error| Failure::new(format!("Could not render the page: {error}")))?;
+    let html = template
+        .render()
+        .map_err(|error| Failure::new(format!("Could not render the page: {error}")))?;
     Ok(Html(escape_unsafe(&html)))
 }
 
@@ -57,18 +64,27 @@ impl IntoResponse for Page {
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
-        (status_and_title(self.kind).0, Extension(self.clone()), escape_unsafe(&self.message)).into_response()
+        (
+            status_and_title(self.kind).0,
+            Extension(self.clone()),
+            escape_unsafe(&self.message),
+        )
+            .into_response()
     }
 }
 
 fn status_and_title(kind: FailureKind) -> (StatusCode, &'static str) {
     match kind {
-        FailureKind::Rejected | FailureKind::NotInstalled => (StatusCode::BAD_REQUEST, "Request failed"),
+        FailureKind::Rejected | FailureKind::NotInstalled => {
+            (StatusCode::BAD_REQUEST, "Request failed")
+        }
         FailureKind::Ambiguous => (StatusCode::CONFLICT, "Which queue?"),
         FailureKind::Unauthenticated => (StatusCode::UNAUTHORIZED, "Sign in"),
         FailureKind::Forbidden => (StatusCode::FORBIDDEN, "Permission denied"),
         FailureKind::NotFound => (StatusCode::NOT_FOUND, "Not found"),
-        FailureKind::Unavailable | FailureKind::KafkaSlow => (StatusCode::SERVICE_UNAVAILABLE, "Unavailable"),
+        FailureKind::Unavailable | FailureKind::KafkaSlow => {
+            (StatusCode::SERVICE_UNAVAILABLE, "Unavailable")
+        }
     }
 }
 
@@ -91,10 +107,22 @@ impl Layout {
         let options = &auth.options;
         let path = request.uri().path();
         let params = Params::parse(request.uri().query().unwrap_or_default()).only(&["namespace"]);
-        let current = if matches!(path, "/activity" | "/check") { path } else { "/" };
-        let sections = [("Queues", "/"), ("Activity", "/activity"), ("Check", "/check")];
+        let current = if matches!(path, "/activity" | "/check") {
+            path
+        } else {
+            "/"
+        };
+        let sections = [
+            ("Queues", "/"),
+            ("Activity", "/activity"),
+            ("Check", "/check"),
+        ];
         Self {
-            cluster: options.cluster_name.clone().or(options.context_name.clone()).unwrap_or_default(),
+            cluster: options
+                .cluster_name
+                .clone()
+                .or(options.context_name.clone())
+                .unwrap_or_default(),
             sections: sections.map(|(name, path)| (name, params.url(path), path == current)),
             operator: operator::url(path, &params),
             uri: request.uri().clone(),
@@ -125,27 +153,65 @@ struct ErrorPage<'a> {
 }
 
 pub fn apply_layout(layout: Layout, mut response: Response) -> Response {
-    let user = response.extensions().get::<Arc<Login>>().map(|login| login.user.clone());
-    let page = match (response.extensions_mut().remove::<Page>(), response.extensions().get::<Failure>()) {
+    let user = response
+        .extensions()
+        .get::<Arc<Login>>()
+        .map(|login| login.user.clone());
+    let page = match (
+        response.extensions_mut().remove::<Page>(),
+        response.extensions().get::<Failure>(),
+    ) {
         (Some(page), _) => Ok(page),
         (None, Some(failure)) if !layout.is_htmx_request => error_page(failure, &layout),
         _ => return response,
     };
-    (response.status(), page.and_then(|page| render(&Document { layout, page, user }))).into_response()
+    (
+        response.status(),
+        page.and_then(|page| render(&Document { layout, page, user })),
+    )
+        .into_response()
 }
 
 fn error_page(failure: &Failure, layout: &Layout) -> Result<Page, Failure> {
     let title = status_and_title(failure.kind).1;
     let is_login = failure.kind == FailureKind::Unauthenticated;
-    let events = if failure.kind == FailureKind::Unavailable { "/events" } else { "" };
-    let choices = if failure.kind == FailureKind::Ambiguous { with_each_kind(&layout.uri) } else { Vec::new() };
-    Page::new(title, events.into(), &ErrorPage { title, message: &failure.message, is_login, choices, layout })
+    let events = if failure.kind == FailureKind::Unavailable {
+        "/events"
+    } else {
+        ""
+    };
+    let choices = if failure.kind == FailureKind::Ambiguous {
+        with_each_kind(&layout.uri)
+    } else {
+        Vec::new()
+    };
+    Page::new(
+        title,
+        events.into(),
+        &ErrorPage {
+            title,
+            message: &failure.message,
+            is_login,
+            choices,
+            layout,
+        },
+    )
 }
 
 fn with_each_kind(uri: &Uri) -> Vec<(QueueKind, String)> {
     let url = uri.path_and_query().map_or("", |url| url.as_str());
-    let Some((namespace, rest)) = url.strip_prefix("/queues/").and_then(|url| url.split_once('/')) else {
+    let Some((namespace, rest)) = url
+        .strip_prefix("/queues/")
+        .and_then(|url| url.split_once('/'))
+    else {
         return Vec::new();
     };
-    QUEUE_KINDS.map(|kind| (kind, format!("/queues/{namespace}/{}:{rest}", short_name(kind)))).into()
+    QUEUE_KINDS
+        .map(|kind| {
+            (
+                kind,
+                format!("/queues/{namespace}/{}:{rest}", short_name(kind)),
+            )
+        })
+        .into()
 }

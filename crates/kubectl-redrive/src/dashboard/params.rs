@@ -6,7 +6,12 @@ pub struct Params(Vec<(String, String)>);
 impl Params {
     /// Empty fields are treated as absent.
     pub fn parse(encoded: &str) -> Self {
-        Self(form_urlencoded::parse(encoded.as_bytes()).into_owned().filter(|(_, value)| !value.is_empty()).collect())
+        Self(
+            form_urlencoded::parse(encoded.as_bytes())
+                .into_owned()
+                .filter(|(_, value)| !value.is_empty())
+                .collect(),
+        )
     }
 
     pub fn pairs(&self) -> &[(String, String)] {
@@ -14,7 +19,10 @@ impl Params {
     }
 
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.0.iter().find(|pair| pair.0 == name).map(|pair| pair.1.as_str())
+        self.0
+            .iter()
+            .find(|pair| pair.0 == name)
+            .map(|pair| pair.1.as_str())
     }
 
     pub fn text(&self, name: &str) -> &str {
@@ -26,15 +34,31 @@ impl Params {
     }
 
     pub fn all(&self, name: &str) -> Vec<String> {
-        self.only(&[name]).0.into_iter().map(|pair| pair.1).collect()
+        self.only(&[name])
+            .0
+            .into_iter()
+            .map(|pair| pair.1)
+            .collect()
     }
 
     pub fn only(&self, names: &[&str]) -> Self {
-        Self(self.0.iter().filter(|pair| names.contains(&pair.0.as_str())).cloned().collect())
+        Self(
+            self.0
+                .iter()
+                .filter(|pair| names.contains(&pair.0.as_str()))
+                .cloned()
+                .collect(),
+        )
     }
 
     pub fn without(&self, names: &[&str]) -> Self {
-        Self(self.0.iter().filter(|pair| !names.contains(&pair.0.as_str())).cloned().collect())
+        Self(
+            self.0
+                .iter()
+                .filter(|pair| !names.contains(&pair.0.as_str()))
+                .cloned()
+                .collect(),
+        )
     }
 
     pub fn with(&self, name: &str, value: impl ToString) -> Self {
@@ -56,19 +80,35 @@ impl Params {
     /// Sets a view's filters, in place of any others with their names.
     pub fn with_all(&self, filters: &[(&str, impl AsRef<str>)]) -> Self {
         let names: Vec<_> = filters.iter().map(|(name, _)| *name).collect();
-        filters.iter().fold(self.without(&names), |params, (name, value)| params.and(name, value.as_ref()))
+        filters
+            .iter()
+            .fold(self.without(&names), |params, (name, value)| {
+                params.and(name, value.as_ref())
+            })
     }
 
     pub fn includes(&self, filters: &[(&str, impl AsRef<str>)]) -> bool {
-        filters.iter().all(|(name, value)| self.0.iter().any(|pair| pair.0 == *name && pair.1 == value.as_ref()))
+        filters.iter().all(|(name, value)| {
+            self.0
+                .iter()
+                .any(|pair| pair.0 == *name && pair.1 == value.as_ref())
+        })
     }
 
     pub fn without_value(&self, name: &str, value: &str) -> Self {
-        Self(self.0.iter().filter(|pair| pair.0 != name || pair.1 != value).cloned().collect())
+        Self(
+            self.0
+                .iter()
+                .filter(|pair| pair.0 != name || pair.1 != value)
+                .cloned()
+                .collect(),
+        )
     }
 
     pub fn encode(&self) -> String {
-        form_urlencoded::Serializer::new(String::new()).extend_pairs(&self.0).finish()
+        form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(&self.0)
+            .finish()
     }
 
     /// Returns `path` with these parameters as its query string.

@@ -13,7 +13,9 @@ use crate::views::{approval, open, settlement, text, uncertain};
 use askama::Template;
 use jiff::SignedDuration;
 use redrive_api::dlq_query::GroupsQuestion;
-use redrive_api::{DLQReplay, DLQReplaySpec, KeyHash, Operation, Partitioning, Preview, Selection, Strategy};
+use redrive_api::{
+    DLQReplay, DLQReplaySpec, KeyHash, Operation, Partitioning, Preview, Selection, Strategy,
+};
 
 const SAMPLE_SIZE: usize = 5;
 /// A selection of up to this many messages is listed in full.
@@ -73,10 +75,18 @@ struct Received {
     denial: Option<String>,
 }
 
-pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Preview) -> Result<Page, Failure> {
+pub async fn page(
+    context: &RequestContext,
+    replay: &DLQReplay,
+    preview: &Preview,
+) -> Result<Page, Failure> {
     let cluster = &context.cluster;
     let spec = &replay.spec;
-    let intent = if spec.reopen { Operation::Reopen } else { actions::intent(&context.params) };
+    let intent = if spec.reopen {
+        Operation::Reopen
+    } else {
+        actions::intent(&context.params)
+    };
     let name = &spec.dlq_ref;
     let sends_nothing = intent != Operation::Replay;
     let (start_denial, preview_denial, dismiss_denial, read_denial, queue) = tokio::try_join!(
@@ -86,11 +96,21 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         context.missing_permission(Permission::ReadMessages, name),
         async { unless_forbidden(cluster.queue(name).await) }
     )?;
-    let problems = if sends_nothing { Vec::new() } else { problems::list(spec, preview) };
-    let outdated = status::ensure_spec_applied(replay).err().map(|failure| failure.message);
+    let problems = if sends_nothing {
+        Vec::new()
+    } else {
+        problems::list(spec, preview)
+    };
+    let outdated = status::ensure_spec_applied(replay)
+        .err()
+        .map(|failure| failure.message);
     let can_read = read_denial.is_none();
     let target = spec.target.clone().unwrap_or_default();
-    let delay = if sends_nothing { None } else { cluster.delay_warning(spec).await? };
+    let delay = if sends_nothing {
+        None
+    } else {
+        cluster.delay_warning(spec).await?
+    };
     let preview_again_url = actions::url(replay, "again", intent);
     let edit = if sends_nothing {
         None
@@ -103,7 +123,9 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         token: &preview.token,
         action_label: action_label(replay, &cluster.queue_of(replay).label(), preview, intent),
         intent,
-        disabled_reason: start_denial.or(outdated).or_else(|| disabled_reason(preview, &problems).map(String::from)),
+        disabled_reason: start_denial
+            .or(outdated)
+            .or_else(|| disabled_reason(preview, &problems).map(String::from)),
         commands: [cluster.command(&start_command(&context.name, preview, &problems, intent))],
         problems,
         delay: delay.map(|warning| cluster.with_connection_flags(&warning)),
@@ -115,17 +137,33 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         key_hash: target.key_hash.unwrap_or(KeyHash::Murmur2),
         recent_failure: recent_failure(preview, intent),
         filter_notes: view::filter_notes(preview.filters.as_ref()),
-        received: if sends_nothing { None } else { received(replay, preview, dismiss_denial) },
-        resends_unconfirmed: !sends_nothing && spec.selection.as_ref().is_some_and(|selection| selection.unconfirmed),
+        received: if sends_nothing {
+            None
+        } else {
+            received(replay, preview, dismiss_denial)
+        },
+        resends_unconfirmed: !sends_nothing
+            && spec
+                .selection
+                .as_ref()
+                .is_some_and(|selection| selection.unconfirmed),
         needs_approval: cluster.needs_approval(spec, intent).await?,
         others: others(preview).map(|sentence| (sentence, context.queue_path_of(replay))),
         sample: sample(&context.queue_path_of(replay), spec, preview, can_read),
-        newer_version: if can_read { newer_version(queue.as_ref(), preview) } else { None },
+        newer_version: if can_read {
+            newer_version(queue.as_ref(), preview)
+        } else {
+            None
+        },
         start_url: actions::url(replay, "start", intent),
         preview_again_url,
         edit,
     };
-    Page::new(&format!("{}?", page.action_label), events::url_for_replay(cluster, replay), &page)
+    Page::new(
+        &format!("{}?", page.action_label),
+        events::url_for_replay(cluster, replay),
+        &page,
+    )
 }
 
 async fn start_denial(
@@ -140,21 +178,44 @@ async fn start_denial(
     {
         return Ok(Some(denial));
     }
-    context.missing_permission(Permission::for_action(intent.action(), spec), queue).await
+    context
+        .missing_permission(Permission::for_action(intent.action(), spec), queue)
+        .await
 }
 
 fn action_label(replay: &DLQReplay, queue: &str, preview: &Preview, intent: Operation) -> String {
     if intent != Operation::Replay {
-        let verb = if intent == Operation::Reopen { "Reopen" } else { "Dismiss" };
+        let verb = if intent == Operation::Reopen {
+            "Reopen"
+        } else {
+            "Dismiss"
+        };
         return format!("{verb} {} of {queue}", view::messages(preview.messages));
     }
-    let edited = preview.edit.as_ref().map(|edit| format!(", {} edited", text::number(edit.changed)));
+    let edited = preview
+        .edit
+        .as_ref()
+        .map(|edit| format!(", {} edited", text::number(edit.changed)));
     // If no message can be sent, the button is disabled and names all of them.
-    let sendable = view::messages(preview.sendable.filter(|count| *count > 0).unwrap_or(preview.messages));
-    format!("Replay {sendable}{}{}", view::to_topics(&view::targets(replay)), edited.unwrap_or_default())
+    let sendable = view::messages(
+        preview
+            .sendable
+            .filter(|count| *count > 0)
+            .unwrap_or(preview.messages),
+    );
+    format!(
+        "Replay {sendable}{}{}",
+        view::to_topics(&view::targets(replay)),
+        edited.unwrap_or_default()
+    )
 }
 
-fn start_command(name: &str, preview: &Preview, problems: &[ProblemPanel], intent: Operation) -> String {
+fn start_command(
+    name: &str,
+    preview: &Preview,
+    problems: &[ProblemPanel],
+    intent: Operation,
+) -> String {
     let flags = match intent {
         Operation::Dismiss => " --dismiss".into(),
         Operation::Reopen => " --reopen".into(),
@@ -173,21 +234,43 @@ fn received(replay: &DLQReplay, preview: &Preview, denial: Option<String>) -> Op
     })
 }
 
-fn sample<'a>(queue_path: &str, spec: &DLQReplaySpec, preview: &'a Preview, can_read: bool) -> Sample<'a> {
+fn sample<'a>(
+    queue_path: &str,
+    spec: &DLQReplaySpec,
+    preview: &'a Preview,
+    can_read: bool,
+) -> Sample<'a> {
     let is_complete = preview.messages <= MAX_LISTED.min(preview.sample.len()) as i64;
-    let entries = preview.sample.iter().take(if is_complete { MAX_LISTED } else { SAMPLE_SIZE });
+    let entries = preview
+        .sample
+        .iter()
+        .take(if is_complete { MAX_LISTED } else { SAMPLE_SIZE });
     let dead_letters = entries.clone().map(|entry| (entry.partition, entry.offset));
     Sample {
-        heading: if is_complete { "Selected messages" } else { "Some of the messages" },
-        sources: entries.filter_map(|entry| entry.origin.as_deref().or(entry.source.as_deref())).collect(),
-        url: if can_read { messages::sample_url(queue_path, dead_letters, spec.selection.as_ref()) } else { None },
+        heading: if is_complete {
+            "Selected messages"
+        } else {
+            "Some of the messages"
+        },
+        sources: entries
+            .filter_map(|entry| entry.origin.as_deref().or(entry.source.as_deref()))
+            .collect(),
+        url: if can_read {
+            messages::sample_url(queue_path, dead_letters, spec.selection.as_ref())
+        } else {
+            None
+        },
     }
 }
 
 fn newer_version(queue: Option<&QueueView>, preview: &Preview) -> Option<String> {
     // A new dead letter can have an old timestamp then.
     if queue?.has_original_timestamps() {
-        return Some(format!("{} {:?}", queue?.backlog()?.messages, queue?.open_count()));
+        return Some(format!(
+            "{} {:?}",
+            queue?.backlog()?.messages,
+            queue?.open_count()
+        ));
     }
     let newest = queue?.newest_time()?;
     (newest >= preview.evaluation_time.0).then(|| newest.to_string())
@@ -196,7 +279,10 @@ fn newer_version(queue: Option<&QueueView>, preview: &Preview) -> Option<String>
 fn others(preview: &Preview) -> Option<String> {
     let others = open::others(preview.other_open?);
     Some(match preview.other_unconfirmed {
-        Some(count @ 1..) => format!("{others} That includes {} unconfirmed.", text::number(count)),
+        Some(count @ 1..) => format!(
+            "{others} That includes {} unconfirmed.",
+            text::number(count)
+        ),
         _ => others,
     })
 }
@@ -211,7 +297,11 @@ fn disabled_reason(preview: &Preview, problems: &[ProblemPanel]) -> Option<&'sta
         .then_some("Fix the blocking problem first, then refresh the preview.")
 }
 
-fn properties(spec: &DLQReplaySpec, preview: &Preview, intent: Operation) -> Vec<(&'static str, String)> {
+fn properties(
+    spec: &DLQReplaySpec,
+    preview: &Preview,
+    intent: Operation,
+) -> Vec<(&'static str, String)> {
     let mut scanned = view::selection_properties(spec, preview);
     scanned.push(("Previewed", view::ago(preview.taken_at.0)));
     if intent != Operation::Replay {
@@ -221,52 +311,96 @@ fn properties(spec: &DLQReplaySpec, preview: &Preview, intent: Operation) -> Vec
                 preview.reopening.unwrap_or_default().notes().join(". ")
             )
         } else {
-            "They stop counting as open. You can reopen them until retention deletes their dead letters.".into()
+            "They stop counting as open. You can reopen them until retention deletes their dead \
+             letters."
+                .into()
         };
         return [("Effect", effect)].into_iter().chain(scanned).collect();
     }
     let rate = i64::from(spec.messages_per_second);
-    let min_duration = text::duration(SignedDuration::from_secs((preview.messages / rate.max(1)).max(1)));
+    let min_duration = text::duration(SignedDuration::from_secs(
+        (preview.messages / rate.max(1)).max(1),
+    ));
     let consumers = preview
         .targets
         .iter()
         .take(SAMPLE_SIZE)
         .map(|target| format!("{} on topic {}", target.live_consumers, target.topic));
-    let found = preview.found_originals.map(|count| format!("{} found by value", text::counted(count, "original")));
+    let found = preview
+        .found_originals
+        .map(|count| format!("{} found by value", text::counted(count, "original")));
     let sending = [
         ("Source", found.unwrap_or_default()),
         ("Steps", steps(spec, preview.messages)),
-        ("Result", preview.settlement.map(settlement::in_preview).unwrap_or_default().into()),
+        (
+            "Result",
+            preview
+                .settlement
+                .map(settlement::in_preview)
+                .unwrap_or_default()
+                .into(),
+        ),
         ("Tolerance", view::tolerance(spec)),
         ("Partitioning", partitioning(spec)),
-        ("Rate", format!("Up to {} per second, so about {min_duration} or longer", text::number(rate))),
+        (
+            "Rate",
+            format!(
+                "Up to {} per second, so about {min_duration} or longer",
+                text::number(rate)
+            ),
+        ),
         ("Consumers", consumers.collect::<Vec<_>>().join(", ")),
         (
             "Originals",
-            if spec.edit.is_some() { "Closed once the edit is sent. The ledger records who edited." } else { "" }
-                .into(),
+            if spec.edit.is_some() {
+                "Closed once the edit is sent. The ledger records who edited."
+            } else {
+                ""
+            }
+            .into(),
         ),
         ("Other allowed groups", spec.allow_other_readers.join(", ")),
-        ("Paused", if spec.suspend { "The replay starts paused and must be resumed." } else { "" }.into()),
+        (
+            "Paused",
+            if spec.suspend {
+                "The replay starts paused and must be resumed."
+            } else {
+                ""
+            }
+            .into(),
+        ),
     ];
     sending.into_iter().chain(scanned).collect()
 }
 
 fn steps(spec: &DLQReplaySpec, messages: i64) -> String {
-    let sizes: Vec<_> = status::planned_steps(spec, messages).take(4).map(text::number).collect();
+    let sizes: Vec<_> = status::planned_steps(spec, messages)
+        .take(4)
+        .map(text::number)
+        .collect();
     let then = match sizes.as_slice() {
         [] | [_] => return "All in one step".into(),
         [_, second, third, _] => format!("{second}, {third} and so on"),
         [_, rest @ ..] => rest.join(" and "),
     };
-    let limit = if spec.canary.max_returned.is_zero() { "a message fails again" } else { "more fail than tolerated" };
-    format!("{} first, then {then}. If {limit}, nothing more is sent.", sizes[0])
+    let limit = if spec.canary.max_returned.is_zero() {
+        "a message fails again"
+    } else {
+        "more fail than tolerated"
+    };
+    format!(
+        "{} first, then {then}. If {limit}, nothing more is sent.",
+        sizes[0]
+    )
 }
 
 fn partitioning(spec: &DLQReplaySpec) -> String {
     match &spec.target {
         Some(target) if target.partitioning == Partitioning::Key => {
-            format!("By key, with {:?}", target.key_hash.unwrap_or(KeyHash::Murmur2))
+            format!(
+                "By key, with {:?}",
+                target.key_hash.unwrap_or(KeyHash::Murmur2)
+            )
         }
         _ => String::new(),
     }
@@ -275,20 +409,47 @@ fn partitioning(spec: &DLQReplaySpec) -> String {
 /// Returns the name, label and value of each field under "Replay settings".
 fn settings(spec: &DLQReplaySpec) -> [(&'static str, &'static str, String); 8] {
     let target = spec.target.clone().unwrap_or_default();
-    let limit = spec.selection.as_ref().and_then(|selection| selection.limit);
+    let limit = spec
+        .selection
+        .as_ref()
+        .and_then(|selection| selection.limit);
     [
         ("tolerate", "Tolerate", spec.canary.max_returned.to_string()),
         ("to", "Target topic", target.topic.unwrap_or_default()),
         (
             "group",
-            if spec.dlq_ref.kind.is_default() { "Target share group" } else { "Target group" },
+            if spec.dlq_ref.kind.is_default() {
+                "Target share group"
+            } else {
+                "Target group"
+            },
             target.group_id.unwrap_or_default(),
         ),
-        ("limit", "Message limit", limit.map(|limit| limit.to_string()).unwrap_or_default()),
-        ("pace", "Messages per second", spec.messages_per_second.to_string()),
-        ("first-step", "First step", spec.canary.initial_step_size.to_string()),
-        ("max-step", "Largest step", spec.canary.max_step_size.to_string()),
-        ("step-timeout", "Step timeout", format!("{}s", spec.canary.step_timeout_seconds)),
+        (
+            "limit",
+            "Message limit",
+            limit.map(|limit| limit.to_string()).unwrap_or_default(),
+        ),
+        (
+            "pace",
+            "Messages per second",
+            spec.messages_per_second.to_string(),
+        ),
+        (
+            "first-step",
+            "First step",
+            spec.canary.initial_step_size.to_string(),
+        ),
+        (
+            "max-step",
+            "Largest step",
+            spec.canary.max_step_size.to_string(),
+        ),
+        (
+            "step-timeout",
+            "Step timeout",
+            format!("{}s", spec.canary.step_timeout_seconds),
+        ),
     ]
 }
 
@@ -304,16 +465,36 @@ struct Newer {
 /// Counts the matching messages that arrived after the preview.
 pub async fn newer(context: RequestContext) -> Fragment {
     let replay = context.cluster.replay(&context.name).await?;
-    let bounds =
-        status::preview(&replay).into_iter().flat_map(|preview| &preview.bounds).filter(|bound| bound.until > 0);
+    let bounds = status::preview(&replay)
+        .into_iter()
+        .flat_map(|preview| &preview.bounds)
+        .filter(|bound| bound.until > 0);
     let scanned = bounds
-        .map(|bound| OffsetRange { partition: bound.partition, first: 0, last: bound.until - 1 }.ranges())
+        .map(|bound| {
+            OffsetRange {
+                partition: bound.partition,
+                first: 0,
+                last: bound.until - 1,
+            }
+            .ranges()
+        })
         .collect();
-    let selection =
-        Selection { exclude_offsets: scanned, limit: None, ..replay.spec.selection.clone().unwrap_or_default() };
-    let question = GroupsQuestion { selection: Some(selection), ..GroupsQuestion::default() };
-    let result = context.cluster.query_pages(&replay.spec.dlq_ref, question).await?;
+    let selection = Selection {
+        exclude_offsets: scanned,
+        limit: None,
+        ..replay.spec.selection.clone().unwrap_or_default()
+    };
+    let question = GroupsQuestion {
+        selection: Some(selection),
+        ..GroupsQuestion::default()
+    };
+    let result = context
+        .cluster
+        .query_pages(&replay.spec.dlq_ref, question)
+        .await?;
     let count = result.answer.unwrap_or_default().messages;
     let more = result.cursor.map_or("", |_| " or more");
-    render(&Newer { count: (count > 0).then(|| text::number(count.cast_signed()) + more) })
+    render(&Newer {
+        count: (count > 0).then(|| text::number(count.cast_signed()) + more),
+    })
 }

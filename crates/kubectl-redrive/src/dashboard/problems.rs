@@ -2,7 +2,9 @@
 
 use super::view;
 use crate::views::problems::{self, ProblemView};
-use redrive_api::{DLQReplaySpec, KeyHash, Preview, Problem, ProblemType, Remedy, Setting, SpecField};
+use redrive_api::{
+    DLQReplaySpec, KeyHash, Preview, Problem, ProblemType, Remedy, Setting, SpecField,
+};
 use std::collections::BTreeSet;
 
 pub const KEY_HASHES: [KeyHash; 3] = [KeyHash::Murmur2, KeyHash::Crc32, KeyHash::Fnv1a];
@@ -35,16 +37,24 @@ pub struct Acknowledgment {
 
 impl Acknowledgment {
     pub fn name(&self) -> &'static str {
-        self.setting.as_ref().map_or("", |setting| setting.field.flag())
+        self.setting
+            .as_ref()
+            .map_or("", |setting| setting.field.flag())
     }
 
     pub fn value(&self) -> Option<&String> {
-        self.setting.as_ref().filter(|setting| !setting.field.is_switch())?.values.first()
+        self.setting
+            .as_ref()
+            .filter(|setting| !setting.field.is_switch())?
+            .values
+            .first()
     }
 }
 
 pub fn list(spec: &DLQReplaySpec, preview: &Preview) -> Vec<ProblemPanel> {
-    let mut panels: Vec<_> = problems::of_preview(preview).map(|view| ProblemPanel::new(&view, spec)).collect();
+    let mut panels: Vec<_> = problems::of_preview(preview)
+        .map(|view| ProblemPanel::new(&view, spec))
+        .collect();
     panels.sort_by_key(|panel| (panel.is_warning(), !panel.is_unresolvable()));
     panels
 }
@@ -64,13 +74,19 @@ impl ProblemPanel {
         let can_skip = settings.any(|setting| setting.field == SpecField::OnUnsendable);
         for remedy in &view.remedies {
             if let Some(command) = &remedy.command {
-                panel.commands.push((remedy.description.clone(), command.clone()));
+                panel
+                    .commands
+                    .push((remedy.description.clone(), command.clone()));
                 continue;
             }
             match remedy.settings.as_slice() {
                 // These two do not change what the preview shows, so they can be set at the start.
                 [setting] if setting.field == SpecField::AllowOtherReaders => {
-                    for entry in setting.values.iter().filter(|entry| !spec.allow_other_readers.contains(entry)) {
+                    for entry in setting
+                        .values
+                        .iter()
+                        .filter(|entry| !spec.allow_other_readers.contains(entry))
+                    {
                         panel.acknowledge(
                             Some(setting.field.to(entry)),
                             format!("I accept that {entry} also receives these messages"),
@@ -78,7 +94,10 @@ impl ProblemPanel {
                     }
                 }
                 [setting] if setting.field == SpecField::OnUnsendable => {
-                    let label = format!("Leave {} in the queue, and send the others", view::messages(problem.messages));
+                    let label = format!(
+                        "Leave {} in the queue, and send the others",
+                        view::messages(problem.messages)
+                    );
                     panel.acknowledge(Some(setting.clone()), label);
                 }
                 // That checkbox leaves out the same messages.
@@ -86,9 +105,21 @@ impl ProblemPanel {
                 _ => panel.fixes.push(Fix::new(remedy)),
             }
         }
-        let includes_replayed = spec.selection.as_ref().is_some_and(|selection| selection.includes_closed());
-        if includes_replayed && problem.type_ == ProblemType::AlreadyReplayed && problem.subtype.is_none() {
-            panel.acknowledge(None, format!("Send {} already replayed or dismissed", view::messages(problem.messages)));
+        let includes_replayed = spec
+            .selection
+            .as_ref()
+            .is_some_and(|selection| selection.includes_closed());
+        if includes_replayed
+            && problem.type_ == ProblemType::AlreadyReplayed
+            && problem.subtype.is_none()
+        {
+            panel.acknowledge(
+                None,
+                format!(
+                    "Send {} already replayed or dismissed",
+                    view::messages(problem.messages)
+                ),
+            );
         }
         panel
     }
@@ -109,33 +140,51 @@ impl ProblemPanel {
 impl Fix {
     fn new(remedy: &Remedy) -> Self {
         let label = format!("{}: preview again", view::capitalize(&remedy.description));
-        let mut fix = Self { label, fields: vec![("remedy", "on".into())], inputs: Vec::new() };
+        let mut fix = Self {
+            label,
+            fields: vec![("remedy", "on".into())],
+            inputs: Vec::new(),
+        };
         for setting in &remedy.settings {
             let name = setting.field.flag();
             if setting.field.is_switch() {
                 fix.fields.push((name, "on".into()));
             } else if setting.needs_value() {
-                fix.inputs.push((name, super::flags::field_label(name).unwrap_or(name)));
+                fix.inputs
+                    .push((name, super::flags::field_label(name).unwrap_or(name)));
             } else {
-                fix.fields.extend(setting.flag_values().into_iter().map(|value| (name, value)));
+                fix.fields
+                    .extend(setting.flag_values().into_iter().map(|value| (name, value)));
             }
         }
         fix
     }
 }
 
-/// Turns `NoLiveConsumers` into "No live consumers", so the user can find the problem type in the docs.
+/// Turns `NoLiveConsumers` into "No live consumers", so the user can find the problem type in the
+/// docs.
 fn title(problem: &Problem) -> String {
     let name = problem.name();
-    let spaced = name.chars().flat_map(|c| c.is_uppercase().then_some(' ').into_iter().chain(c.to_lowercase()));
+    let spaced = name.chars().flat_map(|c| {
+        c.is_uppercase()
+            .then_some(' ')
+            .into_iter()
+            .chain(c.to_lowercase())
+    });
     view::capitalize(spaced.collect::<String>().trim())
 }
 
 /// Formats the acknowledgments as plugin flags, each with a leading space.
 pub fn as_flags(panels: &[ProblemPanel]) -> String {
-    let settings =
-        panels.iter().flat_map(|panel| &panel.acknowledgments).filter_map(|checkbox| checkbox.setting.as_ref());
-    settings.map(|setting| format!(" {}", setting.as_flags())).collect::<BTreeSet<_>>().into_iter().collect()
+    let settings = panels
+        .iter()
+        .flat_map(|panel| &panel.acknowledgments)
+        .filter_map(|checkbox| checkbox.setting.as_ref());
+    settings
+        .map(|setting| format!(" {}", setting.as_flags()))
+        .collect::<BTreeSet<_>>()
+        .into_iter()
+        .collect()
 }
 
 #[cfg(test)]
@@ -155,8 +204,17 @@ mod tests {
                 return (field.to("a"), json!(["a"]));
             }
             SpecField::ExcludeOffsets => {
-                let offsets = vec![PartitionRanges { partition: 1, ranges: "2-4".into() }];
-                return (Setting { offsets: offsets.clone(), ..field.to_choose() }, json!(offsets));
+                let offsets = vec![PartitionRanges {
+                    partition: 1,
+                    ranges: "2-4".into(),
+                }];
+                return (
+                    Setting {
+                        offsets: offsets.clone(),
+                        ..field.to_choose()
+                    },
+                    json!(offsets),
+                );
             }
             SpecField::AllowInexactCopies
             | SpecField::SkipSuperseded
@@ -172,7 +230,10 @@ mod tests {
             SpecField::Strategy => json!("AllAtOnce"),
             SpecField::StepTimeout | SpecField::MaxReturned => json!(150),
         };
-        (field.to(value.as_str().map_or(value.to_string(), String::from)), value)
+        (
+            field.to(value.as_str().map_or(value.to_string(), String::from)),
+            value,
+        )
     }
 
     #[test]
@@ -180,13 +241,24 @@ mod tests {
         for field in SpecField::all() {
             let (setting, expected) = example(field);
             let command = format!("kubectl-redrive preview orders {}", setting.as_flags());
-            let needs_target = if field == SpecField::TargetGroup { " --to a" } else { "" };
-            assert!(Cli::try_parse_from((command.clone() + needs_target).split(' ')).is_ok(), "{command}");
+            let needs_target = if field == SpecField::TargetGroup {
+                " --to a"
+            } else {
+                ""
+            };
+            assert!(
+                Cli::try_parse_from((command.clone() + needs_target).split(' ')).is_ok(),
+                "{command}"
+            );
 
             let mut spec = DLQReplaySpec::preview_of("orders");
             spec.target.get_or_insert_default().topic = Some("a".into());
             let fields = Fix::new(&Remedy::set("go on", [setting])).fields;
-            let form = fields.into_iter().fold(Params::default(), |form, (name, value)| form.with(name, value));
+            let form = fields
+                .into_iter()
+                .fold(Params::default(), |form, (name, value)| {
+                    form.with(name, value)
+                });
             apply_remedy(&mut spec, &form).unwrap();
             let path = format!("/{}", field.to_string().replace('.', "/"));
             assert_eq!(json!(spec).pointer(&path), Some(&expected), "{field}");
@@ -201,10 +273,16 @@ mod tests {
 
     #[test]
     fn readers_that_share_a_pattern_get_its_checkbox() {
-        let allow =
-            Remedy::set("allow that", [SpecField::AllowOtherReaders.to_all(["audit".into(), "cache-*".into()])]);
-        let problem = Problem::new(ProblemType::OtherReaders, 2, "cache-* (2 groups)").with_remedy(allow);
-        let spec = DLQReplaySpec { allow_other_readers: vec!["audit".into()], ..DLQReplaySpec::preview_of("orders") };
+        let allow = Remedy::set(
+            "allow that",
+            [SpecField::AllowOtherReaders.to_all(["audit".into(), "cache-*".into()])],
+        );
+        let problem =
+            Problem::new(ProblemType::OtherReaders, 2, "cache-* (2 groups)").with_remedy(allow);
+        let spec = DLQReplaySpec {
+            allow_other_readers: vec!["audit".into()],
+            ..DLQReplaySpec::preview_of("orders")
+        };
         let panel = ProblemPanel::new(&ProblemView::new(&problem), &spec);
         assert!(!panel.is_unresolvable());
         assert_eq!(as_flags(&[panel]), " --allow-reader 'cache-*'");

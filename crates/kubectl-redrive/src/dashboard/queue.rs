@@ -29,7 +29,8 @@ struct QueuePage<'a> {
     /// The group and the dead-letter topic.
     subtitle: String,
     open: OpenHeadline,
-    /// Its times are ages, so they belong to the page, which refreshes even when no message changes.
+    /// Its times are ages, so they belong to the page, which refreshes even when no message
+    /// changes.
     summary: &'a QueueSummary<'a>,
     last_failure_label: &'static str,
     /// Set on the view that lists the parked messages.
@@ -40,11 +41,14 @@ struct QueuePage<'a> {
     /// Why the messages are not shown.
     denial: Option<String>,
     filter: FilterBar,
-    /// Unknown parameters. They are not rejected, because chat and mail clients add their own to links.
+    /// Unknown parameters. They are not rejected, because chat and mail clients add their own to
+    /// links.
     ignored: String,
-    /// The parameters of the message list. They omit the open message, so opening one does not reload the list.
+    /// The parameters of the message list. They omit the open message, so opening one does not
+    /// reload the list.
     list_params: Params,
-    /// The parameters of the timeline and the findings, which are the same on every page of the list.
+    /// The parameters of the timeline and the findings, which are the same on every page of the
+    /// list.
     overview_params: Params,
     /// The encoded parameters that stay when the columns change.
     without_columns: String,
@@ -52,8 +56,9 @@ struct QueuePage<'a> {
     commands: Vec<String>,
 }
 
-/// The open count at the top of the page. It comes from the queue's status, until the fragment that counts the failures
-/// replaces it. So the count and the buttons below it always come from the same query.
+/// The open count at the top of the page. It comes from the queue's status, until the fragment that
+/// counts the failures replaces it. So the count and the buttons below it always come from the same
+/// query.
 #[derive(Template)]
 #[template(path = "open.html")]
 pub struct OpenHeadline {
@@ -68,10 +73,18 @@ pub struct OpenHeadline {
 }
 
 pub async fn page(context: RequestContext) -> Result<Response, Failure> {
-    let RequestContext { cluster, queue: id, params, .. } = &context;
+    let RequestContext {
+        cluster,
+        queue: id,
+        params,
+        ..
+    } = &context;
     let replays = async { unless_forbidden(cluster.replays(Scope::Namespace).await) };
-    let (queue, replays, denial) =
-        tokio::try_join!(cluster.queue(id), replays, context.missing_permission(Permission::ReadMessages, id))?;
+    let (queue, replays, denial) = tokio::try_join!(
+        cluster.queue(id),
+        replays,
+        context.missing_permission(Permission::ReadMessages, id)
+    )?;
     let path = context.queue_path();
     if let Some(params) = filter_bar::submitted(params) {
         return Ok(Redirect::to(&params.url(&path)).into_response());
@@ -92,13 +105,25 @@ pub async fn page(context: RequestContext) -> Result<Response, Failure> {
         subtitle: subtitle(&queue),
         open: OpenHeadline::new(&summary, false),
         summary: &summary,
-        last_failure_label: if queue.has_original_timestamps() { "Newest message" } else { "Last failure" },
-        parked: summary.auto_replay.parked.as_ref().filter(|parked| params.includes(&parked.filters)),
+        last_failure_label: if queue.has_original_timestamps() {
+            "Newest message"
+        } else {
+            "Last failure"
+        },
+        parked: summary
+            .auto_replay
+            .parked
+            .as_ref()
+            .filter(|parked| params.includes(&parked.filters)),
         replay: replay.map(|replay| ActivityRow::from_replay(replay, id.label())),
         is_replaying: replay.is_some_and(status::is_running),
         notices,
         denial,
-        filter: if queue.has_original_timestamps() { filter.with_original_timestamps() } else { filter },
+        filter: if queue.has_original_timestamps() {
+            filter.with_original_timestamps()
+        } else {
+            filter
+        },
         ignored: flags::unknown::<Filters>(&params.without(&VIEW_PARAMS)).join(", "),
         without_columns: list_params.without(&["columns"]).encode(),
         version: version(&queue, &replays),
@@ -113,9 +138,19 @@ pub async fn page(context: RequestContext) -> Result<Response, Failure> {
 /// Returns a value that changes whenever the messages may have changed.
 pub fn version(queue: &QueueView, replays: &[DLQReplay]) -> String {
     let started = queue.replays(replays);
-    let ended = started.iter().filter(|replay| status::is_finished(replay)).count();
-    let backlog = queue.backlog().map(|backlog| (backlog.messages, &backlog.newest_time));
-    format!("{backlog:?} {:?} {} {ended}/{}", queue.open(None, false), queue.parked_count(), started.len())
+    let ended = started
+        .iter()
+        .filter(|replay| status::is_finished(replay))
+        .count();
+    let backlog = queue
+        .backlog()
+        .map(|backlog| (backlog.messages, &backlog.newest_time));
+    format!(
+        "{backlog:?} {:?} {} {ended}/{}",
+        queue.open(None, false),
+        queue.parked_count(),
+        started.len()
+    )
 }
 
 impl OpenHeadline {
@@ -125,8 +160,12 @@ impl OpenHeadline {
         let mut parts = Vec::new();
         for (part, label) in &summary.parts {
             let link = match (part, &summary.auto_replay.parked) {
-                (OpenPart::Unconfirmed, _) => Params::default().with("unconfirmed", "on").url(&path),
-                (OpenPart::Parked, Some(parked)) => Params::default().with_all(&parked.filters).url(&path),
+                (OpenPart::Unconfirmed, _) => {
+                    Params::default().with("unconfirmed", "on").url(&path)
+                }
+                (OpenPart::Parked, Some(parked)) => {
+                    Params::default().with_all(&parked.filters).url(&path)
+                }
                 _ => format!("{path}#{part}"),
             };
             parts.push((label.clone(), link));
@@ -134,7 +173,11 @@ impl OpenHeadline {
         Self {
             is_in_fragment,
             name: queue.name().into(),
-            count: if open.is_some() { format!("{} open", summary.count()) } else { "Open count unknown".into() },
+            count: if open.is_some() {
+                format!("{} open", summary.count())
+            } else {
+                "Open count unknown".into()
+            },
             is_empty: open.as_ref().is_some_and(|open| open.messages == 0),
             parts,
             caveat: open.as_ref().and_then(open::caveat),
@@ -144,10 +187,20 @@ impl OpenHeadline {
 
 fn commands(context: &RequestContext, params: &Params) -> Vec<String> {
     let filters = flags::to_shell_args::<Filters>(params);
-    let command =
-        |verb: &str, options: &str| context.cluster.command(&format!("{verb} {}{filters}{options}", context.queue));
-    let columns =
-        params.has("columns").then(|| format!(" --columns {}", shell_quote(&params.all("columns").join(","))));
+    let command = |verb: &str, options: &str| {
+        context
+            .cluster
+            .command(&format!("{verb} {}{filters}{options}", context.queue))
+    };
+    let columns = params.has("columns").then(|| {
+        format!(
+            " --columns {}",
+            shell_quote(&params.all("columns").join(","))
+        )
+    });
     let listing = command("messages", &columns.unwrap_or_default());
-    [listing].into_iter().chain(["export", "replay", "dismiss"].map(|verb| command(verb, ""))).collect()
+    [listing]
+        .into_iter()
+        .chain(["export", "replay", "dismiss"].map(|verb| command(verb, "")))
+        .collect()
 }

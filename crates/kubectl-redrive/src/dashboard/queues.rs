@@ -44,7 +44,8 @@ struct LinkedRow<'a> {
     detail: String,
     bar: Option<Bar>,
     trend: Option<Trend>,
-    /// The URL and version of the top finding's fragment. Set if there are open messages and no other news.
+    /// The URL and version of the top finding's fragment. Set if there are open messages and no
+    /// other news.
     finding: Option<(String, String)>,
 }
 
@@ -79,7 +80,11 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
     let mut sections = Vec::new();
     for section in shown.chunk_by(|a, b| a.health.heading() == b.health.heading()) {
         let (tone, heading) = section[0].health.heading();
-        sections.push((tone, heading, section.iter().map(|row| LinkedRow::new(row, now)).collect()));
+        sections.push((
+            tone,
+            heading,
+            section.iter().map(|row| LinkedRow::new(row, now)).collect(),
+        ));
     }
     let page = QueuesPage {
         title,
@@ -87,8 +92,14 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
         namespaces: visible.namespaces.as_ref().map(|names| names.join(", ")),
         params: context.params.clone(),
         sections,
-        quiet: quiet.into_iter().map(|row| LinkedRow::new(row, now)).collect(),
-        has_auto_replay: visible.queues.iter().any(|queue| queue.auto_replay_policy().is_some()),
+        quiet: quiet
+            .into_iter()
+            .map(|row| LinkedRow::new(row, now))
+            .collect(),
+        has_auto_replay: visible
+            .queues
+            .iter()
+            .any(|queue| queue.auto_replay_policy().is_some()),
         pager,
         uncovered,
         create_command: context.cluster.command(queue_list::CREATE_COMMAND),
@@ -100,18 +111,31 @@ impl<'a> LinkedRow<'a> {
     fn new(row: &'a QueueRow<'a>, now: Timestamp) -> Self {
         let queue = row.summary.queue;
         let running = row.running_replay();
-        let detail = row.notice.as_ref().map(|notice| notice.text.clone()).or(running.map(queue_list::replay_sentence));
+        let detail = row
+            .notice
+            .as_ref()
+            .map(|notice| notice.text.clone())
+            .or(running.map(queue_list::replay_sentence));
         let path = view::queue_path(queue.namespace(), queue.id());
         let shows_finding = detail.is_none() && queue.open_count().is_some_and(|count| count > 0);
-        let backlog = queue.backlog().filter(|backlog| backlog.not_replayed.is_some());
+        let backlog = queue
+            .backlog()
+            .filter(|backlog| backlog.not_replayed.is_some());
         Self {
             view: row,
-            finding: shows_finding.then(|| (format!("{path}/top-finding"), queue::version(queue, &[]))),
+            finding: shows_finding
+                .then(|| (format!("{path}/top-finding"), queue::version(queue, &[]))),
             link: running.map_or(path, view::replay_path),
             place: place(queue),
             detail: clip(&detail.unwrap_or_default(), MAX_DETAIL_LENGTH),
             bar: running.map(status::progress).map(|progress| {
-                Bar::new(progress.selected, progress.sent, progress.settled, progress.returned, progress.selected)
+                Bar::new(
+                    progress.selected,
+                    progress.sent,
+                    progress.settled,
+                    progress.returned,
+                    progress.selected,
+                )
             }),
             trend: backlog.and_then(|backlog| Trend::new(&backlog.trend, now)),
         }
@@ -126,12 +150,17 @@ fn place(queue: &QueueView) -> String {
     }
 }
 
-fn uncovered_sections<'a>(cluster: &Cluster, queues: &'a [QueueView]) -> Result<Vec<UncoveredSection<'a>>, Failure> {
+fn uncovered_sections<'a>(
+    cluster: &Cluster,
+    queues: &'a [QueueView],
+) -> Result<Vec<UncoveredSection<'a>>, Failure> {
     let mut sections = Vec::new();
     for groups in Uncovered::find(queues) {
         let new_queues = groups.new_queues(queues);
         sections.push(UncoveredSection {
-            command: cluster.in_namespace(groups.like.namespace()).command(&groups.command()),
+            command: cluster
+                .in_namespace(groups.like.namespace())
+                .command(&groups.command()),
             manifests: yaml::documents(new_queues.iter().map(|queue| &queue.manifest))?,
             is_partial: new_queues.len() < groups.count,
             groups,

@@ -35,27 +35,47 @@ pub fn url(queue_path: &str, position: &str) -> String {
 
 /// The page is unmasked if the `current` one is.
 pub fn url_with(queue_path: &str, position: &str, current: &Params) -> String {
-    current.only(&["unmask"]).with("open", position).url(&format!("{queue_path}/edit"))
+    current
+        .only(&["unmask"])
+        .with("open", position)
+        .url(&format!("{queue_path}/edit"))
 }
 
 async fn open_message(context: &RequestContext) -> Result<MessageToEdit, Failure> {
-    let message = context.cluster.message_to_edit(&context.queue, message::locate(context).await?).await?;
+    let message = context
+        .cluster
+        .message_to_edit(&context.queue, message::locate(context).await?)
+        .await?;
     message.ensure_open()?;
     Ok(message)
 }
 
 pub async fn page(context: RequestContext) -> Result<Page, Failure> {
     let RequestContext { cluster, queue, .. } = &context;
-    let (message, denial) = tokio::try_join!(open_message(&context), cluster.missing_edit_permission(queue))?;
+    let (message, denial) = tokio::try_join!(
+        open_message(&context),
+        cluster.missing_edit_permission(queue)
+    )?;
     let row = &message.answer.message;
-    let unconfirmed = if message.is_unconfirmed() { " --unconfirmed" } else { "" };
-    let command = cluster.command(&format!("edit {queue} {}{unconfirmed}{}", position(row), cluster.unmask_flags()));
-    let document =
-        message.document().map_err(|cause| Failure::new(format!("This value cannot be edited here: {cause}.")))?;
+    let unconfirmed = if message.is_unconfirmed() {
+        " --unconfirmed"
+    } else {
+        ""
+    };
+    let command = cluster.command(&format!(
+        "edit {queue} {}{unconfirmed}{}",
+        position(row),
+        cluster.unmask_flags()
+    ));
+    let document = message
+        .document()
+        .map_err(|cause| Failure::new(format!("This value cannot be edited here: {cause}.")))?;
     // A browser would change these characters, and pages escape them.
     if document.contains(|c| is_unsafe_char(c) && !matches!(c, '\n' | '\r' | '\t')) {
         let cause = "This value contains control characters, which a browser cannot edit";
-        return Err(Failure::new(format!("{cause}. Use a terminal:\n  {command}")));
+        return Err(Failure::new(format!(
+            "{cause}. Use a terminal:\n  {command}"
+        )));
     }
     let queue_path = context.queue_path();
     let page = ReplacePage {
@@ -67,7 +87,9 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
         is_unconfirmed: message.is_unconfirmed(),
         document,
         url: url_with(&queue_path, &position(row), &context.params),
-        back_url: Params::default().with("open", position(row)).url(&queue_path),
+        back_url: Params::default()
+            .with("open", position(row))
+            .url(&queue_path),
         denial,
         commands: [command],
     };
@@ -76,9 +98,15 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
 
 pub async fn preview(context: RequestContext, form: String) -> Result<Response, Failure> {
     let form = Params::parse(&form);
-    let document = form.get("value").ok_or_else(|| Failure::new("The value is empty. Enter the whole new value."))?;
+    let document = form
+        .get("value")
+        .ok_or_else(|| Failure::new("The value is empty. Enter the whole new value."))?;
     let message = open_message(&context).await?;
-    match context.cluster.check_new_value(&message, document, &Edit::default()).await? {
+    match context
+        .cluster
+        .check_new_value(&message, document, &Edit::default())
+        .await?
+    {
         Checked::Valid(spec) => actions::show_preview(&context, *spec, Operation::Replay).await,
         Checked::Invalid(cause) => Err(Failure::new(cause)),
     }

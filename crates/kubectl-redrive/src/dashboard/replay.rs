@@ -49,7 +49,8 @@ struct ReplayPage<'a> {
     controls: Option<Controls>,
     /// The URL that previews the reopening of what a dismissal closed.
     undo: Option<String>,
-    /// The URLs of the fragment with the first messages that a dismissal closed, and of the list of all.
+    /// The URLs of the fragment with the first messages that a dismissal closed, and of the list of
+    /// all.
     dismissed: Option<[String; 2]>,
     /// Why the controls are disabled.
     denial: Option<String>,
@@ -92,7 +93,11 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         ending::from_objects(context, replay)
     )?;
     let is_taken_over = ending.as_ref().is_some_and(|ending| ending.is_taken_over);
-    let headline = if is_taken_over { Headline::taken_over() } else { Headline::new(replay, now) };
+    let headline = if is_taken_over {
+        Headline::taken_over()
+    } else {
+        Headline::new(replay, now)
+    };
     let (steps, later_steps) = progress::steps(replay);
     let awaited = status::awaited_approval(replay);
     let controls = controls(replay);
@@ -107,37 +112,72 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
             && Tone::for_reason(status::reason(replay)) == Tone::Attention,
         headline,
         strength: settlement::in_result(replay),
-        returned: returned(replay, &context.queue_path_of(replay), read_denial.is_none()),
+        returned: returned(
+            replay,
+            &context.queue_path_of(replay),
+            read_denial.is_none(),
+        ),
         ending,
         earlier: earlier(context, replay).await?,
-        review: awaited
-            .map(|id| (context.params.only(&["unmask"]).url(&format!("{}/approval", view::replay_path(replay))), id)),
-        counts: if awaited.is_some() { Vec::new() } else { progress::counts(replay) },
+        review: awaited.map(|id| {
+            (
+                context
+                    .params
+                    .only(&["unmask"])
+                    .url(&format!("{}/approval", view::replay_path(replay))),
+                id,
+            )
+        }),
+        counts: if awaited.is_some() {
+            Vec::new()
+        } else {
+            progress::counts(replay)
+        },
         stopped_step: stopped_step(replay),
         steps,
         later_steps,
         properties: properties(replay),
         commands: commands(context, replay, controls.as_ref()),
         dismissed: (undo.is_some() && read_denial.is_none()).then(|| {
-            let (filter, path) = (Params::default().with("dismissed-by", &context.name), context.queue_path_of(replay));
+            let (filter, path) = (
+                Params::default().with("dismissed-by", &context.name),
+                context.queue_path_of(replay),
+            );
             [filter.url(&format!("{path}/sample")), filter.url(&path)]
         }),
-        denial: denial.filter(|_| controls.is_some() || undo.is_some()).map(|denial| match awaited {
-            Some(_) => "To turn it down, ask a user who may replay to cancel it.".into(),
-            None => denial,
-        }),
+        denial: denial.filter(|_| controls.is_some() || undo.is_some()).map(
+            |denial| match awaited {
+                Some(_) => "To turn it down, ask a user who may replay to cancel it.".into(),
+                None => denial,
+            },
+        ),
         undo,
         controls,
     };
-    Page::new(&page.title, events::url_for_replay(&context.cluster, replay), &page)
+    Page::new(
+        &page.title,
+        events::url_for_replay(&context.cluster, replay),
+        &page,
+    )
 }
 
-async fn earlier(context: &RequestContext, replay: &DLQReplay) -> Result<Option<DLQReplay>, Failure> {
-    let Some(name) = replay.spec.selection.as_ref().and_then(|selection| selection.remainder_of.clone()) else {
+async fn earlier(
+    context: &RequestContext,
+    replay: &DLQReplay,
+) -> Result<Option<DLQReplay>, Failure> {
+    let Some(name) = replay
+        .spec
+        .selection
+        .as_ref()
+        .and_then(|selection| selection.remainder_of.clone())
+    else {
         return Ok(None);
     };
-    let all = unless_forbidden(context.cluster.replays(Scope::Namespace).await)?.unwrap_or_default();
-    Ok(all.into_iter().find(|other| other.name_any() == name || other.uid().as_ref() == Some(&name)))
+    let all =
+        unless_forbidden(context.cluster.replays(Scope::Namespace).await)?.unwrap_or_default();
+    Ok(all
+        .into_iter()
+        .find(|other| other.name_any() == name || other.uid().as_ref() == Some(&name)))
 }
 
 fn message(context: &RequestContext, replay: &DLQReplay, now: Timestamp) -> Option<String> {
@@ -151,23 +191,41 @@ fn message(context: &RequestContext, replay: &DLQReplay, now: Timestamp) -> Opti
     for problem in replay.status.iter().flat_map(|status| &status.problems) {
         lines.push(view::sentence(&ProblemView::new(problem).text));
     }
-    let lines: Vec<_> = lines.iter().map(|line| context.cluster.with_connection_flags(line)).collect();
+    let lines: Vec<_> = lines
+        .iter()
+        .map(|line| context.cluster.with_connection_flags(line))
+        .collect();
     Some(lines.join("\n")).filter(|message| !message.is_empty())
 }
 
-/// A status that stays the same proves nothing, because a step can wait for minutes. Only an unobserved change does.
+/// A status that stays the same proves nothing, because a step can wait for minutes. Only an
+/// unobserved change does.
 fn is_operator_late(replay: &DLQReplay, now: Timestamp) -> bool {
     !status::is_observed(replay) && status::idle_time(replay, now) > OPERATOR_TIMEOUT
 }
 
 fn returned(replay: &DLQReplay, queue_path: &str, can_read: bool) -> Option<Returned> {
-    let entries = replay.status.as_ref().map(|status| &status.returned).filter(|entries| !entries.is_empty())?;
-    let dead_letters = entries.iter().take(MAX_RETURNED).map(|entry| status::returned_dead_letter(replay, entry));
-    let causes: BTreeSet<_> = entries.iter().map(|entry| view::cause(entry.cause)).collect();
+    let entries = replay
+        .status
+        .as_ref()
+        .map(|status| &status.returned)
+        .filter(|entries| !entries.is_empty())?;
+    let dead_letters = entries
+        .iter()
+        .take(MAX_RETURNED)
+        .map(|entry| status::returned_dead_letter(replay, entry));
+    let causes: BTreeSet<_> = entries
+        .iter()
+        .map(|entry| view::cause(entry.cause))
+        .collect();
     Some(Returned {
         count: status::progress(replay).returned,
         // The list shows the exceptions, which a status does not have.
-        causes: if replay.spec.dlq_ref.kind.is_default() { Vec::from_iter(causes).join(". ") } else { String::new() },
+        causes: if replay.spec.dlq_ref.kind.is_default() {
+            Vec::from_iter(causes).join(". ")
+        } else {
+            String::new()
+        },
         sample: if can_read {
             messages::sample_url(queue_path, dead_letters, replay.spec.selection.as_ref())
         } else {
@@ -187,32 +245,63 @@ fn stopped_step(replay: &DLQReplay) -> Option<String> {
     if !status::is_finished(replay) || status::progress(replay).remaining == 0 {
         return None;
     }
-    status::steps(replay).last().map(|step| headline::step_position(replay, step))
+    status::steps(replay)
+        .last()
+        .map(|step| headline::step_position(replay, step))
 }
 
 fn properties(replay: &DLQReplay) -> Vec<(&'static str, String)> {
     let spec = &replay.spec;
-    let ended = replay.status.as_ref().and_then(|status| status.completion_time.as_ref());
-    let rate =
-        (spec.action == Action::Replay).then(|| format!("{} per second", number(spec.messages_per_second.into())));
-    let has_started = replay.status.as_ref().is_some_and(|status| status.start_time.is_some());
+    let ended = replay
+        .status
+        .as_ref()
+        .and_then(|status| status.completion_time.as_ref());
+    let rate = (spec.action == Action::Replay)
+        .then(|| format!("{} per second", number(spec.messages_per_second.into())));
+    let has_started = replay
+        .status
+        .as_ref()
+        .is_some_and(|status| status.start_time.is_some());
     let mut properties = vec![
-        (if has_started { "Started" } else { "Created" }, view::started(replay)),
-        ("Ended", ended.map(|time| view::ago(time.0)).unwrap_or_default()),
-        ("Approved by", status::approved_by(replay).unwrap_or_default().into()),
+        (
+            if has_started { "Started" } else { "Created" },
+            view::started(replay),
+        ),
+        (
+            "Ended",
+            ended.map(|time| view::ago(time.0)).unwrap_or_default(),
+        ),
+        (
+            "Approved by",
+            status::approved_by(replay).unwrap_or_default().into(),
+        ),
         ("Reason", spec.reason.clone().unwrap_or_default()),
     ];
-    properties
-        .extend(status::preview(replay).map(|preview| view::selection_properties(spec, preview)).unwrap_or_default());
+    properties.extend(
+        status::preview(replay)
+            .map(|preview| view::selection_properties(spec, preview))
+            .unwrap_or_default(),
+    );
     properties.extend([
         ("Rate", rate.unwrap_or_default()),
-        ("Tolerance", if spec.action == Action::Replay { view::tolerance(spec) } else { String::new() }),
+        (
+            "Tolerance",
+            if spec.action == Action::Replay {
+                view::tolerance(spec)
+            } else {
+                String::new()
+            },
+        ),
         (
             "Time left",
             match status::time_left(replay) {
                 Some(left) => format!("About {}", duration(left)),
                 // Keep the row, so that the buttons below it do not move.
-                None if status::is_running(replay) && status::awaited_approval(replay).is_none() => "Unknown".into(),
+                None if status::is_running(replay)
+                    && status::awaited_approval(replay).is_none() =>
+                {
+                    "Unknown".into()
+                }
                 None => String::new(),
             },
         ),
@@ -230,15 +319,30 @@ fn controls(replay: &DLQReplay) -> Option<Controls> {
     })
 }
 
-fn commands(context: &RequestContext, replay: &DLQReplay, controls: Option<&Controls>) -> Vec<String> {
+fn commands(
+    context: &RequestContext,
+    replay: &DLQReplay,
+    controls: Option<&Controls>,
+) -> Vec<String> {
     let name = &context.name;
     let mut commands = vec![format!("status {name}")];
     commands.extend(status::awaited_approval(replay).map(|_| format!("approve {name}")));
     if let Some(Controls { slower, .. }) = controls {
-        let pause = if replay.spec.suspend { "resume" } else { "pause" };
-        commands.extend([format!("{pause} {name}"), format!("rate {name} {slower}"), format!("cancel {name}")]);
+        let pause = if replay.spec.suspend {
+            "resume"
+        } else {
+            "pause"
+        };
+        commands.extend([
+            format!("{pause} {name}"),
+            format!("rate {name} {slower}"),
+            format!("cancel {name}"),
+        ]);
     }
-    commands.iter().map(|words| context.cluster.command(words)).collect()
+    commands
+        .iter()
+        .map(|words| context.cluster.command(words))
+        .collect()
 }
 
 #[cfg(test)]

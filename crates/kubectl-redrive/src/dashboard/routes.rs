@@ -3,8 +3,8 @@
 use super::auth::{self, Auth};
 use super::page::{self, Layout};
 use super::{
-    actions, activity, approval, assets, check, edit, ending, events, export, find, findings, groups, message,
-    messages, operator, preview, queue, queues, replace, replay, security,
+    actions, activity, approval, assets, check, edit, ending, events, export, find, findings,
+    groups, message, messages, operator, preview, queue, queues, replace, replay, security,
 };
 use crate::api::MAX_DOCUMENT_BYTES;
 use crate::failure::FailureKind;
@@ -22,7 +22,9 @@ const MAX_VALUE_FORM_BYTES: usize = 3 * MAX_DOCUMENT_BYTES + MAX_FORM_BYTES;
 
 pub fn router(auth: Arc<Auth>) -> Router {
     let login_routes = if auth.options.shared {
-        Router::new().route("/sign-in", post(auth::sign_in)).route("/sign-out", post(auth::sign_out))
+        Router::new()
+            .route("/sign-in", post(auth::sign_in))
+            .route("/sign-out", post(auth::sign_out))
     } else {
         Router::new().route("/enter", get(auth::enter))
     };
@@ -45,31 +47,57 @@ fn pages() -> Router<Arc<Auth>> {
         .route("/find/results", get(find::fragment))
         .route("/queues/{namespace}/{name}", get(queue::page))
         .route("/queues/{namespace}/{name}/groups", get(groups::fragment))
-        .route("/queues/{namespace}/{name}/findings", get(findings::fragment))
+        .route(
+            "/queues/{namespace}/{name}/findings",
+            get(findings::fragment),
+        )
         .route("/queues/{namespace}/{name}/top-finding", get(findings::top))
         .route("/queues/{namespace}/{name}/export", get(export::download))
-        .route("/queues/{namespace}/{name}/messages", get(messages::fragment))
+        .route(
+            "/queues/{namespace}/{name}/messages",
+            get(messages::fragment),
+        )
         .route("/queues/{namespace}/{name}/sample", get(messages::sample))
         .route("/queues/{namespace}/{name}/message", get(message::fragment))
         .route("/queues/{namespace}/{name}/value", get(message::download))
         .route("/queues/{namespace}/{name}/preview", post(actions::preview))
         .route(
             "/queues/{namespace}/{name}/edit",
-            get(replace::page).post(replace::preview).layer(DefaultBodyLimit::max(MAX_VALUE_FORM_BYTES)),
+            get(replace::page)
+                .post(replace::preview)
+                .layer(DefaultBodyLimit::max(MAX_VALUE_FORM_BYTES)),
         )
-        .route("/queues/{namespace}/{name}/lost", post(actions::dismiss_lost))
+        .route(
+            "/queues/{namespace}/{name}/lost",
+            post(actions::dismiss_lost),
+        )
         .route("/replays/{namespace}/{name}", get(replay::page))
         .route("/replays/{namespace}/{name}/newer", get(preview::newer))
-        .route("/replays/{namespace}/{name}/causes", get(findings::of_preview))
+        .route(
+            "/replays/{namespace}/{name}/causes",
+            get(findings::of_preview),
+        )
         .route("/replays/{namespace}/{name}/changes", get(edit::changes))
-        .route("/replays/{namespace}/{name}/again", post(actions::preview_again))
+        .route(
+            "/replays/{namespace}/{name}/again",
+            post(actions::preview_again),
+        )
         .route("/replays/{namespace}/{name}/start", post(actions::start))
-        .route("/replays/{namespace}/{name}/approval", get(approval::fragment).post(approval::approve))
-        .route("/replays/{namespace}/{name}/decline", post(approval::decline))
+        .route(
+            "/replays/{namespace}/{name}/approval",
+            get(approval::fragment).post(approval::approve),
+        )
+        .route(
+            "/replays/{namespace}/{name}/decline",
+            post(approval::decline),
+        )
         .route("/replays/{namespace}/{name}/steer", post(actions::control))
         .route("/replays/{namespace}/{name}/rest", post(actions::rest))
         .route("/replays/{namespace}/{name}/ending", get(ending::fragment))
-        .route("/replays/{namespace}/{name}/received", post(actions::dismiss_received))
+        .route(
+            "/replays/{namespace}/{name}/received",
+            post(actions::dismiss_received),
+        )
         .route("/activity", get(activity::page))
         .route("/activity/ledger", get(activity::fragment))
         .route("/check", get(check::page))
@@ -79,19 +107,28 @@ fn pages() -> Router<Arc<Auth>> {
         .route("/events", get(events::stream))
 }
 
-async fn secure_and_render(State(auth): State<Arc<Auth>>, request: Request, next: Next) -> Response {
-    let mut response = match security::check(&auth.options.hosts, request.method(), request.headers()) {
-        Ok(()) => {
-            let layout = Layout::new(&auth, &request);
-            page::apply_layout(layout, next.run(request).await)
-        }
-        Err(reason) => (StatusCode::FORBIDDEN, reason).into_response(),
-    };
+async fn secure_and_render(
+    State(auth): State<Arc<Auth>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let mut response =
+        match security::check(&auth.options.hosts, request.method(), request.headers()) {
+            Ok(()) => {
+                let layout = Layout::new(&auth, &request);
+                page::apply_layout(layout, next.run(request).await)
+            }
+            Err(reason) => (StatusCode::FORBIDDEN, reason).into_response(),
+        };
     security::add_headers(response.headers_mut());
     response
 }
 
-async fn require_login(State(auth): State<Arc<Auth>>, mut request: Request, next: Next) -> Response {
+async fn require_login(
+    State(auth): State<Arc<Auth>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
     let login = match auth.authenticate(request.headers()).await {
         Ok(login) => login,
         Err(failure) => return failure.into_response(),

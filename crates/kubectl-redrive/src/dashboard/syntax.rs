@@ -1,5 +1,5 @@
-//! Splits JSON and filter expressions into colored tokens. It works on text, so that numbers, duplicate keys and a
-//! truncated end appear exactly as they are. No I/O.
+//! Splits JSON and filter expressions into colored tokens. It works on text, so that numbers,
+//! duplicate keys and a truncated end appear exactly as they are. No I/O.
 
 use askama::Template;
 use redrive_payload::filter::{Path, Root, Step};
@@ -29,12 +29,18 @@ pub struct Line {
 
 impl Code {
     pub fn plain(text: &str) -> Self {
-        Self { tokens: vec![("", text.into())] }
+        Self {
+            tokens: vec![("", text.into())],
+        }
     }
 
     /// Colors the literals in a filter expression or a JSON value.
     pub fn colored(text: &str) -> Self {
-        Self { tokens: tokens(text).map(|token| (class(token), token.into())).collect() }
+        Self {
+            tokens: tokens(text)
+                .map(|token| (class(token), token.into()))
+                .collect(),
+        }
     }
 
     pub fn push(&mut self, class: &'static str, text: &str) {
@@ -49,15 +55,31 @@ impl Code {
 impl Line {
     /// Returns the path that selects this field in every item of the arrays around it.
     pub fn path(&self) -> Option<String> {
-        let generalize = |step: &Step| if matches!(step, Step::Index(_)) { Step::Each } else { step.clone() };
+        let generalize = |step: &Step| {
+            if matches!(step, Step::Index(_)) {
+                Step::Each
+            } else {
+                step.clone()
+            }
+        };
         let steps = self.steps.as_ref()?.iter().map(generalize).collect();
-        Some(Path { root: Root::Value, steps }.to_string())
+        Some(
+            Path {
+                root: Root::Value,
+                steps,
+            }
+            .to_string(),
+        )
     }
 
     pub fn is_at(&self, path: &Path) -> bool {
-        let Some(steps) = &self.steps else { return false };
+        let Some(steps) = &self.steps else {
+            return false;
+        };
         let is_same = |(named, own): (&Step, &Step)| *named == Step::Each || named == own;
-        path.root == Root::Value && path.steps.len() == steps.len() && path.steps.iter().zip(steps).all(is_same)
+        path.root == Root::Value
+            && path.steps.len() == steps.len()
+            && path.steps.iter().zip(steps).all(is_same)
     }
 }
 
@@ -69,9 +91,12 @@ pub fn json_lines(json: &str, max_lines: usize) -> Vec<Line> {
     for token in tokens(json).filter(|token| !token.trim().is_empty()) {
         let is_closing = matches!(token, "}" | "]");
         let follows_separator = matches!(previous, "" | "{" | "[" | ",");
-        let is_key = follows_separator && !is_closing && matches!(steps.last(), Some(Step::Field(_)));
+        let is_key =
+            follows_separator && !is_closing && matches!(steps.last(), Some(Step::Field(_)));
         match steps.last_mut() {
-            Some(Step::Field(name)) if is_key => *name = serde_json::from_str(token).unwrap_or_default(),
+            Some(Step::Field(name)) if is_key => {
+                *name = serde_json::from_str(token).unwrap_or_default()
+            }
             Some(Step::Index(index)) if token == "," => *index += 1,
             _ if is_closing => steps.truncate(steps.len().saturating_sub(1)),
             _ => {}
@@ -89,7 +114,10 @@ pub fn json_lines(json: &str, max_lines: usize) -> Vec<Line> {
             });
         }
         if let Some(line) = lines.last_mut() {
-            line.code.push(if is_key { "" } else { class(token) }, if token == ":" { ": " } else { token });
+            line.code.push(
+                if is_key { "" } else { class(token) },
+                if token == ":" { ": " } else { token },
+            );
         }
         match token {
             "{" => steps.push(Step::Field(String::new())),
@@ -128,7 +156,9 @@ fn string_length(text: &str) -> usize {
 }
 
 fn class(token: &str) -> &'static str {
-    let is_number = token.trim_start_matches('-').starts_with(|c: char| c.is_ascii_digit());
+    let is_number = token
+        .trim_start_matches('-')
+        .starts_with(|c: char| c.is_ascii_digit());
     if token.starts_with('"') {
         "str"
     } else if is_number || matches!(token, "true" | "false" | "null") {
@@ -145,26 +175,51 @@ mod tests {
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
-    const ORDER: &str = r#"{"id":123456789012345678901,"id":12.50,"a-b":{},"items":[{"sku":"x\"}"},[]],"ok":null}"#;
+    const ORDER: &str =
+        r#"{"id":123456789012345678901,"id":12.50,"a-b":{},"items":[{"sku":"x\"}"},[]],"ok":null}"#;
 
     fn text(lines: &[Line]) -> String {
-        lines.iter().map(|line| line.code.text()).collect::<Vec<_>>().join("\n")
+        lines
+            .iter()
+            .map(|line| line.code.text())
+            .collect::<Vec<_>>()
+            .join("\n")
     }
 
     #[test]
     fn json_keeps_numbers_and_duplicate_keys() {
-        assert_eq!(text(&json_lines(ORDER, 100)), payload::pretty(ORDER.as_bytes()));
+        assert_eq!(
+            text(&json_lines(ORDER, 100)),
+            payload::pretty(ORDER.as_bytes())
+        );
     }
 
     #[test]
     fn lines_know_their_paths() {
-        let paths: Vec<_> = json_lines(ORDER, 100).iter().filter_map(Line::path).collect();
-        assert_eq!(paths, [".id", ".id", r#".["a-b"]"#, ".items", ".items[]", ".items[].sku", ".items[]", ".ok"]);
+        let paths: Vec<_> = json_lines(ORDER, 100)
+            .iter()
+            .filter_map(Line::path)
+            .collect();
+        assert_eq!(
+            paths,
+            [
+                ".id",
+                ".id",
+                r#".["a-b"]"#,
+                ".items",
+                ".items[]",
+                ".items[].sku",
+                ".items[]",
+                ".ok"
+            ]
+        );
     }
 
     #[test]
     fn markup_stays_text() {
-        let html = Code::colored(r#".a == "</span><img>" <b>"#).render().expect("HTML");
+        let html = Code::colored(r#".a == "</span><img>" <b>"#)
+            .render()
+            .expect("HTML");
         assert_eq!(html.matches('<').count(), 2, "{html}");
     }
 

@@ -1,4 +1,5 @@
-//! The chart of failures over time on a queue's page. `assets/timeline.js` makes it select a time range. No I/O.
+//! The chart of failures over time on a queue's page. `assets/timeline.js` makes it select a time
+//! range. No I/O.
 
 mod window;
 
@@ -41,7 +42,8 @@ pub struct Timeline {
     link: String,
 }
 
-/// The failures of one kind. Each series includes the messages of the ones before it, and is drawn behind them.
+/// The failures of one kind. Each series includes the messages of the ones before it, and is drawn
+/// behind them.
 pub struct Series<'a> {
     pub class: &'static str,
     pub label: &'static str,
@@ -77,17 +79,45 @@ impl Timeline {
         let peak = totals.clone().max().unwrap_or(0);
         let scale = scale(peak);
         let shown = |index: usize| counts.iter().map(|column| column[index]).sum::<u64>();
-        let first_total: u64 = series.iter().take(1).flat_map(|first| first.buckets).map(|bucket| bucket.count).sum();
-        let outside = if series.is_empty() { 0 } else { first_total - shown(0) };
-        let range_link = |(name, label)| (label, params.with("range", name).url(path), name == window.range);
-        let legend = series.iter().enumerate().filter(|(index, _)| shown(*index) > 0);
-        let columns = counts.iter().enumerate().filter(|(_, counts)| counts.iter().any(|count| *count > 0));
+        let first_total: u64 = series
+            .iter()
+            .take(1)
+            .flat_map(|first| first.buckets)
+            .map(|bucket| bucket.count)
+            .sum();
+        let outside = if series.is_empty() {
+            0
+        } else {
+            first_total - shown(0)
+        };
+        let range_link = |(name, label)| {
+            (
+                label,
+                params.with("range", name).url(path),
+                name == window.range,
+            )
+        };
+        let legend = series
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| shown(*index) > 0);
+        let columns = counts
+            .iter()
+            .enumerate()
+            .filter(|(_, counts)| counts.iter().any(|count| *count > 0));
         Self {
             title: "Failures",
             ranges: window.ranges(period).into_iter().map(range_link).collect(),
-            legend: legend.map(|(_, series)| (series.class, series.label)).collect(),
-            columns: columns.map(|(index, counts)| column(&window, index, series, counts, scale)).collect(),
-            grid: [(PLOT_HEIGHT / 2.0, compact(scale / 2)), (PLOT_HEIGHT, compact(scale))],
+            legend: legend
+                .map(|(_, series)| (series.class, series.label))
+                .collect(),
+            columns: columns
+                .map(|(index, counts)| column(&window, index, series, counts, scale))
+                .collect(),
+            grid: [
+                (PLOT_HEIGHT / 2.0, compact(scale / 2)),
+                (PLOT_HEIGHT, compact(scale)),
+            ],
             markers: markers(&window, events),
             selected: period.map(|period| window.band(period)),
             summary: format!(
@@ -120,7 +150,8 @@ fn count_by_column(window: &Window, series: &[Series<'_>]) -> Vec<Vec<u64>> {
     for counts in &mut columns {
         let mut covered = 0;
         for count in counts {
-            // The series come from separate queries, so a later one can lack a message that has just arrived.
+            // The series come from separate queries, so a later one can lack a message that has
+            // just arrived.
             *count = count.saturating_sub(covered);
             covered += *count;
         }
@@ -128,23 +159,46 @@ fn count_by_column(window: &Window, series: &[Series<'_>]) -> Vec<Vec<u64>> {
     columns
 }
 
-fn column(window: &Window, index: usize, series: &[Series<'_>], counts: &[u64], scale: u64) -> Column {
+fn column(
+    window: &Window,
+    index: usize,
+    series: &[Series<'_>],
+    counts: &[u64],
+    scale: u64,
+) -> Column {
     let mut bars = Vec::new();
     let mut labels = Vec::new();
     let mut total = 0;
     for (series, count) in series.iter().zip(counts).filter(|(_, count)| **count > 0) {
         total += count;
-        bars.push((series.class, (total as f64 / scale as f64 * PLOT_HEIGHT).max(MIN_BAR_HEIGHT)));
-        labels.push(format!("{} {}", text::number(count.cast_signed()), series.label.to_lowercase()));
+        bars.push((
+            series.class,
+            (total as f64 / scale as f64 * PLOT_HEIGHT).max(MIN_BAR_HEIGHT),
+        ));
+        labels.push(format!(
+            "{} {}",
+            text::number(count.cast_signed()),
+            series.label.to_lowercase()
+        ));
     }
     bars.reverse();
-    Column { index, x: index as f64 * window.column_width(), bars, counts: labels.join(", ") }
+    Column {
+        index,
+        x: index as f64 * window.column_width(),
+        bars,
+        counts: labels.join(", "),
+    }
 }
 
-/// Returns the top of the vertical axis: a round number that is even, so that the line at its half is whole too.
+/// Returns the top of the vertical axis: a round number that is even, so that the line at its half
+/// is whole too.
 fn scale(peak: u64) -> u64 {
-    let round_numbers = (0..18).flat_map(|exponent| [2, 4, 6, 10].map(|factor| factor * 10_u64.pow(exponent)));
-    round_numbers.into_iter().find(|top| *top >= peak).unwrap_or(peak)
+    let round_numbers =
+        (0..18).flat_map(|exponent| [2, 4, 6, 10].map(|factor| factor * 10_u64.pow(exponent)));
+    round_numbers
+        .into_iter()
+        .find(|top| *top >= peak)
+        .unwrap_or(peak)
 }
 
 fn compact(count: u64) -> String {
@@ -162,8 +216,16 @@ fn markers(window: &Window, mut events: Vec<(Timestamp, String)>) -> Vec<Marker>
     let mut markers: Vec<Marker> = Vec::new();
     let mut free_until = f64::INFINITY;
     for (time, text) in events {
-        let mut marker = Marker { x: window.percent(time.as_second()), text, has_label: false };
-        let left = if marker.is_label_on_left() { marker.x - MARKER_LABEL_WIDTH } else { marker.x };
+        let mut marker = Marker {
+            x: window.percent(time.as_second()),
+            text,
+            has_label: false,
+        };
+        let left = if marker.is_label_on_left() {
+            marker.x - MARKER_LABEL_WIDTH
+        } else {
+            marker.x
+        };
         if left + MARKER_LABEL_WIDTH <= free_until {
             marker.has_label = true;
             free_until = left;
@@ -189,7 +251,13 @@ mod tests {
     }
 
     fn buckets(counts: &[(i64, u64)]) -> Vec<Bucket> {
-        counts.iter().map(|(second, count)| Bucket { from: Time(at(*second)), count: *count }).collect()
+        counts
+            .iter()
+            .map(|(second, count)| Bucket {
+                from: Time(at(*second)),
+                count: *count,
+            })
+            .collect()
     }
 
     fn last_hour() -> Window {
@@ -198,26 +266,54 @@ mod tests {
 
     #[test]
     fn series_add_only_what_earlier_ones_lack() {
-        let (matching, open) = (buckets(&[(0, 4), (3600, 2), (3660, 3)]), buckets(&[(3600, 5), (3660, 1)]));
+        let (matching, open) = (
+            buckets(&[(0, 4), (3600, 2), (3660, 3)]),
+            buckets(&[(3600, 5), (3660, 1)]),
+        );
         let series = [
-            Series { class: "open", label: "Matching", buckets: &matching },
-            Series { class: "open-other", label: "Other open", buckets: &open },
+            Series {
+                class: "open",
+                label: "Matching",
+                buckets: &matching,
+            },
+            Series {
+                class: "open-other",
+                label: "Other open",
+                buckets: &open,
+            },
         ];
-        let timeline = Timeline::new(last_hour(), &series, Vec::new(), None, &Params::default(), "/");
-        let counts: Vec<_> = timeline.columns.iter().map(|column| column.counts.as_str()).collect();
+        let timeline = Timeline::new(
+            last_hour(),
+            &series,
+            Vec::new(),
+            None,
+            &Params::default(),
+            "/",
+        );
+        let counts: Vec<_> = timeline
+            .columns
+            .iter()
+            .map(|column| column.counts.as_str())
+            .collect();
         assert_eq!(counts, ["2 matching, 3 other open", "3 matching"]);
         assert_eq!(timeline.outside.as_deref(), Some("4"));
     }
 
     #[test]
     fn scale_is_round_and_covers_the_peak() {
-        assert_eq!([0, 2, 7, 41, 636, 1_000_001].map(scale), [2, 2, 10, 60, 1000, 2_000_000]);
+        assert_eq!(
+            [0, 2, 7, 41, 636, 1_000_001].map(scale),
+            [2, 2, 10, 60, 1000, 2_000_000]
+        );
     }
 
     #[test]
     fn close_markers_share_one_label() {
         let events = [0, 3700, 7000, 7100].map(|second| (at(second), String::new()));
-        let labels: Vec<_> = markers(&last_hour(), events.into()).iter().map(|marker| marker.has_label).collect();
+        let labels: Vec<_> = markers(&last_hour(), events.into())
+            .iter()
+            .map(|marker| marker.has_label)
+            .collect();
         assert_eq!(labels, [true, false, true]);
     }
 }

@@ -34,7 +34,9 @@ impl UnmaskForm {
             masked_url: is_unmasked.then(|| kept.url(&path)),
             path,
             kept: kept.pairs().to_vec(),
-            denial: context.missing_permission(Permission::Unmask, queue).await?,
+            denial: context
+                .missing_permission(Permission::Unmask, queue)
+                .await?,
         }))
     }
 }

@@ -55,7 +55,9 @@ pub struct Highlights {
 impl View {
     /// Returns the requested view if it is possible, or else the most readable one.
     pub fn choose(requested: &str, part: Part<'_>) -> Self {
-        let is_text = part.raw.is_some_and(|raw| payload::text(&raw.bytes, raw.is_truncated()).is_some());
+        let is_text = part
+            .raw
+            .is_some_and(|raw| payload::text(&raw.bytes, raw.is_truncated()).is_some());
         match requested.parse() {
             Ok(view @ (Self::Raw | Self::Hex)) if !part.is_masked => view,
             _ if is_decodable(part) => Self::Decoded,
@@ -76,7 +78,12 @@ impl View {
 
 impl ValueView {
     /// Returns `None` if the value is null or unavailable.
-    pub fn new(part: Part<'_>, highlights: &Highlights, params: &Params, path: &str) -> Option<Self> {
+    pub fn new(
+        part: Part<'_>,
+        highlights: &Highlights,
+        params: &Params,
+        path: &str,
+    ) -> Option<Self> {
         let raw = part.raw?;
         let view = View::choose(params.text("as"), part);
         let (mut lines, truncation) = lines(view, part, raw);
@@ -87,8 +94,14 @@ impl ValueView {
         if truncation.is_none() && lines.iter().any(|line| line.steps.is_some()) {
             missing = missing_paths(&lines, highlights);
         }
-        let link = |view| (view != View::Decoded || is_decodable(part)).then(|| params.with("as", view).url(path));
-        let views = if part.is_masked { vec![view] } else { vec![View::Decoded, View::Raw, View::Hex] };
+        let link = |view| {
+            (view != View::Decoded || is_decodable(part)).then(|| params.with("as", view).url(path))
+        };
+        let views = if part.is_masked {
+            vec![view]
+        } else {
+            vec![View::Decoded, View::Raw, View::Hex]
+        };
         let this_message = params.only(&["open", "unmask"]);
         let value_path = format!("{path}/value");
         Some(Self {
@@ -115,8 +128,15 @@ fn lines(view: View, part: Part<'_>, raw: &Content) -> (Vec<Line>, Option<String
     let decoded = part.json().filter(|_| view == View::Decoded);
     let string = decoded.zip(part.string()).map(|(json, string)| {
         // The length of truncated text is unknown, but it is close to the number of its bytes.
-        let size = if json.is_truncated() { raw.size.max(string.len() + 1) } else { string.len() };
-        Content { bytes: string.into_bytes(), size }
+        let size = if json.is_truncated() {
+            raw.size.max(string.len() + 1)
+        } else {
+            string.len()
+        };
+        Content {
+            bytes: string.into_bytes(),
+            size,
+        }
     });
     let whole = string.as_ref().or(decoded).unwrap_or(raw);
     let start = Content::excerpt(&whole.bytes, MAX_BYTES).bytes;
@@ -125,12 +145,15 @@ fn lines(view: View, part: Part<'_>, raw: &Content) -> (Vec<Line>, Option<String
     let defect = defect.filter(|position| *position < start.len() || !is_cut);
     let mut lines = match view {
         View::Decoded if string.is_some() => text_lines(&start, None),
-        View::Decoded if decoded.is_some() => syntax::json_lines(&String::from_utf8_lossy(&start), MAX_LINES + 1),
+        View::Decoded if decoded.is_some() => {
+            syntax::json_lines(&String::from_utf8_lossy(&start), MAX_LINES + 1)
+        }
         View::Decoded => text_lines(payload::pretty(&start).as_bytes(), None),
         View::Raw => text_lines(&start, defect),
         View::Hex => hex_lines(&start, defect),
     };
-    let [max_lines, shown, size] = [MAX_LINES, start.len(), whole.size].map(|count| text::number(count as i64));
+    let [max_lines, shown, size] =
+        [MAX_LINES, start.len(), whole.size].map(|count| text::number(count as i64));
     if lines.len() > MAX_LINES {
         lines.truncate(MAX_LINES);
         return (lines, Some(format!("The first {max_lines} lines.")));
@@ -139,18 +162,28 @@ fn lines(view: View, part: Part<'_>, raw: &Content) -> (Vec<Line>, Option<String
     if is_cut && let Some(last) = lines.last_mut() {
         last.steps = None;
     }
-    (lines, is_cut.then(|| format!("The first {shown} of {size} bytes.")))
+    (
+        lines,
+        is_cut.then(|| format!("The first {shown} of {size} bytes.")),
+    )
 }
 
 fn text_lines(bytes: &[u8], defect: Option<usize>) -> Vec<Line> {
     let mut start = 0;
     let mut lines = Vec::new();
     for bytes in bytes.split(|byte| *byte == b'\n').take(MAX_LINES + 1) {
-        let position = defect.and_then(|defect| defect.checked_sub(start)).filter(|position| *position <= bytes.len());
+        let position = defect
+            .and_then(|defect| defect.checked_sub(start))
+            .filter(|position| *position <= bytes.len());
         let (before, rest) = bytes.split_at(position.unwrap_or(bytes.len()));
         // A browser would turn a carriage return into a line break.
-        let [before, rest] = [before, rest].map(|bytes| String::from_utf8_lossy(bytes).replace('\r', "␍"));
-        lines.push(if position.is_some() { with_defect(&before, &rest, 1) } else { plain_line(&before) });
+        let [before, rest] =
+            [before, rest].map(|bytes| String::from_utf8_lossy(bytes).replace('\r', "␍"));
+        lines.push(if position.is_some() {
+            with_defect(&before, &rest, 1)
+        } else {
+            plain_line(&before)
+        });
         start += bytes.len() + 1;
     }
     lines
@@ -161,7 +194,8 @@ fn hex_lines(bytes: &[u8], defect: Option<usize>) -> Vec<Line> {
     let defect = defect.map(|position| position.min(bytes.len().saturating_sub(1)));
     let line = |(index, line): (usize, &str)| match defect {
         Some(position) if position / HEX_BYTES_PER_LINE == index => {
-            let (before, rest) = line.split_at(HEX_OFFSET_WIDTH + position % HEX_BYTES_PER_LINE * 3);
+            let (before, rest) =
+                line.split_at(HEX_OFFSET_WIDTH + position % HEX_BYTES_PER_LINE * 3);
             with_defect(before, rest, 2)
         }
         _ => plain_line(line),
@@ -170,25 +204,47 @@ fn hex_lines(bytes: &[u8], defect: Option<usize>) -> Vec<Line> {
 }
 
 fn plain_line(text: &str) -> Line {
-    Line { code: Code::plain(text), ..Line::default() }
+    Line {
+        code: Code::plain(text),
+        ..Line::default()
+    }
 }
 
 /// Marks the first `chars` characters of `rest`.
 fn with_defect(before: &str, rest: &str, chars: usize) -> Line {
-    let (marked, after) = rest.split_at(rest.char_indices().nth(chars).map_or(rest.len(), |(index, _)| index));
+    let (marked, after) = rest.split_at(
+        rest.char_indices()
+            .nth(chars)
+            .map_or(rest.len(), |(index, _)| index),
+    );
     let mut line = plain_line(before);
     line.code.push("defect", marked);
     line.code.push("", after);
-    Line { highlight: Some("Decoding fails here"), ..line }
+    Line {
+        highlight: Some("Decoding fails here"),
+        ..line
+    }
 }
 
 fn highlight(lines: &mut [Line], highlights: &Highlights) {
     let squeeze = |text: &str| text.to_lowercase().replace(char::is_whitespace, "");
-    let texts: Vec<_> = highlights.texts.iter().map(|text| squeeze(text)).filter(|text| !text.is_empty()).collect();
+    let texts: Vec<_> = highlights
+        .texts
+        .iter()
+        .map(|text| squeeze(text))
+        .filter(|text| !text.is_empty())
+        .collect();
     for line in lines {
-        let named = highlights.paths.iter().find(|(path, _)| line.is_at(path)).map(|(_, reason)| *reason);
+        let named = highlights
+            .paths
+            .iter()
+            .find(|(path, _)| line.is_at(path))
+            .map(|(_, reason)| *reason);
         let own_text = squeeze(&line.code.text());
-        line.highlight = named.or(texts.iter().any(|text| own_text.contains(text)).then_some("Matches the search"));
+        line.highlight = named.or(texts
+            .iter()
+            .any(|text| own_text.contains(text))
+            .then_some("Matches the search"));
     }
 }
 
@@ -197,11 +253,20 @@ fn missing_paths(lines: &[Line], highlights: &Highlights) -> Vec<String> {
     let is_locatable = |path: &&Path| {
         path.root == Root::Value
             && !path.steps.is_empty()
-            && !path.steps.iter().any(|step| matches!(step, Step::Index(..0)))
+            && !path
+                .steps
+                .iter()
+                .any(|step| matches!(step, Step::Index(..0)))
     };
-    let paths = highlights.paths.iter().map(|(path, _)| path).filter(is_locatable);
-    let mut missing: Vec<_> =
-        paths.filter(|path| !lines.iter().any(|line| line.is_at(path))).map(Path::to_string).collect();
+    let paths = highlights
+        .paths
+        .iter()
+        .map(|(path, _)| path)
+        .filter(is_locatable);
+    let mut missing: Vec<_> = paths
+        .filter(|path| !lines.iter().any(|line| line.is_at(path)))
+        .map(Path::to_string)
+        .collect();
     missing.sort();
     missing.dedup();
     missing
@@ -228,20 +293,34 @@ mod tests {
     }
 
     fn show(message: &Message, query: &str, highlights: &Highlights) -> ValueView {
-        ValueView::new(Part::value(message), highlights, &Params::parse(query), "/").expect("a value")
+        ValueView::new(Part::value(message), highlights, &Params::parse(query), "/")
+            .expect("a value")
     }
 
     fn highlighted(view: &ValueView) -> Vec<String> {
         let lines = view.lines.iter().filter(|line| line.highlight.is_some());
-        lines.map(|line| line.code.render().expect("HTML")).collect()
+        lines
+            .map(|line| line.code.render().expect("HTML"))
+            .collect()
     }
 
     #[test]
     fn named_fields_are_highlighted_or_reported_as_missing() {
         let filter = Filter::parse(".items[].qty > 1 and .iban == null").expect("a filter");
-        let paths = filter.paths().iter().map(|path| (path.clone(), "Named")).collect();
+        let paths = filter
+            .paths()
+            .iter()
+            .map(|path| (path.clone(), "Named"))
+            .collect();
         let order = message(b"\0", Ok(r#"{"qty":1,"items":[{"qty":2.50}]}"#));
-        let view = show(&order, "as=Pretty", &Highlights { paths, texts: Vec::new() });
+        let view = show(
+            &order,
+            "as=Pretty",
+            &Highlights {
+                paths,
+                texts: Vec::new(),
+            },
+        );
         assert!(matches!(&highlighted(&view)[..], [line] if line.contains(">2.50<")));
         assert_eq!(view.missing, [".iban"]);
     }
@@ -250,7 +329,13 @@ mod tests {
     fn undecodable_value_marks_the_byte() {
         let broken = message(b"[1,\n2;]", Err(5));
         let raw = show(&broken, "as=Pretty", &Highlights::default());
-        assert_eq!((raw.view, highlighted(&raw)), (View::Raw, vec![r#"2<span class="defect">;</span>]"#.to_owned()]));
+        assert_eq!(
+            (raw.view, highlighted(&raw)),
+            (
+                View::Raw,
+                vec![r#"2<span class="defect">;</span>]"#.to_owned()]
+            )
+        );
         assert!(highlighted(&show(&broken, "as=Hex", &Highlights::default()))[0].contains(">3b<"));
         let binary = message(b"\0\xff", Err(2));
         assert!(highlighted(&show(&binary, "", &Highlights::default()))[0].contains(">ff<"));
@@ -259,7 +344,11 @@ mod tests {
     #[test]
     fn long_value_says_that_it_is_cut() {
         let json = format!("[{}0]", "0,".repeat(5000));
-        let view = show(&message(json.as_bytes(), Ok(&json)), "", &Highlights::default());
+        let view = show(
+            &message(json.as_bytes(), Ok(&json)),
+            "",
+            &Highlights::default(),
+        );
         assert!(view.lines.len() == MAX_LINES && view.truncation.is_some());
     }
 }

@@ -56,7 +56,11 @@ pub fn messages(count: i64) -> String {
 
 pub fn tolerance(spec: &DLQReplaySpec) -> String {
     let tolerance = spec.canary.max_returned;
-    if tolerance.is_zero() { "None may fail again".into() } else { format!("Up to {tolerance} may fail again") }
+    if tolerance.is_zero() {
+        "None may fail again".into()
+    } else {
+        format!("Up to {tolerance} may fail again")
+    }
 }
 
 #[derive(askama::Template)]
@@ -71,33 +75,69 @@ pub struct Pager {
 pub fn paged<T>(rows: Vec<T>, params: &Params, path: &str) -> (Vec<T>, Pager) {
     let last = rows.len().div_ceil(PAGE_SIZE).max(1);
     let page = params.text("page").parse().unwrap_or(1).clamp(1, last);
-    let link = |page: usize| (1..=last).contains(&page).then(|| params.with("page", page).url(path));
-    let pager = Pager { label: format!("Page {page} of {last}"), previous: link(page - 1), next: link(page + 1) };
-    (rows.into_iter().skip((page - 1) * PAGE_SIZE).take(PAGE_SIZE).collect(), pager)
+    let link = |page: usize| {
+        (1..=last)
+            .contains(&page)
+            .then(|| params.with("page", page).url(path))
+    };
+    let pager = Pager {
+        label: format!("Page {page} of {last}"),
+        previous: link(page - 1),
+        next: link(page + 1),
+    };
+    (
+        rows.into_iter()
+            .skip((page - 1) * PAGE_SIZE)
+            .take(PAGE_SIZE)
+            .collect(),
+        pager,
+    )
 }
 
 /// Returns whether every word of the search occurs in one of the texts, ignoring case.
 pub fn matches_search(search: &str, texts: &[&str]) -> bool {
-    search.to_lowercase().split_whitespace().all(|word| texts.iter().any(|text| text.to_lowercase().contains(word)))
+    search
+        .to_lowercase()
+        .split_whitespace()
+        .all(|word| texts.iter().any(|text| text.to_lowercase().contains(word)))
 }
 
 /// Formats `12 min ago by USER`.
 pub fn started(replay: &DLQReplay) -> String {
-    status::start_time(replay).map(ago).unwrap_or_default() + &text::by_user(status::requested_by(replay))
+    status::start_time(replay).map(ago).unwrap_or_default()
+        + &text::by_user(status::requested_by(replay))
 }
 
-/// Lists what a replay selects. The payload filters come from the spec, because a status never quotes them.
-pub fn selection_properties(spec: &DLQReplaySpec, preview: &Preview) -> Vec<(&'static str, String)> {
+/// Lists what a replay selects. The payload filters come from the spec, because a status never
+/// quotes them.
+pub fn selection_properties(
+    spec: &DLQReplaySpec,
+    preview: &Preview,
+) -> Vec<(&'static str, String)> {
     let selection = spec.selection.clone().unwrap_or_default();
     vec![
         ("Messages", describe_selection(preview)),
         ("Where", selection.r#where.join("\n")),
         ("Containing", selection.contains.join("\n")),
-        ("Edit", spec.edit.as_ref().map(edit::lines).unwrap_or_default().join("\n")),
+        (
+            "Edit",
+            spec.edit
+                .as_ref()
+                .map(edit::lines)
+                .unwrap_or_default()
+                .join("\n"),
+        ),
     ]
 }
 
-/// Describes the selection without its target. The title already shows the target, and a dismissal has none.
+/// Describes the selection without its target. The title already shows the target, and a dismissal
+/// has none.
 fn describe_selection(preview: &Preview) -> String {
-    sentence(preview.criteria.as_deref().or(preview.selection.as_deref()).unwrap_or_default())
+    sentence(
+        preview
+            .criteria
+            .as_deref()
+            .or(preview.selection.as_deref())
+            .unwrap_or_default(),
+    )
 }

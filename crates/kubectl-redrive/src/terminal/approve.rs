@@ -16,11 +16,16 @@ pub async fn approve(session: &Session, args: &ApproveArgs) -> Result<Exit, Fail
     let (cluster, script) = (&session.cluster, args.script);
     // A user who forgot `--decline` must not approve by mistake.
     if args.reason.is_some() && !args.decline && cluster.unmask.is_none() {
-        return Err(Failure::new("--reason needs --decline or --unmask. Nothing was approved."));
+        return Err(Failure::new(
+            "--reason needs --decline or --unmask. Nothing was approved.",
+        ));
     }
     let mut waiting = control::find(cluster, &args.replay.name).await?;
     let name = waiting.name_any();
-    let (Some(id), Some(previewed)) = (status::awaited_approval(&waiting), status::preview(&waiting)) else {
+    let (Some(id), Some(previewed)) = (
+        status::awaited_approval(&waiting),
+        status::preview(&waiting),
+    ) else {
         let status = cluster.command(&format!("status {name}"));
         return Err(Failure::new(format!(
             "{name} is not waiting for an approval ({}).\n  {status}",
@@ -28,15 +33,28 @@ pub async fn approve(session: &Session, args: &ApproveArgs) -> Result<Exit, Fail
         )));
     };
     if args.decline {
-        return decline(session, &waiting, id, args.reason.as_deref().unwrap_or_default()).await;
+        return decline(
+            session,
+            &waiting,
+            id,
+            args.reason.as_deref().unwrap_or_default(),
+        )
+        .await;
     }
 
     let (id, operation) = (id.to_owned(), waiting.spec.operation());
-    let question = format!("Approve {name}: {}", preview::confirmation_prompt(&waiting.spec, previewed, operation));
+    let question = format!(
+        "Approve {name}: {}",
+        preview::confirmation_prompt(&waiting.spec, previewed, operation)
+    );
     if let Some(denial) = cluster.approval_denial(&waiting).await? {
         return Err(FailureKind::Forbidden.with_message(denial));
     }
-    waiting.status.iter_mut().flat_map(|status| &mut status.preview).for_each(problems::forget_momentary);
+    waiting
+        .status
+        .iter_mut()
+        .flat_map(|status| &mut status.preview)
+        .for_each(problems::forget_momentary);
     // A replay that quotes a token has no selection of its own.
     waiting.spec.selection = cluster.previewed_spec(&waiting).await?.selection;
 
@@ -44,19 +62,39 @@ pub async fn approve(session: &Session, args: &ApproveArgs) -> Result<Exit, Fail
     stream.show(&review(session, &waiting, script).await?)?;
 
     let interrupt = Interrupt::listen();
-    if !script.yes && !interrupt.race(terminal::confirm(stream, &question)).await.unwrap_or(Ok(false))? {
+    if !script.yes
+        && !interrupt
+            .race(terminal::confirm(stream, &question))
+            .await
+            .unwrap_or(Ok(false))?
+    {
         let decline = cluster.command(&format!("approve {name} --decline --reason TEXT"));
-        stream.show(Page::new().text(format!("{name} keeps waiting. To turn it down:\n  {decline}")))?;
+        stream.show(Page::new().text(format!(
+            "{name} keeps waiting. To turn it down:\n  {decline}"
+        )))?;
         return launch::report_aborted();
     }
     stream.show(Page::new().blank_line())?;
-    launch::watch_started(session, cluster.approve(&waiting, &id).await?, script, &interrupt).await
+    launch::watch_started(
+        session,
+        cluster.approve(&waiting, &id).await?,
+        script,
+        &interrupt,
+    )
+    .await
 }
 
-async fn review(session: &Session, waiting: &DLQReplay, script: ScriptFlags) -> Result<Page, Failure> {
+async fn review(
+    session: &Session,
+    waiting: &DLQReplay,
+    script: ScriptFlags,
+) -> Result<Page, Failure> {
     let (cluster, operation) = (&session.cluster, waiting.spec.operation());
     let mut page = Page::new();
-    for (label, value) in approval::request(waiting).iter().filter(|(_, value)| !value.is_empty()) {
+    for (label, value) in approval::request(waiting)
+        .iter()
+        .filter(|(_, value)| !value.is_empty())
+    {
         page.text(sanitize(&format!("{label}: {value}")));
     }
     let shows_payloads = launch::shows_payloads(session, script);
@@ -70,21 +108,36 @@ async fn review(session: &Session, waiting: &DLQReplay, script: ScriptFlags) -> 
     if shows_payloads {
         diffs::add_whole(&mut page, &whole);
     } else {
-        diffs::add_paths(&mut page, "The edit changes", whole.iter().flat_map(|diff| &diff.changes));
+        diffs::add_paths(
+            &mut page,
+            "The edit changes",
+            whole.iter().flat_map(|diff| &diff.changes),
+        );
     }
 
     if whole.iter().any(|diff| diff.is_masked) {
         page.colored(
             Tone::Warning,
-            format!("{} To compare them, add --unmask and --reason.", approval::CANNOT_COMPARE),
+            format!(
+                "{} To compare them, add --unmask and --reason.",
+                approval::CANNOT_COMPARE
+            ),
         );
     }
-    page.colored(Tone::Warning, approval::names_warning(waiting, cluster.known_user().await?).unwrap_or_default());
+    page.colored(
+        Tone::Warning,
+        approval::names_warning(waiting, cluster.known_user().await?).unwrap_or_default(),
+    );
     Ok(page)
 }
 
 /// Reports success only after the operator has ended the replay.
-async fn decline(session: &Session, waiting: &DLQReplay, id: &str, reason: &str) -> Result<Exit, Failure> {
+async fn decline(
+    session: &Session,
+    waiting: &DLQReplay,
+    id: &str,
+    reason: &str,
+) -> Result<Exit, Failure> {
     let mut replay = session.cluster.decline(waiting, id, reason).await?;
     let started = Instant::now();
     while !status::is_finished(&replay) && started.elapsed() < OPERATOR_TIMEOUT {
@@ -93,11 +146,19 @@ async fn decline(session: &Session, waiting: &DLQReplay, id: &str, reason: &str)
 
     let name = replay.name_any();
     let (text, exit) = if replay.declined().is_some() {
-        (format!("Declined {name}. Nothing was changed."), Exit::Success)
+        (
+            format!("Declined {name}. Nothing was changed."),
+            Exit::Success,
+        )
     } else {
         let status = session.cluster.command(&format!("status {name}"));
-        (format!("Your answer is saved, but the operator has not confirmed it.\n  {status}"), Exit::StillRunning)
+        (
+            format!("Your answer is saved, but the operator has not confirmed it.\n  {status}"),
+            Exit::StillRunning,
+        )
     };
-    session.printer.print_object(Page::new().text(text), &replay)?;
+    session
+        .printer
+        .print_object(Page::new().text(text), &replay)?;
     Ok(exit)
 }

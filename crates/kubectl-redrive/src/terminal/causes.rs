@@ -37,7 +37,9 @@ pub async fn read(cluster: &Cluster, preview: &DLQReplay) -> Result<Option<WhyAn
             cluster.command(&format!("why {} -o wide", cluster.queue_of(preview)))
         ),
     };
-    Stream::Err.show(Page::new().text(format!("Could not find the causes. {reason}"))).map(|()| None)
+    Stream::Err
+        .show(Page::new().text(format!("Could not find the causes. {reason}")))
+        .map(|()| None)
 }
 
 pub fn append(mut page: Page, answer: &WhyAnswer) -> Page {
@@ -53,11 +55,20 @@ pub async fn ask(
     causes: Option<&WhyAnswer>,
 ) -> Result<Answer, Failure> {
     let Some(answer) = causes.filter(|answer| answer.causes.len() > 1) else {
-        return Ok(if confirm(stream, question).await? { Answer::All } else { Answer::None });
+        return Ok(if confirm(stream, question).await? {
+            Answer::All
+        } else {
+            Answer::None
+        });
     };
-    let numbers = Vec::from_iter((1..=answer.causes.len()).map(|number| number.to_string())).join(",");
+    let numbers =
+        Vec::from_iter((1..=answer.causes.len()).map(|number| number.to_string())).join(",");
     loop {
-        let typed = terminal::ask(stream, &format!("Send all, or which causes? [y/N/{numbers}]")).await?;
+        let typed = terminal::ask(
+            stream,
+            &format!("Send all, or which causes? [y/N/{numbers}]"),
+        )
+        .await?;
         if is_yes(&typed) || typed == "all" {
             return Ok(Answer::All);
         }
@@ -66,7 +77,9 @@ pub async fn ask(
         }
         match select(&typed, answer, preview) {
             Ok((selection, note)) => {
-                return stream.show(Page::new().text(note)).map(|()| Answer::Only(selection.into()));
+                return stream
+                    .show(Page::new().text(note))
+                    .map(|()| Answer::Only(selection.into()));
             }
             Err(reason) => stream.show(Page::new().colored(Tone::Warning, reason))?,
         }
@@ -74,18 +87,32 @@ pub async fn ask(
 }
 
 /// Returns the selection, and a sentence about what it leaves out.
-fn select(typed: &str, answer: &WhyAnswer, preview: &DLQReplay) -> Result<(Selection, String), &'static str> {
+fn select(
+    typed: &str,
+    answer: &WhyAnswer,
+    preview: &DLQReplay,
+) -> Result<(Selection, String), &'static str> {
     let chosen = parse_numbers(typed, answer.causes.len())
         .ok_or("Answer y, n, or numbers from the first column, such as 1 or 1,2.")?;
     let selection = CauseSelection::new(answer, &chosen)?;
-    Ok((selection.within(preview.spec.selection.clone().unwrap_or_default())?, left_out(&selection, answer)))
+    Ok((
+        selection.within(preview.spec.selection.clone().unwrap_or_default())?,
+        left_out(&selection, answer),
+    ))
 }
 
 /// Returns the indexes of the causes.
 fn parse_numbers(typed: &str, causes: usize) -> Option<BTreeSet<usize>> {
     let words = typed.split([',', ' ']).filter(|word| !word.is_empty());
-    let indexes = words.map(|word| word.parse::<usize>().ok()?.checked_sub(1).filter(|index| *index < causes));
-    indexes.collect::<Option<BTreeSet<_>>>().filter(|indexes| !indexes.is_empty())
+    let indexes = words.map(|word| {
+        word.parse::<usize>()
+            .ok()?
+            .checked_sub(1)
+            .filter(|index| *index < causes)
+    });
+    indexes
+        .collect::<Option<BTreeSet<_>>>()
+        .filter(|indexes| !indexes.is_empty())
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Shell completion. In bash, zsh and fish, kubectl runs `kubectl_complete-redrive` with the words typed so far.
+//! Shell completion. In bash, zsh and fish, kubectl runs `kubectl_complete-redrive` with the words
+//! typed so far.
 
 use super::Exit;
 use crate::api::{Cluster, QueueView, Scope, call, status};
@@ -13,26 +14,39 @@ use std::collections::BTreeMap;
 use std::env;
 use std::time::Duration;
 
-/// The last output line is a Cobra directive that tells the shell whether to also complete file names.
+/// The last output line is a Cobra directive that tells the shell whether to also complete file
+/// names.
 const FILES: &str = ":0";
 const NO_FILES: &str = ":4";
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 pub fn script() -> Result<Exit, Failure> {
-    Stream::Out.write(b"#!/bin/sh\nexec kubectl-redrive __complete \"$@\"\n").map(|()| Exit::Success)
+    Stream::Out
+        .write(b"#!/bin/sh\nexec kubectl-redrive __complete \"$@\"\n")
+        .map(|()| Exit::Success)
 }
 
-/// Returns the words to complete if this is a completion request. clap would reject the incomplete command line.
+/// Returns the words to complete if this is a completion request. clap would reject the incomplete
+/// command line.
 pub fn requested_words() -> Option<Vec<String>> {
-    let mut words = env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
+    let mut words = env::args_os()
+        .skip(1)
+        .map(|word| word.to_string_lossy().into_owned());
     (words.next()? == "__complete").then(|| words.collect())
 }
 
 pub async fn complete(words: &[String]) -> Result<Exit, Failure> {
-    let (prefix, before) = words.split_last().map_or(("", words), |(prefix, before)| (prefix, before));
+    let (prefix, before) = words
+        .split_last()
+        .map_or(("", words), |(prefix, before)| (prefix, before));
     let mut root = Cli::parser();
     root.build();
-    let mut line = CommandLine { command: &root, positionals: 0, values: BTreeMap::new(), pending_flag: None };
+    let mut line = CommandLine {
+        command: &root,
+        positionals: 0,
+        values: BTreeMap::new(),
+        pending_flag: None,
+    };
     before.iter().for_each(|word| line.consume(word));
     let prefix = match prefix.split_once('=') {
         Some((flag, value)) if flag.starts_with('-') => {
@@ -42,11 +56,23 @@ pub async fn complete(words: &[String]) -> Result<Exit, Failure> {
         _ => prefix,
     };
     // Errors are ignored, because printing them would garble the line being typed.
-    let mut candidates =
-        tokio::time::timeout(TIMEOUT, line.candidates(prefix)).await.ok().and_then(Result::ok).unwrap_or_default();
+    let mut candidates = tokio::time::timeout(TIMEOUT, line.candidates(prefix))
+        .await
+        .ok()
+        .and_then(Result::ok)
+        .unwrap_or_default();
     candidates.retain(|word| word.starts_with(prefix));
-    candidates.push(if line.expected() == Some("FILE") { FILES } else { NO_FILES }.into());
-    Stream::Out.show(Page::new().verbatim(candidates.join("\n"))).map(|()| Exit::Success)
+    candidates.push(
+        if line.expected() == Some("FILE") {
+            FILES
+        } else {
+            NO_FILES
+        }
+        .into(),
+    );
+    Stream::Out
+        .show(Page::new().verbatim(candidates.join("\n")))
+        .map(|()| Exit::Success)
 }
 
 struct CommandLine<'a> {
@@ -72,13 +98,23 @@ impl<'a> CommandLine<'a> {
     }
 
     fn consume_flag(&mut self, word: &'a str) {
-        let short = || if word.starts_with("--") { None } else { word.split_at_checked(2) };
+        let short = || {
+            if word.starts_with("--") {
+                None
+            } else {
+                word.split_at_checked(2)
+            }
+        };
         let (name, value) = word.split_once('=').or_else(short).unwrap_or((word, ""));
         let is_match = |flag: &&Arg| match name.strip_prefix("--") {
             Some(long) => flag.get_long() == Some(long),
             None => flag.get_short() == name.chars().nth(1),
         };
-        self.pending_flag = self.command.get_arguments().find(is_match).filter(|flag| flag.get_action().takes_values());
+        self.pending_flag = self
+            .command
+            .get_arguments()
+            .find(is_match)
+            .filter(|flag| flag.get_action().takes_values());
         if self.pending_flag.is_some() && !value.is_empty() {
             self.consume(value);
         }
@@ -86,24 +122,44 @@ impl<'a> CommandLine<'a> {
 
     /// Returns the value name of the next argument, such as `QUEUE`.
     fn expected(&self) -> Option<&str> {
-        let argument = self.pending_flag.or_else(|| self.command.get_positionals().nth(self.positionals))?;
+        let argument = self
+            .pending_flag
+            .or_else(|| self.command.get_positionals().nth(self.positionals))?;
         Some(argument.get_value_names()?.first()?.as_str())
     }
 
     async fn candidates(&self, prefix: &str) -> Result<Vec<String>, Failure> {
         let cluster = async { Cluster::connect(&self.connection()).await };
         Ok(match self.expected() {
-            _ if prefix.starts_with('-') => {
-                self.command.get_arguments().filter_map(Arg::get_long).map(|long| format!("--{long}")).collect()
+            _ if prefix.starts_with('-') => self
+                .command
+                .get_arguments()
+                .filter_map(Arg::get_long)
+                .map(|long| format!("--{long}"))
+                .collect(),
+            None => self
+                .command
+                .get_subcommands()
+                .map(|command| command.get_name().into())
+                .collect(),
+            Some("FORMAT") if self.command.get_name() == "export" => {
+                ["jsonl", "csv"].map(String::from).into()
             }
-            None => self.command.get_subcommands().map(|command| command.get_name().into()).collect(),
-            Some("FORMAT") if self.command.get_name() == "export" => ["jsonl", "csv"].map(String::from).into(),
             Some("FORMAT") => ["json", "yaml", "wide", "name"].map(String::from).into(),
-            Some("FRAMEWORK") => DeadLetterFormat::named().map(|format| format.to_string()).collect(),
-            Some("CAUSE") => ["rejected", "delivery-limit", "other"].map(String::from).into(),
+            Some("FRAMEWORK") => DeadLetterFormat::named()
+                .map(|format| format.to_string())
+                .collect(),
+            Some("CAUSE") => ["rejected", "delivery-limit", "other"]
+                .map(String::from)
+                .into(),
             Some("QUEUE") => queue_names(&cluster.await?.queues(Scope::Namespace).await?, prefix),
             Some("REPLAY" | "PREVIEW") => names(
-                cluster.await?.replays(Scope::Namespace).await?.into_iter().filter(|replay| self.applies_to(replay)),
+                cluster
+                    .await?
+                    .replays(Scope::Namespace)
+                    .await?
+                    .into_iter()
+                    .filter(|replay| self.applies_to(replay)),
             ),
             Some("NAMESPACE") => {
                 let api = Api::<Namespace>::all(cluster.await?.client);
@@ -127,25 +183,54 @@ impl<'a> CommandLine<'a> {
     }
 
     fn connection(&self) -> ConnectionFlags {
-        let ids = ["namespace", "context", "kubeconfig", "cluster", "user", "as_user", "as_groups"];
-        let [namespace, context, kubeconfig, cluster, user, as_user, group] =
-            ids.map(|id| self.values.get(id).map(|value| (*value).to_owned()));
+        let ids = [
+            "namespace",
+            "context",
+            "kubeconfig",
+            "cluster",
+            "user",
+            "as_user",
+            "as_groups",
+        ];
+        let [
+            namespace,
+            context,
+            kubeconfig,
+            cluster,
+            user,
+            as_user,
+            group,
+        ] = ids.map(|id| self.values.get(id).map(|value| (*value).to_owned()));
         let as_groups = Vec::from_iter(group);
-        ConnectionFlags { namespace, context, kubeconfig, cluster, user, as_user, as_groups, ..Default::default() }
+        ConnectionFlags {
+            namespace,
+            context,
+            kubeconfig,
+            cluster,
+            user,
+            as_user,
+            as_groups,
+            ..Default::default()
+        }
     }
 }
 
-/// Returns the names with the kind as the user has typed it, or else with a kind only where they need one.
+/// Returns the names with the kind as the user has typed it, or else with a kind only where they
+/// need one.
 fn queue_names(queues: &[QueueView], prefix: &str) -> Vec<String> {
     let ids = queues.iter().map(QueueView::id);
     match prefix.split_once('/') {
-        Some((kind, _)) => {
-            ids.filter(|id| queue_kind(kind) == Some(id.kind)).map(|id| format!("{kind}/{}", id.name)).collect()
-        }
+        Some((kind, _)) => ids
+            .filter(|id| queue_kind(kind) == Some(id.kind))
+            .map(|id| format!("{kind}/{}", id.name))
+            .collect(),
         None => ids.map(|id| id.label()).collect(),
     }
 }
 
 fn names(objects: impl IntoIterator<Item = impl ResourceExt>) -> Vec<String> {
-    objects.into_iter().map(|object| object.name_any()).collect()
+    objects
+        .into_iter()
+        .map(|object| object.name_any())
+        .collect()
 }

@@ -1,5 +1,5 @@
-//! The `pause`, `resume`, `rate` and `cancel` commands. Each reports success only after the operator confirms the
-//! change.
+//! The `pause`, `resume`, `rate` and `cancel` commands. Each reports success only after the
+//! operator confirms the change.
 
 use super::{Exit, Session, progress};
 use crate::api::{Cluster, Control, OPERATOR_TIMEOUT, Scope, status};
@@ -12,9 +12,15 @@ use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay};
 use std::time::Instant;
 
-pub async fn control(session: &Session, name: &TypedName, control: Control) -> Result<Exit, Failure> {
+pub async fn control(
+    session: &Session,
+    name: &TypedName,
+    control: Control,
+) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
-    let mut replay = cluster.control(&find(cluster, name).await?, control).await?;
+    let mut replay = cluster
+        .control(&find(cluster, name).await?, control)
+        .await?;
     let started = Instant::now();
     while !is_confirmed(&replay, control) && started.elapsed() < OPERATOR_TIMEOUT {
         replay = cluster.wait_for_change(&replay).await?;
@@ -25,7 +31,11 @@ pub async fn control(session: &Session, name: &TypedName, control: Control) -> R
         page(cluster, &replay, control)
     };
     session.printer.print_object(&page, &replay)?;
-    Ok(if is_confirmed(&replay, control) { Exit::Success } else { Exit::StillRunning })
+    Ok(if is_confirmed(&replay, control) {
+        Exit::Success
+    } else {
+        Exit::StillRunning
+    })
 }
 
 /// Finds a replay by name. A queue name selects the queue's running replay, or else its latest one.
@@ -46,12 +56,22 @@ pub async fn find_among(
             Err(failure) if failure.kind == FailureKind::NotFound => failure,
             result => return ensure_unambiguous(cluster, result?, &typed.name).await,
         };
-        let relevant = |failure: Failure| if failure.kind == FailureKind::Ambiguous { failure } else { not_found };
+        let relevant = |failure: Failure| {
+            if failure.kind == FailureKind::Ambiguous {
+                failure
+            } else {
+                not_found
+            }
+        };
         cluster.find_queue(typed).await.map_err(relevant)?
     };
     let name = queue.id().label();
     let all = cluster.replays(Scope::Namespace).await?;
-    let replays: Vec<_> = queue.replays(&all).into_iter().filter(|replay| is_candidate(replay)).collect();
+    let replays: Vec<_> = queue
+        .replays(&all)
+        .into_iter()
+        .filter(|replay| is_candidate(replay))
+        .collect();
     let running: Vec<_> = replays
         .iter()
         .filter(|replay| status::is_running(replay))
@@ -63,13 +83,23 @@ pub async fn find_among(
             running.join(", ")
         )));
     }
-    let latest = replays.first().ok_or_else(|| Failure::new(format!("Queue {name} has no started replay.")))?;
+    let latest = replays
+        .first()
+        .ok_or_else(|| Failure::new(format!("Queue {name} has no started replay.")))?;
     let started = queue.replays(&all);
-    if let Some(dismissal) = started.first().filter(|newest| newest.spec.action == Action::Dismiss)
-        && let Some(replay) = started.iter().find(|earlier| earlier.spec.action == Action::Replay)
+    if let Some(dismissal) = started
+        .first()
+        .filter(|newest| newest.spec.action == Action::Dismiss)
+        && let Some(replay) = started
+            .iter()
+            .find(|earlier| earlier.spec.action == Action::Replay)
     {
         // `rest` looks only at replays, so the queue's name can mean either object.
-        let noun = if dismissal.spec.reopen { "reopening" } else { "dismissal" };
+        let noun = if dismissal.spec.reopen {
+            "reopening"
+        } else {
+            "dismissal"
+        };
         let (replay, dismissal) = (replay.name_any(), dismissal.name_any());
         let note = if latest.spec.action == Action::Dismiss {
             format!(
@@ -77,25 +107,38 @@ pub async fn find_among(
                 cluster.command(&format!("status {replay}"))
             )
         } else {
-            format!("This continues {replay}, the latest replay of {name}, and not the later {noun} {dismissal}.")
+            format!(
+                "This continues {replay}, the latest replay of {name}, and not the later {noun} \
+                 {dismissal}."
+            )
         };
         Stream::Err.show(Page::new().text(note))?;
     }
     Ok((*latest).clone())
 }
 
-/// Rejects an idle replay that shares its queue's name while another replay runs. Otherwise a user who passes the queue
-/// name to stop the running replay would be told that it had stopped.
-async fn ensure_unambiguous(cluster: &Cluster, named: DLQReplay, name: &str) -> Result<DLQReplay, Failure> {
+/// Rejects an idle replay that shares its queue's name while another replay runs. Otherwise a user
+/// who passes the queue name to stop the running replay would be told that it had stopped.
+async fn ensure_unambiguous(
+    cluster: &Cluster,
+    named: DLQReplay,
+    name: &str,
+) -> Result<DLQReplay, Failure> {
     if named.spec.dlq_ref.name != name {
         return Ok(named);
     }
     let is_other = |replay: &DLQReplay| {
         replay.spec.dlq_ref.name == name && replay.name_any() != name && status::is_running(replay)
     };
-    match cluster.replays(Scope::Namespace).await?.into_iter().find(is_other) {
+    match cluster
+        .replays(Scope::Namespace)
+        .await?
+        .into_iter()
+        .find(is_other)
+    {
         Some(other) if !status::is_running(&named) => Err(Failure::new(format!(
-            "{name} is both a queue and a DLQReplay that is not running. Specify the running replay: {}.",
+            "{name} is both a queue and a DLQReplay that is not running. Specify the running \
+             replay: {}.",
             other.name_any()
         ))),
         _ => Ok(named),
@@ -120,17 +163,23 @@ fn page(cluster: &Cluster, replay: &DLQReplay, control: Control) -> Page {
             Tone::Warning,
             format!("The change is saved, but the operator has not confirmed it yet.\n  {watch}"),
         ),
-        _ if replay.spec.action == Action::Preview => {
-            page.text(format!("{name} is a preview. The change takes effect when it starts."))
+        _ if replay.spec.action == Action::Preview => page.text(format!(
+            "{name} is a preview. The change takes effect when it starts."
+        )),
+        _ if status::awaited_approval(replay).is_some() => page.text(format!(
+            "The change is saved. {name} is waiting for approval."
+        )),
+        Control::Pause => page.text(format!(
+            "{name} is paused: {counts}.\nResume:   {}",
+            cluster.command(&format!("resume {name}"))
+        )),
+        Control::Rate(rate) => page.text(format!(
+            "{name} is limited to {} per second.",
+            counted(rate, "message")
+        )),
+        Control::Resume | Control::Cancel => {
+            page.text(format!("{name} is running.\nWatch it:   {watch}"))
         }
-        _ if status::awaited_approval(replay).is_some() => {
-            page.text(format!("The change is saved. {name} is waiting for approval."))
-        }
-        Control::Pause => {
-            page.text(format!("{name} is paused: {counts}.\nResume:   {}", cluster.command(&format!("resume {name}"))))
-        }
-        Control::Rate(rate) => page.text(format!("{name} is limited to {} per second.", counted(rate, "message"))),
-        Control::Resume | Control::Cancel => page.text(format!("{name} is running.\nWatch it:   {watch}")),
     };
     page
 }

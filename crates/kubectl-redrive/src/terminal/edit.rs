@@ -36,14 +36,21 @@ pub async fn edit(session: &Session, args: &EditArgs) -> Result<Exit, Failure> {
     if let Some(denial) = cluster.missing_edit_permission(queue.id()).await? {
         return Err(FailureKind::Forbidden.with_message(denial));
     }
-    let editing =
-        EditSession { session, args, queue: queue.id(), at: cluster.locate(&queue, &args.address).await?, headers };
+    let editing = EditSession {
+        session,
+        args,
+        queue: queue.id(),
+        at: cluster.locate(&queue, &args.address).await?,
+        headers,
+    };
     let message = editing.read_open_message().await?;
     match &args.file {
         Some(path) => {
             let document = file::read(path)?;
             if file::is_exported_line(&document) {
-                let warning = "Warning: the file looks like a whole line of an export, and all of it becomes the new value. To use only its value, pass it through jq .value first.";
+                let warning = "Warning: the file looks like a whole line of an export, and all of \
+                               it becomes the new value. To use only its value, pass it through \
+                               jq .value first.";
                 Stream::Err.show(Page::new().colored(Tone::Warning, warning))?;
             }
             editing.send(&document).await?.map_err(Failure::new)
@@ -54,33 +61,54 @@ pub async fn edit(session: &Session, args: &EditArgs) -> Result<Exit, Failure> {
 
 impl EditSession<'_> {
     async fn read_open_message(&self) -> Result<MessageToEdit, Failure> {
-        let message = self.session.cluster.message_to_edit(self.queue, self.at).await?;
+        let message = self
+            .session
+            .cluster
+            .message_to_edit(self.queue, self.at)
+            .await?;
         message.ensure_open()?;
         if message.is_unconfirmed() && !self.args.unconfirmed {
             let row = &message.answer.message;
             let cause = uncertain::cause(row, self.queue.kind);
             let remedy = "If it was not processed, add --unconfirmed.";
-            return Err(Failure::new(format!("{} is unconfirmed. {cause} {remedy}", position(row))));
+            return Err(Failure::new(format!(
+                "{} is unconfirmed. {cause} {remedy}",
+                position(row)
+            )));
         }
         Ok(message)
     }
 
-    /// The file is deleted only once its content has been sent successfully, or if the user changed nothing.
+    /// The file is deleted only once its content has been sent successfully, or if the user changed
+    /// nothing.
     async fn in_editor(&self, message: &MessageToEdit) -> Result<Exit, Failure> {
         let row = &message.answer.message;
         let original = message.document().map_err(|cause| {
-            let remedy = if row.value.is_some() { "Give its new value with --file" } else { "Replay or dismiss it" };
-            Failure::new(format!("{} cannot be opened in an editor: {cause}. {remedy}.", position(row)))
+            let remedy = if row.value.is_some() {
+                "Give its new value with --file"
+            } else {
+                "Replay or dismiss it"
+            };
+            Failure::new(format!(
+                "{} cannot be opened in an editor: {cause}. {remedy}.",
+                position(row)
+            ))
         })?;
         let file = WorkingFile::create(original)?;
         let mut page = Page::new();
-        page.text(format!("Editing {} in {}", position(row), file.path().display()));
+        page.text(format!(
+            "Editing {} in {}",
+            position(row),
+            file.path().display()
+        ));
         for warning in message.warnings() {
             page.colored(Tone::Warning, warning);
         }
         Stream::Err.show(&page)?;
         let result = self.edit_and_send(message, &file).await;
-        let has_no_edit = file.read().is_ok_and(|text| text.is_empty() || message.is_unchanged(&text));
+        let has_no_edit = file
+            .read()
+            .is_ok_and(|text| text.is_empty() || message.is_unchanged(&text));
         if has_no_edit || (matches!(result, Ok(Exit::Success)) && !self.args.script.no_wait) {
             file.remove()?;
             return result;
@@ -88,8 +116,10 @@ impl EditSession<'_> {
         let mut note = self.kept_file_note(&file, &result);
         if self.session.cluster.unmask.is_some() {
             let path = shell_quote(&file.path().to_string_lossy());
-            note +=
-                &format!("\nThe file holds unmasked values. Remove it once the edit is sent or given up:\n  rm {path}");
+            note += &format!(
+                "\nThe file holds unmasked values. Remove it once the edit is sent or given \
+                     up:\n  rm {path}"
+            );
         }
         match result {
             Ok(exit) => Stream::Err.show(Page::new().text(note)).map(|()| exit),
@@ -103,12 +133,28 @@ impl EditSession<'_> {
             return format!("Your edit is kept in {path}");
         }
         let (queue, (partition, offset)) = (self.queue, self.at);
-        let unconfirmed = if self.args.unconfirmed { " --unconfirmed" } else { "" };
-        let reason = self.args.overrides.reason.as_ref().map(|reason| format!(" --reason={}", shell_quote(reason)));
+        let unconfirmed = if self.args.unconfirmed {
+            " --unconfirmed"
+        } else {
+            ""
+        };
+        let reason = self
+            .args
+            .overrides
+            .reason
+            .as_ref()
+            .map(|reason| format!(" --reason={}", shell_quote(reason)));
         let target = redrive_api::Setting::target_flags(self.target().as_ref());
-        let unmask = if self.session.cluster.unmask.is_some() { " --unmask" } else { "" };
-        let flags =
-            format!("{unconfirmed}{unmask}{target}{}{}", edit::flags(&self.headers), reason.unwrap_or_default());
+        let unmask = if self.session.cluster.unmask.is_some() {
+            " --unmask"
+        } else {
+            ""
+        };
+        let flags = format!(
+            "{unconfirmed}{unmask}{target}{}{}",
+            edit::flags(&self.headers),
+            reason.unwrap_or_default()
+        );
         let words = format!("edit {queue} {partition}@{offset} --file {path}{flags}");
         format!(
             "Your edit is kept. If the message is still open, send it with:\n  {}",
@@ -116,13 +162,20 @@ impl EditSession<'_> {
         )
     }
 
-    async fn edit_and_send(&self, message: &MessageToEdit, file: &WorkingFile) -> Result<Exit, Failure> {
+    async fn edit_and_send(
+        &self,
+        message: &MessageToEdit,
+        file: &WorkingFile,
+    ) -> Result<Exit, Failure> {
         loop {
             file.open_in_editor().await?;
             let document = file.read()?;
             if message.is_unchanged(&document) {
-                let note = "Nothing was sent, because the file is unchanged. If your editor returns at once, make it wait, as in KUBE_EDITOR='code --wait'.";
-                return Stream::Err.show(Page::new().text(note)).map(|()| Exit::Incomplete);
+                let note = "Nothing was sent, because the file is unchanged. If your editor \
+                            returns at once, make it wait, as in KUBE_EDITOR='code --wait'.";
+                return Stream::Err
+                    .show(Page::new().text(note))
+                    .map(|()| Exit::Incomplete);
             }
             let invalid = match self.send(&document).await? {
                 Ok(exit) => return Ok(exit),
@@ -137,49 +190,78 @@ impl EditSession<'_> {
         }
     }
 
-    /// Sends the value, and submits it again if a change of leader has made it unreadable before it was sent. The inner error
-    /// says what is wrong with the value.
+    /// Sends the value, and submits it again if a change of leader has made it unreadable before it
+    /// was sent. The inner error says what is wrong with the value.
     async fn send(&self, document: &str) -> Result<Result<Exit, String>, Failure> {
-        // Another user may have sent the message while it was being edited, and the leader may have changed.
+        // Another user may have sent the message while it was being edited, and the leader may have
+        // changed.
         let mut message = self.read_open_message().await?;
         let mut script = self.args.script;
         for _ in 0..MAX_SUBMISSIONS {
-            let spec = match self.session.cluster.check_new_value(&message, document, &self.headers).await? {
+            let spec = match self
+                .session
+                .cluster
+                .check_new_value(&message, document, &self.headers)
+                .await?
+            {
                 Checked::Valid(spec) => *spec,
                 Checked::Invalid(cause) => return Ok(Err(cause)),
             };
             let (exit, started) = self.submit(spec, script).await?;
-            if started.as_ref().is_some_and(|replay| !has_failed_before_sending(replay)) {
+            if started
+                .as_ref()
+                .is_some_and(|replay| !has_failed_before_sending(replay))
+            {
                 return Ok(Ok(exit));
             }
-            // This fails unless the ledger shows that the message was neither sent nor left uncertain.
+            // This fails unless the ledger shows that the message was neither sent nor left
+            // uncertain.
             let current = self.read_open_message().await?;
             let has_new_leader = current.draft.key != message.draft.key;
             if started.is_none() || !has_new_leader || current.is_unconfirmed() {
-                return Ok(Ok(if exit == Exit::Success { Exit::Incomplete } else { exit }));
+                return Ok(Ok(if exit == Exit::Success {
+                    Exit::Incomplete
+                } else {
+                    exit
+                }));
             }
-            let note = "The operator's leader changed before the message was sent. Submitting the edit again.";
+            let note = "The operator's leader changed before the message was sent. Submitting the \
+                        edit again.";
             Stream::Err.show(Page::new().blank_line().text(note))?;
             message = current;
             // The user has already confirmed this value.
             script.yes = true;
         }
-        Err(Failure::new("Nothing was sent, because the operator's leader keeps changing. Check its pods."))
+        Err(Failure::new(
+            "Nothing was sent, because the operator's leader keeps changing. Check its pods.",
+        ))
     }
 
     fn target(&self) -> Option<Target> {
-        self.args.to.clone().map(|topic| Target { topic: Some(topic), ..Target::default() })
+        self.args.to.clone().map(|topic| Target {
+            topic: Some(topic),
+            ..Target::default()
+        })
     }
 
     /// Also returns the replay, unless it was never started.
-    async fn submit(&self, mut spec: DLQReplaySpec, script: ScriptFlags) -> Result<(Exit, Option<DLQReplay>), Failure> {
+    async fn submit(
+        &self,
+        mut spec: DLQReplaySpec,
+        script: ScriptFlags,
+    ) -> Result<(Exit, Option<DLQReplay>), Failure> {
         let cluster = &self.session.cluster;
         spec.target = self.target();
         self.args.overrides.apply(&mut spec);
         let created = cluster.create_preview(spec).await?;
-        let exit = Launch::new(self.session, Operation::Replay, script).run(created.clone()).await?;
+        let exit = Launch::new(self.session, Operation::Replay, script)
+            .run(created.clone())
+            .await?;
         match cluster.replay(&created.name_any()).await {
-            Ok(replay) => Ok((exit, (replay.spec.action == Action::Replay).then_some(replay))),
+            Ok(replay) => Ok((
+                exit,
+                (replay.spec.action == Action::Replay).then_some(replay),
+            )),
             Err(failure) if failure.kind == FailureKind::NotFound => Ok((exit, None)),
             Err(failure) => Err(failure),
         }
@@ -188,5 +270,7 @@ impl EditSession<'_> {
 
 fn has_failed_before_sending(replay: &DLQReplay) -> bool {
     let progress = status::progress(replay);
-    status::is_finished(replay) && !replay.spec.cancel && progress.sent + progress.uncertain + progress.in_doubt == 0
+    status::is_finished(replay)
+        && !replay.spec.cancel
+        && progress.sent + progress.uncertain + progress.in_doubt == 0
 }

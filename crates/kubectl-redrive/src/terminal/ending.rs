@@ -16,8 +16,8 @@ use redrive_api::{Advice, DLQReplay, Leftovers, NextStepType, Progress, Toleranc
 /// For this long after the end, the replay's own counts still describe the queue.
 const RECENT: SignedDuration = SignedDuration::from_secs(15);
 
-/// What a finished replay's own status cannot say. A part that cannot be read is left out, because the replay's result
-/// and exit code do not depend on it.
+/// What a finished replay's own status cannot say. A part that cannot be read is left out, because
+/// the replay's result and exit code do not depend on it.
 pub struct Aftermath {
     /// The replay with the target that it used, which may come from another object's preview.
     replay: DLQReplay,
@@ -38,33 +38,74 @@ impl Aftermath {
             replay.spec.target = previewed.target;
         }
         let replays = cluster.replays(Scope::Namespace).await.unwrap_or_default();
-        let ended = replay.status.as_ref().and_then(|status| status.completion_time.as_ref());
+        let ended = replay
+            .status
+            .as_ref()
+            .and_then(|status| status.completion_time.as_ref());
         let is_recent = ended.is_some_and(|time| Timestamp::now().duration_since(time.0) < RECENT);
-        let is_latest = !replays.iter().any(|other| status::has_started_after(other, &replay));
+        let is_latest = !replays
+            .iter()
+            .any(|other| status::has_started_after(other, &replay));
 
-        let current = earlier.iter().map(|old| replays.iter().find(|new| new.uid() == old.uid()).unwrap_or(old));
+        let current = earlier.iter().map(|old| {
+            replays
+                .iter()
+                .find(|new| new.uid() == old.uid())
+                .unwrap_or(old)
+        });
         let chain = Vec::from_iter(current.chain([&replay]).cloned());
         let returns = Box::pin(cluster.returns(&chain)).await;
         if is_recent && is_latest && status::progress(&replay).other_open.is_some() {
-            return Self { replay, replays, open: None, counted: None, chain, returns };
+            return Self {
+                replay,
+                replays,
+                open: None,
+                counted: None,
+                chain,
+                returns,
+            };
         }
-        let (queue, counts) = tokio::join!(cluster.queue(&replay.spec.dlq_ref), cluster.count_leftovers(&replay));
+        let (queue, counts) = tokio::join!(
+            cluster.queue(&replay.spec.dlq_ref),
+            cluster.count_leftovers(&replay)
+        );
         let (counted, live) = counts.unwrap_or_default();
-        let open = queue.ok().and_then(|queue| queue.open(live.as_ref(), false));
-        Self { replay, replays, open, counted, chain, returns }
+        let open = queue
+            .ok()
+            .and_then(|queue| queue.open(live.as_ref(), false));
+        Self {
+            replay,
+            replays,
+            open,
+            counted,
+            chain,
+            returns,
+        }
     }
 
-    /// Returns `None` unless a stop leaves nothing to decide but whether to send the other messages.
+    /// Returns `None` unless a stop leaves nothing to decide but whether to send the other
+    /// messages.
     pub fn tolerance_to_go_on(&self, cluster: &Cluster) -> Option<Tolerance> {
-        self.advice(cluster).steps.first().filter(|step| step.type_ == NextStepType::SendOthers)?.tolerance
+        self.advice(cluster)
+            .steps
+            .first()
+            .filter(|step| step.type_ == NextStepType::SendOthers)?
+            .tolerance
     }
 
     fn advice(&self, cluster: &Cluster) -> Advice {
-        let left = self.leftovers().without_taken(successor(&self.replay, &self.replays));
+        let left = self
+            .leftovers()
+            .without_taken(successor(&self.replay, &self.replays));
         let queue = cluster.queue_of(&self.replay).to_string();
         let mut advice = Advice::new(&self.replay, &queue, left);
         // A status knows only the dead letter, but the screen lists each message by its origin.
-        for label in self.returns.messages.iter().map(|failed| MessageLabel::new(&failed.message)) {
+        for label in self
+            .returns
+            .messages
+            .iter()
+            .map(|failed| MessageLabel::new(&failed.message))
+        {
             let command = format!("message {queue} {}", label.position);
             if let Some(step) = advice.steps.iter_mut().find(|step| step.command == command) {
                 step.command = format!("message {queue} {}", label.address);
@@ -80,24 +121,32 @@ impl Aftermath {
             total.sent += earlier.sent;
             total.settled += earlier.settled;
             total.returned += earlier.returned;
-            total.other_open = total.other_open.map(|others| (others - earlier.returned).max(0));
+            total.other_open = total
+                .other_open
+                .map(|others| (others - earlier.returned).max(0));
         }
         total
     }
 
     fn leftovers(&self) -> Leftovers {
         // Only a live count proves that nothing is open.
-        if self.open.as_ref().is_some_and(|open| open.freshness == Freshness::Live && open.messages == 0) {
+        if self
+            .open
+            .as_ref()
+            .is_some_and(|open| open.freshness == Freshness::Live && open.messages == 0)
+        {
             return Leftovers::default();
         }
-        self.counted.unwrap_or_else(|| Leftovers::at_end(&self.replay))
+        self.counted
+            .unwrap_or_else(|| Leftovers::at_end(&self.replay))
     }
 }
 
 /// Says what happened.
 pub fn result(cluster: &Cluster, aftermath: &Aftermath) -> Page {
     let (replay, progress) = (&aftermath.replay, aftermath.progress());
-    let (tone, headline) = headline(replay, &progress).unwrap_or_else(|| operator_headline(cluster, replay));
+    let (tone, headline) =
+        headline(replay, &progress).unwrap_or_else(|| operator_headline(cluster, replay));
     let mut page = Page::new();
     page.colored(tone, headline);
     for problem in replay.status.iter().flat_map(|status| &status.problems) {
@@ -105,7 +154,12 @@ pub fn result(cluster: &Cluster, aftermath: &Aftermath) -> Page {
     }
     // Those of the earlier replays were listed with the question.
     if status::progress(replay).returned > 0 {
-        returns::add(&mut page, &aftermath.chain, &aftermath.returns, progress.returned);
+        returns::add(
+            &mut page,
+            &aftermath.chain,
+            &aftermath.returns,
+            progress.returned,
+        );
     }
     for note in aftermath.advice(cluster).notes {
         page.text(format!("{}.", text::sentence(&note)));
@@ -118,9 +172,13 @@ pub fn advice(cluster: &Cluster, aftermath: &Aftermath) -> Page {
     let mut page = Page::new();
     let replay = &aftermath.replay;
     // The operator's message for a success already says what it proves.
-    let has_strength =
-        headline(replay, &aftermath.progress()).is_none() && status::reason(replay) == Some(Reason::AllSettled);
-    page.text(settlement::in_result(replay).filter(|_| !has_strength).unwrap_or_default());
+    let has_strength = headline(replay, &aftermath.progress()).is_none()
+        && status::reason(replay) == Some(Reason::AllSettled);
+    page.text(
+        settlement::in_result(replay)
+            .filter(|_| !has_strength)
+            .unwrap_or_default(),
+    );
 
     let later = successor(replay, &aftermath.replays);
     if let Some(later) = later {
@@ -131,14 +189,24 @@ pub fn advice(cluster: &Cluster, aftermath: &Aftermath) -> Page {
         page.text("None of its messages is unconfirmed any longer.");
     }
 
-    let Progress { settled, returned, .. } = aftermath.progress();
-    let is_done = settled > 0 && left.unsent + left.unconfirmed == 0 && replay.auto_replay_run().is_none();
-    match returns::closing_hints(&cluster.queue_of(replay), &aftermath.chain, &aftermath.returns, returned)
-        .filter(|_| is_done)
+    let Progress {
+        settled, returned, ..
+    } = aftermath.progress();
+    let is_done =
+        settled > 0 && left.unsent + left.unconfirmed == 0 && replay.auto_replay_run().is_none();
+    match returns::closing_hints(
+        &cluster.queue_of(replay),
+        &aftermath.chain,
+        &aftermath.returns,
+        returned,
+    )
+    .filter(|_| is_done)
     {
-        Some(hints) => {
-            hints::add(page.text("What failed again stays open, so you can replay it after a fix."), cluster, &hints)
-        }
+        Some(hints) => hints::add(
+            page.text("What failed again stays open, so you can replay it after a fix."),
+            cluster,
+            &hints,
+        ),
         // The last replay's steps would leave out what failed in the earlier ones.
         None if is_done && aftermath.chain.len() > 1 => {}
         None if replay.declined().is_some() => {}
@@ -148,7 +216,14 @@ pub fn advice(cluster: &Cluster, aftermath: &Aftermath) -> Page {
         }
     }
     if let Some(later) = later.filter(|_| page.suggestions == 0) {
-        hints::add(&mut page, cluster, &[("See that one", format!("status {}", later.replay.name_any()))]);
+        hints::add(
+            &mut page,
+            cluster,
+            &[(
+                "See that one",
+                format!("status {}", later.replay.name_any()),
+            )],
+        );
     }
     add_effect(&mut page, cluster, aftermath);
     page
@@ -157,33 +232,62 @@ pub fn advice(cluster: &Cluster, aftermath: &Aftermath) -> Page {
 /// The headline counts the whole chain, but the last replay's steps cover only its own messages.
 fn add_earlier_returns(page: &mut Page, cluster: &Cluster, chain: &[DLQReplay]) {
     for earlier in chain.iter().rev().skip(1) {
-        let label = format!("Then the {} that you left open", number(status::progress(earlier).returned));
-        hints::add(page, cluster, &[(&label, format!("rest {}", earlier.name_any()))]);
+        let label = format!(
+            "Then the {} that you left open",
+            number(status::progress(earlier).returned)
+        );
+        hints::add(
+            page,
+            cluster,
+            &[(&label, format!("rest {}", earlier.name_any()))],
+        );
     }
 }
 
 fn add_effect(page: &mut Page, cluster: &Cluster, aftermath: &Aftermath) {
     let replay = &aftermath.replay;
     if status::progress(replay).dismissed.is_some() {
-        hints::add(page, cluster, &[("To undo", format!("reopen {} {}", cluster.queue_of(replay), replay.name_any()))]);
+        hints::add(
+            page,
+            cluster,
+            &[(
+                "To undo",
+                format!("reopen {} {}", cluster.queue_of(replay), replay.name_any()),
+            )],
+        );
     }
     if status::progress(replay).reopened.is_some() {
-        let reopening = replay.status.as_ref().and_then(|status| status.preview.as_ref()?.reopening);
+        let reopening = replay
+            .status
+            .as_ref()
+            .and_then(|status| status.preview.as_ref()?.reopening);
         if let Some(closed @ 1..) = reopening.map(|reopening| reopening.closed) {
             page.colored(
                 Tone::Warning,
-                format!("Still closed by another replay or dismissal: {}.", text::number(closed)),
+                format!(
+                    "Still closed by another replay or dismissal: {}.",
+                    text::number(closed)
+                ),
             );
         }
         // A count of the other open messages would read as if the queue were empty.
-        return hints::add(page, cluster, &[("See what is open now", format!("show {}", cluster.queue_of(replay)))]);
+        return hints::add(
+            page,
+            cluster,
+            &[(
+                "See what is open now",
+                format!("show {}", cluster.queue_of(replay)),
+            )],
+        );
     }
     add_still_open(page, replay);
     add_open(page, cluster, replay, aftermath);
 }
 
 fn add_still_open(page: &mut Page, replay: &DLQReplay) {
-    let Some(topic) = status::target_topic(replay) else { return };
+    let Some(topic) = status::target_topic(replay) else {
+        return;
+    };
     if status::progress(replay).sent == 0
         || status::progress(replay).returned > 0
         || status::target_closes_messages(replay)
@@ -191,53 +295,107 @@ fn add_still_open(page: &mut Page, replay: &DLQReplay) {
         return;
     }
     page.text(if status::lacks_coordinates(replay) {
-        format!("A sent message stays open unless {topic} is its source, or it has no known source and the group reads {topic}.")
+        format!(
+            "A sent message stays open unless {topic} is its source, or it has no known source \
+             and the group reads {topic}."
+        )
     } else {
         format!(
-            "Unless {topic} is their source, the sent messages stay open for a replay to their source. To close them, \
-             dismiss them."
+            "Unless {topic} is their source, the sent messages stay open for a replay to their \
+             source. To close them, dismiss them."
         )
     });
 }
 
 /// Returns `None` if only the operator knows the cause.
 fn headline(replay: &DLQReplay, progress: &Progress) -> Option<(Tone, String)> {
-    let watch = replay.status.as_ref().and_then(|status| status.watch.clone()).unwrap_or_default();
+    let watch = replay
+        .status
+        .as_ref()
+        .and_then(|status| status.watch.clone())
+        .unwrap_or_default();
     let is_certain = !watch.group_was_empty && watch.doubt.is_none();
     let is_complete = is_certain && progress.remaining + progress.skipped == 0;
     Some(match status::reason(replay)? {
-        Reason::AllSettled if is_complete && settlement::is_unproven(replay) && progress.settled == progress.sent => {
-            (Tone::Good, format!("Done: {} sent. {}", number(progress.sent), settlement::no_failure_seen(replay)))
+        Reason::AllSettled
+            if is_complete
+                && settlement::is_unproven(replay)
+                && progress.settled == progress.sent =>
+        {
+            (
+                Tone::Good,
+                format!(
+                    "Done: {} sent. {}",
+                    number(progress.sent),
+                    settlement::no_failure_seen(replay)
+                ),
+            )
         }
-        Reason::AllSettled if is_complete => (Tone::Good, format!("Done: {}.", summary::results(replay, progress))),
-        Reason::WithinTolerance => (Tone::Good, format!("Done: {}.", summary::results(replay, progress))),
+        Reason::AllSettled if is_complete => (
+            Tone::Good,
+            format!("Done: {}.", summary::results(replay, progress)),
+        ),
+        Reason::WithinTolerance => (
+            Tone::Good,
+            format!("Done: {}.", summary::results(replay, progress)),
+        ),
         Reason::Dismissed => (Tone::Good, summary::dismissed(progress)),
-        Reason::Reopened => (Tone::Good, format!("{} Nothing was sent.", summary::reopened(progress))),
-        Reason::MessagesReturned if is_certain => {
-            (Tone::Bad, format!("Stopped: {}.", summary::results(replay, progress)))
-        }
+        Reason::Reopened => (
+            Tone::Good,
+            format!("{} Nothing was sent.", summary::reopened(progress)),
+        ),
+        Reason::MessagesReturned if is_certain => (
+            Tone::Bad,
+            format!("Stopped: {}.", summary::results(replay, progress)),
+        ),
         _ => return None,
     })
 }
 
 fn operator_headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
     let reason = status::reason(replay);
-    let label = if matches!(reason, Some(Reason::Unconfirmed | Reason::Expired)) { "Needs attention: " } else { "" };
-    let mut headline = text::sentence(&format!("{label}{}", cluster.with_connection_flags(status::cause(replay))));
+    let label = if matches!(reason, Some(Reason::Unconfirmed | Reason::Expired)) {
+        "Needs attention: "
+    } else {
+        ""
+    };
+    let mut headline = text::sentence(&format!(
+        "{label}{}",
+        cluster.with_connection_flags(status::cause(replay))
+    ));
     // The cause of `Unconfirmed` is the doubt itself.
-    if let Some(doubt) = replay.status.as_ref().and_then(|status| status.watch.as_ref()?.doubt.as_ref())
+    if let Some(doubt) = replay
+        .status
+        .as_ref()
+        .and_then(|status| status.watch.as_ref()?.doubt.as_ref())
         && reason != Some(Reason::Unconfirmed)
     {
-        headline += &format!("\n{}", text::sentence(&cluster.with_connection_flags(doubt)));
+        headline += &format!(
+            "\n{}",
+            text::sentence(&cluster.with_connection_flags(doubt))
+        );
     }
-    (if Exit::for_replay(replay) == Exit::Success { Tone::Plain } else { Tone::Warning }, headline)
+    (
+        if Exit::for_replay(replay) == Exit::Success {
+            Tone::Plain
+        } else {
+            Tone::Warning
+        },
+        headline,
+    )
 }
 
 fn add_successor(page: &mut Page, successor: Successor<'_>) {
     let name = successor.replay.name_any();
-    let share =
-        if successor.left == 0 { "what this one left".into() } else { format!("all but {}", number(successor.left)) };
-    page.text(format!("{name} has since taken over {share} ({}).", summary::brief(successor.replay)));
+    let share = if successor.left == 0 {
+        "what this one left".into()
+    } else {
+        format!("all but {}", number(successor.left))
+    };
+    page.text(format!(
+        "{name} has since taken over {share} ({}).",
+        summary::brief(successor.replay)
+    ));
 }
 
 fn add_open(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &Aftermath) {
@@ -245,14 +403,25 @@ fn add_open(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &
     let name = queue.label();
     let progress = aftermath.progress();
     let (count, sentence) = match (&aftermath.open, progress.other_open) {
-        (Some(open), _) if open.freshness == Freshness::Live => (open.messages, open::total(open, &name)),
+        (Some(open), _) if open.freshness == Freshness::Live => {
+            (open.messages, open::total(open, &name))
+        }
         // After a list of what is left, "no other messages" would read as if the queue were empty.
         (None, Some(0)) if has_open_messages(&progress) && page.suggestions > 0 => return,
         (None, Some(0)) if has_open_messages(&progress) => (1, "See what is open:".into()),
         (None, Some(others)) => (others, open::others(others)),
-        (Some(_), Some(others)) => (others, format!("When it ended: {} open.", counted(others, "other message"))),
+        (Some(_), Some(others)) => (
+            others,
+            format!("When it ended: {} open.", counted(others, "other message")),
+        ),
         // The status may not reflect this replay yet.
-        (Some(open), None) => (open.messages, format!("At the last count: {} open in {name}.", number(open.messages))),
+        (Some(open), None) => (
+            open.messages,
+            format!(
+                "At the last count: {} open in {name}.",
+                number(open.messages)
+            ),
+        ),
         (None, None) => return,
     };
     page.text(if count > 0 && page.suggestions < 2 {
@@ -263,5 +432,10 @@ fn add_open(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &
 }
 
 fn has_open_messages(progress: &redrive_api::Progress) -> bool {
-    progress.remaining + progress.skipped + progress.returned + progress.uncertain + progress.expired > 0
+    progress.remaining
+        + progress.skipped
+        + progress.returned
+        + progress.uncertain
+        + progress.expired
+        > 0
 }

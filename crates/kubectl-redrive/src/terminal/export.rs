@@ -1,4 +1,5 @@
-//! The `export` command, which streams whole messages to stdout. It holds one page, or one large message, at a time.
+//! The `export` command, which streams whole messages to stdout. It holds one page, or one large
+//! message, at a time.
 
 mod csv;
 mod progress;
@@ -51,13 +52,21 @@ struct Counts {
 pub async fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failure> {
     let is_csv = session.printer.output == Some(Output::Csv);
     if is_csv && args.raw {
-        return Err(Failure::new("CSV cannot hold the exact bytes. Remove --raw, or remove -o csv to get JSON Lines."));
+        return Err(Failure::new(
+            "CSV cannot hold the exact bytes. Remove --raw, or remove -o csv to get JSON Lines.",
+        ));
     }
     let columns = args.columns.expressions()?;
-    let selection = Filters { limit: None, ..args.filters.clone() }.selection(Timestamp::now())?;
+    let selection = Filters {
+        limit: None,
+        ..args.filters.clone()
+    }
+    .selection(Timestamp::now())?;
     let queue = session.cluster.find_queue(&args.queue.name).await?;
     let selection = queue.resolve(selection)?;
-    session.warn_about_addresses(&queue, &args.filters.message).await?;
+    session
+        .warn_about_addresses(&queue, &args.filters.message)
+        .await?;
     let progress = Progress::start(args.filters.limit.map(i64::from));
     let mut export = Export {
         session,
@@ -72,24 +81,32 @@ pub async fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failur
     let result = export.run(selection).await;
     export.progress.clear();
     match result {
-        Ok(ControlFlow::Continue(())) => Stream::Err.show(&export.summary()).map(|()| Exit::Success),
-        Ok(ControlFlow::Break(())) => Ok(Exit::Success),
-        Err(failure) if failure.is_unknown_query() => {
-            Err(Failure::new("The installed Redrive is too old to export. Upgrade the operator and its CRDs."))
+        Ok(ControlFlow::Continue(())) => {
+            Stream::Err.show(&export.summary()).map(|()| Exit::Success)
         }
+        Ok(ControlFlow::Break(())) => Ok(Exit::Success),
+        Err(failure) if failure.is_unknown_query() => Err(Failure::new(
+            "The installed Redrive is too old to export. Upgrade the operator and its CRDs.",
+        )),
         Err(failure) => Err(incomplete(export.progress.messages(), &failure)),
     }
 }
 
 pub fn bytes_withheld() -> Failure {
-    Failure::new(format!("{} With the verb unmask, add --unmask and --reason.", payload::BYTES_WITHHELD))
+    Failure::new(format!(
+        "{} With the verb unmask, add --unmask and --reason.",
+        payload::BYTES_WITHHELD
+    ))
 }
 
 fn incomplete(exported: i64, failure: &Failure) -> Failure {
     let cause = failure.message.clone();
     failure.kind.with_message(match exported {
         0 => cause,
-        _ => format!("The export is incomplete: it stopped after {}.\n{cause}", counted(exported, "message")),
+        _ => format!(
+            "The export is incomplete: it stopped after {}.\n{cause}",
+            counted(exported, "message")
+        ),
     })
 }
 
@@ -104,15 +121,24 @@ impl Export<'_> {
             cursor: None,
         };
         let mut pager = QueryPager::new(self.queue.id().dlq_ref.clone(), question);
-        let mut header = if self.is_csv { Some(csv::header(self.csv_layout, &self.columns)?) } else { None };
+        let mut header = if self.is_csv {
+            Some(csv::header(self.csv_layout, &self.columns)?)
+        } else {
+            None
+        };
         loop {
             let has_more = self.next_page(&mut pager).await?;
-            let page = pager.answer.as_mut().map(std::mem::take).unwrap_or_default();
+            let page = pager
+                .answer
+                .as_mut()
+                .map(std::mem::take)
+                .unwrap_or_default();
             self.counts.states_unknown |= page.states_unknown;
             self.counts.unsearchable += page.unsearchable;
             FilterReport::join(&mut self.counts.filters, page.filters);
             self.counts.unconfirmed = self.counts.unconfirmed.max(page.unconfirmed);
-            self.progress.begin_page(page.messages.len(), pager.scanned, pager.remaining);
+            self.progress
+                .begin_page(page.messages.len(), pager.scanned, pager.remaining);
             if let Some(header) = header.take()
                 && self.write(&header)?.is_break()
             {
@@ -133,10 +159,15 @@ impl Export<'_> {
         }
     }
 
-    async fn write_message(&mut self, message: ExportedMessage) -> Result<ControlFlow<()>, Failure> {
+    async fn write_message(
+        &mut self,
+        message: ExportedMessage,
+    ) -> Result<ControlFlow<()>, Failure> {
         let answer = match message {
             ExportedMessage::Whole(answer) => *answer,
-            ExportedMessage::TooLarge { partition, offset } => self.read_in_parts(partition, offset).await?,
+            ExportedMessage::TooLarge { partition, offset } => {
+                self.read_in_parts(partition, offset).await?
+            }
         };
         self.count(&answer)?;
         let line = if self.is_csv {
@@ -149,13 +180,23 @@ impl Export<'_> {
         Ok(flow)
     }
 
-    async fn read_in_parts(&mut self, partition: i32, offset: i64) -> Result<MessageAnswer, Failure> {
-        let question =
-            MessageQuestion { partition, offset, columns: self.columns.clone(), ..MessageQuestion::default() };
+    async fn read_in_parts(
+        &mut self,
+        partition: i32,
+        offset: i64,
+    ) -> Result<MessageAnswer, Failure> {
+        let question = MessageQuestion {
+            partition,
+            offset,
+            columns: self.columns.clone(),
+            ..MessageQuestion::default()
+        };
         let mut pager = QueryPager::new(self.queue.id().dlq_ref.clone(), question);
         self.progress.show();
         while self.next_page(&mut pager).await? {}
-        pager.answer.ok_or_else(|| self.session.cluster.operator_timeout())
+        pager
+            .answer
+            .ok_or_else(|| self.session.cluster.operator_timeout())
     }
 
     /// Returns whether more pages follow.
@@ -165,7 +206,9 @@ impl Export<'_> {
         let has_more = loop {
             let result = self.session.cluster.query_page(pager, |_| ()).await;
             let is_retriable = self.progress.messages() > 0
-                && result.as_ref().is_err_and(|failure| failure.kind == FailureKind::Unavailable);
+                && result
+                    .as_ref()
+                    .is_err_and(|failure| failure.kind == FailureKind::Unavailable);
             match delays.next() {
                 Some(delay) if is_retriable => tokio::time::sleep(delay).await,
                 _ => break result?,
@@ -175,7 +218,8 @@ impl Export<'_> {
         Ok(has_more)
     }
 
-    /// Fails if a schema could not be loaded, because a registry outage must not pass for malformed messages.
+    /// Fails if a schema could not be loaded, because a registry outage must not pass for malformed
+    /// messages.
     fn count(&mut self, answer: &MessageAnswer) -> Result<(), Failure> {
         let message = &answer.message;
         if message.masked && self.args.raw {
@@ -185,33 +229,48 @@ impl Export<'_> {
             && !self.args.raw
         {
             return Err(FailureKind::Unavailable.with_message(format!(
-                "Could not decode {}: {cause}.\nRetry once the schema can be loaded, or export the bytes as JSON Lines with --raw.",
+                "Could not decode {}: {cause}.\nRetry once the schema can be loaded, or export \
+                 the bytes as JSON Lines with --raw.",
                 position(message)
             )));
         }
         self.counts.empty_columns.observe(message);
-        self.counts.undecodable += i64::from(Part::value(message).decoded.is_some_and(|value| value.error.is_some()));
-        self.counts.without_payload += i64::from(matches!(message.origin, Origin::Gone | Origin::Forbidden));
+        self.counts.undecodable += i64::from(
+            Part::value(message)
+                .decoded
+                .is_some_and(|value| value.error.is_some()),
+        );
+        self.counts.without_payload +=
+            i64::from(matches!(message.origin, Origin::Gone | Origin::Forbidden));
         Ok(())
     }
 
     fn write(&mut self, line: &str) -> Result<ControlFlow<()>, Failure> {
         // CSV has no escapes, so only a terminal is protected from control characters.
         if self.is_csv && Stream::Out.is_terminal() {
-            return Stream::Out.show(Page::new().verbatim(line)).map(ControlFlow::Continue);
+            return Stream::Out
+                .show(Page::new().verbatim(line))
+                .map(ControlFlow::Continue);
         }
         Stream::Out.write_until_closed(line.as_bytes())
     }
 
     fn summary(&self) -> Page {
-        let Counts { undecodable, without_payload, unsearchable, unconfirmed, .. } = self.counts;
+        let Counts {
+            undecodable,
+            without_payload,
+            unsearchable,
+            unconfirmed,
+            ..
+        } = self.counts;
         let filters = &self.args.filters;
         let is_default_state = !filters.chooses_state();
         let mut page = Page::new();
         match self.progress.messages() {
-            0 if is_default_state && unconfirmed == 0 => {
-                page.text("No open messages match. Add --include-replayed to export replayed and dismissed messages.")
-            }
+            0 if is_default_state && unconfirmed == 0 => page.text(
+                "No open messages match. Add --include-replayed to export replayed and dismissed \
+                 messages.",
+            ),
             exported => page.text(format!("Exported {}.", counted(exported, "message"))),
         };
         if self.counts.states_unknown {
@@ -225,7 +284,13 @@ impl Export<'_> {
             } else {
                 "See valueError and valueBase64"
             };
-            page.colored(Tone::Warning, format!("{} could not be decoded. {remedy}.", counted(undecodable, "value")));
+            page.colored(
+                Tone::Warning,
+                format!(
+                    "{} could not be decoded. {remedy}.",
+                    counted(undecodable, "value")
+                ),
+            );
         }
         if without_payload > 0 {
             let count = number(without_payload);
@@ -234,11 +299,25 @@ impl Export<'_> {
                 format!("{count} without a payload: the original records are no longer readable."),
             );
         }
-        page.colored(Tone::Warning, self.counts.empty_columns.warnings(&self.columns, &self.columns).join("\n"));
+        page.colored(
+            Tone::Warning,
+            self.counts
+                .empty_columns
+                .warnings(&self.columns, &self.columns)
+                .join("\n"),
+        );
         filter_notes::add(&mut page, self.counts.filters.as_ref());
-        page.colored(Tone::Warning, messages::unsearchable(unsearchable).unwrap_or_default());
+        page.colored(
+            Tone::Warning,
+            messages::unsearchable(unsearchable).unwrap_or_default(),
+        );
         if is_default_state && unconfirmed > 0 {
-            hints::add_unconfirmed(&mut page, &self.session.cluster, self.queue.id(), unconfirmed.cast_signed());
+            hints::add_unconfirmed(
+                &mut page,
+                &self.session.cluster,
+                self.queue.id(),
+                unconfirmed.cast_signed(),
+            );
         }
         page
     }

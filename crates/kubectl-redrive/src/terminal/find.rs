@@ -23,8 +23,12 @@ pub async fn find(session: &Session, args: &FindArgs) -> Result<Exit, Failure> {
     }
     let mut results = Results::new(session, &queues);
     if let Some(kind) = forbidden {
-        results.notes.push(format!("You are not allowed to list {kind}s, so none of them was searched."));
-        results.gaps.push(json!({"queueKind": kind, "reason": results.notes[0]}));
+        results.notes.push(format!(
+            "You are not allowed to list {kind}s, so none of them was searched."
+        ));
+        results
+            .gaps
+            .push(json!({"queueKind": kind, "reason": results.notes[0]}));
         results.exit = Exit::Error;
     }
     let mut progress = LiveView::on(Stream::Err);
@@ -35,7 +39,9 @@ pub async fn find(session: &Session, args: &FindArgs) -> Result<Exit, Failure> {
         }
         let page = pages.next().await;
         progress.clear()?;
-        let Some(page) = page else { return results.finish() };
+        let Some(page) = page else {
+            return results.finish();
+        };
         results.add(page)?;
     }
 }
@@ -61,7 +67,9 @@ struct Results<'a> {
 
 impl<'a> Results<'a> {
     fn new(session: &'a Session, queues: &[QueueView]) -> Self {
-        let widths = queues.iter().map(|queue| label(session, queue.namespace(), &queue.id().label()).len());
+        let widths = queues
+            .iter()
+            .map(|queue| label(session, queue.namespace(), &queue.id().label()).len());
         Self {
             session,
             queues: queues.len(),
@@ -80,13 +88,20 @@ impl<'a> Results<'a> {
 
     fn progress(&self) -> String {
         let queues = counted(self.queues as i64, "queue");
-        format!("Searched {} of {queues}, {}.", number(self.finished as i64), counted(self.scanned, "dead letter"))
+        format!(
+            "Searched {} of {queues}, {}.",
+            number(self.finished as i64),
+            counted(self.scanned, "dead letter")
+        )
     }
 
     fn add(&mut self, page: SearchPage) -> Result<(), Failure> {
         self.add_matches(&page, &page.messages)?;
         for gap in find::gaps(&page) {
-            self.notes.push(format!("{}: {gap}", label(self.session, &page.namespace, &page.queue.label())));
+            self.notes.push(format!(
+                "{}: {gap}",
+                label(self.session, &page.namespace, &page.queue.label())
+            ));
             self.gaps.push(item(&page, "reason", json!(gap)));
         }
         self.scanned += page.scanned;
@@ -95,14 +110,20 @@ impl<'a> Results<'a> {
             Some(Err(_)) => self.exit = Exit::Error,
             None => {}
         }
-        self.partial.extend(Some(page).filter(|page| !page.partial.is_empty()));
+        self.partial
+            .extend(Some(page).filter(|page| !page.partial.is_empty()));
         Ok(())
     }
 
     fn add_matches(&mut self, page: &SearchPage, messages: &[Message]) -> Result<(), Failure> {
         let queue = label(self.session, &page.namespace, &page.queue.label());
         for message in messages {
-            let found = FoundMessage::new(message, page.states_unknown, Timestamp::now(), self.session.printer.words());
+            let found = FoundMessage::new(
+                message,
+                page.states_unknown,
+                Timestamp::now(),
+                self.session.printer.words(),
+            );
             if self.session.printer.is_text() {
                 self.print(&queue, &found)?;
             } else {
@@ -111,15 +132,20 @@ impl<'a> Results<'a> {
                 self.items.push(item);
             }
             let cluster = self.session.cluster.in_namespace(&page.namespace);
-            self.first
-                .get_or_insert_with(|| cluster.command(&format!("message {} {}", page.queue, found.label.address)));
+            self.first.get_or_insert_with(|| {
+                cluster.command(&format!("message {} {}", page.queue, found.label.address))
+            });
         }
         Ok(())
     }
 
     fn print(&mut self, queue: &str, found: &FoundMessage) -> Result<(), Failure> {
         let is_for_person = !self.session.printer.no_headers;
-        let address = if is_for_person { &found.label.address } else { &found.label.source };
+        let address = if is_for_person {
+            &found.label.address
+        } else {
+            &found.label.source
+        };
         self.message_width = self.message_width.max(address.len());
         let mut page = Page::new();
         if self.first.is_none() && is_for_person {
@@ -133,8 +159,14 @@ impl<'a> Results<'a> {
     }
 
     fn line(&self, [queue, message, failed, now]: [&str; 4]) -> String {
-        let Self { queue_width, message_width, .. } = *self;
-        sanitize(&format!("{queue:<queue_width$}   {message:<message_width$}   {failed:<FAILED_WIDTH$}   {now}"))
+        let Self {
+            queue_width,
+            message_width,
+            ..
+        } = *self;
+        sanitize(&format!(
+            "{queue:<queue_width$}   {message:<message_width$}   {failed:<FAILED_WIDTH$}   {now}"
+        ))
     }
 
     fn finish(mut self) -> Result<Exit, Failure> {
@@ -142,18 +174,20 @@ impl<'a> Results<'a> {
             self.add_matches(&page, &page.partial)?;
         }
         let mut page = Page::new();
-        page.text(self.progress()).colored(Tone::Warning, self.notes.join("\n"));
+        page.text(self.progress())
+            .colored(Tone::Warning, self.notes.join("\n"));
         match &self.first {
             Some(command) => page.text(format!("Show the history:   {command}")),
-            None if self.queues == 0 && self.session.scope == Scope::Namespace => page.text(format!(
-                "There is no queue in namespace {}. Add -A to search all.",
-                self.session.cluster.namespace
-            )),
+            None if self.queues == 0 && self.session.scope == Scope::Namespace => {
+                page.text(format!(
+                    "There is no queue in namespace {}. Add -A to search all.",
+                    self.session.cluster.namespace
+                ))
+            }
             None if self.notes.is_empty() => page.text(find::NOT_FOUND),
             None => page.text(find::NOT_FOUND_SO_FAR),
         };
-        let data =
-            json!({"items": self.items, "queues": self.queues, "scanned": self.scanned, "unsearched": self.gaps});
+        let data = json!({"items": self.items, "queues": self.queues, "scanned": self.scanned, "unsearched": self.gaps});
         self.session.printer.print(&page, &data, [])?;
         Ok(self.exit)
     }
@@ -164,5 +198,9 @@ fn item(page: &SearchPage, field: &str, value: Value) -> Value {
 }
 
 fn label(session: &Session, namespace: &str, queue: &str) -> String {
-    if session.scope == Scope::AllNamespaces { format!("{namespace}/{queue}") } else { queue.into() }
+    if session.scope == Scope::AllNamespaces {
+        format!("{namespace}/{queue}")
+    } else {
+        queue.into()
+    }
 }

@@ -1,4 +1,5 @@
-//! Follows a replay for a person. If it stops although some messages succeeded, one question sends the rest.
+//! Follows a replay for a person. If it stops although some messages succeeded, one question sends
+//! the rest.
 
 use super::ending::{self, Aftermath};
 use super::launch::warn_about_delay;
@@ -26,7 +27,8 @@ pub async fn follow(
     let cluster = &session.cluster;
     let mut earlier = Vec::new();
     loop {
-        let Some(ended) = follow::wait(session, replay, Duration::ZERO, seconds, interrupt).await? else {
+        let Some(ended) = follow::wait(session, replay, Duration::ZERO, seconds, interrupt).await?
+        else {
             return Ok(Exit::Incomplete);
         };
         if !status::is_finished(&ended) {
@@ -43,7 +45,9 @@ pub async fn follow(
             Stream::Err.show(Page::new().colored(Tone::Warning, &failure.message))?;
         }
         let Ok(Some(next)) = next else {
-            return Stream::Out.show(&ending::advice(cluster, &aftermath)).map(|()| Exit::for_replay(&ended));
+            return Stream::Out
+                .show(&ending::advice(cluster, &aftermath))
+                .map(|()| Exit::for_replay(&ended));
         };
         earlier.push(ended);
         replay = next;
@@ -57,43 +61,75 @@ async fn offer_rest(
     tolerance: Tolerance,
     interrupt: &Interrupt,
 ) -> Result<Option<DLQReplay>, Failure> {
-    let (Some(mut spec), Some(returned)) = (cluster.remainder(stopped).await?, status::returned_filter(stopped)) else {
+    let (Some(mut spec), Some(returned)) = (
+        cluster.remainder(stopped).await?,
+        status::returned_filter(stopped),
+    ) else {
         return Ok(None);
     };
     let filters = match returned {
-        ReturnedFilter::Returned => Filters { skip_returned: true, ..Filters::default() },
-        ReturnedFilter::Addresses(list) => {
-            Filters { exclude: list.split(',').flat_map(str::parse).collect(), ..Filters::default() }
-        }
+        ReturnedFilter::Returned => Filters {
+            skip_returned: true,
+            ..Filters::default()
+        },
+        ReturnedFilter::Addresses(list) => Filters {
+            exclude: list.split(',').flat_map(str::parse).collect(),
+            ..Filters::default()
+        },
     };
     narrow_remainder(&mut spec, filters.selection(Timestamp::now())?)?;
     spec.canary.max_returned = tolerance;
 
     let created = cluster.create_preview(spec).await?;
-    match interrupt.race(ask(cluster, created.clone(), status::progress(stopped).returned)).await.unwrap_or(Ok(None)) {
-        Ok(Some((ready, token))) => {
-            cluster.start(&ready, &token, Operation::Replay, &Overrides::default()).await.map(Some)
-        }
+    match interrupt
+        .race(ask(
+            cluster,
+            created.clone(),
+            status::progress(stopped).returned,
+        ))
+        .await
+        .unwrap_or(Ok(None))
+    {
+        Ok(Some((ready, token))) => cluster
+            .start(&ready, &token, Operation::Replay, &Overrides::default())
+            .await
+            .map(Some),
         declined => discard(cluster, &created).await.and(declined).map(|_| None),
     }
 }
 
 /// Returns the preview and its token if the user agrees.
-async fn ask(cluster: &Cluster, created: DLQReplay, returned: i64) -> Result<Option<(DLQReplay, String)>, Failure> {
+async fn ask(
+    cluster: &Cluster,
+    created: DLQReplay,
+    returned: i64,
+) -> Result<Option<(DLQReplay, String)>, Failure> {
     let ready = await_preview(cluster, created).await?;
-    let Some(shown) = preview::startable(&ready) else { return Ok(None) };
+    let Some(shown) = preview::startable(&ready) else {
+        return Ok(None);
+    };
     Stream::Out.show(&preview::warnings(cluster, shown, None))?;
     if status::is_blocked(shown) {
         return Ok(None);
     }
     warn_about_delay(cluster, &ready).await?;
-    if cluster.needs_approval(&ready.spec, Operation::Replay).await? {
+    if cluster
+        .needs_approval(&ready.spec, Operation::Replay)
+        .await?
+    {
         Stream::Out.show(Page::new().text(approval::REQUIRED))?;
     }
 
-    let (tolerance, others) = (ready.spec.canary.max_returned, number(shown.sendable.unwrap_or(shown.messages)));
+    let (tolerance, others) = (
+        ready.spec.canary.max_returned,
+        number(shown.sendable.unwrap_or(shown.messages)),
+    );
     let minimum = tolerance_minimum(tolerance, shown.messages);
-    let question = format!("Leave <it|them> open and send the other {others}, unless over {tolerance}{minimum} fail?");
+    let question = format!(
+        "Leave <it|them> open and send the other {others}, unless over {tolerance}{minimum} fail?"
+    );
     let token = shown.token.clone();
-    Ok(confirm(Stream::Out, &pluralize(returned, &question)).await?.then_some((ready, token)))
+    Ok(confirm(Stream::Out, &pluralize(returned, &question))
+        .await?
+        .then_some((ready, token)))
 }

@@ -1,4 +1,5 @@
-//! Lists of suggested commands. None of them skips the confirmation prompt, so a mistyped one shows what it would do.
+//! Lists of suggested commands. None of them skips the confirmation prompt, so a mistyped one shows
+//! what it would do.
 
 use crate::api::{Cluster, QueueId};
 use crate::args::MessagesArgs;
@@ -6,7 +7,8 @@ use crate::terminal::{Page, Tone};
 use crate::views::uncertain;
 use redrive_api::NextStep;
 
-const CHECK_UNCONFIRMED: &str = "Once the group has caught up, check in your application whether they were processed.";
+const CHECK_UNCONFIRMED: &str =
+    "Once the group has caught up, check in your application whether they were processed.";
 
 /// A label, and the words that follow `kubectl redrive`.
 pub type Hint = (&'static str, String);
@@ -14,26 +16,55 @@ pub type Hint = (&'static str, String);
 /// Adds the hints with their commands aligned.
 pub fn add(page: &mut Page, cluster: &Cluster, hints: &[(&str, String)]) {
     page.suggestions += hints.len();
-    let width = hints.iter().map(|(label, _)| label.len() + 1).max().unwrap_or(0);
+    let width = hints
+        .iter()
+        .map(|(label, _)| label.len() + 1)
+        .max()
+        .unwrap_or(0);
     for (label, words) in hints {
-        page.text(format!("{:<width$}   {}", format!("{label}:"), cluster.command(words)));
+        page.text(format!(
+            "{:<width$}   {}",
+            format!("{label}:"),
+            cluster.command(words)
+        ));
     }
 }
 
-pub fn add_steps<'s>(page: &mut Page, cluster: &Cluster, steps: impl Iterator<Item = &'s NextStep>) {
-    add(page, cluster, &Vec::from_iter(steps.map(|step| (step.description.as_str(), step.command.clone()))));
+pub fn add_steps<'s>(
+    page: &mut Page,
+    cluster: &Cluster,
+    steps: impl Iterator<Item = &'s NextStep>,
+) {
+    add(
+        page,
+        cluster,
+        &Vec::from_iter(steps.map(|step| (step.description.as_str(), step.command.clone()))),
+    );
 }
 
 /// The count is that of the whole queue, so the only command is one that changes nothing.
 pub fn add_unconfirmed(page: &mut Page, cluster: &Cluster, queue: &QueueId, count: i64) {
     if count > 0 {
-        page.blank_line().colored(Tone::Warning, uncertain::describe(count));
-        add(page, cluster, &[("List them, and decide", format!("messages {queue} --unconfirmed"))]);
+        page.blank_line()
+            .colored(Tone::Warning, uncertain::describe(count));
+        add(
+            page,
+            cluster,
+            &[(
+                "List them, and decide",
+                format!("messages {queue} --unconfirmed"),
+            )],
+        );
     }
 }
 
 /// Follows a list of unconfirmed messages, and selects what its filters do.
-pub fn add_unconfirmed_choice(page: &mut Page, cluster: &Cluster, queue: &QueueId, args: &MessagesArgs) {
+pub fn add_unconfirmed_choice(
+    page: &mut Page,
+    cluster: &Cluster,
+    queue: &QueueId,
+    args: &MessagesArgs,
+) {
     let flags = |omitted: &[&str]| args.typed.flags_without(omitted) + &cluster.unmask_flags();
     let selection = format!("{queue}{}", flags(&["limit"]));
     // Only `rest` repeats the edit, the target and the allowed readers.
@@ -42,7 +73,14 @@ pub fn add_unconfirmed_choice(page: &mut Page, cluster: &Cluster, queue: &QueueI
         None => format!("replay {selection}"),
     };
     page.blank_line().text(CHECK_UNCONFIRMED);
-    add(page, cluster, &[("If all were processed", format!("dismiss {selection}")), ("If none was", send)]);
+    add(
+        page,
+        cluster,
+        &[
+            ("If all were processed", format!("dismiss {selection}")),
+            ("If none was", send),
+        ],
+    );
 }
 
 #[cfg(test)]
@@ -54,9 +92,17 @@ mod tests {
     use serde_json::{Value, json};
     use std::collections::BTreeSet;
 
-    fn ended(reason: Reason, spec: &Value, progress: &Value, without_coordinates: i64) -> DLQReplay {
+    fn ended(
+        reason: Reason,
+        spec: &Value,
+        progress: &Value,
+        without_coordinates: i64,
+    ) -> DLQReplay {
         let mut counts = json!({"selected": 99, "sent": 40, "uncertain": 0, "settled": 0, "expired": 0, "returned": 0, "skipped": 0, "inDoubt": 0, "remaining": 59});
-        counts.as_object_mut().unwrap().extend(progress.as_object().unwrap().clone());
+        counts
+            .as_object_mut()
+            .unwrap()
+            .extend(progress.as_object().unwrap().clone());
         let time = "2026-01-01T00:00:00Z";
         let status = json!({
             "progress": counts,
@@ -64,10 +110,18 @@ mod tests {
             "returned": [{"partition": 0, "offset": 3, "deadLetterPartition": 1, "deadLetterOffset": 200, "inSameQueue": true, "cause": "Rejected", "message": ""}],
             "unsettled": [{"partition": 0, "ranges": "4-6,9"}],
         });
-        let mut replay: DLQReplay =
-            serde_json::from_value(json!({"metadata": {"name": "try"}, "spec": spec, "status": status})).unwrap();
+        let mut replay: DLQReplay = serde_json::from_value(
+            json!({"metadata": {"name": "try"}, "spec": spec, "status": status}),
+        )
+        .unwrap();
         let conditions = &mut replay.status.as_mut().unwrap().conditions;
-        redrive_api::outcome::set(conditions, reason, "", None, &redrive_api::Time(jiff::Timestamp::UNIX_EPOCH));
+        redrive_api::outcome::set(
+            conditions,
+            reason,
+            "",
+            None,
+            &redrive_api::Time(jiff::Timestamp::UNIX_EPOCH),
+        );
         replay
     }
 
@@ -90,11 +144,22 @@ mod tests {
         ];
         let mut types = BTreeSet::new();
         for reason in Reason::ALL {
-            for (spec, progress) in specs.iter().flat_map(|spec| results.iter().map(move |progress| (spec, progress))) {
-                for replay in [0, 99].map(|without_coordinates| ended(reason, spec, progress, without_coordinates)) {
+            for (spec, progress) in specs
+                .iter()
+                .flat_map(|spec| results.iter().map(move |progress| (spec, progress)))
+            {
+                for replay in [0, 99]
+                    .map(|without_coordinates| ended(reason, spec, progress, without_coordinates))
+                {
                     for step in Advice::new(&replay, "cgdlq/q", Leftovers::at_end(&replay)).steps {
-                        let parsed = Cli::try_parse_from(format!("kubectl-redrive {}", step.command).split(' '));
-                        assert!(parsed.is_ok() && !step.command.contains("--yes"), "{reason}: {}", step.command);
+                        let parsed = Cli::try_parse_from(
+                            format!("kubectl-redrive {}", step.command).split(' '),
+                        );
+                        assert!(
+                            parsed.is_ok() && !step.command.contains("--yes"),
+                            "{reason}: {}",
+                            step.command
+                        );
                         types.insert(format!("{:?}", step.type_));
                     }
                 }

@@ -1,4 +1,5 @@
-//! Takes a preview through its questions, runs exactly what was shown, and offers to go on after a stop.
+//! Takes a preview through its questions, runs exactly what was shown, and offers to go on after a
+//! stop.
 
 use super::causes::{self, Answer};
 use super::previewing::{await_preview, discard};
@@ -23,7 +24,8 @@ pub struct Launch<'a> {
     /// The token of a preview that the user has already reviewed.
     pub token: Option<&'a str>,
     pub overrides: Overrides,
-    /// Whether this command created the preview. If so, it deletes the preview unless it is started.
+    /// Whether this command created the preview. If so, it deletes the preview unless it is
+    /// started.
     pub owns_preview: bool,
     pub rest_of: Option<RestOrigin<'a>>,
 }
@@ -36,9 +38,13 @@ pub struct RestOrigin<'a> {
 }
 
 impl RestOrigin<'_> {
-    /// `rest` selects by UID, because a name can be reused, but the user knows the replay by its name.
+    /// `rest` selects by UID, because a name can be reused, but the user knows the replay by its
+    /// name.
     fn name_in_summary(self, ready: &mut DLQReplay) {
-        let preview = ready.status.as_mut().and_then(|status| status.preview.as_mut());
+        let preview = ready
+            .status
+            .as_mut()
+            .and_then(|status| status.preview.as_mut());
         if let (Some(preview), Some(uid)) = (preview, self.earlier.uid()) {
             for text in preview.scope.iter_mut().chain([&mut preview.summary]) {
                 *text = text.replace(&uid, &self.earlier.name_any());
@@ -76,10 +82,12 @@ impl<'a> Launch<'a> {
     }
 
     pub async fn preview_and_run(&self, spec: DLQReplaySpec) -> Result<Exit, Failure> {
-        self.run(self.session.cluster.create_preview(spec).await?).await
+        self.run(self.session.cluster.create_preview(spec).await?)
+            .await
     }
 
-    /// The future is large, and would overflow the stack of an unoptimized build if each caller held a copy.
+    /// The future is large, and would overflow the stack of an unoptimized build if each caller
+    /// held a copy.
     pub fn run(&self, object: DLQReplay) -> LocalBoxFuture<'_, Result<Exit, Failure>> {
         Box::pin(self.confirm_and_start(object))
     }
@@ -89,19 +97,26 @@ impl<'a> Launch<'a> {
         let interrupt = Interrupt::listen();
         let mut wider = None;
         loop {
-            let confirmation = interrupt.race(self.confirm(object.clone(), wider.as_ref())).await;
+            let confirmation = interrupt
+                .race(self.confirm(object.clone(), wider.as_ref()))
+                .await;
             let confirmation = confirmation.unwrap_or(Ok(Confirmation::Declined));
             if self.owns_preview && !matches!(confirmation, Ok(Confirmation::Confirmed { .. })) {
                 discard(cluster, &object).await?;
             }
             match confirmation? {
-                Confirmation::Confirmed { preview, token } => return self.start(&preview, &token, &interrupt).await,
+                Confirmation::Confirmed { preview, token } => {
+                    return self.start(&preview, &token, &interrupt).await;
+                }
                 Confirmation::Declined => return report_aborted(),
                 Confirmation::NotStartable(exit) => return Ok(exit),
                 Confirmation::Narrowed { preview, selection } => {
                     object = cluster
                         .masked()
-                        .create_preview(DLQReplaySpec { selection: Some(*selection), ..object.spec })
+                        .create_preview(DLQReplaySpec {
+                            selection: Some(*selection),
+                            ..object.spec
+                        })
                         .await?;
                     wider = Some(*preview);
                 }
@@ -118,19 +133,33 @@ impl<'a> Launch<'a> {
     }
 
     /// `wider` is the preview among whose causes the user has chosen.
-    async fn confirm(&self, object: DLQReplay, wider: Option<&DLQReplay>) -> Result<Confirmation, Failure> {
-        let Session { cluster, printer, .. } = self.session;
-        // The problems of an older preview may be fixed by now, and the operator checks again before it sends.
+    async fn confirm(
+        &self,
+        object: DLQReplay,
+        wider: Option<&DLQReplay>,
+    ) -> Result<Confirmation, Failure> {
+        let Session {
+            cluster, printer, ..
+        } = self.session;
+        // The problems of an older preview may be fixed by now, and the operator checks again
+        // before it sends.
         let is_older = status::is_previewed(&object);
         let stop_if_blocked = !is_older && self.operation == Operation::Replay;
         let mut ready = await_preview(cluster, object).await?;
-        if let Some(preview) = ready.status.as_mut().and_then(|status| status.preview.as_mut()).filter(|_| is_older) {
+        if let Some(preview) = ready
+            .status
+            .as_mut()
+            .and_then(|status| status.preview.as_mut())
+            .filter(|_| is_older)
+        {
             problems::forget_momentary(preview);
         }
         if self.owns_preview {
             // The user cannot remove the entries that `rest` inherits.
-            let inherited =
-                self.rest_of.map(|origin| origin.earlier.spec.allow_other_readers.as_slice()).unwrap_or_default();
+            let inherited = self
+                .rest_of
+                .map(|origin| origin.earlier.spec.allow_other_readers.as_slice())
+                .unwrap_or_default();
             let mut typed = ready.spec.allow_other_readers.clone();
             typed.retain(|entry| !inherited.contains(entry));
             status::ensure_readers_are_groups(&typed, &ready)?;
@@ -138,29 +167,50 @@ impl<'a> Launch<'a> {
         if let Some(origin) = self.rest_of {
             origin.name_in_summary(&mut ready);
         }
-        if let Some(RestOrigin { earlier, is_filtered }) = self.rest_of
+        if let Some(RestOrigin {
+            earlier,
+            is_filtered,
+        }) = self.rest_of
             && status::reason(&ready) == Some(Reason::NothingSelected)
         {
             let mut page = nothing_remains(earlier, is_filtered);
-            filter_notes::add(&mut page, status::preview(&ready).and_then(|preview| preview.filters.as_ref()));
+            filter_notes::add(
+                &mut page,
+                status::preview(&ready).and_then(|preview| preview.filters.as_ref()),
+            );
             preview::add_others(&mut page, cluster, &ready);
-            return printer.print_object(&page, earlier).map(|()| Confirmation::NotStartable(Exit::Success));
+            return printer
+                .print_object(&page, earlier)
+                .map(|()| Confirmation::NotStartable(Exit::Success));
         }
-        let Some(shown) = preview::startable(&ready).filter(|shown| !(stop_if_blocked && status::is_blocked(shown)))
+        let Some(shown) = preview::startable(&ready)
+            .filter(|shown| !(stop_if_blocked && status::is_blocked(shown)))
         else {
             let page = self.describe(&ready).await?;
-            return printer.print_object(&page, &ready).map(|()| Confirmation::NotStartable(Exit::for_replay(&ready)));
+            return printer
+                .print_object(&page, &ready)
+                .map(|()| Confirmation::NotStartable(Exit::for_replay(&ready)));
         };
 
-        let offers_causes = self.is_dialog() && self.owns_preview && wider.is_none() && shown.messages > 1;
-        let causes = if offers_causes { causes::read(cluster, &ready).await? } else { None };
+        let offers_causes =
+            self.is_dialog() && self.owns_preview && wider.is_none() && shown.messages > 1;
+        let causes = if offers_causes {
+            causes::read(cluster, &ready).await?
+        } else {
+            None
+        };
         let mut page = match (wider, &causes) {
             (Some(wider), _) => preview::warnings(cluster, shown, status::preview(wider)),
-            (None, Some(causes)) => causes::append(self.describe(&without_routine_lines(&ready)).await?, causes),
+            (None, Some(causes)) => {
+                causes::append(self.describe(&without_routine_lines(&ready)).await?, causes)
+            }
             (None, None) => self.describe(&ready).await?,
         };
         if self.operation == Operation::Replay && status::is_blocked(shown) {
-            page.text("The operator checks again at the start. If the replay is still blocked, nothing is sent.");
+            page.text(
+                "The operator checks again at the start. If the replay is still blocked, nothing \
+                 is sent.",
+            );
         }
         if self.operation == Operation::Replay {
             warn_about_delay(cluster, &ready).await?;
@@ -171,57 +221,124 @@ impl<'a> Launch<'a> {
         let stream = prompt_stream(self.session, self.script);
         stream.show(&page)?;
         let token = self.token.unwrap_or(&shown.token).to_owned();
-        cluster.dry_run_start(&ready, &token, self.operation, &self.overrides).await?;
+        cluster
+            .dry_run_start(&ready, &token, self.operation, &self.overrides)
+            .await?;
         let question = preview::confirmation_prompt(&ready.spec, shown, self.operation);
         if !self.script.yes {
             match causes::ask(stream, &question, &ready, causes.as_ref()).await? {
                 Answer::All => {}
                 Answer::None => return Ok(Confirmation::Declined),
-                Answer::Only(selection) => return Ok(Confirmation::Narrowed { preview: ready.into(), selection }),
+                Answer::Only(selection) => {
+                    return Ok(Confirmation::Narrowed {
+                        preview: ready.into(),
+                        selection,
+                    });
+                }
             }
         }
         stream.show(Page::new().blank_line())?;
-        Ok(Confirmation::Confirmed { preview: ready.into(), token })
+        Ok(Confirmation::Confirmed {
+            preview: ready.into(),
+            token,
+        })
     }
 
     async fn describe(&self, ready: &DLQReplay) -> Result<Page, Failure> {
         let cluster = &self.session.cluster;
         let needs_sample = !self.script.yes || ready.spec.edit.is_some();
-        let listed = if needs_sample { sample::read(cluster, ready, self.operation).await? } else { Vec::new() };
-        let described =
-            if self.script.yes { ready.clone() } else { filter_notes::with_nearest_paths(cluster, ready).await? };
+        let listed = if needs_sample {
+            sample::read(cluster, ready, self.operation).await?
+        } else {
+            Vec::new()
+        };
+        let described = if self.script.yes {
+            ready.clone()
+        } else {
+            filter_notes::with_nearest_paths(cluster, ready).await?
+        };
         if shows_payloads(self.session, self.script) {
-            return Ok(preview::describe(cluster, &described, self.operation, &listed));
+            return Ok(preview::describe(
+                cluster,
+                &described,
+                self.operation,
+                &listed,
+            ));
         }
         let mut page = preview::describe(cluster, &described, self.operation, &[]);
-        let changes = listed.iter().filter_map(|message| message.edit.as_ref()).flat_map(|diff| &diff.changes);
-        diffs::add_paths(&mut page, "In the first messages, the edit changes", changes);
+        let changes = listed
+            .iter()
+            .filter_map(|message| message.edit.as_ref())
+            .flat_map(|diff| &diff.changes);
+        diffs::add_paths(
+            &mut page,
+            "In the first messages, the edit changes",
+            changes,
+        );
         Ok(page)
     }
 
-    async fn start(&self, preview: &DLQReplay, token: &str, interrupt: &Interrupt) -> Result<Exit, Failure> {
-        let needs_approval = self.session.cluster.needs_approval(&preview.spec, self.operation).await?;
-        // Ctrl-C does not interrupt this request, or the user would not know whether the replay has started.
-        let started = self.session.cluster.start(preview, token, self.operation, &self.overrides).await?;
-        // A replay that waits for approval has not started, and the watch ends as soon as it says so.
-        let script = ScriptFlags { no_wait: self.script.no_wait && !needs_approval, ..self.script };
+    async fn start(
+        &self,
+        preview: &DLQReplay,
+        token: &str,
+        interrupt: &Interrupt,
+    ) -> Result<Exit, Failure> {
+        let needs_approval = self
+            .session
+            .cluster
+            .needs_approval(&preview.spec, self.operation)
+            .await?;
+        // Ctrl-C does not interrupt this request, or the user would not know whether the replay has
+        // started.
+        let started = self
+            .session
+            .cluster
+            .start(preview, token, self.operation, &self.overrides)
+            .await?;
+        // A replay that waits for approval has not started, and the watch ends as soon as it says
+        // so.
+        let script = ScriptFlags {
+            no_wait: self.script.no_wait && !needs_approval,
+            ..self.script
+        };
         if self.is_dialog() && !script.no_wait {
-            return Box::pin(going_on::follow(self.session, started, script.timeout, interrupt)).await;
+            return Box::pin(going_on::follow(
+                self.session,
+                started,
+                script.timeout,
+                interrupt,
+            ))
+            .await;
         }
         watch_started(self.session, started, script, interrupt).await
     }
 }
 
-/// Shortens a preview that its causes follow. They say what is still failing, and the result says how much is confirmed.
+/// Shortens a preview that its causes follow. They say what is still failing, and the result says
+/// how much is confirmed.
 fn without_routine_lines(ready: &DLQReplay) -> DLQReplay {
     let mut shown = ready.clone();
-    let Some(preview) = shown.status.as_mut().and_then(|status| status.preview.as_mut()) else { return shown };
+    let Some(preview) = shown
+        .status
+        .as_mut()
+        .and_then(|status| status.preview.as_mut())
+    else {
+        return shown;
+    };
     (preview.last_failure_time, preview.settlement) = (None, None);
 
-    let sends_all = preview.other_open == Some(0) && preview.sendable.is_none_or(|count| count == preview.messages);
+    let sends_all = preview.other_open == Some(0)
+        && preview
+            .sendable
+            .is_none_or(|count| count == preview.messages);
     if sends_all && ready.spec.selection.is_none() && ready.spec.target.is_none() {
-        let topics = Vec::from_iter(preview.targets.iter().map(|target| target.topic.as_str())).join(", ");
-        preview.scope = Some(format!("{}, to {topics}", counted(preview.messages, "open message")));
+        let topics =
+            Vec::from_iter(preview.targets.iter().map(|target| target.topic.as_str())).join(", ");
+        preview.scope = Some(format!(
+            "{}, to {topics}",
+            counted(preview.messages, "open message")
+        ));
     }
     shown
 }
@@ -233,7 +350,9 @@ pub async fn watch_started(
     interrupt: &Interrupt,
 ) -> Result<Exit, Failure> {
     if script.no_wait {
-        follow::print_result(session, &started).await.map(|_| Exit::Success)
+        follow::print_result(session, &started)
+            .await
+            .map(|_| Exit::Success)
     } else {
         follow::follow(session, started, Duration::ZERO, script.timeout, interrupt).await
     }
@@ -246,16 +365,27 @@ pub fn shows_payloads(session: &Session, script: ScriptFlags) -> bool {
 
 /// A user who is prompted must see the preview, even if stdout is redirected.
 pub fn prompt_stream(session: &Session, script: ScriptFlags) -> Stream {
-    if script.yes || Stream::Out.is_terminal() { session.printer.stream() } else { Stream::Err }
+    if script.yes || Stream::Out.is_terminal() {
+        session.printer.stream()
+    } else {
+        Stream::Err
+    }
 }
 
 pub async fn warn_about_delay(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> {
-    let Some(reason) = cluster.delay_warning(&preview.spec).await? else { return Ok(()) };
-    Stream::Err.show(Page::new().colored(Tone::Warning, format!("Warning: {}", cluster.with_connection_flags(&reason))))
+    let Some(reason) = cluster.delay_warning(&preview.spec).await? else {
+        return Ok(());
+    };
+    Stream::Err.show(Page::new().colored(
+        Tone::Warning,
+        format!("Warning: {}", cluster.with_connection_flags(&reason)),
+    ))
 }
 
 pub fn report_aborted() -> Result<Exit, Failure> {
-    Stream::Err.show(Page::new().blank_line().text("Nothing was changed.")).map(|()| Exit::Incomplete)
+    Stream::Err
+        .show(Page::new().blank_line().text("Nothing was changed."))
+        .map(|()| Exit::Incomplete)
 }
 
 pub fn nothing_remains(earlier: &DLQReplay, is_filtered: bool) -> Page {

@@ -22,7 +22,11 @@ struct LogEntry {
     recorded: Activity,
 }
 
-pub async fn log(session: &Session, queue: Option<&TypedName>, limit: u16) -> Result<Exit, Failure> {
+pub async fn log(
+    session: &Session,
+    queue: Option<&TypedName>,
+    limit: u16,
+) -> Result<Exit, Failure> {
     let queues = match queue {
         Some(name) => vec![session.cluster.find_queue(name).await?],
         None => session.cluster.queues(session.scope).await?,
@@ -34,7 +38,11 @@ pub async fn log(session: &Session, queue: Option<&TypedName>, limit: u16) -> Re
     let replays = session.cluster.replays(session.scope).await?;
     let mut entries = Vec::new();
     for (queue, recorded) in ledger {
-        entries.push(LogEntry { row: ActivityRow::from_ledger(&recorded, queue.label(), &replays), queue, recorded });
+        entries.push(LogEntry {
+            row: ActivityRow::from_ledger(&recorded, queue.label(), &replays),
+            queue,
+            recorded,
+        });
     }
     activity::arrange(&mut entries, |entry| &entry.row);
     let has_more = entries.len() > limit.into();
@@ -43,7 +51,9 @@ pub async fn log(session: &Session, queue: Option<&TypedName>, limit: u16) -> Re
     if !entries.is_empty() {
         page.table(table(session, &entries, queues.len() > 1));
         if !session.printer.no_headers {
-            entries.iter().for_each(|entry| add_review(&mut page, &entry.row));
+            entries
+                .iter()
+                .for_each(|entry| add_review(&mut page, &entry.row));
         }
     } else if exit == Exit::Success {
         page.text(activity::NO_ACTIVITY);
@@ -51,7 +61,9 @@ pub async fn log(session: &Session, queue: Option<&TypedName>, limit: u16) -> Re
     if has_more {
         page.text("To see older entries, increase --limit.");
     }
-    let names = entries.iter().map(|entry| format!("dlqreplay.redrive.dev/{}", entry.row.name));
+    let names = entries
+        .iter()
+        .map(|entry| format!("dlqreplay.redrive.dev/{}", entry.row.name));
     session.printer.print(
         &page,
         &json!({"items": entries.iter().map(LogEntry::data).collect::<Value>(), "more": has_more}),
@@ -67,17 +79,33 @@ async fn read_ledgers(
     limit: i32,
 ) -> Result<(Vec<(QueueId, Activity)>, Exit), Failure> {
     let query = async |queue: &QueueView| {
-        let question = ActivityQuestion { limit: Some(limit), ..ActivityQuestion::default() };
-        (queue.id().clone(), cluster.in_namespace(queue.namespace()).query(queue.id(), question).await)
+        let question = ActivityQuestion {
+            limit: Some(limit),
+            ..ActivityQuestion::default()
+        };
+        (
+            queue.id().clone(),
+            cluster
+                .in_namespace(queue.namespace())
+                .query(queue.id(), question)
+                .await,
+        )
     };
     let mut answers = stream::iter(queues.iter().map(&query)).buffered(MAX_CONCURRENT_QUERIES);
     let mut entries = Vec::new();
     let mut exit = Exit::Success;
     while let Some((queue, answer)) = answers.next().await {
         match answer {
-            Ok(answer) => entries.extend(answer.replays.into_iter().map(|entry| (queue.clone(), entry))),
+            Ok(answer) => entries.extend(
+                answer
+                    .replays
+                    .into_iter()
+                    .map(|entry| (queue.clone(), entry)),
+            ),
             Err(failure) => {
-                Stream::Err.show(Page::new().text(format!("Could not read the log of {queue}. {failure}")))?;
+                Stream::Err.show(
+                    Page::new().text(format!("Could not read the log of {queue}. {failure}")),
+                )?;
                 exit = Exit::Error;
             }
         }
@@ -101,18 +129,29 @@ fn table(session: &Session, entries: &[LogEntry], has_several_queues: bool) -> T
         Wide("TO"),
         Wide("EDIT").only_if(entries.iter().any(|entry| entry.row.edit.is_some())),
     ];
-    Table::new(columns, entries.iter().map(|entry| entry.cells(session.printer)), is_wide)
+    Table::new(
+        columns,
+        entries.iter().map(|entry| entry.cells(session.printer)),
+        is_wide,
+    )
 }
 
 /// Adds an approver's answer with the request's reason and rules, which are too long for the table.
 fn add_review(page: &mut Page, row: &ActivityRow) {
     let answer = match (&row.declined, &row.approved_by) {
         (Some(declined), _) => declined.to_string(),
-        (None, Some(approver)) if !row.rules.is_empty() || row.reason.is_some() => format!("approved by {approver}"),
+        (None, Some(approver)) if !row.rules.is_empty() || row.reason.is_some() => {
+            format!("approved by {approver}")
+        }
         _ => return,
     };
-    let reason = row.reason.as_ref().map(|reason| format!(" (\"{reason}\")")).unwrap_or_default();
-    page.blank_line().text(sanitize(&format!("{}{reason} was {answer}", row.name)));
+    let reason = row
+        .reason
+        .as_ref()
+        .map(|reason| format!(" (\"{reason}\")"))
+        .unwrap_or_default();
+    page.blank_line()
+        .text(sanitize(&format!("{}{reason} was {answer}", row.name)));
     for rule in &row.rules {
         page.verbatim(format!("  {}", sanitize(rule)));
     }
@@ -121,16 +160,28 @@ fn add_review(page: &mut Page, row: &ActivityRow) {
 impl LogEntry {
     fn cells(&self, printer: Printer) -> [String; 10] {
         let (row, is_wide) = (&self.row, printer.is_wide());
-        let outcome = if printer.no_headers { &row.outcome_for_scripts } else { &row.outcome };
-        let user =
-            |name: &Option<String>| or_dash(name.as_deref().map(|name| if is_wide { name } else { short_user(name) }));
+        let outcome = if printer.no_headers {
+            &row.outcome_for_scripts
+        } else {
+            &row.outcome
+        };
+        let user = |name: &Option<String>| {
+            or_dash(
+                name.as_deref()
+                    .map(|name| if is_wide { name } else { short_user(name) }),
+            )
+        };
         [
             row.namespace.clone(),
             row.name.clone(),
             user(&row.by),
             user(&row.approved_by),
             or_dash(row.started.map(|time| ago(time, Timestamp::now()))),
-            if row.edit.is_some() { format!("{outcome} (edited)") } else { outcome.clone() },
+            if row.edit.is_some() {
+                format!("{outcome} (edited)")
+            } else {
+                outcome.clone()
+            },
             or_dash(row.reason.as_ref()),
             row.queue.clone(),
             self.recorded.targets.join(","),

@@ -16,12 +16,17 @@ const MAX_RANGES: usize = 30;
 
 /// `can_query` is false if an earlier query has already failed and been reported.
 pub async fn add(page: &mut Page, cluster: &Cluster, summary: &QueueSummary<'_>, can_query: bool) {
-    let (Some(open), Some(warning)) = (&summary.open, summary.lost_warning()) else { return };
+    let (Some(open), Some(warning)) = (&summary.open, summary.lost_warning()) else {
+        return;
+    };
     let queue = summary.queue.id();
     page.blank_line().colored(Tone::Warning, warning);
     let mut hints: Vec<Hint> = Vec::new();
     if open.messages > open.lost + open.unconfirmed {
-        hints.push(("Send the others", format!("replay {queue} --skip-unsendable")));
+        hints.push((
+            "Send the others",
+            format!("replay {queue} --skip-unsendable"),
+        ));
     }
     let question = MessagesQuestion {
         order: Order::Oldest,
@@ -33,7 +38,10 @@ pub async fn add(page: &mut Page, cluster: &Cluster, summary: &QueueSummary<'_>,
     if can_query {
         match cluster.query(queue, question).await {
             Ok(answer) => {
-                let gone = answer.messages.iter().filter(|message| message.origin == Origin::Gone);
+                let gone = answer
+                    .messages
+                    .iter()
+                    .filter(|message| message.origin == Origin::Gone);
                 offsets.extend(gone.map(|message| (message.partition, message.offset)));
             }
             Err(failure) => {
@@ -48,7 +56,10 @@ pub async fn add(page: &mut Page, cluster: &Cluster, summary: &QueueSummary<'_>,
     }
     hints::add(page, cluster, &hints);
     if (1..open.lost).contains(&count) {
-        page.text(format!("That dismisses {} of them. Check again afterward for the others.", number(count)));
+        page.text(format!(
+            "That dismisses {} of them. Check again afterward for the others.",
+            number(count)
+        ));
     }
 }
 
@@ -56,7 +67,13 @@ pub async fn add(page: &mut Page, cluster: &Cluster, summary: &QueueSummary<'_>,
 fn message_list(offsets: Vec<(i32, i64)>) -> (String, i64) {
     let mut ranges = offset_ranges(offsets);
     ranges.truncate(MAX_RANGES);
-    (addresses(&ranges), ranges.iter().map(|range| range.last - range.first + 1).sum())
+    (
+        addresses(&ranges),
+        ranges
+            .iter()
+            .map(|range| range.last - range.first + 1)
+            .sum(),
+    )
 }
 
 #[cfg(test)]
@@ -65,7 +82,13 @@ mod tests {
 
     #[test]
     fn list_covers_exactly_the_offsets() {
-        assert_eq!(message_list(vec![(1, 3), (0, 1), (0, 2), (0, 0), (1, 5)]), ("0@0-2,1@3,1@5".into(), 5));
-        assert_eq!(message_list((0..100).map(|index| (0, index * 2)).collect()).1, MAX_RANGES as i64);
+        assert_eq!(
+            message_list(vec![(1, 3), (0, 1), (0, 2), (0, 0), (1, 5)]),
+            ("0@0-2,1@3,1@5".into(), 5)
+        );
+        assert_eq!(
+            message_list((0..100).map(|index| (0, index * 2)).collect()).1,
+            MAX_RANGES as i64
+        );
     }
 }

@@ -16,8 +16,16 @@ pub async fn show(session: &Session, args: &MessageArgs) -> Result<Exit, Failure
     args.address.ensure_single()?;
     let queue = session.cluster.find_queue(&args.queue.name).await?;
     let (partition, offset) = session.cluster.locate(&queue, &args.address).await?;
-    let (answer, _) =
-        session.query(queue.id(), MessageQuestion { partition, offset, ..MessageQuestion::default() }).await?;
+    let (answer, _) = session
+        .query(
+            queue.id(),
+            MessageQuestion {
+                partition,
+                offset,
+                ..MessageQuestion::default()
+            },
+        )
+        .await?;
     if answer.message.masked && (args.raw || args.hex) {
         return Err(super::export::bytes_withheld());
     }
@@ -39,9 +47,11 @@ fn raw(message: &Message) -> Result<(), Failure> {
             Stream::Out.show(Page::new().verbatim(String::from_utf8_lossy(&value.bytes)))
         }
         Some(value) => Stream::Out.write(&value.bytes),
-        None => {
-            Err(Failure::new(format!("{} has no value {}.", position(message), content_line(None, message.origin))))
-        }
+        None => Err(Failure::new(format!(
+            "{} has no value {}.",
+            position(message),
+            content_line(None, message.origin)
+        ))),
     }
 }
 
@@ -52,27 +62,49 @@ fn page(answer: &MessageAnswer, queue: &QueueView, as_hex: bool) -> Page {
     add_failure(&mut page, &details);
     page.blank_line();
     for event in &details.history {
-        let time = event.time.map(|time| format!("{} ({})", exact_time(time), ago(time, Timestamp::now())));
-        page.text(sanitize(&format!("{:<34}  {}", time.as_deref().unwrap_or("Unknown time"), event.text)));
+        let time = event
+            .time
+            .map(|time| format!("{} ({})", exact_time(time), ago(time, Timestamp::now())));
+        page.text(sanitize(&format!(
+            "{:<34}  {}",
+            time.as_deref().unwrap_or("Unknown time"),
+            event.text
+        )));
     }
-    page.colored(Tone::Warning, details.unconfirmed.unwrap_or_default()).blank_line();
+    page.colored(Tone::Warning, details.unconfirmed.unwrap_or_default())
+        .blank_line();
     if message.origin != Origin::Source {
-        page.colored(if details.is_original { Tone::Plain } else { Tone::Warning }, details.origin);
+        page.colored(
+            if details.is_original {
+                Tone::Plain
+            } else {
+                Tone::Warning
+            },
+            details.origin,
+        );
     }
     let key = Part::key(message);
-    let key_format = key.decoded.and_then(|decoded| decoded.schema_id.as_ref()).and(key.format());
+    let key_format = key
+        .decoded
+        .and_then(|decoded| decoded.schema_id.as_ref())
+        .and(key.format());
     page.verbatim(format!(
         "Key: {}{}",
         key.line(),
-        key_format.map(|format| format!("   ({format})")).unwrap_or_default()
+        key_format
+            .map(|format| format!("   ({format})"))
+            .unwrap_or_default()
     ));
     add_warnings(&mut page, key);
     if !answer.headers.is_empty() {
-        let rows = answer
-            .headers
-            .iter()
-            .map(|header| [header.name.clone(), content_line(header.value.as_ref(), message.origin)]);
-        page.blank_line().table(Table::new([Name("HEADER"), Name("VALUE")], rows, true));
+        let rows = answer.headers.iter().map(|header| {
+            [
+                header.name.clone(),
+                content_line(header.value.as_ref(), message.origin),
+            ]
+        });
+        page.blank_line()
+            .table(Table::new([Name("HEADER"), Name("VALUE")], rows, true));
     }
     let value = Part::value(message);
     page.blank_line();
@@ -85,18 +117,33 @@ fn page(answer: &MessageAnswer, queue: &QueueView, as_hex: bool) -> Page {
         _ => value.pretty(),
     });
     if !details.trace.is_empty() {
-        page.blank_line().text("Stack trace:").verbatim(details.trace.replace('\t', "    "));
+        page.blank_line()
+            .text("Stack trace:")
+            .verbatim(details.trace.replace('\t', "    "));
     }
     page
 }
 
 fn add_failure(page: &mut Page, details: &MessageDetails) {
     let label = &details.label;
-    let state = label.state.map(|state| format!(" ({state})")).unwrap_or_default();
-    let source = if details.is_source_known { &label.source } else { "an unknown source" };
-    let replayed_as =
-        details.replayed_as.as_ref().map(|address| format!(", replayed as {address}")).unwrap_or_default();
-    page.text(sanitize(&format!("{}{state}: from {source}{replayed_as}.", label.position)));
+    let state = label
+        .state
+        .map(|state| format!(" ({state})"))
+        .unwrap_or_default();
+    let source = if details.is_source_known {
+        &label.source
+    } else {
+        "an unknown source"
+    };
+    let replayed_as = details
+        .replayed_as
+        .as_ref()
+        .map(|address| format!(", replayed as {address}"))
+        .unwrap_or_default();
+    page.text(sanitize(&format!(
+        "{}{state}: from {source}{replayed_as}.",
+        label.position
+    )));
     if let Some(text) = &details.exception {
         page.verbatim(sanitize(&format!("Exception: {}", details.cause)));
         if !text.is_empty() {
@@ -129,6 +176,9 @@ Rejected by the consumer.
 The broker records no reason. Search the consumer's log for orders-1@81.
 
 2026-12-24T12:00:00Z (";
-        assert!(text.starts_with(start) && text.contains(" Failed again.\n\nKey: (null)"), "{text}");
+        assert!(
+            text.starts_with(start) && text.contains(" Failed again.\n\nKey: (null)"),
+            "{text}"
+        );
     }
 }

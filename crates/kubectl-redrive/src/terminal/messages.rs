@@ -25,11 +25,17 @@ const HEADER_SAMPLE_SIZE: i32 = 20;
 pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failure> {
     let now = Timestamp::now();
     let columns = args.columns.expressions()?;
-    let selection = Filters { limit: None, ..args.filters.clone() }.selection(now)?;
+    let selection = Filters {
+        limit: None,
+        ..args.filters.clone()
+    }
+    .selection(now)?;
     let view = session.cluster.find_queue(&args.queue.name).await?;
     let queue = view.id();
     let selection = view.resolve(selection)?;
-    session.warn_about_addresses(&view, &args.filters.message).await?;
+    session
+        .warn_about_addresses(&view, &args.filters.message)
+        .await?;
     // Scripts get the same columns whatever the queue holds.
     let is_for_person = session.printer.is_text() && !session.printer.no_headers;
     let (requested, columns_problem) = if columns.is_empty() && is_for_person {
@@ -46,35 +52,82 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     };
     let (answer, before) = session.query(queue, question).await?;
     if !columns.is_empty() && answer.columns.is_empty() {
-        return Err(Failure::new("The installed Redrive is too old for --columns. Upgrade the operator and its CRDs."));
+        return Err(Failure::new(
+            "The installed Redrive is too old for --columns. Upgrade the operator and its CRDs.",
+        ));
     }
     let shown = answer.messages.len() as u64;
     let is_complete = before.is_none() && args.before.is_none();
-    let matching = if is_complete { Some(shown) } else { count(session, queue, selection.clone()).await? };
-    let before = if matching == Some(shown) { None } else { before };
+    let matching = if is_complete {
+        Some(shown)
+    } else {
+        count(session, queue, selection.clone()).await?
+    };
+    let before = if matching == Some(shown) {
+        None
+    } else {
+        before
+    };
     // The operator may spell the chosen columns differently.
-    let list = MessageList::new(&answer, queue.kind, if columns.is_empty() { &[] } else { &answer.columns });
+    let list = MessageList::new(
+        &answer,
+        queue.kind,
+        if columns.is_empty() {
+            &[]
+        } else {
+            &answer.columns
+        },
+    );
     let mut page = Page::new();
     match shown {
         0 if args.filters.chooses_state() => page.text("No messages match."),
         0 if answer.uncertain.is_some() => page.text("No messages match, except any listed below."),
-        0 => page.text("No open messages match. Add --include-replayed to show replayed and dismissed messages."),
-        _ => page.table(table(&list, args.filters.state.is_some(), now, session.printer)),
+        0 => page.text(
+            "No open messages match. Add --include-replayed to show replayed and dismissed \
+             messages.",
+        ),
+        _ => page.table(table(
+            &list,
+            args.filters.state.is_some(),
+            now,
+            session.printer,
+        )),
     };
-    let is_judged = is_complete && answer.filters.as_ref().is_none_or(|report| report.hidden.is_none());
-    if let Some(selection) = selection.as_ref().filter(|_| shown == 0 && is_judged && session.printer.is_text()) {
-        page.colored(Tone::Warning, header_hint(&session.cluster, queue, selection).await.unwrap_or_default());
+    let is_judged = is_complete
+        && answer
+            .filters
+            .as_ref()
+            .is_none_or(|report| report.hidden.is_none());
+    if let Some(selection) = selection
+        .as_ref()
+        .filter(|_| shown == 0 && is_judged && session.printer.is_text())
+    {
+        page.colored(
+            Tone::Warning,
+            header_hint(&session.cluster, queue, selection)
+                .await
+                .unwrap_or_default(),
+        );
     }
     page.colored(Tone::Warning, columns_problem.unwrap_or_default());
     if let Some(before) = &before {
-        let total = matching.map_or("shown".into(), |all| format!("of {} matching", number(all.cast_signed())));
+        let total = matching.map_or("shown".into(), |all| {
+            format!("of {} matching", number(all.cast_signed()))
+        });
         page.text(format!(
             "{} {total}. For older messages, add --before={}",
             number(shown.cast_signed()),
             shell_quote(before)
         ));
     }
-    add_notes(&mut page, &session.cluster, &view, &args.filters, &answer, &list);
+    add_notes(
+        &mut page,
+        &session.cluster,
+        &view,
+        &args.filters,
+        &answer,
+        &list,
+    );
     if args.filters.unconfirmed && shown > 0 {
         hints::add_unconfirmed_choice(&mut page, &session.cluster, queue, args);
     }
@@ -88,7 +141,9 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         "uncertain": answer.uncertain,
         "statesUnknown": answer.states_unknown,
     });
-    session.printer.print(&page, &data, answer.messages.iter().map(position))?;
+    session
+        .printer
+        .print(&page, &data, answer.messages.iter().map(position))?;
     Ok(Exit::Success)
 }
 
@@ -105,17 +160,22 @@ fn add_notes(
     if filters.error_contains.is_some() && view.has_masks() && cluster.unmask.is_none() {
         page.colored(
             Tone::Warning,
-            "The queue masks the text of exceptions, so --error-contains finds only classes and stack frames.",
+            "The queue masks the text of exceptions, so --error-contains finds only classes and \
+             stack frames.",
         );
     }
-    if let Some(uncounted) = view.open(answer.open.as_ref(), false).and_then(|open| open.uncounted.sentence()) {
+    if let Some(uncounted) = view
+        .open(answer.open.as_ref(), false)
+        .and_then(|open| open.uncounted.sentence())
+    {
         page.text(uncounted);
     }
     page.text(uncertain::causes(&answer.messages, queue.kind).join("\n"));
     if list.has_original_timestamps {
         page.text(application::ORIGINAL_TIMESTAMPS);
     }
-    page.colored(Tone::Warning, list.decoding_problems().join("\n")).colored(Tone::Warning, list.warnings.join("\n"));
+    page.colored(Tone::Warning, list.decoding_problems().join("\n"))
+        .colored(Tone::Warning, list.warnings.join("\n"));
     filter_notes::add(page, answer.filters.as_ref());
     if !filters.chooses_state()
         && let Some(uncertain) = &answer.uncertain
@@ -124,9 +184,13 @@ fn add_notes(
     }
 }
 
-/// Returns the fields of the filters and the queue's own columns, with the reason if those are ignored. Without either,
-/// it returns the fields of the findings, unless these are slow or fail.
-async fn default_columns(cluster: &Cluster, view: &QueueView, filters: &Filters) -> (Vec<String>, Option<String>) {
+/// Returns the fields of the filters and the queue's own columns, with the reason if those are
+/// ignored. Without either, it returns the fields of the findings, unless these are slow or fail.
+async fn default_columns(
+    cluster: &Cluster,
+    view: &QueueView,
+    filters: &Filters,
+) -> (Vec<String>, Option<String>) {
     let (own, problem) = match view.columns() {
         Ok(own) => (own, None),
         Err(problem) => (Vec::new(), Some(problem)),
@@ -135,17 +199,41 @@ async fn default_columns(cluster: &Cluster, view: &QueueView, filters: &Filters)
     if own.is_empty()
         && expressions.is_empty()
         && filters.contains.is_empty()
-        && let Ok(Ok(Some(answer))) = timeout(FINDINGS_TIMEOUT, cluster.masked().why(view.id(), None)).await
+        && let Ok(Ok(Some(answer))) =
+            timeout(FINDINGS_TIMEOUT, cluster.masked().why(view.id(), None)).await
     {
-        expressions.extend(answer.findings.into_iter().map(|finding| finding.expression));
+        expressions.extend(
+            answer
+                .findings
+                .into_iter()
+                .map(|finding| finding.expression),
+        );
     }
     let names = columns::names(own.iter().chain(&columns::named_by(&expressions)));
-    (if names.is_empty() { columns::fallback(view) } else { names }, problem)
+    (
+        if names.is_empty() {
+            columns::fallback(view)
+        } else {
+            names
+        },
+        problem,
+    )
 }
 
-/// Counts the matches if one query page is enough. Listing twenty messages should not wait for a scan of a million.
-async fn count(session: &Session, queue: &DlqRef, selection: Option<Selection>) -> Result<Option<u64>, Failure> {
-    let mut pager = QueryPager::new(queue.clone(), GroupsQuestion { selection, ..GroupsQuestion::default() });
+/// Counts the matches if one query page is enough. Listing twenty messages should not wait for a
+/// scan of a million.
+async fn count(
+    session: &Session,
+    queue: &DlqRef,
+    selection: Option<Selection>,
+) -> Result<Option<u64>, Failure> {
+    let mut pager = QueryPager::new(
+        queue.clone(),
+        GroupsQuestion {
+            selection,
+            ..GroupsQuestion::default()
+        },
+    );
     let has_more = session.cluster.query_page(&mut pager, |_| ()).await?;
     if has_more {
         return Ok(None);
@@ -162,7 +250,9 @@ fn table(list: &MessageList<'_>, explains_state: bool, now: Timestamp, printer: 
         || BTreeSet::from_iter(rows.iter().map(|row| &row.label.address)).len() < rows.len();
     let state = Name("STATE").only_if(rows.iter().any(|row| row.label.state.is_some()));
     let hides_topics = rows.iter().all(|row| row.message.origin_ambiguous)
-        && rows.windows(2).any(|pair| pair[0].message.source.topic != pair[1].message.source.topic);
+        && rows
+            .windows(2)
+            .any(|pair| pair[0].message.source.topic != pair[1].message.source.topic);
     // The user needs the first source to recognize a message that has a new dead letter.
     let from = if has_both_addresses && rows.iter().any(|row| row.message.first_source.is_some()) {
         Name("FROM")
@@ -171,7 +261,11 @@ fn table(list: &MessageList<'_>, explains_state: bool, now: Timestamp, printer: 
     } else {
         Wide("FROM")
     };
-    let failure = if list.has_causes { Optional("CAUSE") } else { Text("EXCEPTION").only_if(list.has_exceptions) };
+    let failure = if list.has_causes {
+        Optional("CAUSE")
+    } else {
+        Text("EXCEPTION").only_if(list.has_exceptions)
+    };
     let cells = rows.iter().map(|row| {
         let label = &row.label;
         let state = if explains_state {
@@ -180,7 +274,11 @@ fn table(list: &MessageList<'_>, explains_state: bool, now: Timestamp, printer: 
             messages::state(row.message, words).unwrap_or("open").into()
         };
         [
-            if has_both_addresses { label.position.clone() } else { label.address.clone() },
+            if has_both_addresses {
+                label.position.clone()
+            } else {
+                label.address.clone()
+            },
             age(row.first_failed, now),
             row.failure.clone(),
             state,
@@ -188,44 +286,90 @@ fn table(list: &MessageList<'_>, explains_state: bool, now: Timestamp, printer: 
             label.key.clone(),
         ]
     });
-    let mut table = Table::new([Name("MESSAGE"), Optional("AGE"), failure, state, from, Text("KEY")], cells, is_wide);
+    let mut table = Table::new(
+        [
+            Name("MESSAGE"),
+            Optional("AGE"),
+            failure,
+            state,
+            from,
+            Text("KEY"),
+        ],
+        cells,
+        is_wide,
+    );
     for (index, title) in list.columns.iter().enumerate() {
-        table.add_column(Text(""), title, rows.iter().map(|row| payload::cell(row.cells[index])));
+        table.add_column(
+            Text(""),
+            title,
+            rows.iter().map(|row| payload::cell(row.cells[index])),
+        );
     }
     if list.has_matches {
-        table.add_column(Text(""), "MATCH", rows.iter().map(|row| row.matches.clone()));
+        table.add_column(
+            Text(""),
+            "MATCH",
+            rows.iter().map(|row| row.matches.clone()),
+        );
     }
-    // The value follows if there is room, because the fields that were filtered on often look the same in every row.
+    // The value follows if there is room, because the fields that were filtered on often look the
+    // same in every row.
     if list.has_values {
-        let layout = if list.has_matches || !list.columns.is_empty() { Optional("") } else { Text("") };
+        let layout = if list.has_matches || !list.columns.is_empty() {
+            Optional("")
+        } else {
+            Text("")
+        };
         table.add_column(layout, "VALUE", rows.iter().map(|row| row.value.clone()));
     }
     table
 }
 
-/// Explains why `--header` matches nothing, from the newest messages that the other filters select. It is only a hint, so an
-/// error leaves it out.
+/// Explains why `--header` matches nothing, from the newest messages that the other filters select.
+/// It is only a hint, so an error leaves it out.
 async fn header_hint(cluster: &Cluster, queue: &DlqRef, selection: &Selection) -> Option<String> {
     selection.headers.first()?;
     let question = MessagesQuestion {
-        selection: Some(Selection { headers: Vec::new(), ..selection.clone() }),
+        selection: Some(Selection {
+            headers: Vec::new(),
+            ..selection.clone()
+        }),
         limit: Some(HEADER_SAMPLE_SIZE),
         columns: vec!["$headers".into()],
         max_value_bytes: Some(4096),
         ..MessagesQuestion::default()
     };
     let messages = cluster.query(queue, question).await.ok()?.messages;
-    let cells = messages.iter().filter_map(|message| message.columns.first()?.as_ref());
-    let objects = cells.filter_map(|cell| serde_json::from_slice::<Map<String, Value>>(&cell.bytes).ok());
+    let cells = messages
+        .iter()
+        .filter_map(|message| message.columns.first()?.as_ref());
+    let objects =
+        cells.filter_map(|cell| serde_json::from_slice::<Map<String, Value>>(&cell.bytes).ok());
     let names: BTreeSet<_> = objects.flatten().map(|(name, _)| name).collect();
-    let misspelled = selection.headers.iter().filter(|header| !names.contains(&header.name)).find_map(|header| {
-        let distance = |name: &&String| strsim::osa_distance(&name.to_lowercase(), &header.name.to_lowercase());
-        let similar = names.iter().min_by_key(distance).filter(|name| distance(name) <= 2)?;
-        Some(format!("The newest messages have no header {:?}; some have {similar:?}.", header.name))
-    });
-    let has_all = selection.headers.iter().all(|header| names.contains(&header.name));
-    misspelled
-        .or(has_all.then(|| "Messages have the header with a different value. --header is case-sensitive.".into()))
+    let misspelled = selection
+        .headers
+        .iter()
+        .filter(|header| !names.contains(&header.name))
+        .find_map(|header| {
+            let distance = |name: &&String| {
+                strsim::osa_distance(&name.to_lowercase(), &header.name.to_lowercase())
+            };
+            let similar = names
+                .iter()
+                .min_by_key(distance)
+                .filter(|name| distance(name) <= 2)?;
+            Some(format!(
+                "The newest messages have no header {:?}; some have {similar:?}.",
+                header.name
+            ))
+        });
+    let has_all = selection
+        .headers
+        .iter()
+        .all(|header| names.contains(&header.name));
+    misspelled.or(has_all.then(|| {
+        "Messages have the header with a different value. --header is case-sensitive.".into()
+    }))
 }
 
 #[cfg(test)]
@@ -243,9 +387,21 @@ mod tests {
             (true, "0@7 0s rejected returned orders-1@5 (null) (null)"),
         ] {
             let text = Page::new()
-                .table(table(&list, false, Timestamp::UNIX_EPOCH, Printer { output: None, no_headers }))
+                .table(table(
+                    &list,
+                    false,
+                    Timestamp::UNIX_EPOCH,
+                    Printer {
+                        output: None,
+                        no_headers,
+                    },
+                ))
                 .plain();
-            let row: Vec<_> = text.lines().skip(1).flat_map(str::split_whitespace).collect();
+            let row: Vec<_> = text
+                .lines()
+                .skip(1)
+                .flat_map(str::split_whitespace)
+                .collect();
             assert_eq!(row.join(" "), expected);
         }
     }

@@ -20,24 +20,40 @@ impl Printer {
     }
 
     pub fn words(self) -> Words {
-        if self.no_headers || !self.is_text() { Words::Script } else { Words::Screen }
+        if self.no_headers || !self.is_text() {
+            Words::Script
+        } else {
+            Words::Screen
+        }
     }
 
     pub fn is_text(self) -> bool {
         matches!(self.output, None | Some(Output::Wide))
     }
 
-    /// Returns the stream for progress messages. With structured output, stdout carries only the data.
+    /// Returns the stream for progress messages. With structured output, stdout carries only the
+    /// data.
     pub fn stream(self) -> Stream {
-        if self.is_text() { Stream::Out } else { Stream::Err }
+        if self.is_text() {
+            Stream::Out
+        } else {
+            Stream::Err
+        }
     }
 
     /// Prints `page`, `data` or `names`, depending on the output format.
-    pub fn print(self, page: &Page, data: &Value, names: impl IntoIterator<Item = String>) -> Result<(), Failure> {
+    pub fn print(
+        self,
+        page: &Page,
+        data: &Value,
+        names: impl IntoIterator<Item = String>,
+    ) -> Result<(), Failure> {
         let text = match self.output {
             None | Some(Output::Wide) if self.no_headers => return Stream::show_rows_apart(page),
             None | Some(Output::Wide) => return Stream::Out.show(page),
-            Some(Output::Name) => return Stream::Out.show(Page::new().verbatim(Vec::from_iter(names).join("\n"))),
+            Some(Output::Name) => {
+                return Stream::Out.show(Page::new().verbatim(Vec::from_iter(names).join("\n")));
+            }
             Some(Output::Json | Output::Jsonl | Output::Csv) => escape_json(&format!("{data:#}\n")),
             Some(Output::Yaml) => yaml::document(data)?,
         };

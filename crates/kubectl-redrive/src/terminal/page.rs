@@ -84,15 +84,22 @@ impl Page {
     /// Returns the text as a pipe would receive it.
     #[cfg(test)]
     pub fn plain(&self) -> String {
-        self.lines(usize::MAX, usize::MAX).into_iter().map(|(_, line)| line).collect::<Vec<_>>().join("\n")
+        self.lines(usize::MAX, usize::MAX)
+            .into_iter()
+            .map(|(_, line)| line)
+            .collect::<Vec<_>>()
+            .join("\n")
     }
 
     pub(super) fn lines(&self, width: usize, max_text_width: usize) -> Vec<(Tone, String)> {
         let lines = |block: &Block| {
             let (tone, lines) = match block {
-                Block::Text(tone, text) => {
-                    (*tone, text.lines().flat_map(|line| wrap(&sanitize(line), width.min(max_text_width))).collect())
-                }
+                Block::Text(tone, text) => (
+                    *tone,
+                    text.lines()
+                        .flat_map(|line| wrap(&sanitize(line), width.min(max_text_width)))
+                        .collect(),
+                ),
                 Block::Verbatim(tone, text) => (*tone, text.lines().map(sanitize).collect()),
                 Block::Table(table) => (Tone::Plain, table.lines(width)),
             };
@@ -114,7 +121,8 @@ fn wrap(text: &str, width: usize) -> Vec<String> {
         }
         line += piece;
         rest = after;
-        // A command ends its line, so that the user does not copy trailing words or punctuation with it.
+        // A command ends its line, so that the user does not copy trailing words or punctuation
+        // with it.
         if piece.trim().contains(' ') && !rest.is_empty() {
             lines.push(line.trim_end_matches([' ', '.', ',', ';']).into());
             line = "  ".into();
@@ -124,13 +132,16 @@ fn wrap(text: &str, width: usize) -> Vec<String> {
     lines
 }
 
-/// Returns the length of the first word with its space, or of a whole command. Commands are never wrapped, because
-/// pasting half of one could do something different.
+/// Returns the length of the first word with its space, or of a whole command. Commands are never
+/// wrapped, because pasting half of one could do something different.
 fn unbreakable_length(text: &str) -> usize {
     let mut words = text.split_inclusive(' ');
     let first = words.next().unwrap_or_default();
     let mut length = first.len();
-    if ["kubectl ", ".sh ", "helm "].iter().any(|program| first.ends_with(program)) {
+    if ["kubectl ", ".sh ", "helm "]
+        .iter()
+        .any(|program| first.ends_with(program))
+    {
         for word in words {
             let so_far = text[..length].trim_end();
             let has_ended = so_far.ends_with(['.', ';', ',', ')']) && !so_far.ends_with(" ...");
@@ -166,12 +177,23 @@ mod tests {
     fn wrap_keeps_commands_whole() {
         let command = r#"kubectl patch ... -p "spec: {a: 1, b: 2}" -n shop"#;
         let lines = wrap(&format!("It is paused. Go on: {command}. Or wait."), 14);
-        assert_eq!(lines, ["It is paused.", "  Go on:", &format!("  {command}"), "  Or wait."]);
+        assert_eq!(
+            lines,
+            [
+                "It is paused.",
+                "  Go on:",
+                &format!("  {command}"),
+                "  Or wait."
+            ]
+        );
     }
 
     #[test]
     fn wrap_keeps_quoted_expressions_whole() {
         let command = r#"kubectl redrive messages a --where '.n == "O'\''Brien, (Jr.)" and (.a | not)' -n shop"#;
-        assert_eq!(wrap(&format!("Look: {command}"), 14), ["Look:", &format!("  {command}")]);
+        assert_eq!(
+            wrap(&format!("Look: {command}"), 14),
+            ["Look:", &format!("  {command}")]
+        );
     }
 }

@@ -10,8 +10,8 @@ use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::dlq_query::Message;
 use redrive_api::{
-    DLQReplay, DLQReplaySpec, OnUnsendable, Operation, Preview, Problem, ProblemType, Received, Setting, Strategy,
-    addresses,
+    DLQReplay, DLQReplaySpec, OnUnsendable, Operation, Preview, Problem, ProblemType, Received,
+    Setting, Strategy, addresses,
 };
 use std::collections::VecDeque;
 
@@ -23,7 +23,11 @@ pub fn with_start_command(cluster: &Cluster, replay: &DLQReplay, listed: &[Messa
     if replay.spec.reopen {
         let mut page = describe(cluster, replay, Operation::Reopen, listed);
         if let Some(preview) = startable(replay) {
-            let start = cluster.command(&format!("start {} --token {}", replay.name_any(), preview.token));
+            let start = cluster.command(&format!(
+                "start {} --token {}",
+                replay.name_any(),
+                preview.token
+            ));
             page.text(format!("To reopen exactly these messages:\n  {start}"));
         }
         return page;
@@ -37,7 +41,11 @@ pub fn with_start_command(cluster: &Cluster, replay: &DLQReplay, listed: &[Messa
         } else {
             "To send exactly these messages"
         };
-        let start = cluster.command(&format!("start {}{}", replay.name_any(), preview.token_flag()));
+        let start = cluster.command(&format!(
+            "start {}{}",
+            replay.name_any(),
+            preview.token_flag()
+        ));
         page.text(format!("{label}:\n  {start}"));
     }
     page
@@ -45,13 +53,25 @@ pub fn with_start_command(cluster: &Cluster, replay: &DLQReplay, listed: &[Messa
 
 /// Returns the preview unless the object has already finished, as it does when nothing is selected.
 pub fn startable(replay: &DLQReplay) -> Option<&Preview> {
-    if status::is_finished(replay) { None } else { status::preview(replay) }
+    if status::is_finished(replay) {
+        None
+    } else {
+        status::preview(replay)
+    }
 }
 
 /// `listed` holds the result of [`sample::read`], or nothing to leave out the keys.
-pub fn describe(cluster: &Cluster, replay: &DLQReplay, operation: Operation, listed: &[Message]) -> Page {
+pub fn describe(
+    cluster: &Cluster,
+    replay: &DLQReplay,
+    operation: Operation,
+    listed: &[Message],
+) -> Page {
     let mut page = Page::new();
-    filter_notes::add(&mut page, status::preview(replay).and_then(|preview| preview.filters.as_ref()));
+    filter_notes::add(
+        &mut page,
+        status::preview(replay).and_then(|preview| preview.filters.as_ref()),
+    );
     let Some(preview) = startable(replay) else {
         match status::preview(replay) {
             Some(preview) if preview.messages == 0 && preview.scope.is_some() => {
@@ -70,15 +90,28 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, operation: Operation, lis
         page.text(format!("As previewed {}:", ago(preview.taken_at.0, now)));
     }
     // A status never quotes the expressions, so they come from the spec.
-    for expression in replay.spec.selection.iter().flat_map(|selection| &selection.r#where) {
+    for expression in replay
+        .spec
+        .selection
+        .iter()
+        .flat_map(|selection| &selection.r#where)
+    {
         page.verbatim(format!("Where: {expression}"));
     }
     if operation != Operation::Replay {
         // Nothing is sent, so of the problems only this one applies.
-        for problem in preview.problems.iter().filter(|problem| problem.type_ == ProblemType::ExclusionUnused) {
+        for problem in preview
+            .problems
+            .iter()
+            .filter(|problem| problem.type_ == ProblemType::ExclusionUnused)
+        {
             add_problem(&mut page, cluster, &ProblemView::new(problem));
         }
-        page.text(if operation == Operation::Reopen { reopening(preview) } else { dismissal(&replay.spec, preview) });
+        page.text(if operation == Operation::Reopen {
+            reopening(preview)
+        } else {
+            dismissal(&replay.spec, preview)
+        });
     } else {
         add_problems(&mut page, cluster, preview);
         if let Some(received) = &preview.received {
@@ -91,51 +124,88 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, operation: Operation, lis
         sample::add(&mut page, preview, operation, listed);
     }
     add_others(&mut page, cluster, replay);
-    page.colored(Tone::Warning, problems::recent_failure(preview, operation).unwrap_or_default());
+    page.colored(
+        Tone::Warning,
+        problems::recent_failure(preview, operation).unwrap_or_default(),
+    );
     if operation == Operation::Replay && !status::is_blocked(preview) {
         if replay.spec.strategy != Strategy::Canary || !replay.spec.canary.max_returned.is_zero() {
             page.text(steps(&replay.spec, preview));
         }
-        page.text(preview.settlement.map(settlement::in_preview).unwrap_or_default());
+        page.text(
+            preview
+                .settlement
+                .map(settlement::in_preview)
+                .unwrap_or_default(),
+        );
     }
     page
 }
 
-/// Renders only the problems, except for the kinds that the user has just seen in a `wider` preview.
+/// Renders only the problems, except for the kinds that the user has just seen in a `wider`
+/// preview.
 pub fn warnings(cluster: &Cluster, preview: &Preview, wider: Option<&Preview>) -> Page {
-    let seen = Vec::from_iter(wider.iter().flat_map(|wider| &wider.problems).map(Problem::name));
+    let seen = Vec::from_iter(
+        wider
+            .iter()
+            .flat_map(|wider| &wider.problems)
+            .map(Problem::name),
+    );
     let mut preview = preview.clone();
-    preview.problems.retain(|problem| !seen.contains(&problem.name()));
+    preview
+        .problems
+        .retain(|problem| !seen.contains(&problem.name()));
     let mut page = Page::new();
     add_problems(&mut page, cluster, &preview);
     page
 }
 
 fn add_received(page: &mut Page, cluster: &Cluster, queue: &QueueId, received: &Received) {
-    let Received { messages, replay, offsets } = received;
+    let Received {
+        messages,
+        replay,
+        offsets,
+    } = received;
     let warning = format!(
-        "Warning: the group has received {} of these messages since they failed, through the replay {replay}. Sending them again would process them twice.",
+        "Warning: the group has received {} of these messages since they failed, through the \
+         replay {replay}. Sending them again would process them twice.",
         number(*messages)
     );
     page.colored(Tone::Warning, warning);
     if !offsets.is_empty() {
-        let dismiss = format!("dismiss {queue} --unconfirmed --message {}", addresses(offsets));
+        let dismiss = format!(
+            "dismiss {queue} --unconfirmed --message {}",
+            addresses(offsets)
+        );
         hints::add(page, cluster, &[("  Dismiss them instead", dismiss)]);
     }
 }
 
 /// Reports the open messages that the preview does not select.
 pub fn add_others(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
-    let Some(preview) = status::preview(replay) else { return };
+    let Some(preview) = status::preview(replay) else {
+        return;
+    };
     let queue = cluster.queue_of(replay);
-    if let Some(others) = preview.other_open.filter(|others| *others > 0 || preview.messages == 0) {
+    if let Some(others) = preview
+        .other_open
+        .filter(|others| *others > 0 || preview.messages == 0)
+    {
         page.text(open::others(others));
     }
     if preview.messages == 0 {
-        hints::add_unconfirmed(page, cluster, &queue, preview.other_unconfirmed.unwrap_or(0));
+        hints::add_unconfirmed(
+            page,
+            cluster,
+            &queue,
+            preview.other_unconfirmed.unwrap_or(0),
+        );
     } else if let Some(unconfirmed @ 1..) = preview.other_unconfirmed {
         let list = cluster.command(&format!("messages {queue} --unconfirmed"));
-        page.text(format!("Unconfirmed among them: {}.   {list}", number(unconfirmed)));
+        page.text(format!(
+            "Unconfirmed among them: {}.   {list}",
+            number(unconfirmed)
+        ));
     }
 }
 
@@ -145,13 +215,19 @@ fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
         Some(selection) if selection.limit.is_some() => ": the oldest matches",
         Some(_) => "",
     };
-    format!("{} would be dismissed{scope}. Later replays skip them.", counted(preview.messages, "message"))
+    format!(
+        "{} would be dismissed{scope}. Later replays skip them.",
+        counted(preview.messages, "message")
+    )
 }
 
 fn reopening(preview: &Preview) -> String {
     let criteria = preview.criteria.as_deref().unwrap_or_default();
     let notes = preview.reopening.unwrap_or_default().notes().join(". ");
-    format!("{} would be reopened: {criteria}. {notes}.", counted(preview.messages, "message"))
+    format!(
+        "{} would be reopened: {criteria}. {notes}.",
+        counted(preview.messages, "message")
+    )
 }
 
 /// A remedy for several problems follows the last of them.
@@ -159,16 +235,27 @@ fn add_problems(page: &mut Page, cluster: &Cluster, preview: &Preview) {
     let mut views = VecDeque::from_iter(problems::of_preview(preview));
     while let Some(mut view) = views.pop_front() {
         let later = Vec::from_iter(
-            views.iter().flat_map(|later| &later.remedies).map(|remedy| (&remedy.settings, &remedy.command)),
+            views
+                .iter()
+                .flat_map(|later| &later.remedies)
+                .map(|remedy| (&remedy.settings, &remedy.command)),
         );
-        view.remedies.retain(|remedy| !later.contains(&(&remedy.settings, &remedy.command)));
+        view.remedies
+            .retain(|remedy| !later.contains(&(&remedy.settings, &remedy.command)));
         add_problem(page, cluster, &view);
     }
 }
 
 pub fn add_problem(page: &mut Page, cluster: &Cluster, view: &ProblemView<'_>) {
-    let (tone, label) = if view.problem.blocking { (Tone::Bad, "Blocked") } else { (Tone::Warning, "Warning") };
-    page.colored(tone, format!("{label}: {}", cluster.with_connection_flags(&view.text)));
+    let (tone, label) = if view.problem.blocking {
+        (Tone::Bad, "Blocked")
+    } else {
+        (Tone::Warning, "Warning")
+    };
+    page.colored(
+        tone,
+        format!("{label}: {}", cluster.with_connection_flags(&view.text)),
+    );
     for remedy in &view.remedies {
         if let Some(command) = &remedy.command {
             page.verbatim(format!("  To {}:", remedy.description));
@@ -177,18 +264,31 @@ pub fn add_problem(page: &mut Page, cluster: &Cluster, view: &ProblemView<'_>) {
         }
         let flags: Vec<_> = remedy.settings.iter().map(Setting::as_flags).collect();
         // `start` and `rest` do not take the flags that need a new preview.
-        let how = if remedy.keeps_preview() { "add" } else { "start over with" };
-        page.verbatim(format!("  To {}: {how} {}", remedy.description, flags.join(" ")));
+        let how = if remedy.keeps_preview() {
+            "add"
+        } else {
+            "start over with"
+        };
+        page.verbatim(format!(
+            "  To {}: {how} {}",
+            remedy.description,
+            flags.join(" ")
+        ));
     }
 }
 
-/// Says how many messages go where, and which are skipped. An older operator has only a summary, which repeats the problems.
+/// Says how many messages go where, and which are skipped. An older operator has only a summary,
+/// which repeats the problems.
 fn add_scope(page: &mut Page, cluster: &Cluster, preview: &Preview) {
-    page.text(cluster.with_connection_flags(&sentence(preview.scope.as_ref().unwrap_or(&preview.summary))));
+    page.text(cluster.with_connection_flags(&sentence(
+        preview.scope.as_ref().unwrap_or(&preview.summary),
+    )));
 }
 
 fn steps(spec: &DLQReplaySpec, preview: &Preview) -> String {
-    let sizes: Vec<_> = status::planned_steps(spec, preview.messages).take(2).collect();
+    let sizes: Vec<_> = status::planned_steps(spec, preview.messages)
+        .take(2)
+        .collect();
     let tolerance = spec.canary.max_returned;
     let unless = if tolerance.is_zero() {
         "unless a message fails again".into()
@@ -202,19 +302,44 @@ fn steps(spec: &DLQReplaySpec, preview: &Preview) -> String {
         [first, _] if first >= spec.canary.max_step_size.into() => {
             format!("Sends {} at a time {unless}", number(first))
         }
-        [first, _] => format!("Sends {} first, then doubles each step {unless}", number(first)),
+        [first, _] => format!(
+            "Sends {} first, then doubles each step {unless}",
+            number(first)
+        ),
         _ => "Sends all in one step".into(),
     };
-    format!("{plan}, up to {} per second.", number(spec.messages_per_second.into()))
+    format!(
+        "{plan}, up to {} per second.",
+        number(spec.messages_per_second.into())
+    )
 }
 
-pub fn confirmation_prompt(spec: &DLQReplaySpec, preview: &Preview, operation: Operation) -> String {
+pub fn confirmation_prompt(
+    spec: &DLQReplaySpec,
+    preview: &Preview,
+    operation: Operation,
+) -> String {
     let messages = counted(preview.messages, "message");
-    let topics = preview.targets.iter().map(|target| target.topic.as_str()).collect::<Vec<_>>().join(", ");
-    let has_superseded = preview.problems.iter().any(|problem| problem.type_ == ProblemType::Superseded);
+    let topics = preview
+        .targets
+        .iter()
+        .map(|target| target.topic.as_str())
+        .collect::<Vec<_>>()
+        .join(", ");
+    let has_superseded = preview
+        .problems
+        .iter()
+        .any(|problem| problem.type_ == ProblemType::Superseded);
     let skips_unchanged = spec.edit.as_ref().is_some_and(|edit| edit.skip_unchanged);
-    let edited = preview.edit.as_ref().map(|edit| format!(", {} edited", number(edit.changed))).unwrap_or_default();
-    match (operation, spec.on_unsendable == OnUnsendable::Skip || has_superseded || skips_unchanged) {
+    let edited = preview
+        .edit
+        .as_ref()
+        .map(|edit| format!(", {} edited", number(edit.changed)))
+        .unwrap_or_default();
+    match (
+        operation,
+        spec.on_unsendable == OnUnsendable::Skip || has_superseded || skips_unchanged,
+    ) {
         (Operation::Dismiss, _) => format!("Dismiss {messages} of {}?", spec.dlq_ref.name),
         (Operation::Reopen, _) => format!("Reopen {messages} of {}?", spec.dlq_ref.name),
         (_, true) => format!("Send up to {messages} to {topics}{edited}?"),

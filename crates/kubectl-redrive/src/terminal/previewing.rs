@@ -14,10 +14,14 @@ const PING_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Deletes the preview. Another Ctrl-C skips this and leaves the preview to its TTL.
 pub async fn discard(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> {
-    Interrupt::listen().race(cluster.discard(preview)).await.unwrap_or(Ok(()))
+    Interrupt::listen()
+        .race(cluster.discard(preview))
+        .await
+        .unwrap_or(Ok(()))
 }
 
-/// Waits for the preview. A slow preview looks the same as a dead operator, so this also pings the operator.
+/// Waits for the preview. A slow preview looks the same as a dead operator, so this also pings the
+/// operator.
 pub async fn await_preview(cluster: &Cluster, object: DLQReplay) -> Result<DLQReplay, Failure> {
     let queue = object.spec.dlq_ref.clone();
     let mut live = LiveView::on(Stream::Err);
@@ -31,7 +35,11 @@ pub async fn await_preview(cluster: &Cluster, object: DLQReplay) -> Result<DLQRe
     live.clear().and(ready)
 }
 
-async fn poll_preview(cluster: &Cluster, mut object: DLQReplay, live: &mut LiveView) -> Result<DLQReplay, Failure> {
+async fn poll_preview(
+    cluster: &Cluster,
+    mut object: DLQReplay,
+    live: &mut LiveView,
+) -> Result<DLQReplay, Failure> {
     let mut waiting_since = None;
     while !status::is_previewed(&object) {
         if matches!(
@@ -43,7 +51,9 @@ async fn poll_preview(cluster: &Cluster, mut object: DLQReplay, live: &mut LiveV
                 return Err(Failure::new(format!("{reason}\nNothing was changed.")));
             }
             if waiting_since.get_or_insert_with(Instant::now).elapsed() > OPERATOR_TIMEOUT {
-                return Err(Failure::new(format!("{reason}\nTimed out. Nothing was changed.")));
+                return Err(Failure::new(format!(
+                    "{reason}\nTimed out. Nothing was changed."
+                )));
             }
             live.show(Page::new().text(reason))?;
         }
@@ -56,7 +66,13 @@ async fn poll_preview(cluster: &Cluster, mut object: DLQReplay, live: &mut LiveV
 async fn until_operator_timeout(cluster: &Cluster, queue: &DlqRef) -> Failure {
     loop {
         tokio::time::sleep(PING_INTERVAL).await;
-        if let Err(failure @ Failure { kind: FailureKind::Unavailable, .. }) = cluster.ping(queue).await {
+        if let Err(
+            failure @ Failure {
+                kind: FailureKind::Unavailable,
+                ..
+            },
+        ) = cluster.ping(queue).await
+        {
             return failure;
         }
     }

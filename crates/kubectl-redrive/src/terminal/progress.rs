@@ -18,9 +18,13 @@ const BAR_WIDTH: i64 = 10;
 pub async fn report(session: &Session, replay: &DLQReplay, show_bars: bool) -> Page {
     let cluster = &session.cluster;
     let mut page = draw(cluster, replay, show_bars);
-    if status::is_finished(replay) && replay.spec.action != Action::Preview && session.printer.is_text() {
+    if status::is_finished(replay)
+        && replay.spec.action != Action::Preview
+        && session.printer.is_text()
+    {
         let aftermath = Aftermath::read(cluster, replay, &[]).await;
-        page.append(ending::result(cluster, &aftermath)).append(ending::advice(cluster, &aftermath));
+        page.append(ending::result(cluster, &aftermath))
+            .append(ending::advice(cluster, &aftermath));
     }
     page
 }
@@ -31,7 +35,8 @@ pub fn draw(cluster: &Cluster, replay: &DLQReplay, show_bars: bool) -> Page {
         return preview::with_start_command(cluster, replay, &[]);
     }
     let mut page = Page::new();
-    page.text(heading(replay)).verbatim(steps(replay, show_bars).join("\n"));
+    page.text(heading(replay))
+        .verbatim(steps(replay, show_bars).join("\n"));
     if !status::is_finished(replay) {
         add_progress(&mut page, cluster, replay);
     }
@@ -49,11 +54,22 @@ pub fn line(cluster: &Cluster, replay: &DLQReplay) -> Page {
 fn heading(replay: &DLQReplay) -> String {
     let by = status::requested_by(replay).map(|by| format!("by {by}"));
     let approver = status::approved_by(replay).map(|by| format!("approved by {by}"));
-    let completion_time = replay.status.as_ref().and_then(|status| status.completion_time.as_ref());
+    let completion_time = replay
+        .status
+        .as_ref()
+        .and_then(|status| status.completion_time.as_ref());
     let when = completion_time.map(|time| format!("ended {}", ago(time.0, Timestamp::now())));
-    let reason = replay.spec.reason.as_ref().map(|reason| format!("\"{reason}\""));
+    let reason = replay
+        .spec
+        .reason
+        .as_ref()
+        .map(|reason| format!("\"{reason}\""));
     sanitize(
-        &[Some(replay.name_any()), by, approver, when, reason].into_iter().flatten().collect::<Vec<_>>().join(", "),
+        &[Some(replay.name_any()), by, approver, when, reason]
+            .into_iter()
+            .flatten()
+            .collect::<Vec<_>>()
+            .join(", "),
     )
 }
 
@@ -61,16 +77,36 @@ fn steps(replay: &DLQReplay, show_bars: bool) -> Vec<String> {
     let width = number(status::progress(replay).selected).len();
     let mut lines = Vec::new();
     for StepProgress { step, results } in ReplaySteps::new(replay).begun {
-        let bar = if show_bars { bar(&step) + "   " } else { String::new() };
+        let bar = if show_bars {
+            bar(&step) + "   "
+        } else {
+            String::new()
+        };
         let results: Vec<_> = results.into_iter().map(|(_, text)| text).collect();
-        lines.push(format!("  {:>width$}   {bar}{}", number(step.size), results.join(", ")));
+        lines.push(format!(
+            "  {:>width$}   {bar}{}",
+            number(step.size),
+            results.join(", ")
+        ));
     }
     lines
 }
 
 fn bar(step: &Step) -> String {
-    let finished = if step.verdict == Some(StepVerdict::Unchecked) { step.sent } else { step.settled };
-    (1..=BAR_WIDTH).map(|part| if part * step.size <= finished * BAR_WIDTH { '█' } else { '░' }).collect()
+    let finished = if step.verdict == Some(StepVerdict::Unchecked) {
+        step.sent
+    } else {
+        step.settled
+    };
+    (1..=BAR_WIDTH)
+        .map(|part| {
+            if part * step.size <= finished * BAR_WIDTH {
+                '█'
+            } else {
+                '░'
+            }
+        })
+        .collect()
 }
 
 fn counts(replay: &DLQReplay) -> String {
@@ -98,30 +134,55 @@ fn add_progress(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     if Exit::for_replay(replay) == Exit::NeedsUser {
         page.colored(
             Tone::Warning,
-            format!("Paused. Resume:   {}", cluster.command(&format!("resume {}", replay.name_any()))),
+            format!(
+                "Paused. Resume:   {}",
+                cluster.command(&format!("resume {}", replay.name_any()))
+            ),
         );
         return;
     }
     let note = status_note(cluster, replay);
-    let is_routine =
-        pending_request(replay).is_none() && matches!(status::reason(replay), Some(Reason::Sending | Reason::Settling));
+    let is_routine = pending_request(replay).is_none()
+        && matches!(
+            status::reason(replay),
+            Some(Reason::Sending | Reason::Settling)
+        );
     if replay.spec.action == Action::Replay && (is_routine || note.is_none()) {
-        let left = status::time_left(replay).map(|time| format!(" About {} left.", duration(time))).unwrap_or_default();
-        page.text(format!("Up to {} per second.{left}", number(replay.spec.messages_per_second.into())));
+        let left = status::time_left(replay)
+            .map(|time| format!(" About {} left.", duration(time)))
+            .unwrap_or_default();
+        page.text(format!(
+            "Up to {} per second.{left}",
+            number(replay.spec.messages_per_second.into())
+        ));
     }
-    page.colored(if is_routine { Tone::Plain } else { Tone::Warning }, note.unwrap_or_default());
+    page.colored(
+        if is_routine {
+            Tone::Plain
+        } else {
+            Tone::Warning
+        },
+        note.unwrap_or_default(),
+    );
 }
 
-/// Returns what the operator reports beyond the reason and the counts, such as that a step lacks a consumer.
+/// Returns what the operator reports beyond the reason and the counts, such as that a step lacks a
+/// consumer.
 fn status_note(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
     use Reason::*;
     if let Some(request) = pending_request(replay) {
-        return Some(format!("The {request} request is saved, but the operator has not confirmed it yet."));
+        return Some(format!(
+            "The {request} request is saved, but the operator has not confirmed it yet."
+        ));
     }
     match (status::reason(replay), status::cause(replay)) {
-        (Some(Previewing | AwaitingReplay | AwaitingApproval | Dismissing | Reopening | Suspended), _) | (_, "") => {
-            None
-        }
+        (
+            Some(
+                Previewing | AwaitingReplay | AwaitingApproval | Dismissing | Reopening | Suspended,
+            ),
+            _,
+        )
+        | (_, "") => None,
         (_, message) => Some(text::sentence(&cluster.with_connection_flags(message))),
     }
 }

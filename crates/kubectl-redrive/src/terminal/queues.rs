@@ -38,14 +38,22 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
     let now = Timestamp::now();
     let ranked = queue_list::rank(&queues, &replays, now);
     let (details, liveness) = tokio::join!(
-        join_all(ranked.iter().take(MAX_QUERIED).map(|row| count_and_cause(cluster, row.summary.queue))),
+        join_all(
+            ranked
+                .iter()
+                .take(MAX_QUERIED)
+                .map(|row| count_and_cause(cluster, row.summary.queue))
+        ),
         liveness_by_namespace(cluster, &ranked)
     );
     let mut details = details.into_iter();
     let mut rows = Vec::new();
     for row in &ranked {
         let (live, cause) = details.next().unwrap_or_default();
-        let liveness = liveness.get(row.summary.queue.namespace()).copied().unwrap_or(Liveness::Unknown);
+        let liveness = liveness
+            .get(row.summary.queue.namespace())
+            .copied()
+            .unwrap_or(Liveness::Unknown);
         rows.push(QueriedRow {
             view: row.recounted(live.as_ref(), liveness == Liveness::Silent, now),
             liveness,
@@ -63,25 +71,42 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
     if forbidden == Some(QueueKind::ShareGroupDLQ) {
         page.text("You are not allowed to list ShareGroupDLQs here, so they are left out.");
     }
-    session.printer.print(&page, &data, rows.iter().map(|row| row.queue().qualified_name()))?;
+    session.printer.print(
+        &page,
+        &data,
+        rows.iter().map(|row| row.queue().qualified_name()),
+    )?;
     Ok(Exit::Success)
 }
 
 /// Checks the namespaces of the most urgent queues. Each may be served by a different operator.
-async fn liveness_by_namespace<'q>(cluster: &Cluster, rows: &[QueueRow<'q>]) -> BTreeMap<&'q str, Liveness> {
+async fn liveness_by_namespace<'q>(
+    cluster: &Cluster,
+    rows: &[QueueRow<'q>],
+) -> BTreeMap<&'q str, Liveness> {
     let mut namespaces = Vec::new();
     for queue in rows.iter().map(|row| row.summary.queue) {
         if namespaces.len() < MAX_QUERIED && !namespaces.contains(&queue.namespace()) {
             namespaces.push(queue.namespace());
         }
     }
-    let check = async |namespace: &'q str| (namespace, cluster.in_namespace(namespace).liveness().await);
-    join_all(namespaces.into_iter().map(&check)).await.into_iter().collect()
+    let check =
+        async |namespace: &'q str| (namespace, cluster.in_namespace(namespace).liveness().await);
+    join_all(namespaces.into_iter().map(&check))
+        .await
+        .into_iter()
+        .collect()
 }
 
-async fn count_and_cause(cluster: &Cluster, queue: &QueueView) -> (Option<OpenCount>, Option<Group>) {
+async fn count_and_cause(
+    cluster: &Cluster,
+    queue: &QueueView,
+) -> (Option<OpenCount>, Option<Group>) {
     let cluster = cluster.in_namespace(queue.namespace());
-    if queue.open(None, false).is_some_and(|open| open.messages > 0) {
+    if queue
+        .open(None, false)
+        .is_some_and(|open| open.messages > 0)
+    {
         return tokio::join!(cluster.live_count(queue.id()), main_cause(&cluster, queue));
     }
     // Finding the cause means scanning the topic, so it waits for proof that something is open.
@@ -91,10 +116,14 @@ async fn count_and_cause(cluster: &Cluster, queue: &QueueView) -> (Option<OpenCo
     }
 }
 
-/// Returns the most frequent cause. Errors become `None`, which is shown as `?`; the `show` command reports them.
+/// Returns the most frequent cause. Errors become `None`, which is shown as `?`; the `show` command
+/// reports them.
 async fn main_cause(cluster: &Cluster, queue: &QueueView) -> Option<Group> {
     let query = cluster.query_pages(queue.id(), GroupsQuestion::default());
-    let result = tokio::time::timeout(CAUSE_TIMEOUT, query).await.ok()?.ok()?;
+    let result = tokio::time::timeout(CAUSE_TIMEOUT, query)
+        .await
+        .ok()?
+        .ok()?;
     if result.cursor.is_some() {
         return None;
     }
@@ -107,29 +136,53 @@ fn page(session: &Session, rows: &[QueriedRow<'_>], uncovered: &[Uncovered<'_>])
         let none = match session.scope {
             Scope::AllNamespaces => "No queues in this cluster.".into(),
             Scope::Namespace => {
-                format!("No queues in namespace {}. Add -A to list all namespaces.", session.cluster.namespace)
+                format!(
+                    "No queues in namespace {}. Add -A to list all namespaces.",
+                    session.cluster.namespace
+                )
             }
         };
         let create = session.cluster.command(queue_list::CREATE_COMMAND);
-        page.text(format!("{none} To create them for your groups:\n  {create}"));
+        page.text(format!(
+            "{none} To create them for your groups:\n  {create}"
+        ));
     } else {
         page.table(table(session, rows));
     }
     add_freshness(&mut page, &session.cluster, rows);
-    if rows.iter().any(|row| row.cause.is_none() && row.has_cause() && row.liveness != Liveness::Silent) {
+    if rows
+        .iter()
+        .any(|row| row.cause.is_none() && row.has_cause() && row.liveness != Liveness::Silent)
+    {
         page.text("? marks a cause that this list could not count quickly. Use show to see it.");
     }
     for row in rows {
-        add_problems(&mut page, &session.cluster.in_namespace(row.queue().namespace()), row);
+        add_problems(
+            &mut page,
+            &session.cluster.in_namespace(row.queue().namespace()),
+            row,
+        );
     }
     for row in rows {
-        add_stale_replay(&mut page, &session.cluster.in_namespace(row.queue().namespace()), row);
+        add_stale_replay(
+            &mut page,
+            &session.cluster.in_namespace(row.queue().namespace()),
+            row,
+        );
     }
     for groups in uncovered {
-        let warning =
-            format!("{}, so failed messages are lost: {}.", groups.headline(), text::sanitize(&groups.list()));
-        let command = session.cluster.in_namespace(groups.like.namespace()).command(&groups.command());
-        page.blank_line().colored(Tone::Bad, warning).text(format!("  {command}"));
+        let warning = format!(
+            "{}, so failed messages are lost: {}.",
+            groups.headline(),
+            text::sanitize(&groups.list())
+        );
+        let command = session
+            .cluster
+            .in_namespace(groups.like.namespace())
+            .command(&groups.command());
+        page.blank_line()
+            .colored(Tone::Bad, warning)
+            .text(format!("  {command}"));
     }
     page
 }
@@ -149,18 +202,23 @@ fn table(session: &Session, rows: &[QueriedRow<'_>]) -> Table {
     ];
     Table::new(
         columns,
-        rows.iter().map(|row| row.cells(Timestamp::now(), session.printer.words())),
+        rows.iter()
+            .map(|row| row.cells(Timestamp::now(), session.printer.words())),
         session.printer.is_wide(),
     )
 }
 
 fn add_freshness(page: &mut Page, cluster: &Cluster, rows: &[QueriedRow<'_>]) {
     if let Some(row) = rows.iter().find(|row| row.liveness == Liveness::Silent) {
-        let check = cluster.in_namespace(row.queue().namespace()).command("check");
-        let warning = format!("The operator is not responding, so these numbers may be stale.\n  {check}");
+        let check = cluster
+            .in_namespace(row.queue().namespace())
+            .command("check");
+        let warning =
+            format!("The operator is not responding, so these numbers may be stale.\n  {check}");
         page.blank_line().colored(Tone::Warning, warning);
     } else if rows.iter().any(|row| row.view.is_provisional()) {
-        page.blank_line().text("A number with ~ is provisional: the operator is still counting.");
+        page.blank_line()
+            .text("A number with ~ is provisional: the operator is still counting.");
     }
 }
 
@@ -173,8 +231,19 @@ fn add_problems(page: &mut Page, cluster: &Cluster, row: &QueriedRow<'_>) {
     let name = format!("{}/{}", cluster.namespace, row.queue().id().label());
     page.blank_line();
     if let Some(notice) = &row.view.notice {
-        let tone = if notice.is_severe { Tone::Bad } else { Tone::Warning };
-        page.colored(tone, format!("{name}: {}. {}", notice.title, cluster.with_connection_flags(&notice.text)));
+        let tone = if notice.is_severe {
+            Tone::Bad
+        } else {
+            Tone::Warning
+        };
+        page.colored(
+            tone,
+            format!(
+                "{name}: {}. {}",
+                notice.title,
+                cluster.with_connection_flags(&notice.text)
+            ),
+        );
     }
     if let Some(uncounted) = uncounted {
         page.text(format!("{name}: {uncounted}"));
@@ -182,17 +251,35 @@ fn add_problems(page: &mut Page, cluster: &Cluster, row: &QueriedRow<'_>) {
     if !parts.is_empty() {
         page.colored(
             Tone::Warning,
-            format!("{name} needs attention: {} among its open messages.", parts.join(" and ")),
+            format!(
+                "{name} needs attention: {} among its open messages.",
+                parts.join(" and ")
+            ),
         );
     }
-    page.text(format!("  {}", cluster.command(&format!("show {}", row.queue().id()))));
+    page.text(format!(
+        "  {}",
+        cluster.command(&format!("show {}", row.queue().id()))
+    ));
 }
 
 fn add_stale_replay(page: &mut Page, cluster: &Cluster, row: &QueriedRow<'_>) {
-    let quiet = row.view.replay.filter(|replay| stale::is_quiet(replay, status::idle_time(replay, Timestamp::now())));
-    let Some(warning) = quiet.and_then(|replay| stale::warning(cluster, replay, row.liveness)) else { return };
-    page.blank_line()
-        .colored(Tone::Warning, format!("The replay of {}/{}: {warning}", cluster.namespace, row.queue().id().label()));
+    let quiet = row
+        .view
+        .replay
+        .filter(|replay| stale::is_quiet(replay, status::idle_time(replay, Timestamp::now())));
+    let Some(warning) = quiet.and_then(|replay| stale::warning(cluster, replay, row.liveness))
+    else {
+        return;
+    };
+    page.blank_line().colored(
+        Tone::Warning,
+        format!(
+            "The replay of {}/{}: {warning}",
+            cluster.namespace,
+            row.queue().id().label()
+        ),
+    );
 }
 
 impl QueriedRow<'_> {
@@ -201,7 +288,11 @@ impl QueriedRow<'_> {
     }
 
     fn has_cause(&self) -> bool {
-        self.view.summary.open.as_ref().is_some_and(|open| open.messages > open.unconfirmed)
+        self.view
+            .summary
+            .open
+            .as_ref()
+            .is_some_and(|open| open.messages > open.unconfirmed)
     }
 
     fn cells(&self, now: Timestamp, words: Words) -> [String; 10] {
@@ -216,9 +307,19 @@ impl QueriedRow<'_> {
             queue.namespace().into(),
             queue.id().label(),
             format!("{mark}{}", summary.count()),
-            or_dash(summary.open.as_ref().and_then(|open| open.oldest_time).map(|time| age(time, now))),
+            or_dash(
+                summary
+                    .open
+                    .as_ref()
+                    .and_then(|open| open.oldest_time)
+                    .map(|time| age(time, now)),
+            ),
             cause.into(),
-            or_dash(self.view.replay.map(|replay| last_replay(replay, now, words))),
+            or_dash(
+                self.view
+                    .replay
+                    .map(|replay| last_replay(replay, now, words)),
+            ),
             summary.auto_replay.value.clone(),
             queue.id().kind.to_string(),
             queue.group_id().into(),
@@ -255,8 +356,16 @@ impl QueriedRow<'_> {
 }
 
 fn last_replay(replay: &DLQReplay, now: Timestamp, words: Words) -> String {
-    match replay.status.as_ref().and_then(|status| status.completion_time.as_ref()) {
-        Some(ended) => format!("{}, {}", summary::brief_in(replay, words), ago(ended.0, now)),
+    match replay
+        .status
+        .as_ref()
+        .and_then(|status| status.completion_time.as_ref())
+    {
+        Some(ended) => format!(
+            "{}, {}",
+            summary::brief_in(replay, words),
+            ago(ended.0, now)
+        ),
         None => summary::brief_in(replay, words),
     }
 }

@@ -1,11 +1,13 @@
-//! The commands that start a replay or dismissal: preview, confirm, then run exactly what was shown.
+//! The commands that start a replay or dismissal: preview, confirm, then run exactly what was
+//! shown.
 
 use super::launch::{Launch, RestOrigin, nothing_remains, report_aborted, warn_about_delay};
 use super::previewing::{await_preview, discard};
 use super::{Exit, Session, control, filter_notes, preview, sample};
 use crate::api::{Cluster, narrow_remainder, status};
 use crate::args::{
-    DismissArgs, Filters, Overrides, ReopenArgs, ReplayArgs, RestArgs, ScriptFlags, StartArgs, TypedName,
+    DismissArgs, Filters, Overrides, ReopenArgs, ReplayArgs, RestArgs, ScriptFlags, StartArgs,
+    TypedName,
 };
 use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
@@ -18,7 +20,9 @@ use redrive_api::{Action, ClosedState, DLQReplay, DLQReplaySpec, Operation};
 
 pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
-    let created = cluster.create_preview(build_spec(session, args).await?).await?;
+    let created = cluster
+        .create_preview(build_spec(session, args).await?)
+        .await?;
     let checked = async {
         let ready = await_preview(cluster, created.clone()).await?;
         status::ensure_readers_are_groups(&args.overrides.allow_reader, &ready).map(|()| ready)
@@ -27,40 +31,65 @@ pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failu
     if !matches!(&ready, Some(Ok(ready)) if preview::startable(ready).is_some()) {
         discard(cluster, &created).await?;
     }
-    let Some(ready) = ready.transpose()? else { return report_aborted() };
+    let Some(ready) = ready.transpose()? else {
+        return report_aborted();
+    };
     warn_about_delay(cluster, &ready).await?;
-    let listed =
-        if session.printer.is_text() { sample::read(cluster, &ready, Operation::Replay).await? } else { Vec::new() };
+    let listed = if session.printer.is_text() {
+        sample::read(cluster, &ready, Operation::Replay).await?
+    } else {
+        Vec::new()
+    };
     let shown = if session.printer.is_text() {
         filter_notes::with_nearest_paths(cluster, &ready).await?
     } else {
         ready.clone()
     };
     let mut page = preview::with_start_command(cluster, &shown, &listed);
-    if preview::startable(&ready).is_some() && cluster.needs_approval(&ready.spec, Operation::Replay).await? {
+    if preview::startable(&ready).is_some()
+        && cluster
+            .needs_approval(&ready.spec, Operation::Replay)
+            .await?
+    {
         page.text(approval::REQUIRED);
     }
     session.printer.print_object(&page, &ready)?;
-    Ok(if preview::startable(&ready).is_some_and(|preview| !status::is_blocked(preview)) {
-        Exit::Success
-    } else {
-        Exit::for_replay(&ready)
-    })
+    Ok(
+        if preview::startable(&ready).is_some_and(|preview| !status::is_blocked(preview)) {
+            Exit::Success
+        } else {
+            Exit::for_replay(&ready)
+        },
+    )
 }
 
-pub async fn replay(session: &Session, args: &ReplayArgs, script: ScriptFlags) -> Result<Exit, Failure> {
-    Launch::new(session, Operation::Replay, script).preview_and_run(build_spec(session, args).await?).await
+pub async fn replay(
+    session: &Session,
+    args: &ReplayArgs,
+    script: ScriptFlags,
+) -> Result<Exit, Failure> {
+    Launch::new(session, Operation::Replay, script)
+        .preview_and_run(build_spec(session, args).await?)
+        .await
 }
 
 pub async fn dismiss(session: &Session, args: &DismissArgs) -> Result<Exit, Failure> {
     let mut spec = selection_spec(session, &args.queue.name, &args.filters).await?;
-    Overrides { reason: args.reason.clone(), ..Overrides::default() }.apply(&mut spec);
-    Launch::new(session, Operation::Dismiss, args.script).preview_and_run(spec).await
+    Overrides {
+        reason: args.reason.clone(),
+        ..Overrides::default()
+    }
+    .apply(&mut spec);
+    Launch::new(session, Operation::Dismiss, args.script)
+        .preview_and_run(spec)
+        .await
 }
 
 pub async fn reopen(session: &Session, args: &ReopenArgs) -> Result<Exit, Failure> {
     if args.filters.unconfirmed || args.filters.state == Some(ClosedState::Replayed) {
-        return Err(Failure::new("Only dismissed messages can be reopened. Remove --state and --unconfirmed."));
+        return Err(Failure::new(
+            "Only dismissed messages can be reopened. Remove --state and --unconfirmed.",
+        ));
     }
     if let Some(address) = args.dismissal.as_ref().filter(|name| name.contains('@')) {
         return Err(Failure::new(format!(
@@ -68,11 +97,21 @@ pub async fn reopen(session: &Session, args: &ReopenArgs) -> Result<Exit, Failur
         )));
     }
     let dismissed_by = args.dismissal.clone().or(args.filters.dismissed_by.clone());
-    let filters = Filters { state: Some(ClosedState::Dismissed), dismissed_by, ..args.filters.clone() };
+    let filters = Filters {
+        state: Some(ClosedState::Dismissed),
+        dismissed_by,
+        ..args.filters.clone()
+    };
     let mut spec = selection_spec(session, &args.queue.name, &filters).await?;
     spec.reopen = true;
-    Overrides { reason: args.reason.clone(), ..Overrides::default() }.apply(&mut spec);
-    Launch::new(session, Operation::Reopen, args.script).preview_and_run(spec).await
+    Overrides {
+        reason: args.reason.clone(),
+        ..Overrides::default()
+    }
+    .apply(&mut spec);
+    Launch::new(session, Operation::Reopen, args.script)
+        .preview_and_run(spec)
+        .await
 }
 
 pub async fn rest(session: &Session, args: &RestArgs) -> Result<Exit, Failure> {
@@ -80,7 +119,9 @@ pub async fn rest(session: &Session, args: &RestArgs) -> Result<Exit, Failure> {
     let is_replay = |replay: &DLQReplay| replay.spec.action == Action::Replay;
     let name = &args.replay.name.name;
     let earlier = match control::find_among(cluster, &args.replay.name, is_replay).await {
-        Err(failure) if failure.kind == FailureKind::NotFound && args.replay.name.kind.is_none() => {
+        Err(failure)
+            if failure.kind == FailureKind::NotFound && args.replay.name.kind.is_none() =>
+        {
             let hint = format!("If it was deleted, replay its queue with --remainder-of {name}.");
             return Err(failure.kind.with_message(format!("{failure}\n{hint}")));
         }
@@ -91,16 +132,25 @@ pub async fn rest(session: &Session, args: &RestArgs) -> Result<Exit, Failure> {
     Stream::Err.show(&left_out_of_rest(cluster, &earlier, &args.filters))?;
     let Some(mut spec) = spec else {
         let page = nothing_remains(&earlier, false);
-        return session.printer.print_object(&page, &earlier).map(|()| Exit::Success);
+        return session
+            .printer
+            .print_object(&page, &earlier)
+            .map(|()| Exit::Success);
     };
-    let origin = RestOrigin { earlier: &earlier, is_filtered: filters.is_some() };
+    let origin = RestOrigin {
+        earlier: &earlier,
+        is_filtered: filters.is_some(),
+    };
     narrow_remainder(&mut spec, filters)?;
     spec.edit = args.edit.to_edit()?.or(spec.edit);
     args.steps.apply(&mut spec);
     args.overrides.apply(&mut spec);
-    Launch { rest_of: Some(origin), ..Launch::new(session, earlier.spec.operation(), args.script) }
-        .preview_and_run(spec)
-        .await
+    Launch {
+        rest_of: Some(origin),
+        ..Launch::new(session, earlier.spec.operation(), args.script)
+    }
+    .preview_and_run(spec)
+    .await
 }
 
 /// Warns about the messages that a user may expect `rest` to send, but that need an explicit flag.
@@ -114,22 +164,33 @@ fn left_out_of_rest(cluster: &Cluster, earlier: &DLQReplay, filters: &Filters) -
         let count = counted(unconfirmed, "message");
         page.colored(
             Tone::Warning,
-            format!("{name} left {count} unconfirmed. This command does NOT send those. If they were not processed:\n  {rest}"),
+            format!(
+                "{name} left {count} unconfirmed. This command does NOT send those. If they were \
+                 not processed:\n  {rest}"
+            ),
         );
     }
     if status::has_returned_as_new(earlier) {
         let status = cluster.command(&format!("status {name}"));
         page.colored(
             Tone::Warning,
-            format!("Messages without a source position failed again in {name}, as new ones. This command does NOT send those. For them, see:\n  {status}"),
+            format!(
+                "Messages without a source position failed again in {name}, as new ones. This \
+                 command does NOT send those. For them, see:\n  {status}"
+            ),
         );
     }
     let selection = earlier.spec.selection.clone().unwrap_or_default();
     if selection.may_resend() && !filters.chooses_state() && !earlier.spec.reopen {
-        let flag = if selection.unconfirmed { "--unconfirmed" } else { "--include-replayed" };
+        let flag = if selection.unconfirmed {
+            "--unconfirmed"
+        } else {
+            "--include-replayed"
+        };
         let rest = cluster.command(&format!("rest {name} {flag}"));
         let warning = format!(
-            "{name} also selected messages that had been sent or dismissed before. This command does NOT send those. To send the ones that it did not reach:\n  {rest}"
+            "{name} also selected messages that had been sent or dismissed before. This command \
+             does NOT send those. To send the ones that it did not reach:\n  {rest}"
         );
         page.colored(Tone::Warning, warning);
     }
@@ -139,10 +200,16 @@ fn left_out_of_rest(cluster: &Cluster, earlier: &DLQReplay, filters: &Filters) -
 pub async fn start(session: &Session, args: &StartArgs) -> Result<Exit, Failure> {
     let existing = session.cluster.replay(&args.name).await?;
     if args.dismiss && existing.spec.reopen {
-        return Err(Failure::new(format!("{} reopens messages. To start it, remove --dismiss.", existing.name_any())));
+        return Err(Failure::new(format!(
+            "{} reopens messages. To start it, remove --dismiss.",
+            existing.name_any()
+        )));
     }
     status::ensure_readers_are_groups(&args.overrides.allow_reader, &existing)?;
-    let updated = session.cluster.apply_overrides(&existing, &args.overrides).await?;
+    let updated = session
+        .cluster
+        .apply_overrides(&existing, &args.overrides)
+        .await?;
     let operation = if args.dismiss {
         Operation::Dismiss
     } else if args.reopen || existing.spec.reopen {
@@ -153,7 +220,10 @@ pub async fn start(session: &Session, args: &StartArgs) -> Result<Exit, Failure>
     let launch = Launch {
         session,
         operation,
-        script: ScriptFlags { yes: args.script.yes || args.token.is_some(), ..args.script },
+        script: ScriptFlags {
+            yes: args.script.yes || args.token.is_some(),
+            ..args.script
+        },
         token: args.token.as_deref(),
         overrides: args.overrides.clone(),
         owns_preview: false,
@@ -162,14 +232,22 @@ pub async fn start(session: &Session, args: &StartArgs) -> Result<Exit, Failure>
     launch.run(updated).await
 }
 
-async fn selection_spec(session: &Session, queue: &TypedName, filters: &Filters) -> Result<DLQReplaySpec, Failure> {
+async fn selection_spec(
+    session: &Session,
+    queue: &TypedName,
+    filters: &Filters,
+) -> Result<DLQReplaySpec, Failure> {
     let selection = filters.selection(Timestamp::now())?;
     let queue = session.cluster.find_queue(queue).await?;
     // The preview itself reports the addresses in source topics.
     let mut dead_letters = filters.message.clone();
-    dead_letters.retain(|address| address.topic.is_none() || address.topic.as_deref() == queue.topic());
+    dead_letters
+        .retain(|address| address.topic.is_none() || address.topic.as_deref() == queue.topic());
     session.warn_about_addresses(&queue, &dead_letters).await?;
-    Ok(DLQReplaySpec { selection, ..queue.preview_spec() })
+    Ok(DLQReplaySpec {
+        selection,
+        ..queue.preview_spec()
+    })
 }
 
 async fn build_spec(session: &Session, args: &ReplayArgs) -> Result<DLQReplaySpec, Failure> {

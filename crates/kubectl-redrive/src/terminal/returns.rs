@@ -17,7 +17,9 @@ const MAX_ADDRESSES: usize = 20;
 
 /// `count` is the number that failed again in all `replays`.
 pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64) {
-    let Some(replay) = replays.first().filter(|_| count > 0) else { return };
+    let Some(replay) = replays.first().filter(|_| count > 0) else {
+        return;
+    };
     // Payload data stays out of the logs of unattended runs.
     let shows_payloads = Stream::Out.is_terminal();
     let has_exceptions = !replay.spec.dlq_ref.kind.is_default();
@@ -42,8 +44,17 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
     }
     rows.truncate(MAX_LISTED);
 
-    page.text(evidence.error_change.map(|change| format!("Failed again, {change}:")).unwrap_or_default());
-    let width = rows.iter().map(|(address, _)| address.len()).max().unwrap_or(0);
+    page.text(
+        evidence
+            .error_change
+            .map(|change| format!("Failed again, {change}:"))
+            .unwrap_or_default(),
+    );
+    let width = rows
+        .iter()
+        .map(|(address, _)| address.len())
+        .max()
+        .unwrap_or(0);
     for (address, error) in &rows {
         page.verbatim(format!("  {address:width$}   {error}").trim_end());
     }
@@ -55,31 +66,64 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
 
 /// A status has neither the origins nor the exceptions.
 fn rows_from_status(replay: &DLQReplay) -> impl Iterator<Item = (String, String)> {
-    replay.status.iter().flat_map(|status| &status.returned).map(|returned| {
-        let (partition, offset) = status::returned_dead_letter(replay, returned);
-        let has_cause =
-            replay.spec.dlq_ref.kind.is_default() && (returned.topic.is_none() || !returned.message.is_empty());
-        let error = if has_cause { causes::keyword(false, returned.cause, "") } else { "" };
-        (format!("{partition}@{offset}"), error.into())
-    })
+    replay
+        .status
+        .iter()
+        .flat_map(|status| &status.returned)
+        .map(|returned| {
+            let (partition, offset) = status::returned_dead_letter(replay, returned);
+            let has_cause = replay.spec.dlq_ref.kind.is_default()
+                && (returned.topic.is_none() || !returned.message.is_empty());
+            let error = if has_cause {
+                causes::keyword(false, returned.cause, "")
+            } else {
+                ""
+            };
+            (format!("{partition}@{offset}"), error.into())
+        })
 }
 
 /// Returns `None` unless all `count` messages of the `replays` were checked, and some are suspects.
-pub fn closing_hints(queue: &QueueId, replays: &[DLQReplay], returns: &Returns, count: i64) -> Option<[Hint; 2]> {
+pub fn closing_hints(
+    queue: &QueueId,
+    replays: &[DLQReplay],
+    returns: &Returns,
+    count: i64,
+) -> Option<[Hint; 2]> {
     let suspects = ReturnEvidence::new(returns, false).suspects;
-    let addresses = Vec::from_iter(suspects.into_iter().map(|message| MessageLabel::new(message).address));
+    let addresses = Vec::from_iter(
+        suspects
+            .into_iter()
+            .map(|message| MessageLabel::new(message).address),
+    );
     if returns.messages.len() as i64 != count || addresses.len() > MAX_ADDRESSES {
         return None;
     }
     let replay = replays.last()?;
     // This links the dismissal with the replay, whose status then stops giving advice.
-    let remainder = if replays.len() == 1 { format!(" --remainder-of {}", replay.name_any()) } else { String::new() };
-    let target = status::target_topic(replay).map(|topic| format!(" --to={topic}")).unwrap_or_default();
+    let remainder = if replays.len() == 1 {
+        format!(" --remainder-of {}", replay.name_any())
+    } else {
+        String::new()
+    };
+    let target = status::target_topic(replay)
+        .map(|topic| format!(" --to={topic}"))
+        .unwrap_or_default();
     Some([
         (
             "If the data is wrong",
-            format!("edit {queue} {}{target}{}", addresses.first()?, Setting::consent_flags(&replay.spec)),
+            format!(
+                "edit {queue} {}{target}{}",
+                addresses.first()?,
+                Setting::consent_flags(&replay.spec)
+            ),
         ),
-        ("If it is not needed", format!("dismiss {queue} --message {}{remainder}", addresses.join(","))),
+        (
+            "If it is not needed",
+            format!(
+                "dismiss {queue} --message {}{remainder}",
+                addresses.join(",")
+            ),
+        ),
     ])
 }

@@ -41,25 +41,41 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     if Stream::Err.can_redraw() {
         live.show(Page::new().text("Counting the open messages."))?;
     }
-    let (result, readers) =
-        tokio::join!(session.query(name, GroupsQuestion::default()), cluster.other_readers(&queue, READERS_TIMEOUT));
+    let (result, readers) = tokio::join!(
+        session.query(name, GroupsQuestion::default()),
+        cluster.other_readers(&queue, READERS_TIMEOUT)
+    );
     let has_messages = result.as_ref().is_ok_and(|(answer, _)| answer.messages > 0);
-    let explanation = if has_messages { explain(cluster, name).await } else { Ok(None) };
+    let explanation = if has_messages {
+        explain(cluster, name).await
+    } else {
+        Ok(None)
+    };
     live.clear()?;
     let answer = explanation.as_ref().ok().and_then(Option::as_ref);
-    let causes = answer.map(|answer| WhyReport::new(answer, &queue, false, now).causes).unwrap_or_default();
+    let causes = answer
+        .map(|answer| WhyReport::new(answer, &queue, false, now).causes)
+        .unwrap_or_default();
     let open = match &result {
         Ok((table, cursor)) => OpenSummary::above_table(&queue, table, cursor.is_none()),
         Err(failure) => queue.open(None, failure.kind == FailureKind::Unavailable),
     };
     let summary = QueueSummary::new(&queue, open, now);
     let is_truncated = matches!(result, Ok((_, Some(_))));
-    let uncertain = result.as_ref().ok().and_then(|(answer, _)| answer.uncertain.clone());
-    let are_states_unknown = result.as_ref().is_ok_and(|(answer, _)| answer.states_unknown);
+    let uncertain = result
+        .as_ref()
+        .ok()
+        .and_then(|(answer, _)| answer.uncertain.clone());
+    let are_states_unknown = result
+        .as_ref()
+        .is_ok_and(|(answer, _)| answer.states_unknown);
     let groups = result.map(|(answer, _)| answer.groups);
     let replays = queue.replays(&all);
     let mut page = headline(&queue, &summary, are_states_unknown, now);
-    page.colored(Tone::Warning, other_readers(&queue, &readers).unwrap_or_default());
+    page.colored(
+        Tone::Warning,
+        other_readers(&queue, &readers).unwrap_or_default(),
+    );
     match &groups {
         Ok(groups) => {
             let table = CauseTable::new(&queue, groups, MAX_CAUSES.saturating_sub(causes.len()));
@@ -76,7 +92,8 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
             }
         }
         Err(failure) => {
-            page.blank_line().text(format!("Could not count the causes. {failure}"));
+            page.blank_line()
+                .text(format!("Could not count the causes. {failure}"));
         }
     }
     if !causes.is_empty() {
@@ -86,10 +103,21 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
         page.text(format!("Could not compare the messages. {failure}"));
     }
     if !replays.is_empty() {
-        page.blank_line().table(history(name, &replays, now, is_wide));
+        page.blank_line()
+            .table(history(name, &replays, now, is_wide));
     }
-    for waiting in replays.iter().filter(|replay| status::awaited_approval(replay).is_some()) {
-        hints::add(&mut page, cluster, &[("Review and approve", format!("approve {}", waiting.name_any()))]);
+    for waiting in replays
+        .iter()
+        .filter(|replay| status::awaited_approval(replay).is_some())
+    {
+        hints::add(
+            &mut page,
+            cluster,
+            &[(
+                "Review and approve",
+                format!("approve {}", waiting.name_any()),
+            )],
+        );
     }
     add_auto_replay(&mut page, cluster, name, &summary.auto_replay);
     if let Some(open) = summary.open.as_ref().filter(|_| session.printer.is_text()) {
@@ -97,7 +125,10 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
         lost::add(&mut page, cluster, &summary, groups.is_ok()).await;
     }
     if page.suggestions == 0 && has_messages {
-        let hints = [("See the causes", format!("why {name}")), ("List them", format!("messages {name}"))];
+        let hints = [
+            ("See the causes", format!("why {name}")),
+            ("List them", format!("messages {name}")),
+        ];
         hints::add(page.blank_line(), cluster, &hints);
     }
     let data = json!({
@@ -112,26 +143,58 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
         "whyError": explanation.as_ref().err().map(|failure| &failure.message),
         "replays": replays.into_iter().map(object_json).collect::<Value>(),
     });
-    session.printer.print(&page, &data, [queue.qualified_name()])?;
-    Ok(if groups.is_err_and(|failure| failure.kind == FailureKind::Unavailable) { Exit::Error } else { Exit::Success })
+    session
+        .printer
+        .print(&page, &data, [queue.qualified_name()])?;
+    Ok(
+        if groups.is_err_and(|failure| failure.kind == FailureKind::Unavailable) {
+            Exit::Error
+        } else {
+            Exit::Success
+        },
+    )
 }
 
-/// Returns `None` if the operator is too old for this. A user who may count the causes may run this query too.
+/// Returns `None` if the operator is too old for this. A user who may count the causes may run this
+/// query too.
 async fn explain(cluster: &Cluster, queue: &QueueId) -> Result<Option<WhyAnswer>, Failure> {
-    let too_slow = |_| Failure::new(format!("It takes too long. Run:   {}", cluster.command(&format!("why {queue}"))));
-    timeout(WHY_TIMEOUT, cluster.why(queue, None)).await.map_err(too_slow)?
+    let too_slow = |_| {
+        Failure::new(format!(
+            "It takes too long. Run:   {}",
+            cluster.command(&format!("why {queue}"))
+        ))
+    };
+    timeout(WHY_TIMEOUT, cluster.why(queue, None))
+        .await
+        .map_err(too_slow)?
 }
 
 fn problems(cluster: &Cluster, queue: &QueueView) -> Page {
     let mut page = Page::new();
     for notice in notices(queue, true) {
-        let tone = if notice.is_severe { Tone::Bad } else { Tone::Warning };
-        page.colored(tone, format!("{}: {}", notice.title, cluster.with_connection_flags(&notice.text)));
+        let tone = if notice.is_severe {
+            Tone::Bad
+        } else {
+            Tone::Warning
+        };
+        page.colored(
+            tone,
+            format!(
+                "{}: {}",
+                notice.title,
+                cluster.with_connection_flags(&notice.text)
+            ),
+        );
     }
     page
 }
 
-fn headline(queue: &QueueView, summary: &QueueSummary, are_states_unknown: bool, now: Timestamp) -> Page {
+fn headline(
+    queue: &QueueView,
+    summary: &QueueSummary,
+    are_states_unknown: bool,
+    now: Timestamp,
+) -> Page {
     let mut page = Page::new();
     page.text(summary.paragraph(now));
     if let Some(topic) = replay_topics(queue) {
@@ -145,10 +208,18 @@ fn headline(queue: &QueueView, summary: &QueueSummary, are_states_unknown: bool,
 
 fn truncation_note(groups: &[Group]) -> String {
     let counted = number(groups.iter().map(|group| group.count.cast_signed()).sum());
-    format!("There are too many distinct causes, so only the newest {counted} messages were counted.")
+    format!(
+        "There are too many distinct causes, so only the newest {counted} messages were counted."
+    )
 }
 
-fn add_causes(page: &mut Page, queue: &QueueView, table: &CauseTable<'_>, now: Timestamp, is_wide: bool) {
+fn add_causes(
+    page: &mut Page,
+    queue: &QueueView,
+    table: &CauseTable<'_>,
+    now: Timestamp,
+    is_wide: bool,
+) {
     if table.rows.is_empty() {
         return;
     }
@@ -161,7 +232,15 @@ fn add_causes(page: &mut Page, queue: &QueueView, table: &CauseTable<'_>, now: T
     } else {
         (Name("CAUSE"), Wide("ERROR"))
     };
-    let columns = [Number("OPEN"), cause, Text("FROM"), Optional("FIRST"), Optional("LAST"), returned, error];
+    let columns = [
+        Number("OPEN"),
+        cause,
+        Text("FROM"),
+        Optional("FIRST"),
+        Optional("LAST"),
+        returned,
+        error,
+    ];
     let rows = table.rows.iter().map(|row| {
         let [first, last] = [&row.group.first, &row.group.last].map(|time| ago(time.0, now));
         [
@@ -186,32 +265,90 @@ fn add_causes(page: &mut Page, queue: &QueueView, table: &CauseTable<'_>, now: T
 fn history(queue: &QueueId, replays: &[&DLQReplay], now: Timestamp, is_wide: bool) -> Table {
     let rows = replays.iter().take(MAX_REPLAYS).map(|replay| {
         let row = ActivityRow::from_replay(replay, queue.label());
-        let by = row.by.as_deref().map(|name| if is_wide { name } else { short_user(name) });
-        [row.name, or_dash(by), or_dash(row.started.map(|time| ago(time, now))), row.outcome, or_dash(row.reason)]
+        let by = row
+            .by
+            .as_deref()
+            .map(|name| if is_wide { name } else { short_user(name) });
+        [
+            row.name,
+            or_dash(by),
+            or_dash(row.started.map(|time| ago(time, now))),
+            row.outcome,
+            or_dash(row.reason),
+        ]
     });
-    Table::new([Name("REPLAY"), Optional("BY"), Optional("WHEN"), Name("STATE"), Optional("REASON")], rows, is_wide)
+    Table::new(
+        [
+            Name("REPLAY"),
+            Optional("BY"),
+            Optional("WHEN"),
+            Name("STATE"),
+            Optional("REASON"),
+        ],
+        rows,
+        is_wide,
+    )
 }
 
-fn add_auto_replay(page: &mut Page, cluster: &Cluster, queue: &QueueId, summary: &AutoReplaySummary) {
+fn add_auto_replay(
+    page: &mut Page,
+    cluster: &Cluster,
+    queue: &QueueId,
+    summary: &AutoReplaySummary,
+) {
     if !summary.is_on {
         return;
     }
-    let note = if summary.note.is_empty() { String::new() } else { format!(" ({})", summary.note) };
-    page.blank_line().text(format!("Automatic replay: {}{note}.", summary.value)).text(summary.counts.join("\n"));
+    let note = if summary.note.is_empty() {
+        String::new()
+    } else {
+        format!(" ({})", summary.note)
+    };
+    page.blank_line()
+        .text(format!("Automatic replay: {}{note}.", summary.value))
+        .text(summary.counts.join("\n"));
     if let Some(problem) = &summary.problem {
         page.colored(Tone::Warning, problem);
         if let Some(replay) = &summary.replay {
-            hints::add(page, cluster, &[("Details", format!("status {}", shell_quote(replay)))]);
+            hints::add(
+                page,
+                cluster,
+                &[("Details", format!("status {}", shell_quote(replay)))],
+            );
         }
     }
     let retry = [("After a fix", "replay"), ("Or give up", "dismiss")];
     let decide = [("Close them", "dismiss"), ("Or send them", "replay")];
-    let adopt = [("If all were handled", "dismiss"), ("Send those not resent", "replay --skip-republished")];
-    let held = summary.held.iter().map(|held| (held, if held.may_be_republished { adopt } else { decide }));
-    for (parked, verbs) in summary.parked.iter().map(|parked| (parked, retry)).chain(held) {
-        let flags: String =
-            parked.filters.iter().map(|(name, value)| format!(" --{name}={}", shell_quote(value))).collect();
+    let adopt = [
+        ("If all were handled", "dismiss"),
+        ("Send those not resent", "replay --skip-republished"),
+    ];
+    let held = summary.held.iter().map(|held| {
+        (
+            held,
+            if held.may_be_republished {
+                adopt
+            } else {
+                decide
+            },
+        )
+    });
+    for (parked, verbs) in summary
+        .parked
+        .iter()
+        .map(|parked| (parked, retry))
+        .chain(held)
+    {
+        let flags: String = parked
+            .filters
+            .iter()
+            .map(|(name, value)| format!(" --{name}={}", shell_quote(value)))
+            .collect();
         page.colored(Tone::Warning, &parked.explanation);
-        hints::add(page, cluster, &verbs.map(|(label, verb)| (label, format!("{verb} {queue}{flags}"))));
+        hints::add(
+            page,
+            cluster,
+            &verbs.map(|(label, verb)| (label, format!("{verb} {queue}{flags}"))),
+        );
     }
 }

@@ -18,17 +18,24 @@ pub fn is_quiet(replay: &DLQReplay, idle: Duration) -> bool {
         _ if Exit::for_replay(replay) != Exit::StillRunning => false,
         _ if !status::is_observed(replay) => idle > OPERATOR_TIMEOUT,
         // The status does not change while a replay waits for one of these.
-        Some(Reason::WaitingForReplay | Reason::WaitingForDLQ | Reason::DLQNotReady | Reason::KafkaUnreachable) => {
-            false
-        }
+        Some(
+            Reason::WaitingForReplay
+            | Reason::WaitingForDLQ
+            | Reason::DLQNotReady
+            | Reason::KafkaUnreachable,
+        ) => false,
         _ => idle > QUIET_AFTER,
     }
 }
 
 /// Returns the warning for a quiet replay, unless it is only waiting for its consumers.
 pub fn warning(cluster: &Cluster, replay: &DLQReplay, liveness: Liveness) -> Option<String> {
-    is_alarming(replay, liveness, Timestamp::now())
-        .then(|| format!("No recent updates. Check that the operator is running:   {}", cluster.command("check")))
+    is_alarming(replay, liveness, Timestamp::now()).then(|| {
+        format!(
+            "No recent updates. Check that the operator is running:   {}",
+            cluster.command("check")
+        )
+    })
 }
 
 fn is_alarming(replay: &DLQReplay, liveness: Liveness, now: Timestamp) -> bool {
@@ -41,9 +48,16 @@ fn is_alarming(replay: &DLQReplay, liveness: Liveness, now: Timestamp) -> bool {
 
 fn is_within_step(replay: &DLQReplay, now: Timestamp) -> bool {
     let canary = &replay.spec.canary;
-    let consumer_wait = canary.consumer_wait_seconds.unwrap_or(canary.step_timeout_seconds * CONSUMER_WAIT_FACTOR);
-    let deadline = replay.status.as_ref().and_then(|status| status.step.as_ref()?.deadline.as_ref());
-    deadline.is_some_and(|deadline| now.duration_since(deadline.0) < SignedDuration::from_secs(consumer_wait.into()))
+    let consumer_wait = canary
+        .consumer_wait_seconds
+        .unwrap_or(canary.step_timeout_seconds * CONSUMER_WAIT_FACTOR);
+    let deadline = replay
+        .status
+        .as_ref()
+        .and_then(|status| status.step.as_ref()?.deadline.as_ref());
+    deadline.is_some_and(|deadline| {
+        now.duration_since(deadline.0) < SignedDuration::from_secs(consumer_wait.into())
+    })
 }
 
 #[cfg(test)]
@@ -55,9 +69,9 @@ mod tests {
     #[test]
     fn long_step_alarms_only_without_an_operator() {
         let mut waiting = replay("a", json!({}), "Settling", json!({}));
-        let step =
-            json!({"number": 1, "size": 9, "sent": 9, "settled": 0, "returned": 0, "deadline": "2026-12-24T13:00:00Z"});
-        waiting.status.as_mut().expect("a status").step = serde_json::from_value(step).expect("a step");
+        let step = json!({"number": 1, "size": 9, "sent": 9, "settled": 0, "returned": 0, "deadline": "2026-12-24T13:00:00Z"});
+        waiting.status.as_mut().expect("a status").step =
+            serde_json::from_value(step).expect("a step");
         assert!(is_quiet(&waiting, Duration::from_secs(600)));
         for (liveness, time, expected) in [
             (Liveness::Responding, "12:10", false),
@@ -67,7 +81,11 @@ mod tests {
             (Liveness::Unknown, "13:06", true),
         ] {
             let now = format!("2026-12-24T{time}Z").parse().expect("a time");
-            assert_eq!(is_alarming(&waiting, liveness, now), expected, "{liveness:?} at {time}");
+            assert_eq!(
+                is_alarming(&waiting, liveness, now),
+                expected,
+                "{liveness:?} at {time}"
+            );
         }
     }
 }

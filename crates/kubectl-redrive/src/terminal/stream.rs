@@ -1,4 +1,5 @@
-//! Terminal output. Commands print through this module so that untrusted text cannot inject escape sequences.
+//! Terminal output. Commands print through this module so that untrusted text cannot inject escape
+//! sequences.
 
 use super::{Page, Tone};
 use crate::failure::Failure;
@@ -7,7 +8,8 @@ use std::io::{self, ErrorKind, IsTerminal, Write, stderr, stdin, stdout};
 use std::ops::ControlFlow;
 use unicode_width::UnicodeWidthStr;
 
-/// Text is wrapped at this many columns even in a wider terminal. Without a terminal, so are tables.
+/// Text is wrapped at this many columns even in a wider terminal. Without a terminal, so are
+/// tables.
 const DEFAULT_WIDTH: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,14 +36,17 @@ impl Stream {
             Self::Out => terminal_size::terminal_size_of(stdout()),
             Self::Err => terminal_size::terminal_size_of(stderr()),
         };
-        size.map_or((DEFAULT_WIDTH, usize::MAX), |(columns, rows)| (columns.0.into(), rows.0.into()))
+        size.map_or((DEFAULT_WIDTH, usize::MAX), |(columns, rows)| {
+            (columns.0.into(), rows.0.into())
+        })
     }
 
     pub fn show(self, page: &Page) -> Result<(), Failure> {
         self.write(self.colorize(&self.lines(page)).as_bytes())
     }
 
-    /// Prints the rows of the page's tables to stdout, whole and without titles, and its text to stderr.
+    /// Prints the rows of the page's tables to stdout, whole and without titles, and its text to
+    /// stderr.
     pub fn show_rows_apart(page: &Page) -> Result<(), Failure> {
         let (rows, text) = page.split_rows();
         Self::Out.show(&rows)?;
@@ -53,7 +58,8 @@ impl Stream {
     }
 
     fn colorize(self, lines: &[(Tone, String)]) -> String {
-        let has_color = self.can_redraw() && env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
+        let has_color =
+            self.can_redraw() && env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
         let colorize = |(tone, line): &(Tone, String)| {
             if has_color && *tone != Tone::Plain {
                 format!("\x1b[{}m{line}\x1b[0m\n", *tone as u8)
@@ -91,7 +97,10 @@ pub struct LiveView {
 
 impl LiveView {
     pub fn on(stream: Stream) -> Self {
-        Self { stream, shown: Vec::new() }
+        Self {
+            stream,
+            shown: Vec::new(),
+        }
     }
 
     pub fn show(&mut self, page: &Page) -> Result<(), Failure> {
@@ -105,14 +114,23 @@ impl LiveView {
         }
         if !self.stream.can_redraw() {
             // The earlier lines stay in the log, so they are not repeated.
-            let new: Vec<_> = lines.iter().filter(|line| !self.shown.contains(line)).cloned().collect();
+            let new: Vec<_> = lines
+                .iter()
+                .filter(|line| !self.shown.contains(line))
+                .cloned()
+                .collect();
             self.shown = lines;
             return self.stream.write(self.stream.colorize(&new).as_bytes());
         }
         let rows = self.rows(&self.shown);
-        let erase = if rows > 0 { format!("\r\x1b[{rows}A\x1b[J") } else { String::new() };
+        let erase = if rows > 0 {
+            format!("\r\x1b[{rows}A\x1b[J")
+        } else {
+            String::new()
+        };
         self.shown = lines;
-        self.stream.write((erase + &self.stream.colorize(&self.shown)).as_bytes())
+        self.stream
+            .write((erase + &self.stream.colorize(&self.shown)).as_bytes())
     }
 
     pub fn clear(&mut self) -> Result<(), Failure> {
@@ -121,7 +139,10 @@ impl LiveView {
 
     fn rows(&self, lines: &[(Tone, String)]) -> usize {
         let (columns, _) = self.stream.size();
-        lines.iter().map(|(_, line)| line.width().div_ceil(columns).max(1)).sum()
+        lines
+            .iter()
+            .map(|(_, line)| line.width().div_ceil(columns).max(1))
+            .sum()
     }
 }
 
@@ -142,16 +163,21 @@ pub fn is_yes(answer: &str) -> bool {
 pub async fn ask(stream: Stream, question: &str) -> Result<String, Failure> {
     if !can_prompt(stream) {
         return Err(Failure::new(
-            "Nothing was changed: there is no terminal for the confirmation prompt. Add --yes to skip it.",
+            "Nothing was changed: there is no terminal for the confirmation prompt. Add --yes to \
+             skip it.",
         ));
     }
     let prompt = stream.colorize(&stream.lines(Page::new().text(question)));
     stream.write(format!("{} ", prompt.trim_end()).as_bytes())?;
-    // A blocking tokio task would keep the process from exiting after Ctrl-C, so this uses a plain thread.
+    // A blocking tokio task would keep the process from exiting after Ctrl-C, so this uses a plain
+    // thread.
     let (sender, receiver) = tokio::sync::oneshot::channel();
     std::thread::spawn(|| sender.send(stdin().lines().next().transpose()));
     let line = receiver.await.map_err(io::Error::other).flatten();
-    let line =
-        line.map_err(|error| Failure::new(format!("Nothing was changed: could not read your answer: {error}")))?;
+    let line = line.map_err(|error| {
+        Failure::new(format!(
+            "Nothing was changed: could not read your answer: {error}"
+        ))
+    })?;
     Ok(line.unwrap_or_default().trim().to_lowercase())
 }

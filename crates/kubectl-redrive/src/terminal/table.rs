@@ -29,7 +29,9 @@ impl Column {
 
     fn title(self, is_wide: bool) -> Option<&'static str> {
         match self {
-            Self::Name(title) | Self::Number(title) | Self::Text(title) | Self::Optional(title) => Some(title),
+            Self::Name(title) | Self::Number(title) | Self::Text(title) | Self::Optional(title) => {
+                Some(title)
+            }
             Self::Wide(title) => is_wide.then_some(title),
             Self::Hidden => None,
         }
@@ -50,39 +52,70 @@ struct FittedColumn<'t> {
 
 impl Table {
     /// With `is_wide`, all columns are shown and none is truncated.
-    pub fn new<const N: usize>(columns: [Column; N], rows: impl Iterator<Item = [String; N]>, is_wide: bool) -> Self {
+    pub fn new<const N: usize>(
+        columns: [Column; N],
+        rows: impl Iterator<Item = [String; N]>,
+        is_wide: bool,
+    ) -> Self {
         let rows: Vec<_> = rows.collect();
         let with_cells = |(index, column): (usize, Column)| {
-            let cells = [column.title(is_wide)?].into_iter().chain(rows.iter().map(|row| row[index].as_str()));
+            let cells = [column.title(is_wide)?]
+                .into_iter()
+                .chain(rows.iter().map(|row| row[index].as_str()));
             Some((column, cells.map(sanitize).collect()))
         };
-        Self { columns: columns.into_iter().enumerate().filter_map(with_cells).collect(), is_wide }
+        Self {
+            columns: columns
+                .into_iter()
+                .enumerate()
+                .filter_map(with_cells)
+                .collect(),
+            is_wide,
+        }
     }
 
-    /// Appends a column whose title is only known at run time. `layout` gives the rule, and its title is ignored.
+    /// Appends a column whose title is only known at run time. `layout` gives the rule, and its
+    /// title is ignored.
     pub fn add_column(&mut self, layout: Column, title: &str, cells: impl Iterator<Item = String>) {
         let cells = [title.to_owned()].into_iter().chain(cells);
-        self.columns.push((layout, cells.map(|cell| sanitize(&cell)).collect()));
+        self.columns
+            .push((layout, cells.map(|cell| sanitize(&cell)).collect()));
     }
 
     pub(super) fn lines(&self, width: usize) -> Vec<String> {
         let columns = self.fit(if self.is_wide { usize::MAX } else { width });
-        let line =
-            |row| columns.iter().map(|fitted| fitted.cell(row)).collect::<Vec<_>>().join(GAP).trim_end().to_owned();
-        (0..columns.first().map_or(0, |first| first.cells.len())).map(line).collect()
+        let line = |row| {
+            columns
+                .iter()
+                .map(|fitted| fitted.cell(row))
+                .collect::<Vec<_>>()
+                .join(GAP)
+                .trim_end()
+                .to_owned()
+        };
+        (0..columns.first().map_or(0, |first| first.cells.len()))
+            .map(line)
+            .collect()
     }
 
     fn fit(&self, width: usize) -> Vec<FittedColumn<'_>> {
-        let mut columns: Vec<_> =
-            self.columns.iter().map(|(column, cells)| FittedColumn::new(*column, cells)).collect();
+        let mut columns: Vec<_> = self
+            .columns
+            .iter()
+            .map(|(column, cells)| FittedColumn::new(*column, cells))
+            .collect();
         while total_width(columns.iter().map(FittedColumn::min_width)) > width
-            && let Some(optional) = columns.iter().rposition(|fitted| matches!(fitted.column, Column::Optional(_)))
+            && let Some(optional) = columns
+                .iter()
+                .rposition(|fitted| matches!(fitted.column, Column::Optional(_)))
         {
             columns.remove(optional);
         }
         while total_width(columns.iter().map(|fitted| fitted.width)) > width
-            && let Some(widest) =
-                columns.iter_mut().filter(|fitted| fitted.width > fitted.min_width()).max_by_key(|fitted| fitted.width)
+            && let Some(widest) = columns
+                .iter_mut()
+                .filter(|fitted| fitted.width > fitted.min_width())
+                .max_by_key(|fitted| fitted.width)
         {
             widest.width -= 1;
         }
@@ -91,12 +124,19 @@ impl Table {
 }
 
 fn total_width(widths: impl Iterator<Item = usize>) -> usize {
-    widths.map(|width| width + GAP.len()).sum::<usize>().saturating_sub(GAP.len())
+    widths
+        .map(|width| width + GAP.len())
+        .sum::<usize>()
+        .saturating_sub(GAP.len())
 }
 
 impl<'t> FittedColumn<'t> {
     fn new(column: Column, cells: &'t [String]) -> Self {
-        Self { column, cells, width: cells.iter().map(|cell| cell.width()).max().unwrap_or(0) }
+        Self {
+            column,
+            cells,
+            width: cells.iter().map(|cell| cell.width()).max().unwrap_or(0),
+        }
     }
 
     fn min_width(&self) -> usize {
@@ -110,7 +150,11 @@ impl<'t> FittedColumn<'t> {
     fn cell(&self, row: usize) -> String {
         let text = truncate(&self.cells[row], self.width);
         let padding = " ".repeat(self.width.saturating_sub(text.width()));
-        if matches!(self.column, Column::Number(_)) { padding + &text } else { text + &padding }
+        if matches!(self.column, Column::Number(_)) {
+            padding + &text
+        } else {
+            text + &padding
+        }
     }
 }
 
@@ -119,7 +163,13 @@ fn truncate(text: &str, width: usize) -> String {
         return text.into();
     }
     let prefixes = text.char_indices().map(|(index, _)| &text[..index]);
-    format!("{}…", prefixes.take_while(|prefix| prefix.width() < width).last().unwrap_or_default())
+    format!(
+        "{}…",
+        prefixes
+            .take_while(|prefix| prefix.width() < width)
+            .last()
+            .unwrap_or_default()
+    )
 }
 
 #[cfg(test)]
@@ -129,9 +179,27 @@ mod tests {
     #[test]
     fn truncates_text_before_dropping_columns() {
         let row = ["orders", "7", "3h", &"你好".repeat(8), "g"].map(String::from);
-        let columns = [Name("QUEUE"), Number("OPEN"), Optional("AGE"), Text("WHY"), Wide("GROUP")];
+        let columns = [
+            Name("QUEUE"),
+            Number("OPEN"),
+            Optional("AGE"),
+            Text("WHY"),
+            Wide("GROUP"),
+        ];
         let table = Table::new(columns, [row].into_iter(), false);
-        assert_eq!(table.lines(43), ["QUEUE    OPEN   AGE   WHY", "orders      7   3h    你好你好你好你好你好…"]);
-        assert_eq!(table.lines(38), ["QUEUE    OPEN   WHY", "orders      7   你好你好你好你好你好…"]);
+        assert_eq!(
+            table.lines(43),
+            [
+                "QUEUE    OPEN   AGE   WHY",
+                "orders      7   3h    你好你好你好你好你好…"
+            ]
+        );
+        assert_eq!(
+            table.lines(38),
+            [
+                "QUEUE    OPEN   WHY",
+                "orders      7   你好你好你好你好你好…"
+            ]
+        );
     }
 }

@@ -13,42 +13,79 @@ use serde_json::json;
 
 pub async fn why(session: &Session, args: &WhyArgs) -> Result<Exit, Failure> {
     if args.filters.limit.is_some() {
-        return Err(Failure::new("why chooses its own sample, so it does not support --limit. Remove it."));
+        return Err(Failure::new(
+            "why chooses its own sample, so it does not support --limit. Remove it.",
+        ));
     }
     let cluster = &session.cluster;
     let view = cluster.find_queue(&args.queue.name).await?;
     let queue = view.id();
     let selection = view.resolve(args.filters.selection(Timestamp::now())?)?;
-    session.warn_about_addresses(&view, &args.filters.message).await?;
-    let too_old = || Failure::new("The installed Redrive is too old for why. Upgrade its CRDs and its operator.");
+    session
+        .warn_about_addresses(&view, &args.filters.message)
+        .await?;
+    let too_old = || {
+        Failure::new("The installed Redrive is too old for why. Upgrade its CRDs and its operator.")
+    };
     let answer = match session.query(queue, WhyQuestion { selection }).await {
         Err(failure) if failure.is_unknown_query() => return Err(too_old()),
         result => result?.0,
     };
     let command = |words: &str| cluster.command(&format!("{words}{}", cluster.unmask_flags()));
-    let report = WhyReport::new(&answer, &view, !args.typed.flags_without(&[]).is_empty(), Timestamp::now());
-    let suggestions = Suggestions { queue, filters: &args.typed, command: &command };
-    session.printer.print(&page(&report, &suggestions, session.printer.is_wide()), &json!(answer), [])?;
+    let report = WhyReport::new(
+        &answer,
+        &view,
+        !args.typed.flags_without(&[]).is_empty(),
+        Timestamp::now(),
+    );
+    let suggestions = Suggestions {
+        queue,
+        filters: &args.typed,
+        command: &command,
+    };
+    session.printer.print(
+        &page(&report, &suggestions, session.printer.is_wide()),
+        &json!(answer),
+        [],
+    )?;
     Ok(Exit::Success)
 }
 
 /// Adds one line for each cause.
 pub fn add_summary(page: &mut Page, causes: &[CauseEntry]) {
     let rows = causes.iter().zip(1..).map(|(cause, number): (_, u32)| {
-        [number.to_string(), cause.count.clone(), cause.title(causes), cause.state.to_lowercase()]
+        [
+            number.to_string(),
+            cause.count.clone(),
+            cause.title(causes),
+            cause.state.to_lowercase(),
+        ]
     });
-    page.table(Table::new([Name("#"), Number("COUNT"), Text("CAUSE"), Name("NOW")], rows, false));
+    page.table(Table::new(
+        [Name("#"), Number("COUNT"), Text("CAUSE"), Name("NOW")],
+        rows,
+        false,
+    ));
 }
 
 /// Returns each cause's number and count, aligned.
 fn labels(causes: &[CauseEntry]) -> Vec<String> {
-    let width = causes.iter().map(|cause| cause.count.len()).max().unwrap_or(0);
-    causes.iter().zip(1..).map(|(cause, number)| format!("{number}  {:>width$}  ", cause.count)).collect()
+    let width = causes
+        .iter()
+        .map(|cause| cause.count.len())
+        .max()
+        .unwrap_or(0);
+    causes
+        .iter()
+        .zip(1..)
+        .map(|(cause, number)| format!("{number}  {:>width$}  ", cause.count))
+        .collect()
 }
 
 fn page(report: &WhyReport<'_>, suggestions: &Suggestions<'_>, is_wide: bool) -> Page {
     let mut page = Page::new();
-    page.text(&report.headline).colored(Tone::Warning, report.warnings.join("\n"));
+    page.text(&report.headline)
+        .colored(Tone::Warning, report.warnings.join("\n"));
     if report.answer.messages == 0 {
         return page;
     }
@@ -56,8 +93,16 @@ fn page(report: &WhyReport<'_>, suggestions: &Suggestions<'_>, is_wide: bool) ->
     page.blank_line();
     for (cause, label) in report.causes.iter().zip(labels(&report.causes)) {
         let mut lines = lines(cause);
-        lines.extend(suggestions.filters_of(cause).filter(|_| is_wide).map(|flags| format!("Filters:{flags}")));
-        page.verbatim(format!("{label}{}", lines.join(&format!("\n{}", " ".repeat(label.len())))));
+        lines.extend(
+            suggestions
+                .filters_of(cause)
+                .filter(|_| is_wide)
+                .map(|flags| format!("Filters:{flags}")),
+        );
+        page.verbatim(format!(
+            "{label}{}",
+            lines.join(&format!("\n{}", " ".repeat(label.len())))
+        ));
     }
     if let Some(verdict) = &report.verdict {
         page.text(format!("{} {}", verdict.headline, verdict.detail).trim_end());
@@ -70,9 +115,25 @@ fn page(report: &WhyReport<'_>, suggestions: &Suggestions<'_>, is_wide: bool) ->
 }
 
 fn lines(cause: &CauseEntry) -> Vec<String> {
-    let CauseEntry { error, condition, pattern, period, state, evidence, .. } = cause;
-    let pattern = if condition.is_empty() { pattern.clone() } else { format!("when {condition} {pattern}") };
-    let separator = if pattern.is_empty() || period.is_empty() { "" } else { ", " };
+    let CauseEntry {
+        error,
+        condition,
+        pattern,
+        period,
+        state,
+        evidence,
+        ..
+    } = cause;
+    let pattern = if condition.is_empty() {
+        pattern.clone()
+    } else {
+        format!("when {condition} {pattern}")
+    };
+    let separator = if pattern.is_empty() || period.is_empty() {
+        ""
+    } else {
+        ", "
+    };
     let mut lines = vec![error.clone(), format!("{pattern}{separator}{period}")];
     lines.extend_from_slice(&cause.notes);
     lines.extend((!state.is_empty()).then(|| format!("{state}: {evidence}")));
@@ -94,10 +155,12 @@ impl Suggestions<'_> {
     }
 
     fn add(&self, page: &mut Page, report: &WhyReport<'_>) {
-        let command = |verb: &str, flags: &str| (self.command)(&format!("{verb} {}{flags}", self.queue));
+        let command =
+            |verb: &str, flags: &str| (self.command)(&format!("{verb} {}{flags}", self.queue));
         let own = self.filters.flags_without(&[]);
         // These filters select messages that were already sent.
-        let are_open = !self.has_any_filter(&["include-replayed", "unconfirmed", "state", "dismissed-by"]);
+        let are_open =
+            !self.has_any_filter(&["include-replayed", "unconfirmed", "state", "dismissed-by"]);
         if are_open && report.answer.causes.iter().any(FailureCause::looks_fixed) {
             page.verbatim(format!("Next: {}", command("replay", &own)));
             return;
@@ -108,12 +171,21 @@ impl Suggestions<'_> {
         }
     }
 
-    /// Returns the user's filters with the cause's. Where a flag takes one value, the cause's is the narrower one, except for a text.
+    /// Returns the user's filters with the cause's. Where a flag takes one value, the cause's is
+    /// the narrower one, except for a text.
     fn filters_of(&self, cause: &CauseEntry) -> Option<String> {
         let mut filters = cause.filters.clone();
         filters.retain(|(name, _)| *name != "error-contains" || !self.has_any_filter(&[name]));
-        let replaced = Vec::from_iter(filters.iter().map(|(name, _)| *name).filter(|name| *name != "where"));
-        let flags: String = filters.iter().map(|(name, value)| flag_with_value(name, value)).collect();
+        let replaced = Vec::from_iter(
+            filters
+                .iter()
+                .map(|(name, _)| *name)
+                .filter(|name| *name != "where"),
+        );
+        let flags: String = filters
+            .iter()
+            .map(|(name, value)| flag_with_value(name, value))
+            .collect();
         (!flags.is_empty()).then(|| self.filters.flags_without(&replaced) + &flags)
     }
 }
@@ -127,13 +199,26 @@ mod tests {
 
     fn screen(fields: Value, is_wide: bool) -> String {
         let mut answer = json!(WhyAnswer::default());
-        fields.as_object().unwrap().iter().for_each(|(name, value)| answer[name] = value.clone());
+        fields
+            .as_object()
+            .unwrap()
+            .iter()
+            .for_each(|(name, value)| answer[name] = value.clone());
         let answer = serde_json::from_value(answer).unwrap();
         let command = |words: &str| format!("kubectl redrive {words}");
         let queue = fixtures::queue("billing", json!({}));
-        let suggestions = Suggestions { queue: queue.id(), filters: &TypedFilters::default(), command: &command };
+        let suggestions = Suggestions {
+            queue: queue.id(),
+            filters: &TypedFilters::default(),
+            command: &command,
+        };
         let now = "2026-11-30T08:20:04Z".parse().unwrap();
-        page(&WhyReport::new(&answer, &queue, false, now), &suggestions, is_wide).plain()
+        page(
+            &WhyReport::new(&answer, &queue, false, now),
+            &suggestions,
+            is_wide,
+        )
+        .plain()
     }
 
     #[test]
@@ -154,9 +239,15 @@ Next: kubectl redrive replay billing"#;
     #[test]
     fn findings_of_an_older_operator_have_quoted_filters() {
         let findings = json!([{"where": ".name == \"O'Hara\"", "failed": 217, "others": 0}]);
-        let screen =
-            screen(json!({"messages": 434, "sampled": true, "failed": 217, "others": 436, "findings": findings}), true);
-        for expected in ["1  ~434  when", r#"Filters: --where '.name == "O'\''Hara"'"#, "Upgrade the operator"] {
+        let screen = screen(
+            json!({"messages": 434, "sampled": true, "failed": 217, "others": 436, "findings": findings}),
+            true,
+        );
+        for expected in [
+            "1  ~434  when",
+            r#"Filters: --where '.name == "O'\''Hara"'"#,
+            "Upgrade the operator",
+        ] {
             assert!(screen.contains(expected), "{screen}");
         }
     }
@@ -168,8 +259,18 @@ Next: kubectl redrive replay billing"#;
             (50, 50, 200, "These messages look like the others."),
             (50, 50, 0, "There is nothing to compare them with."),
             (1, 1, 0, "There are too few messages to compare."),
-            (2, 2, 200, "There are too few messages to compare. A pattern takes at least 3 messages."),
-            (1_000_000, 1000, 2000, "1,000,000 open. Estimated from a sample of 1,000."),
+            (
+                2,
+                2,
+                200,
+                "There are too few messages to compare. A pattern takes at least 3 messages.",
+            ),
+            (
+                1_000_000,
+                1000,
+                2000,
+                "1,000,000 open. Estimated from a sample of 1,000.",
+            ),
         ] {
             let screen = screen(
                 json!({

@@ -66,10 +66,12 @@ impl ActivityRow {
         }
     }
 
-    /// Takes the outcome from the DLQReplay if it is among `replays`, because the ledger misses messages that settle or
-    /// return after the end.
+    /// Takes the outcome from the DLQReplay if it is among `replays`, because the ledger misses
+    /// messages that settle or return after the end.
     pub fn from_ledger(entry: &Activity, queue: String, replays: &[DLQReplay]) -> Self {
-        let replay = replays.iter().find(|replay| replay.metadata.uid.as_ref() == Some(&entry.uid));
+        let replay = replays
+            .iter()
+            .find(|replay| replay.metadata.uid.as_ref() == Some(&entry.uid));
         let recorded_reason = entry.end.as_ref().and_then(|end| end.reason.parse().ok());
         Self {
             uid: entry.uid.clone(),
@@ -91,14 +93,23 @@ impl ActivityRow {
             outcome: outcome(entry, replay, Words::Screen),
             outcome_for_scripts: outcome(entry, replay, Words::Script),
             tone: Tone::for_reason(replay.map_or(recorded_reason, status::reason)),
-            edit: entry.edit.as_ref().filter(|_| entry.declined.is_none()).map(edit::recorded),
-            rules: entry.edit.as_ref().map(|edit| edit.rules.clone()).unwrap_or_default(),
+            edit: entry
+                .edit
+                .as_ref()
+                .filter(|_| entry.declined.is_none())
+                .map(edit::recorded),
+            rules: entry
+                .edit
+                .as_ref()
+                .map(|edit| edit.rules.clone())
+                .unwrap_or_default(),
             has_object: replay.is_some(),
         }
     }
 }
 
-/// Sorts newest first, and keeps the first row of each replay. Two queues on one topic and group read the same history.
+/// Sorts newest first, and keeps the first row of each replay. Two queues on one topic and group
+/// read the same history.
 pub fn arrange<T>(items: &mut Vec<T>, row: fn(&T) -> &ActivityRow) {
     let mut seen = HashSet::new();
     items.retain(|item| seen.insert(row(item).uid.clone()));
@@ -106,7 +117,10 @@ pub fn arrange<T>(items: &mut Vec<T>, row: fn(&T) -> &ActivityRow) {
 }
 
 fn outcome(entry: &Activity, replay: Option<&DLQReplay>, words: Words) -> String {
-    replay.map_or_else(|| summary::brief_from_ledger(entry, words), |replay| summary::brief_in(replay, words))
+    replay.map_or_else(
+        || summary::brief_from_ledger(entry, words),
+        |replay| summary::brief_in(replay, words),
+    )
 }
 
 fn describe(operation: Operation, selected: i64, targets: &[String], has_edit: bool) -> String {
@@ -129,5 +143,9 @@ pub fn to_topics(topics: &[String]) -> String {
 }
 
 pub fn targets(replay: &DLQReplay) -> Vec<String> {
-    status::preview(replay).iter().flat_map(|preview| &preview.targets).map(|target| target.topic.clone()).collect()
+    status::preview(replay)
+        .iter()
+        .flat_map(|preview| &preview.targets)
+        .map(|target| target.topic.clone())
+        .collect()
 }

@@ -1,4 +1,5 @@
-//! Words for the dead letters that an application writes. They name no flags, so the commands and the dashboard share them.
+//! Words for the dead letters that an application writes. They name no flags, so the commands and
+//! the dashboard share them.
 
 use super::text::sanitize;
 use redrive_api::CopyFidelity;
@@ -29,7 +30,9 @@ pub fn search_term(class: &str) -> &str {
 
 /// Returns an exception's message or stack trace. It may hold payload data and control characters.
 pub fn text(content: Option<&Content>) -> String {
-    let Some(content) = content else { return String::new() };
+    let Some(content) = content else {
+        return String::new();
+    };
     let ellipsis = if content.is_truncated() { "…" } else { "" };
     format!("{}{ellipsis}", String::from_utf8_lossy(&content.bytes))
 }
@@ -52,7 +55,8 @@ pub fn error_line(class: &str, message: Option<&Content>) -> String {
     })
 }
 
-/// Describes a payload that was read from the dead letter. `fidelity` is `None` if the user may not get the queue.
+/// Describes a payload that was read from the dead letter. `fidelity` is `None` if the user may not
+/// get the queue.
 pub fn copy_note(fidelity: Option<CopyFidelity>) -> &'static str {
     match fidelity {
         Some(CopyFidelity::Exact) => "This is the dead letter's exact copy of the record.",
@@ -63,7 +67,8 @@ pub fn copy_note(fidelity: Option<CopyFidelity>) -> &'static str {
             "This is the dead letter's copy of the value. It can lack the key and the headers."
         }
         Some(CopyFidelity::Reserialized) | None => {
-            "This is the application's copy in the dead letter. It can differ from the original, or lack fields."
+            "This is the application's copy in the dead letter. It can differ from the original, \
+             or lack fields."
         }
     }
 }
@@ -77,12 +82,17 @@ mod tests {
     #[test]
     fn exception_fits_one_safe_line() {
         for (class, text, expected) in [
-            ("java.lang.IllegalStateException", "no\n\u{1b}[2JIBAN", "IllegalStateException: no ·[2JIBAN"),
+            (
+                "java.lang.IllegalStateException",
+                "no\n\u{1b}[2JIBAN",
+                "IllegalStateException: no ·[2JIBAN",
+            ),
             ("Failed at v1.2", "", "Failed at v1.2"),
             ("", "timeout", "timeout"),
             ("", "", NO_EXCEPTION),
         ] {
-            let fields = json!({"error": class, "errorMessage": {"size": text.len(), "text": text}});
+            let fields =
+                json!({"error": class, "errorMessage": {"size": text.len(), "text": text}});
             assert_eq!(exception_line(&fixtures::message(fields).message), expected);
         }
     }

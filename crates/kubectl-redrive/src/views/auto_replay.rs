@@ -4,7 +4,9 @@ use super::Tone;
 use super::text::{self, counted, duration, number, pluralize, sanitize};
 use crate::api::QueueView;
 use jiff::Timestamp;
-use redrive_api::{AutoReplay, AutoReplayState as State, AutoReplayStatus, Hold, ProblemType, addresses};
+use redrive_api::{
+    AutoReplay, AutoReplayState as State, AutoReplayStatus, Hold, ProblemType, addresses,
+};
 
 /// Keeps a command or a link short enough to use.
 const MAX_RANGES: usize = 50;
@@ -29,14 +31,16 @@ pub struct AutoReplaySummary {
 
 pub struct ParkedMessages {
     pub explanation: String,
-    /// The names and values of the filters that select them. They are flags and URL parameters alike.
+    /// The names and values of the filters that select them. They are flags and URL parameters
+    /// alike.
     pub filters: Vec<(&'static str, String)>,
     /// Whether a script may have copied some back to the source.
     pub may_be_republished: bool,
 }
 
 impl AutoReplaySummary {
-    /// `open` is the count on the same screen. The status can lag behind it, and no part may exceed it.
+    /// `open` is the count on the same screen. The status can lag behind it, and no part may exceed
+    /// it.
     pub fn new(queue: &QueueView, open: Option<i64>, now: Timestamp) -> Self {
         let policy = queue.auto_replay_policy();
         let mut summary = Self {
@@ -52,26 +56,42 @@ impl AutoReplaySummary {
         };
         let Some(policy) = policy else { return summary };
         let Some(status) = queue.auto_replay_status() else {
-            return Self { value: "not started".into(), note: "the operator may be down or too old".into(), ..summary };
+            return Self {
+                value: "not started".into(),
+                note: "the operator may be down or too old".into(),
+                ..summary
+            };
         };
         (summary.value, summary.note) = brief(status, policy.max_attempts, now);
-        let [waiting, outside, parked] = [status.waiting, status.outside_selection, status.parked - status.held]
-            .map(|count| count.min(open.unwrap_or(count)));
+        let [waiting, outside, parked] = [
+            status.waiting,
+            status.outside_selection,
+            status.parked - status.held,
+        ]
+        .map(|count| count.min(open.unwrap_or(count)));
         if waiting > 0 {
-            summary.counts.push(format!("Waiting for an attempt: {}.", number(waiting)));
-        }
-        if let behind @ 1.. = status.behind_returned.min(waiting) {
-            let text =
-                "of those <waits|wait> until an earlier message with the same key succeeds, is parked or is dismissed.";
-            summary.counts.push(format!("{} {}", number(behind), pluralize(behind, text)));
-        }
-        if status.unconfirmed.min(waiting) > 0 {
-            summary.counts.push(format!("Unconfirmed, and waiting too: {}.", number(status.unconfirmed.min(waiting))));
-        }
-        if outside > 0 {
             summary
                 .counts
-                .push(format!("Outside its selection, and left for you to replay or dismiss: {}.", number(outside)));
+                .push(format!("Waiting for an attempt: {}.", number(waiting)));
+        }
+        if let behind @ 1.. = status.behind_returned.min(waiting) {
+            let text = "of those <waits|wait> until an earlier message with the same key \
+                        succeeds, is parked or is dismissed.";
+            summary
+                .counts
+                .push(format!("{} {}", number(behind), pluralize(behind, text)));
+        }
+        if status.unconfirmed.min(waiting) > 0 {
+            summary.counts.push(format!(
+                "Unconfirmed, and waiting too: {}.",
+                number(status.unconfirmed.min(waiting))
+            ));
+        }
+        if outside > 0 {
+            summary.counts.push(format!(
+                "Outside its selection, and left for you to replay or dismiss: {}.",
+                number(outside)
+            ));
         }
         if parked > 0 {
             summary.parked = Some(ParkedMessages {
@@ -81,15 +101,26 @@ impl AutoReplaySummary {
             });
         }
         if open != Some(0) {
-            summary.held = status.holds.iter().filter(|hold| !hold.offsets.is_empty()).map(held).collect();
+            summary.held = status
+                .holds
+                .iter()
+                .filter(|hold| !hold.offsets.is_empty())
+                .map(held)
+                .collect();
         }
-        Self { tone: tone(status), problem: blocked(status), replay: status.replay.clone(), ..summary }
+        Self {
+            tone: tone(status),
+            problem: blocked(status),
+            replay: status.replay.clone(),
+            ..summary
+        }
     }
 }
 
 /// Whether the operator is working on all `open` messages, so that no user needs to.
 pub fn is_recovering(status: &AutoReplayStatus, open: i64) -> bool {
-    let is_held = status.is_blocked() || matches!(status.state, State::Suspended | State::WaitingForConsumer);
+    let is_held =
+        status.is_blocked() || matches!(status.state, State::Suspended | State::WaitingForConsumer);
     !is_held && status.waiting >= open && (open > 0 || status.state == State::Running)
 }
 
@@ -98,7 +129,9 @@ fn tone(status: &AutoReplayStatus) -> Tone {
         _ if status.is_blocked() => Tone::Attention,
         State::Idle if status.parked > 0 => Tone::Attention,
         State::WaitingForConsumer => Tone::Attention,
-        State::Running | State::Scheduled | State::StillFailing | State::BackingOff => Tone::Running,
+        State::Running | State::Scheduled | State::StillFailing | State::BackingOff => {
+            Tone::Running
+        }
         _ => Tone::Plain,
     }
 }
@@ -107,19 +140,38 @@ fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, S
     let replay = sanitize(status.replay.as_deref().unwrap_or_default());
     let (value, note) = match status.state {
         State::Idle if status.held > 0 => {
-            return (format!("{} parked", number(status.parked)), "for you to decide".into());
+            return (
+                format!("{} parked", number(status.parked)),
+                "for you to decide".into(),
+            );
         }
         State::Idle if status.parked > 0 => {
-            return (format!("{} parked", number(status.parked)), format!("after {}", counted(attempts, "attempt")));
+            return (
+                format!("{} parked", number(status.parked)),
+                format!("after {}", counted(attempts, "attempt")),
+            );
         }
-        State::Scheduled | State::StillFailing | State::BackingOff => return next_run(status, attempts, now),
+        State::Scheduled | State::StillFailing | State::BackingOff => {
+            return next_run(status, attempts, now);
+        }
         State::Idle => ("on", "nothing is waiting".into()),
         State::Running => ("running", replay),
         State::WaitingForReplay => ("waiting", format!("{replay} goes first")),
-        State::WaitingForConsumer => ("waiting", "the consumer has not processed the last messages".into()),
+        State::WaitingForConsumer => (
+            "waiting",
+            "the consumer has not processed the last messages".into(),
+        ),
         State::Counting => ("waiting", "counting the messages".into()),
         State::QueueNotReady => ("waiting", "the queue is not ready for replays".into()),
-        State::Blocked => ("blocked", sanitize(status.blocked_by.as_deref().unwrap_or("cannot create a replay"))),
+        State::Blocked => (
+            "blocked",
+            sanitize(
+                status
+                    .blocked_by
+                    .as_deref()
+                    .unwrap_or("cannot create a replay"),
+            ),
+        ),
         State::NoConsumer => ("blocked", "the group has no consumer".into()),
         State::ReplayPaused => ("blocked", format!("{replay} is paused")),
         State::Suspended => ("suspended", String::new()),
@@ -134,7 +186,10 @@ fn next_run(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String
             format!("next run in {}", duration(time.0.duration_since(now)))
         }
         None if status.state == State::StillFailing => {
-            return ("waiting".into(), "most traffic fails, and last attempts are kept for the recovery".into());
+            return (
+                "waiting".into(),
+                "most traffic fails, and last attempts are kept for the recovery".into(),
+            );
         }
         _ => "next run is due".into(),
     };
@@ -152,15 +207,22 @@ fn blocked(status: &AutoReplayStatus) -> Option<String> {
     }
     let replay = status.replay.as_deref().unwrap_or_default();
     let text = match (status.state, &status.blocked_by) {
-        (State::NoConsumer, _) => "The group has no consumer. Start one, and the replay follows.".into(),
-        (State::ReplayPaused, _) => format!("The replay {replay} is paused, and no other can start. Resume or cancel it."),
+        (State::NoConsumer, _) => {
+            "The group has no consumer. Start one, and the replay follows.".into()
+        }
+        (State::ReplayPaused, _) => {
+            format!("The replay {replay} is paused, and no other can start. Resume or cancel it.")
+        }
         (State::Blocked, _) if status.replay.is_none() => text::sentence(&status.message),
         (_, Some(cause)) if *cause == ProblemType::OtherReaders.to_string() => {
-            "Other groups would receive the messages again. The blocked replay names them, and shows how a replay topic avoids that. If duplicates are safe, add them to the queue's autoReplay.allowOtherReaders."
+            "Other groups would receive the messages again. The blocked replay names them, and \
+             shows how a replay topic avoids that. If duplicates are safe, add them to the queue's \
+             autoReplay.allowOtherReaders."
                 .into()
         }
         (_, cause) => format!(
-            "The last replay was blocked by {}. Fix what it reports, or replay or dismiss the affected messages yourself.",
+            "The last replay was blocked by {}. Fix what it reports, or replay or dismiss the \
+             affected messages yourself.",
             cause.as_deref().unwrap_or_default()
         ),
     };
@@ -170,7 +232,8 @@ fn blocked(status: &AutoReplayStatus) -> Option<String> {
 fn explain_parked(count: i64, attempts: u32) -> String {
     let (messages, attempts) = (counted(count, "message"), counted(attempts, "attempt"));
     let text = format!(
-        "{messages} <is|are> parked after {attempts}. Fix the cause and replay <it|them>, or dismiss <it|them>."
+        "{messages} <is|are> parked after {attempts}. Fix the cause and replay <it|them>, or \
+         dismiss <it|them>."
     );
     pluralize(count, &text)
 }
@@ -180,22 +243,42 @@ fn held(hold: &Hold) -> ParkedMessages {
         "NewerRecordSameKey" | "Superseded" => {
             "a replay could undo a newer value or a deletion of <its key|their keys>"
         }
-        "TooLarge" => "<it exceeds|they exceed> the topic's max.message.bytes. Raise that before you send <it|them>",
-        "RejectedByBroker" => "the broker did not accept <it|them>. Replay <it|one> by hand to see why",
-        "LedgerWasLost" => "<it|they> failed before the ledger was lost, and may have been handled already",
-        "Reopened" => "<it was|they were> dismissed and reopened, and may have been handled already",
-        "PredatesQueue" => "<it|they> failed before the queue was declared, and may have been handled already",
-        "HeadersLost" => "<it|they> would be sent without <its|their> headers",
-        "InexactCopy" => "only the application's <copy is|copies are> left, which may differ from the original",
-        "PositionsSuspect" => {
-            "<its dead letter|their dead letters> may name the wrong record. Send <it|them> only if the preview lists what really failed"
+        "TooLarge" => {
+            "<it exceeds|they exceed> the topic's max.message.bytes. Raise that before you send \
+             <it|them>"
         }
-        "NoCoordinates" => "<its dead letter does|their dead letters do> not say which record failed",
+        "RejectedByBroker" => {
+            "the broker did not accept <it|them>. Replay <it|one> by hand to see why"
+        }
+        "LedgerWasLost" => {
+            "<it|they> failed before the ledger was lost, and may have been handled already"
+        }
+        "Reopened" => {
+            "<it was|they were> dismissed and reopened, and may have been handled already"
+        }
+        "PredatesQueue" => {
+            "<it|they> failed before the queue was declared, and may have been handled already"
+        }
+        "HeadersLost" => "<it|they> would be sent without <its|their> headers",
+        "InexactCopy" => {
+            "only the application's <copy is|copies are> left, which may differ from the original"
+        }
+        "PositionsSuspect" => {
+            "<its dead letter|their dead letters> may name the wrong record. Send <it|them> only \
+             if the preview lists what really failed"
+        }
+        "NoCoordinates" => {
+            "<its dead letter does|their dead letters do> not say which record failed"
+        }
         "AbortedOriginal" => "<its|their> transaction was aborted",
         "EditUnfinished" => "a replay was to send <it|them> with an edit",
         _ => "a preview of <its|their> replay shows why",
     };
-    let text = format!("{} <is|are> parked ({}): {cause}.", counted(hold.messages, "message"), hold.problem);
+    let text = format!(
+        "{} <is|are> parked ({}): {cause}.",
+        counted(hold.messages, "message"),
+        hold.problem
+    );
     let mut explanation = sanitize(&pluralize(hold.messages, &text));
     let mut addresses = sanitize(&addresses(&hold.offsets));
     if let Some((end, _)) = addresses.match_indices(',').nth(MAX_RANGES - 1) {
@@ -213,14 +296,41 @@ fn held(hold: &Hold) -> ParkedMessages {
 fn parked_filters(policy: &AutoReplay, has_causes: bool) -> Vec<(&'static str, String)> {
     let selection = policy.parked();
     let mut filters = Vec::new();
-    filters.extend(selection.min_attempts.map(|count| ("min-attempts", count.to_string())));
+    filters.extend(
+        selection
+            .min_attempts
+            .map(|count| ("min-attempts", count.to_string())),
+    );
     if has_causes {
-        filters.extend(selection.causes.iter().map(|value| ("cause", text::cause(*value).to_owned())));
+        filters.extend(
+            selection
+                .causes
+                .iter()
+                .map(|value| ("cause", text::cause(*value).to_owned())),
+        );
     }
-    filters.extend(selection.source_topics.into_iter().map(|topic| ("source-topic", topic)));
-    filters.extend(selection.source_partitions.iter().map(|number| ("source-partition", number.to_string())));
-    filters.extend(selection.error_contains.map(|text| ("error-contains", text)));
-    filters.extend(selection.min_deliveries.map(|count| ("min-deliveries", count.to_string())));
+    filters.extend(
+        selection
+            .source_topics
+            .into_iter()
+            .map(|topic| ("source-topic", topic)),
+    );
+    filters.extend(
+        selection
+            .source_partitions
+            .iter()
+            .map(|number| ("source-partition", number.to_string())),
+    );
+    filters.extend(
+        selection
+            .error_contains
+            .map(|text| ("error-contains", text)),
+    );
+    filters.extend(
+        selection
+            .min_deliveries
+            .map(|count| ("min-deliveries", count.to_string())),
+    );
     filters
 }
 
@@ -232,8 +342,16 @@ mod tests {
     use serde_json::{Value, json};
 
     fn words(mut status: Value) -> (String, bool) {
-        for (field, default) in [("message", json!("")), ("waiting", json!(1)), ("parked", json!(0))] {
-            status.as_object_mut().expect("an object").entry(field).or_insert(default);
+        for (field, default) in [
+            ("message", json!("")),
+            ("waiting", json!(1)),
+            ("parked", json!(0)),
+        ] {
+            status
+                .as_object_mut()
+                .expect("an object")
+                .entry(field)
+                .or_insert(default);
         }
         status["outsideSelection"] = json!(0);
         status["stoppedRuns"] = json!(0);
@@ -251,23 +369,48 @@ mod tests {
         for policy in [json!({}), json!({"maxAttempts": 2, "selection": selection})] {
             let policy: AutoReplay = serde_json::from_value(policy).expect("a policy");
             let filters = parked_filters(&policy, true);
-            let flags = filters.iter().map(|(name, value)| format!("--{name}={value}"));
-            let matches = Filters::augment_args(Command::new("").no_binary_name(true)).get_matches_from(flags);
-            let parsed =
-                Filters::from_arg_matches(&matches).expect("valid flags").selection(jiff::Timestamp::UNIX_EPOCH);
+            let flags = filters
+                .iter()
+                .map(|(name, value)| format!("--{name}={value}"));
+            let matches = Filters::augment_args(Command::new("").no_binary_name(true))
+                .get_matches_from(flags);
+            let parsed = Filters::from_arg_matches(&matches)
+                .expect("valid flags")
+                .selection(jiff::Timestamp::UNIX_EPOCH);
             assert_eq!(parsed.expect("a selection"), Some(policy.parked()));
         }
     }
 
     #[test]
     fn states_are_worded() {
-        let backing_off = json!({"state": "BackingOff", "nextRunTime": "1970-01-01T00:00:40Z", "nextAttempt": 2});
+        let backing_off =
+            json!({"state": "BackingOff", "nextRunTime": "1970-01-01T00:00:40Z", "nextAttempt": 2});
         for (status, expected, is_blocked) in [
-            (backing_off, "next run in 40 s: only a probe, because the last messages failed again", false),
-            (json!({"state": "Idle", "parked": 19}), "19 parked: after 5 attempts", false),
-            (json!({"state": "NoConsumer"}), "blocked: the group has no consumer", true),
-            (json!({"state": "Blocked", "blockedBy": "TooLarge", "replay": "a"}), "blocked: TooLarge", true),
-            (json!({"state": "FromTheFuture", "message": "something new"}), "on: something new", false),
+            (
+                backing_off,
+                "next run in 40 s: only a probe, because the last messages failed again",
+                false,
+            ),
+            (
+                json!({"state": "Idle", "parked": 19}),
+                "19 parked: after 5 attempts",
+                false,
+            ),
+            (
+                json!({"state": "NoConsumer"}),
+                "blocked: the group has no consumer",
+                true,
+            ),
+            (
+                json!({"state": "Blocked", "blockedBy": "TooLarge", "replay": "a"}),
+                "blocked: TooLarge",
+                true,
+            ),
+            (
+                json!({"state": "FromTheFuture", "message": "something new"}),
+                "on: something new",
+                false,
+            ),
         ] {
             assert_eq!(words(status), (expected.to_owned(), is_blocked));
         }

@@ -35,30 +35,60 @@ pub struct CauseEntry {
 
 impl CauseEntry {
     pub fn list(answer: &WhyAnswer, now: Timestamp) -> Vec<Self> {
-        let older = if answer.causes.is_empty() { of_older_operator(answer) } else { Vec::new() };
-        answer.causes.iter().chain(&older).map(|cause| Self::new(cause, answer.sampled, now)).collect()
+        let older = if answer.causes.is_empty() {
+            of_older_operator(answer)
+        } else {
+            Vec::new()
+        };
+        answer
+            .causes
+            .iter()
+            .chain(&older)
+            .map(|cause| Self::new(cause, answer.sampled, now))
+            .collect()
     }
 
     fn new(cause: &FailureCause, is_estimate: bool, now: Timestamp) -> Self {
-        let error = cause.exception.as_ref().map(|group| application::error_line(&group.class, group.example.as_ref()));
-        let mut notes =
-            Vec::from_iter(cause.condition.as_ref().and_then(|finding| finding.note.as_deref()).map(sanitize));
-        let hint = cause.outage.as_ref().and_then(|outage| outage.hints.first());
+        let error = cause
+            .exception
+            .as_ref()
+            .map(|group| application::error_line(&group.class, group.example.as_ref()));
+        let mut notes = Vec::from_iter(
+            cause
+                .condition
+                .as_ref()
+                .and_then(|finding| finding.note.as_deref())
+                .map(sanitize),
+        );
+        let hint = cause
+            .outage
+            .as_ref()
+            .and_then(|outage| outage.hints.first());
         notes.extend(hint.map(|hint| format!("or a bad batch with {}", hint.expression)));
 
         let has_kind = cause.condition.is_some() || hint.is_some();
-        let (tone, state, evidence) =
-            cause.recovery.as_ref().map_or((Tone::Plain, "", String::new()), |found| recovery(found, has_kind, now));
+        let (tone, state, evidence) = cause
+            .recovery
+            .as_ref()
+            .map_or((Tone::Plain, "", String::new()), |found| {
+                recovery(found, has_kind, now)
+            });
         let offsets = addresses(&cause.offsets);
         let filters = match &cause.selection {
             Some(selection) => filter_flags(selection),
-            None if !is_estimate && (1..=MAX_ADDRESS_BYTES).contains(&offsets.len()) => vec![("message", offsets)],
+            None if !is_estimate && (1..=MAX_ADDRESS_BYTES).contains(&offsets.len()) => {
+                vec![("message", offsets)]
+            }
             None => Vec::new(),
         };
         Self {
             count: count(cause.messages, is_estimate),
             error: clip(&error.unwrap_or_default(), MAX_ERROR_CHARS),
-            condition: cause.condition.as_ref().map(|finding| finding.expression.clone()).unwrap_or_default(),
+            condition: cause
+                .condition
+                .as_ref()
+                .map(|finding| finding.expression.clone())
+                .unwrap_or_default(),
             pattern: pattern(cause),
             notes,
             period: period(cause, now).unwrap_or_default(),
@@ -71,10 +101,20 @@ impl CauseEntry {
 
     /// Names the cause in one line. The error is enough unless another of the `entries` has it too.
     pub fn title(&self, entries: &[Self]) -> String {
-        let pattern = if self.condition.is_empty() { &self.pattern } else { &self.condition };
+        let pattern = if self.condition.is_empty() {
+            &self.pattern
+        } else {
+            &self.condition
+        };
         if self.error.is_empty() {
             pattern.clone()
-        } else if !pattern.is_empty() && entries.iter().filter(|other| other.error == self.error).count() > 1 {
+        } else if !pattern.is_empty()
+            && entries
+                .iter()
+                .filter(|other| other.error == self.error)
+                .count()
+                > 1
+        {
             format!("{pattern}: {}", self.error)
         } else {
             self.error.clone()
@@ -83,7 +123,11 @@ impl CauseEntry {
 }
 
 pub fn count(messages: u64, is_estimate: bool) -> String {
-    format!("{}{}", if is_estimate { "~" } else { "" }, number(messages.cast_signed()))
+    format!(
+        "{}{}",
+        if is_estimate { "~" } else { "" },
+        number(messages.cast_signed())
+    )
 }
 
 /// Says how many messages of the chosen causes are not selected, or nothing.
@@ -91,21 +135,53 @@ pub fn left_out(selection: &CauseSelection, answer: &WhyAnswer) -> String {
     if selection.overlapping.is_empty() {
         return String::new();
     }
-    let others = Vec::from_iter(selection.overlapping.iter().map(|index| (index + 1).to_string())).join(" or ");
+    let others = Vec::from_iter(
+        selection
+            .overlapping
+            .iter()
+            .map(|index| (index + 1).to_string()),
+    )
+    .join(" or ");
     let count = count(selection.left_out, answer.sampled);
-    pluralize(selection.left_out, &format!("{count} of these also match<es|> cause {others}, and stay<s|> open."))
+    pluralize(
+        selection.left_out,
+        &format!("{count} of these also match<es|> cause {others}, and stay<s|> open."),
+    )
 }
 
 /// Covers the filters that a cause can have.
 pub fn filter_flags(selection: &Selection) -> FilterFlags {
     let period = selection.dead_lettered.clone().unwrap_or_default();
-    let mut flags = Vec::from_iter(selection.r#where.iter().map(|expression| ("where", expression.clone())));
+    let mut flags = Vec::from_iter(
+        selection
+            .r#where
+            .iter()
+            .map(|expression| ("where", expression.clone())),
+    );
     flags.extend([
-        ("error-contains", selection.error_contains.clone().unwrap_or_default()),
-        ("since", period.from.map(|time| exact_time(time.0)).unwrap_or_default()),
-        ("until", period.until.map(|time| exact_time(time.0)).unwrap_or_default()),
+        (
+            "error-contains",
+            selection.error_contains.clone().unwrap_or_default(),
+        ),
+        (
+            "since",
+            period
+                .from
+                .map(|time| exact_time(time.0))
+                .unwrap_or_default(),
+        ),
+        (
+            "until",
+            period
+                .until
+                .map(|time| exact_time(time.0))
+                .unwrap_or_default(),
+        ),
         ("source-topic", selection.source_topics.join(",")),
-        ("source-partition", Vec::from_iter(selection.source_partitions.iter().map(i32::to_string)).join(",")),
+        (
+            "source-partition",
+            Vec::from_iter(selection.source_partitions.iter().map(i32::to_string)).join(","),
+        ),
         ("message", addresses(&selection.offsets)),
     ]);
     flags.retain(|(_, value)| !value.is_empty());
@@ -116,11 +192,21 @@ fn pattern(cause: &FailureCause) -> String {
     match (&cause.condition, &cause.outage, &cause.duplicate_of) {
         (Some(_), ..) if cause.neighbors == 0 => "(no others to compare)".into(),
         (Some(finding), ..) => {
-            format!("({} of {})", number(finding.others.cast_signed()), counted(cause.neighbors, "other"))
+            format!(
+                "({} of {})",
+                number(finding.others.cast_signed()),
+                counted(cause.neighbors, "other")
+            )
         }
-        (_, Some(Outage { partitions, .. }), _) if partitions.is_empty() => "probably an outage".into(),
+        (_, Some(Outage { partitions, .. }), _) if partitions.is_empty() => {
+            "probably an outage".into()
+        }
         (_, Some(Outage { partitions, .. }), _) => {
-            let names = Vec::from_iter(partitions.iter().map(|at| format!("{}-{}", at.topic, at.partition)));
+            let names = Vec::from_iter(
+                partitions
+                    .iter()
+                    .map(|at| format!("{}-{}", at.topic, at.partition)),
+            );
             format!("only in partition {}", names.join(", "))
         }
         (.., Some(path)) => format!("probably duplicates: an earlier message has their {path}"),
@@ -130,31 +216,53 @@ fn pattern(cause: &FailureCause) -> String {
 }
 
 fn period(cause: &FailureCause, now: Timestamp) -> Option<String> {
-    let [first, last] =
-        [valid_time(cause.first.as_ref()?)?, valid_time(cause.last.as_ref()?)?].map(|time| clock(time, now));
-    Some(if first == last { format!("at {first} UTC") } else { format!("{first} to {last} UTC") })
+    let [first, last] = [
+        valid_time(cause.first.as_ref()?)?,
+        valid_time(cause.last.as_ref()?)?,
+    ]
+    .map(|time| clock(time, now));
+    Some(if first == last {
+        format!("at {first} UTC")
+    } else {
+        format!("{first} to {last} UTC")
+    })
 }
 
 fn recovery(recovery: &Recovery, has_kind: bool, now: Timestamp) -> (Tone, &'static str, String) {
     let since = clock(recovery.since.0, now);
-    let successes = counted(recovery.successes, if has_kind { "such message" } else { "message" });
+    let successes = counted(
+        recovery.successes,
+        if has_kind { "such message" } else { "message" },
+    );
     let passed = format!("{successes} since {since} did not fail.");
     match recovery.state {
         RecoveryState::LooksFixed => (Tone::Good, "Looks fixed", passed),
-        RecoveryState::StillFailing => {
-            (Tone::Attention, "Still failing", format!("the last one {}.", ago(recovery.since.0, now)))
-        }
+        RecoveryState::StillFailing => (
+            Tone::Attention,
+            "Still failing",
+            format!("the last one {}.", ago(recovery.since.0, now)),
+        ),
         RecoveryState::NoSuchMessage => {
             let checked = counted(recovery.checked, "newer message");
-            (Tone::Plain, "No such message since", format!("none among {checked} checked."))
+            (
+                Tone::Plain,
+                "No such message since",
+                format!("none among {checked} checked."),
+            )
         }
-        RecoveryState::Lagging => {
-            (Tone::Plain, "Cannot tell yet", "the group lags in a partition where they failed.".into())
+        RecoveryState::Lagging => (
+            Tone::Plain,
+            "Cannot tell yet",
+            "the group lags in a partition where they failed.".into(),
+        ),
+        RecoveryState::Unknown if recovery.successes > 0 => {
+            (Tone::Plain, "Too few to tell", passed)
         }
-        RecoveryState::Unknown if recovery.successes > 0 => (Tone::Plain, "Too few to tell", passed),
-        RecoveryState::Unknown => {
-            (Tone::Plain, "No evidence yet", format!("no such message is known to have succeeded since {since}."))
-        }
+        RecoveryState::Unknown => (
+            Tone::Plain,
+            "No evidence yet",
+            format!("no such message is known to have succeeded since {since}."),
+        ),
     }
 }
 
@@ -166,10 +274,15 @@ fn of_older_operator(answer: &WhyAnswer) -> Vec<FailureCause> {
         neighbors: answer.others,
         ..Default::default()
     };
-    let errors =
-        answer.exceptions.iter().map(|group| FailureCause { exception: Some(group.clone()), ..of(group.failed) });
+    let errors = answer.exceptions.iter().map(|group| FailureCause {
+        exception: Some(group.clone()),
+        ..of(group.failed)
+    });
     let conditions = answer.findings.iter().map(|finding| FailureCause {
-        selection: Some(Selection { r#where: vec![finding.expression.clone()], ..Selection::default() }),
+        selection: Some(Selection {
+            r#where: vec![finding.expression.clone()],
+            ..Selection::default()
+        }),
         condition: Some(finding.clone()),
         ..of(finding.failed)
     });
@@ -179,9 +292,13 @@ fn of_older_operator(answer: &WhyAnswer) -> Vec<FailureCause> {
         outage: Some(outage.clone()),
         ..of(outage.failed)
     });
-    let duplicates = answer
-        .duplicates
-        .iter()
-        .map(|found| FailureCause { duplicate_of: Some(found.path.clone()), ..of(found.failed) });
-    errors.chain(conditions).chain(outages).chain(duplicates).collect()
+    let duplicates = answer.duplicates.iter().map(|found| FailureCause {
+        duplicate_of: Some(found.path.clone()),
+        ..of(found.failed)
+    });
+    errors
+        .chain(conditions)
+        .chain(outages)
+        .chain(duplicates)
+        .collect()
 }

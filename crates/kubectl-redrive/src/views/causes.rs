@@ -28,16 +28,25 @@ pub struct CauseRow<'a> {
     pub source: &'a str,
     pub count: String,
     pub returned: String,
-    /// The names and values of the filters that select it. No filter selects the messages that have no exception.
+    /// The names and values of the filters that select it. No filter selects the messages that have
+    /// no exception.
     pub filters: Vec<(&'static str, &'a str)>,
 }
 
 impl<'a> CauseTable<'a> {
     pub fn new(queue: &QueueView, groups: &'a [Group], max_rows: usize) -> Self {
         Self {
-            rows: groups.iter().take(max_rows).map(|group| CauseRow::new(queue, group, groups)).collect(),
-            truncation: (groups.len() > max_rows)
-                .then(|| format!("Showing the {max_rows} largest of {}.", counted(groups.len(), "cause"))),
+            rows: groups
+                .iter()
+                .take(max_rows)
+                .map(|group| CauseRow::new(queue, group, groups))
+                .collect(),
+            truncation: (groups.len() > max_rows).then(|| {
+                format!(
+                    "Showing the {max_rows} largest of {}.",
+                    counted(groups.len(), "cause")
+                )
+            }),
         }
     }
 }
@@ -46,18 +55,26 @@ impl<'a> CauseRow<'a> {
     fn new(queue: &QueueView, group: &'a Group, all: &[Group]) -> Self {
         let has_exceptions = queue.id().is_consumer_group();
         let term = application::search_term(&group.error);
-        let source = if queue.is_unknown_source(&group.source_topic) { "(unknown)" } else { &group.source_topic };
+        let source = if queue.is_unknown_source(&group.source_topic) {
+            "(unknown)"
+        } else {
+            &group.source_topic
+        };
         let mut filters = Vec::new();
         let mut details = Vec::new();
         if !has_exceptions {
             filters.push(("cause", text::cause(group.cause)));
         }
-        if all.iter().any(|other| other.source_topic != group.source_topic) {
+        if all
+            .iter()
+            .any(|other| other.source_topic != group.source_topic)
+        {
             filters.push(("source-topic", group.source_topic.as_str()));
             details.push(source);
         }
-        let similar =
-            all.iter().filter(|other| (other.cause, &other.source_topic) == (group.cause, &group.source_topic));
+        let similar = all.iter().filter(|other| {
+            (other.cause, &other.source_topic) == (group.cause, &group.source_topic)
+        });
         if has_exceptions && term.is_empty() {
             filters.clear();
         } else if has_exceptions {
@@ -70,7 +87,11 @@ impl<'a> CauseRow<'a> {
         Self {
             group,
             keyword,
-            label: if has_exceptions { keyword } else { label(group.cause) },
+            label: if has_exceptions {
+                keyword
+            } else {
+                label(group.cause)
+            },
             detail: details.join(" "),
             source,
             count: number(group.count.cast_signed()),
@@ -89,7 +110,11 @@ pub fn group_keyword<'a>(queue: &QueueView, group: &'a Group) -> &'a str {
 
 /// Names a failure in a table cell.
 pub fn keyword(has_exceptions: bool, cause: Cause, error: &str) -> &str {
-    if has_exceptions { application::short_class(error) } else { text::cause(cause) }
+    if has_exceptions {
+        application::short_class(error)
+    } else {
+        text::cause(cause)
+    }
 }
 
 pub fn label(cause: Cause) -> &'static str {
@@ -104,8 +129,15 @@ pub fn label(cause: Cause) -> &'static str {
 pub fn most_frequent<'a>(queue: &QueueView, groups: &'a [Group]) -> Option<&'a Group> {
     let mut totals = BTreeMap::new();
     for group in groups {
-        let name = if queue.id().is_consumer_group() { &group.error } else { text::cause(group.cause) };
+        let name = if queue.id().is_consumer_group() {
+            &group.error
+        } else {
+            text::cause(group.cause)
+        };
         totals.entry(name).or_insert((0, group)).0 += group.count;
     }
-    totals.into_values().max_by_key(|(count, _)| *count).map(|(_, group)| group)
+    totals
+        .into_values()
+        .max_by_key(|(count, _)| *count)
+        .map(|(_, group)| group)
 }

@@ -23,7 +23,11 @@ pub struct CheckResult {
 impl CheckResult {
     /// Returns the name to display for this check.
     pub fn label(&self) -> &str {
-        if self.name == QUERY_CHECK { "query" } else { &self.name }
+        if self.name == QUERY_CHECK {
+            "query"
+        } else {
+            &self.name
+        }
     }
 }
 
@@ -38,11 +42,16 @@ pub enum Verdict {
 
 impl Verdict {
     pub fn of(self, name: &str, message: impl Into<String>) -> CheckResult {
-        CheckResult { name: name.into(), verdict: self, message: message.into() }
+        CheckResult {
+            name: name.into(),
+            verdict: self,
+            message: message.into(),
+        }
     }
 }
 
-/// `denied` holds the kinds of queue on which the user lacks the permission, out of this many `kinds`.
+/// `denied` holds the kinds of queue on which the user lacks the permission, out of this many
+/// `kinds`.
 pub fn permission(permission: Permission<'_>, denied: &[QueueKind], kinds: usize) -> CheckResult {
     let remedy = format!("requires the role {}", permission.role());
     let (verdict, message) = match denied {
@@ -63,23 +72,38 @@ pub fn schemas(queues: &Result<Vec<QueueView>, Failure>) -> Vec<CheckResult> {
     }
 }
 
-/// Returns one result for all queues that are replayable, and one for each of the others. An older operator reports none.
+/// Returns one result for all queues that are replayable, and one for each of the others. An older
+/// operator reports none.
 pub fn replayable(queues: &[QueueView]) -> Vec<CheckResult> {
     let mut results = Vec::new();
     let mut passed = 0_u64;
     for queue in queues {
-        let Some(condition) = queue.condition(conditions::REPLAYABLE) else { continue };
+        let Some(condition) = queue.condition(conditions::REPLAYABLE) else {
+            continue;
+        };
         if condition.status == "True" {
             passed += 1;
             continue;
         }
-        let verdict = if condition.status == "False" { Verdict::Failed } else { Verdict::Unknown };
-        results.push(
-            verdict.of("replayable", format!("{}: {}", queue.id().label(), condition.message.replace('\n', ". "))),
-        );
+        let verdict = if condition.status == "False" {
+            Verdict::Failed
+        } else {
+            Verdict::Unknown
+        };
+        results.push(verdict.of(
+            "replayable",
+            format!(
+                "{}: {}",
+                queue.id().label(),
+                condition.message.replace('\n', ". ")
+            ),
+        ));
     }
     if passed > 0 {
-        results.push(Verdict::Ok.of("replayable", format!("Kafka permits replays for {}", counted(passed, "queue"))));
+        results.push(Verdict::Ok.of(
+            "replayable",
+            format!("Kafka permits replays for {}", counted(passed, "queue")),
+        ));
     }
     results
 }
@@ -91,25 +115,69 @@ fn schemas_result(queue: &QueueView) -> Option<CheckResult> {
         "False" => Verdict::Failed,
         _ => Verdict::Unknown,
     };
-    Some(verdict.of("schemas", format!("{}: {}", queue.id().label(), condition.message)))
+    Some(verdict.of(
+        "schemas",
+        format!("{}: {}", queue.id().label(), condition.message),
+    ))
 }
 
 pub fn operator(deployment: &Deployment) -> CheckResult {
-    let ready = deployment.status.as_ref().and_then(|status| status.ready_replicas).unwrap_or(0);
+    let ready = deployment
+        .status
+        .as_ref()
+        .and_then(|status| status.ready_replicas)
+        .unwrap_or(0);
     let namespace = deployment.namespace().unwrap_or_default();
     let pods = counted(ready, "pod");
     let image_tag = || {
-        let image = deployment.spec.as_ref()?.template.spec.as_ref()?.containers.first()?.image.as_ref()?;
-        Some(image.split('@').next()?.rsplit('/').next()?.split_once(':')?.1)
+        let image = deployment
+            .spec
+            .as_ref()?
+            .template
+            .spec
+            .as_ref()?
+            .containers
+            .first()?
+            .image
+            .as_ref()?;
+        Some(
+            image
+                .split('@')
+                .next()?
+                .rsplit('/')
+                .next()?
+                .split_once(':')?
+                .1,
+        )
     };
-    let version = deployment.labels().get("app.kubernetes.io/version").map(String::as_str).or_else(image_tag);
-    let description = format!("{} in {namespace}, {pods} ready", version.unwrap_or("no version"));
-    let is_same_minor = version
-        .is_some_and(|version| version.trim_start_matches('v').split('.').take(2).eq(VERSION.split('.').take(2)));
+    let version = deployment
+        .labels()
+        .get("app.kubernetes.io/version")
+        .map(String::as_str)
+        .or_else(image_tag);
+    let description = format!(
+        "{} in {namespace}, {pods} ready",
+        version.unwrap_or("no version")
+    );
+    let is_same_minor = version.is_some_and(|version| {
+        version
+            .trim_start_matches('v')
+            .split('.')
+            .take(2)
+            .eq(VERSION.split('.').take(2))
+    });
     if !is_same_minor {
-        return Verdict::Unknown.of("operator", format!("{description}; differs from the plugin version"));
+        return Verdict::Unknown.of(
+            "operator",
+            format!("{description}; differs from the plugin version"),
+        );
     }
-    // An unready Deployment may belong to another team. The test query shows whether this namespace is served.
-    let verdict = if ready > 0 { Verdict::Ok } else { Verdict::Unknown };
+    // An unready Deployment may belong to another team. The test query shows whether this namespace
+    // is served.
+    let verdict = if ready > 0 {
+        Verdict::Ok
+    } else {
+        Verdict::Unknown
+    };
     verdict.of("operator", description)
 }

@@ -47,27 +47,64 @@ impl<'a> EditSamples<'a> {
         if has_more {
             changed.truncate(FIRST_SHOWN);
         }
-        Self { changed, failed, has_more }
+        Self {
+            changed,
+            failed,
+            has_more,
+        }
     }
 }
 
 /// Returns the tone, label, count and consequence of each outcome of an edit.
-pub fn outcomes(edit: &EditPreview, skip_unchanged: bool) -> Vec<(Tone, &'static str, i64, &'static str)> {
+pub fn outcomes(
+    edit: &EditPreview,
+    skip_unchanged: bool,
+) -> Vec<(Tone, &'static str, i64, &'static str)> {
     let mut outcomes = vec![
         (Tone::Good, "Changed", edit.changed, "to send with the edit"),
-        (Tone::Pending, "Unchanged", edit.unchanged, if skip_unchanged { "stay open" } else { "to send as they are" }),
-        (Tone::Attention, "Cannot be edited", edit.failed, "never sent unedited"),
+        (
+            Tone::Pending,
+            "Unchanged",
+            edit.unchanged,
+            if skip_unchanged {
+                "stay open"
+            } else {
+                "to send as they are"
+            },
+        ),
+        (
+            Tone::Attention,
+            "Cannot be edited",
+            edit.failed,
+            "never sent unedited",
+        ),
     ];
     if edit.already_edited > 0 {
-        outcomes.insert(1, (Tone::Running, "Already edited", edit.already_edited, "to send again"));
+        outcomes.insert(
+            1,
+            (
+                Tone::Running,
+                "Already edited",
+                edit.already_edited,
+                "to send again",
+            ),
+        );
     }
     outcomes
 }
 
 /// Describes an edit from the ledger: `1 rule by alice, 24 changed at .total, digest 3fa2c81b07de`.
 pub fn recorded(edit: &ActivityEdit) -> String {
-    let by = edit.by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
-    let paths = if edit.paths.is_empty() { String::new() } else { format!(" at {}", edit.paths.join(" ")) };
+    let by = edit
+        .by
+        .as_ref()
+        .map(|by| format!(" by {by}"))
+        .unwrap_or_default();
+    let paths = if edit.paths.is_empty() {
+        String::new()
+    } else {
+        format!(" at {}", edit.paths.join(" "))
+    };
     format!(
         "{}{by}, {} changed{paths}, digest {:.12}",
         edit.description,
@@ -78,17 +115,36 @@ pub fn recorded(edit: &ActivityEdit) -> String {
 
 /// Returns one line for each change that the edit makes.
 pub fn lines(edit: &Edit) -> Vec<String> {
-    let value = edit.sealed_value.iter().map(|_| "replace the whole value".to_owned());
-    let set = edit.set_headers.iter().map(|header| format!("set the header {}={}", header.name, header.value));
-    let remove = edit.remove_headers.iter().map(|name| format!("remove the header {name}"));
-    value.chain(edit.rules.iter().cloned()).chain(set).chain(remove).collect()
+    let value = edit
+        .sealed_value
+        .iter()
+        .map(|_| "replace the whole value".to_owned());
+    let set = edit
+        .set_headers
+        .iter()
+        .map(|header| format!("set the header {}={}", header.name, header.value));
+    let remove = edit
+        .remove_headers
+        .iter()
+        .map(|name| format!("remove the header {name}"));
+    value
+        .chain(edit.rules.iter().cloned())
+        .chain(set)
+        .chain(remove)
+        .collect()
 }
 
 /// Returns the flags for the edit's rules and headers, each with a leading space.
 pub fn flags(edit: &Edit) -> String {
     let flag = |name: &str, value: &str| format!(" --{name}={}", shell_quote(value));
     let rules = edit.rules.iter().map(|rule| flag("edit", rule));
-    let set = edit.set_headers.iter().map(|header| flag("set-header", &format!("{}={}", header.name, header.value)));
-    let remove = edit.remove_headers.iter().map(|name| flag("remove-header", name));
+    let set = edit
+        .set_headers
+        .iter()
+        .map(|header| flag("set-header", &format!("{}={}", header.name, header.value)));
+    let remove = edit
+        .remove_headers
+        .iter()
+        .map(|name| flag("remove-header", name));
     rules.chain(set).chain(remove).collect()
 }

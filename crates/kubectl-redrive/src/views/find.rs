@@ -10,8 +10,10 @@ use redrive_api::clip;
 use redrive_api::dlq_query::Message;
 
 const MAX_EXCERPT_CHARS: usize = 76;
-/// A search reads dead letters, so it cannot tell a message that never failed from one that does not exist.
-pub const NOT_FOUND: &str = "No failed message matches. A message that never failed, or whose dead letter has expired or is malformed, is in no queue.";
+/// A search reads dead letters, so it cannot tell a message that never failed from one that does
+/// not exist.
+pub const NOT_FOUND: &str = "No failed message matches. A message that never failed, or whose \
+                             dead letter has expired or is malformed, is in no queue.";
 pub const NOT_FOUND_SO_FAR: &str = "Nothing was found, but the search was incomplete.";
 
 pub struct FoundMessage {
@@ -26,11 +28,22 @@ pub struct FoundMessage {
 
 impl FoundMessage {
     pub fn new(message: &Message, states_unknown: bool, now: Timestamp, words: Words) -> Self {
-        let failed = valid_time(message.first_failed_at.as_ref().unwrap_or(&message.dead_lettered_at));
+        let failed = valid_time(
+            message
+                .first_failed_at
+                .as_ref()
+                .unwrap_or(&message.dead_lettered_at),
+        );
         Self {
             label: MessageLabel::new(message),
-            failed: failed.filter(|_| !message.original_timestamp).map_or("unknown".into(), |time| ago(time, now)),
-            now: if states_unknown { "unknown".into() } else { history::current_state(message, now, words) },
+            failed: failed
+                .filter(|_| !message.original_timestamp)
+                .map_or("unknown".into(), |time| ago(time, now)),
+            now: if states_unknown {
+                "unknown".into()
+            } else {
+                history::current_state(message, now, words)
+            },
             excerpt: clip(&payload::matches(message), MAX_EXCERPT_CHARS),
         }
     }
@@ -38,7 +51,13 @@ impl FoundMessage {
 
 /// Says why a queue may have matches that were not found, once its search has ended.
 pub fn gaps(page: &SearchPage) -> Vec<String> {
-    let Coverage { remaining, is_at_limit, omitted, unsearchable: count, filters } = match &page.end {
+    let Coverage {
+        remaining,
+        is_at_limit,
+        omitted,
+        unsearchable: count,
+        filters,
+    } = match &page.end {
         None => return Vec::new(),
         Some(Err(failure)) => return vec![format!("Could not be searched. {failure}")],
         Some(Ok(coverage)) => coverage,
@@ -52,11 +71,21 @@ pub fn gaps(page: &SearchPage) -> Vec<String> {
     });
     gaps.extend(filter_notes(filters.as_ref()));
     if *remaining > 0 {
-        let cause = if *is_at_limit { "at its limit of matches" } else { "after its time limit" };
-        gaps.push(format!("The search stopped {cause}, before the oldest {}.", counted(*remaining, "dead letter")));
+        let cause = if *is_at_limit {
+            "at its limit of matches"
+        } else {
+            "after its time limit"
+        };
+        gaps.push(format!(
+            "The search stopped {cause}, before the oldest {}.",
+            counted(*remaining, "dead letter")
+        ));
     }
     if *omitted > 0 {
-        gaps.push(format!("The limit leaves out {}.", counted(*omitted, "more matching message")));
+        gaps.push(format!(
+            "The limit leaves out {}.",
+            counted(*omitted, "more matching message")
+        ));
     }
     if page.states_unknown && page.messages.len() + page.partial.len() > 0 {
         gaps.push(STATES_UNKNOWN.into());

@@ -14,27 +14,62 @@ pub struct HistoryEvent {
 }
 
 /// Returns the events in order. `topic` is that of the message's origin, if it is known.
-pub fn events(answer: &MessageAnswer, kind: QueueKind, topic: Option<&String>) -> Vec<HistoryEvent> {
+pub fn events(
+    answer: &MessageAnswer,
+    kind: QueueKind,
+    topic: Option<&String>,
+) -> Vec<HistoryEvent> {
     let message = &answer.message;
-    let produced =
-        if message.original_timestamp { Some(&message.dead_lettered_at) } else { answer.produced_at.as_ref() };
+    let produced = if message.original_timestamp {
+        Some(&message.dead_lettered_at)
+    } else {
+        answer.produced_at.as_ref()
+    };
     let mut events = Vec::new();
     // A replayed record has the time of its replay, which the sends show.
-    if let Some(time) = produced.filter(|_| message.first_source.is_none()).map(valid_time) {
-        let topic = topic.map(|topic| format!(" to {topic}")).unwrap_or_default();
-        let caveat = if time.is_none() { " The timestamp is out of range." } else { "" };
-        events.push(HistoryEvent { time, text: format!("Produced{topic}.{caveat}") });
+    if let Some(time) = produced
+        .filter(|_| message.first_source.is_none())
+        .map(valid_time)
+    {
+        let topic = topic
+            .map(|topic| format!(" to {topic}"))
+            .unwrap_or_default();
+        let caveat = if time.is_none() {
+            " The timestamp is out of range."
+        } else {
+            ""
+        };
+        events.push(HistoryEvent {
+            time,
+            text: format!("Produced{topic}.{caveat}"),
+        });
     }
-    let entries = if answer.history.is_empty() { from_attempts(answer) } else { answer.history.clone() };
-    let failures = entries.iter().filter(|entry| matches!(entry, HistoryEntry::Failed(_))).count();
-    let mut verb = if failures > 1 { "First failed" } else { "Failed" };
+    let entries = if answer.history.is_empty() {
+        from_attempts(answer)
+    } else {
+        answer.history.clone()
+    };
+    let failures = entries
+        .iter()
+        .filter(|entry| matches!(entry, HistoryEntry::Failed(_)))
+        .count();
+    let mut verb = if failures > 1 {
+        "First failed"
+    } else {
+        "Failed"
+    };
     // The first dead letter may have expired.
     let has_first_failure = matches!(&entries[0], HistoryEntry::Failed(first) if !is_shown(first, message) || message.first_source.is_none());
     if message.returns > 0 && !has_first_failure {
-        let text = if message.original_timestamp { "First produced." } else { "First failed." };
-        events.extend(
-            message.first_failed_at.iter().map(|time| HistoryEvent { time: valid_time(time), text: text.into() }),
-        );
+        let text = if message.original_timestamp {
+            "First produced."
+        } else {
+            "First failed."
+        };
+        events.extend(message.first_failed_at.iter().map(|time| HistoryEvent {
+            time: valid_time(time),
+            text: text.into(),
+        }));
         verb = "Failed again";
     }
     for entry in &entries {
@@ -43,9 +78,10 @@ pub fn events(answer: &MessageAnswer, kind: QueueKind, topic: Option<&String>) -
             HistoryEntry::Sent(sent) => send(sent, kind),
             HistoryEntry::Dismissed(request) => requested("Dismissed", request, ""),
             HistoryEntry::Reopened(request) => requested("Reopened", request, ""),
-            HistoryEntry::Other => {
-                HistoryEvent { time: None, text: "An event that this plugin is too old to show.".into() }
-            }
+            HistoryEntry::Other => HistoryEvent {
+                time: None,
+                text: "An event that this plugin is too old to show.".into(),
+            },
         });
         verb = "Failed again";
     }
@@ -54,28 +90,74 @@ pub fn events(answer: &MessageAnswer, kind: QueueKind, topic: Option<&String>) -
 
 /// An older operator reports only what led to this dead letter and what was done with it.
 fn from_attempts(answer: &MessageAnswer) -> Vec<HistoryEntry> {
-    let Message { dead_lettered_at, partition, offset, source, error, deliveries, .. } = answer.message.clone();
-    let own = HistoryEntry::Failed(Failed { dead_lettered_at, partition, offset, source, error, deliveries });
-    let (earlier, later): (Vec<_>, Vec<_>) = answer.attempts.iter().partition(|attempt| attempt.came_back);
-    earlier.into_iter().map(from_attempt).chain([own]).chain(later.into_iter().map(from_attempt)).collect()
+    let Message {
+        dead_lettered_at,
+        partition,
+        offset,
+        source,
+        error,
+        deliveries,
+        ..
+    } = answer.message.clone();
+    let own = HistoryEntry::Failed(Failed {
+        dead_lettered_at,
+        partition,
+        offset,
+        source,
+        error,
+        deliveries,
+    });
+    let (earlier, later): (Vec<_>, Vec<_>) = answer
+        .attempts
+        .iter()
+        .partition(|attempt| attempt.came_back);
+    earlier
+        .into_iter()
+        .map(from_attempt)
+        .chain([own])
+        .chain(later.into_iter().map(from_attempt))
+        .collect()
 }
 
 fn from_attempt(attempt: &Attempt) -> HistoryEntry {
-    let Attempt { replay, by, reason, at, target, came_back, cut_off, .. } = attempt.clone();
-    let request = Request { replay, by, automatic: false, reason, started_at: at };
+    let Attempt {
+        replay,
+        by,
+        reason,
+        at,
+        target,
+        came_back,
+        cut_off,
+        ..
+    } = attempt.clone();
+    let request = Request {
+        replay,
+        by,
+        automatic: false,
+        reason,
+        started_at: at,
+    };
     let outcome = match (came_back, cut_off) {
         _ if target.is_none() => return HistoryEntry::Dismissed(request),
         (true, _) => SendOutcome::Returned,
         (false, true) => SendOutcome::Interrupted,
         (false, false) => SendOutcome::Unknown,
     };
-    HistoryEntry::Sent(Sent { request, target, edit: None, outcome, processed_at: None })
+    HistoryEntry::Sent(Sent {
+        request,
+        target,
+        edit: None,
+        outcome,
+        processed_at: None,
+    })
 }
 
 fn failure(failed: &Failed, verb: &str, shown: &Message, kind: QueueKind) -> HistoryEvent {
     let detail = match failed.deliveries {
         Some(count) => format!(", on delivery {count}"),
-        None if kind == QueueKind::ConsumerGroupDLQ && !failed.error.is_empty() => format!(" with {}", failed.error),
+        None if kind == QueueKind::ConsumerGroupDLQ && !failed.error.is_empty() => {
+            format!(" with {}", failed.error)
+        }
         None => String::new(),
     };
     let address = if is_shown(failed, shown) {
@@ -84,7 +166,10 @@ fn failure(failed: &Failed, verb: &str, shown: &Message, kind: QueueKind) -> His
         format!(" (dead letter {}@{})", failed.partition, failed.offset)
     };
     let time = valid_time(&failed.dead_lettered_at).filter(|_| !shown.original_timestamp);
-    HistoryEvent { time, text: format!("{verb}{detail}{address}.") }
+    HistoryEvent {
+        time,
+        text: format!("{verb}{detail}{address}."),
+    }
 }
 
 fn is_shown(failed: &Failed, shown: &Message) -> bool {
@@ -92,10 +177,23 @@ fn is_shown(failed: &Failed, shown: &Message) -> bool {
 }
 
 fn send(sent: &Sent, kind: QueueKind) -> HistoryEvent {
-    let verb = if sent.outcome == SendOutcome::Interrupted { "Interrupted while sending" } else { "Sent" };
-    let target = sent.target.as_ref().map(|target| format!(" to {target}")).unwrap_or_default();
-    let edit =
-        sent.edit.as_ref().map(|edit| format!(" with an edit ({}{})", edit.description, by_user(edit.by.as_deref())));
+    let verb = if sent.outcome == SendOutcome::Interrupted {
+        "Interrupted while sending"
+    } else {
+        "Sent"
+    };
+    let target = sent
+        .target
+        .as_ref()
+        .map(|target| format!(" to {target}"))
+        .unwrap_or_default();
+    let edit = sent.edit.as_ref().map(|edit| {
+        format!(
+            " with an edit ({}{})",
+            edit.description,
+            by_user(edit.by.as_deref())
+        )
+    });
     let outcome = match sent.outcome {
         SendOutcome::Processed => " It was processed.",
         SendOutcome::NoFailureSeen => " No failure was seen, but one could have gone unnoticed.",
@@ -108,15 +206,34 @@ fn send(sent: &Sent, kind: QueueKind) -> HistoryEvent {
         SendOutcome::Unsettled => " It has no result yet.",
         SendOutcome::Unknown => " The ledger does not say whether the group processed it.",
     };
-    requested(&format!("{verb}{target}{}", edit.unwrap_or_default()), &sent.request, outcome)
+    requested(
+        &format!("{verb}{target}{}", edit.unwrap_or_default()),
+        &sent.request,
+        outcome,
+    )
 }
 
 fn requested(action: &str, request: &Request, outcome: &str) -> HistoryEvent {
-    let by = if request.automatic { " by automatic replay".into() } else { by_user(request.by.as_deref()) };
-    let reason = request.reason.as_ref().map(|reason| format!(", \"{reason}\"")).unwrap_or_default();
-    // The ledger's time is that of the replay's start, which can be long before this message was sent.
-    let text = format!("{action}{by} ({}, which started at this time{reason}).{outcome}", request.replay);
-    HistoryEvent { time: Some(request.started_at.0), text }
+    let by = if request.automatic {
+        " by automatic replay".into()
+    } else {
+        by_user(request.by.as_deref())
+    };
+    let reason = request
+        .reason
+        .as_ref()
+        .map(|reason| format!(", \"{reason}\""))
+        .unwrap_or_default();
+    // The ledger's time is that of the replay's start, which can be long before this message was
+    // sent.
+    let text = format!(
+        "{action}{by} ({}, which started at this time{reason}).{outcome}",
+        request.replay
+    );
+    HistoryEvent {
+        time: Some(request.started_at.0),
+        text,
+    }
 }
 
 /// Says in a few words where a listed message is now.
@@ -124,14 +241,25 @@ pub fn current_state(message: &Message, now: Timestamp, words: Words) -> String 
     match (message.closed_by.as_deref(), message.state) {
         (Some(HistoryEntry::Sent(sent)), _) => after_send(sent, now, words),
         (Some(HistoryEntry::Dismissed(request)), _) => {
-            let reason = request.reason.as_ref().map(|reason| format!(": \"{reason}\"")).unwrap_or_default();
-            format!("dismissed {}{reason} ({})", ago(request.started_at.0, now), request.replay)
+            let reason = request
+                .reason
+                .as_ref()
+                .map(|reason| format!(": \"{reason}\""))
+                .unwrap_or_default();
+            format!(
+                "dismissed {}{reason} ({})",
+                ago(request.started_at.0, now),
+                request.replay
+            )
         }
-        // Another dead letter may stand for the message, so this one does not show that it was sent.
+        // Another dead letter may stand for the message, so this one does not show that it was
+        // sent.
         (_, MessageState::Replayed) => "closed here; see its history".into(),
         _ => {
             let failed = words.failed_again();
-            let state = messages::state(message, words).filter(|state| *state != failed).unwrap_or("open");
+            let state = messages::state(message, words)
+                .filter(|state| *state != failed)
+                .unwrap_or("open");
             match message.returns {
                 0 => state.into(),
                 1 => format!("{state}, {failed} once"),
@@ -143,7 +271,11 @@ pub fn current_state(message: &Message, now: Timestamp, words: Words) -> String 
 }
 
 fn after_send(sent: &Sent, now: Timestamp, words: Words) -> String {
-    let target = sent.target.as_ref().map(|target| format!(", as {target}")).unwrap_or_default();
+    let target = sent
+        .target
+        .as_ref()
+        .map(|target| format!(", as {target}"))
+        .unwrap_or_default();
     let (verb, caveat) = match sent.outcome {
         SendOutcome::Processed => ("processed", ""),
         SendOutcome::NoFailureSeen => (words.sent(), ", no failure seen"),
@@ -152,6 +284,13 @@ fn after_send(sent: &Sent, now: Timestamp, words: Words) -> String {
         SendOutcome::Unsettled => (words.sent(), ", no result yet"),
         SendOutcome::Unknown => (words.sent(), ", result not recorded"),
     };
-    let time = sent.processed_at.as_ref().unwrap_or(&sent.request.started_at);
-    format!("{verb} {}{target} ({}){caveat}", ago(time.0, now), sent.request.replay)
+    let time = sent
+        .processed_at
+        .as_ref()
+        .unwrap_or(&sent.request.started_at);
+    format!(
+        "{verb} {}{target} ({}){caveat}",
+        ago(time.0, now),
+        sent.request.replay
+    )
 }

@@ -1,4 +1,5 @@
-//! Formats a message as one line of JSON. Decoded values are copied as text, because parsing them would round numbers.
+//! Formats a message as one line of JSON. Decoded values are copied as text, because parsing them
+//! would round numbers.
 
 use super::application;
 use super::payload::{Part, position};
@@ -10,8 +11,8 @@ use redrive_payload::DecodedMessage;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// With `columns`, their results take the place of the value and the headers. With `raw`, the line has all exact bytes;
-/// without it, only those that the decoded form cannot represent.
+/// With `columns`, their results take the place of the value and the headers. With `raw`, the line
+/// has all exact bytes; without it, only those that the decoded form cannot represent.
 pub fn line(answer: &MessageAnswer, kind: QueueKind, columns: &[String], raw: bool) -> String {
     let message = &answer.message;
     let mut line = Object::default();
@@ -29,10 +30,18 @@ pub fn line(answer: &MessageAnswer, kind: QueueKind, columns: &[String], raw: bo
         }
         line.add_json("columns", &results.finish());
     }
-    let own_timestamp = message.original_timestamp.then_some(&message.dead_lettered_at);
+    let own_timestamp = message
+        .original_timestamp
+        .then_some(&message.dead_lettered_at);
     line.add(
         "producedAt",
-        &json!(answer.produced_at.as_ref().or(own_timestamp).filter(|time| valid_time(time).is_some())),
+        &json!(
+            answer
+                .produced_at
+                .as_ref()
+                .or(own_timestamp)
+                .filter(|time| valid_time(time).is_some())
+        ),
     );
     line.add("failure", &failure(message, kind));
     line.add("state", &json!(message.state));
@@ -42,7 +51,10 @@ pub fn line(answer: &MessageAnswer, kind: QueueKind, columns: &[String], raw: bo
     add_details(&mut line, "value", Part::value(message), raw);
     if raw || (columns.is_empty() && !message.masked && !fits_object(&answer.headers)) {
         let header = |header: &MessageHeader| json!({"name": header.name, "value": header.value.as_ref().map(base64)});
-        line.add("headersBase64", &answer.headers.iter().map(header).collect());
+        line.add(
+            "headersBase64",
+            &answer.headers.iter().map(header).collect(),
+        );
     }
     escape_json(&line.finish()) + "\n"
 }
@@ -81,16 +93,28 @@ fn add_details(line: &mut Object, prefix: &str, part: Part<'_>, raw: bool) {
 
 /// The headers as `$headers` has them in a filter.
 fn headers_json(headers: &[MessageHeader]) -> String {
-    let headers =
-        headers.iter().map(|header| (header.name.as_bytes(), header.value.as_ref().map(|value| &value.bytes[..])));
+    let headers = headers.iter().map(|header| {
+        (
+            header.name.as_bytes(),
+            header.value.as_ref().map(|value| &value.bytes[..]),
+        )
+    });
     DecodedMessage::new(None, None, headers).headers().to_json()
 }
 
 /// Whether every header has a name of its own and a value that is plain UTF-8 text.
 fn fits_object(headers: &[MessageHeader]) -> bool {
     let names: BTreeSet<_> = headers.iter().map(|header| &header.name).collect();
-    let is_plain = |value: &Content| value.text().is_some_and(|text| !text.contains(char::is_control));
-    names.len() == headers.len() && headers.iter().flat_map(|header| &header.value).all(is_plain)
+    let is_plain = |value: &Content| {
+        value
+            .text()
+            .is_some_and(|text| !text.contains(char::is_control))
+    };
+    names.len() == headers.len()
+        && headers
+            .iter()
+            .flat_map(|header| &header.value)
+            .all(is_plain)
 }
 
 fn text(json: Option<&Content>) -> &str {
@@ -135,7 +159,13 @@ mod tests {
     }
 
     fn parsed(fields: Value, columns: &[String], raw: bool) -> Value {
-        serde_json::from_str(&line(&fixtures::message(fields), QueueKind::ShareGroupDLQ, columns, raw)).expect("JSON")
+        serde_json::from_str(&line(
+            &fixtures::message(fields),
+            QueueKind::ShareGroupDLQ,
+            columns,
+            raw,
+        ))
+        .expect("JSON")
     }
 
     #[test]
@@ -145,8 +175,14 @@ mod tests {
             json!({"value": content(value), "decodedValue": {"format": "JSON", "json": content(value)}}),
         );
         let line = line(&answer, QueueKind::ShareGroupDLQ, &[], false);
-        assert!(line.contains(r#""value":{"z":12.50,"a":123456789012345678901234,"s":"\u009b"},"#), "{line}");
-        assert!(!line.contains("Base64") && line.lines().count() == 1, "{line}");
+        assert!(
+            line.contains(r#""value":{"z":12.50,"a":123456789012345678901234,"s":"\u009b"},"#),
+            "{line}"
+        );
+        assert!(
+            !line.contains("Base64") && line.lines().count() == 1,
+            "{line}"
+        );
     }
 
     #[test]
@@ -160,12 +196,22 @@ mod tests {
             [&json!(null), &json!("ends early"), &json!("ew==")]
         );
         assert_eq!(line["headers"], json!({"h": "b"}));
-        assert_eq!(line["headersBase64"], json!([{"name": "h", "value": "YQ=="}, {"name": "h", "value": "Yg=="}]));
+        assert_eq!(
+            line["headersBase64"],
+            json!([{"name": "h", "value": "YQ=="}, {"name": "h", "value": "Yg=="}])
+        );
     }
 
     #[test]
     fn columns_replace_the_value() {
-        let line = parsed(json!({"columns": [content("1"), null]}), &[r#".["a b"]"#.into(), ".c".into()], false);
-        assert_eq!((&line["columns"], line.get("value")), (&json!({r#".["a b"]"#: 1, ".c": null}), None));
+        let line = parsed(
+            json!({"columns": [content("1"), null]}),
+            &[r#".["a b"]"#.into(), ".c".into()],
+            false,
+        );
+        assert_eq!(
+            (&line["columns"], line.get("value")),
+            (&json!({r#".["a b"]"#: 1, ".c": null}), None)
+        );
     }
 }

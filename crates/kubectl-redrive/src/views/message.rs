@@ -31,7 +31,8 @@ pub struct MessageDetails {
 }
 
 impl MessageDetails {
-    /// `queue` adds detail about an application's dead letter. It is `None` if the user may not get it.
+    /// `queue` adds detail about an application's dead letter. It is `None` if the user may not get
+    /// it.
     pub fn new(answer: &MessageAnswer, kind: QueueKind, queue: Option<&QueueView>) -> Self {
         let message = &answer.message;
         let has_exception = kind == QueueKind::ConsumerGroupDLQ;
@@ -42,16 +43,28 @@ impl MessageDetails {
         let is_copy = message.origin == Origin::Copy;
         Self {
             label: MessageLabel::new(message),
-            is_closed: matches!(message.state, MessageState::Replayed | MessageState::Dismissed),
+            is_closed: matches!(
+                message.state,
+                MessageState::Replayed | MessageState::Dismissed
+            ),
             is_source_known,
-            replayed_as: message.first_source.as_ref().map(|_| message.source.to_string()),
+            replayed_as: message
+                .first_source
+                .as_ref()
+                .map(|_| message.source.to_string()),
             cause: cause(message, has_exception),
             exception: has_exception.then(|| application::text(message.error_message.as_ref())),
             trace: root_cause_first(&application::text(answer.trace.as_ref())),
             notes: notes(answer, has_exception, is_source_known),
-            unconfirmed: (message.state == MessageState::Uncertain).then(|| uncertain::cause(message, kind)),
-            origin: if is_copy && has_exception { application::copy_note(fidelity) } else { origin(message.origin) },
-            is_original: message.origin == Origin::Source || (is_copy && fidelity == Some(CopyFidelity::Exact)),
+            unconfirmed: (message.state == MessageState::Uncertain)
+                .then(|| uncertain::cause(message, kind)),
+            origin: if is_copy && has_exception {
+                application::copy_note(fidelity)
+            } else {
+                origin(message.origin)
+            },
+            is_original: message.origin == Origin::Source
+                || (is_copy && fidelity == Some(CopyFidelity::Exact)),
             history: history::events(answer, kind, is_source_known.then_some(topic)),
         }
     }
@@ -72,15 +85,21 @@ fn cause(message: &Message, has_exception: bool) -> String {
 pub fn origin(origin: Origin) -> &'static str {
     match origin {
         Origin::Source => "Read from the source topic.",
-        Origin::Copy => "This is the payload embedded in the dead letter, which lacks the original headers.",
-        Origin::Gone => "The original record no longer exists, and the dead letter has no embedded payload.",
+        Origin::Copy => {
+            "This is the payload embedded in the dead letter, which lacks the original headers."
+        }
+        Origin::Gone => {
+            "The original record no longer exists, and the dead letter has no embedded payload."
+        }
         Origin::Forbidden => {
-            "The dead letter has no embedded payload, and its source topic is not readable: the queue's Kafka user lacks access, or the group is not known to consume it."
+            "The dead letter has no embedded payload, and its source topic is not readable: the \
+             queue's Kafka user lacks access, or the group is not known to consume it."
         }
     }
 }
 
-/// The application's own frames are in the last cause, which the framework's frames would push out of view.
+/// The application's own frames are in the last cause, which the framework's frames would push out
+/// of view.
 fn root_cause_first(trace: &str) -> String {
     match trace.rsplit_once("\nCaused by: ") {
         Some((wrappers, root)) => format!("{}\n\nWrapped in: {wrappers}", root.trim_end()),
@@ -95,7 +114,10 @@ fn notes(answer: &MessageAnswer, has_exception: bool, is_source_known: bool) -> 
         notes.push(STATES_UNKNOWN.into());
     }
     if !has_exception {
-        notes.push(format!("The broker records no reason. Search the consumer's log for {}.", message.source));
+        notes.push(format!(
+            "The broker records no reason. Search the consumer's log for {}.",
+            message.source
+        ));
     }
     if message.original_timestamp {
         notes.push("The dead letter does not record when the message failed.".into());
@@ -103,7 +125,11 @@ fn notes(answer: &MessageAnswer, has_exception: bool, is_source_known: bool) -> 
     if !is_source_known {
         notes.push(application::UNKNOWN_SOURCE.into());
     }
-    if answer.attempts.iter().any(|attempt| attempt.edited && !attempt.came_back) {
+    if answer
+        .attempts
+        .iter()
+        .any(|attempt| attempt.edited && !attempt.came_back)
+    {
         notes.push("The value shown is the one from before the edit.".into());
     }
     if answer.history_incomplete {
@@ -122,7 +148,10 @@ mod tests {
         let mut answer = fixtures::message(serde_json::json!({}));
         answer.message = fixtures::returned_message_list().messages.remove(0);
         let details = MessageDetails::new(&answer, QueueKind::ShareGroupDLQ, None);
-        assert_eq!([details.label.position, details.label.source], ["0@7", "orders-1@5"]);
+        assert_eq!(
+            [details.label.position, details.label.source],
+            ["0@7", "orders-1@5"]
+        );
         assert_eq!(details.replayed_as.as_deref(), Some("orders-1@81"));
         assert!(details.notes[0].ends_with("Search the consumer's log for orders-1@81."));
     }

@@ -19,7 +19,8 @@ pub struct MessageLabel {
     pub address: String,
     /// The address of its dead letter: `0@4711`.
     pub position: String,
-    /// The address of the record that a producer first wrote, which stays the same when the message returns: `orders-1@81`.
+    /// The address of the record that a producer first wrote, which stays the same when the message
+    /// returns: `orders-1@81`.
     pub source: String,
     pub key: String,
     pub state: Option<&'static str>,
@@ -56,10 +57,17 @@ pub struct MessageRow<'a> {
 impl MessageLabel {
     pub fn new(message: &Message) -> Self {
         let origin = message.first_source.as_ref().unwrap_or(&message.source);
-        let source = message.source_topic.clone().unwrap_or_else(|| origin.to_string());
+        let source = message
+            .source_topic
+            .clone()
+            .unwrap_or_else(|| origin.to_string());
         let is_ambiguous = message.origin_ambiguous || message.source_topic.is_some();
         Self {
-            address: if is_ambiguous { position(message) } else { source.clone() },
+            address: if is_ambiguous {
+                position(message)
+            } else {
+                source.clone()
+            },
             position: position(message),
             source,
             key: Part::key(message).line(),
@@ -82,7 +90,8 @@ pub fn state(message: &Message, words: Words) -> Option<&'static str> {
 }
 
 impl<'a> MessageList<'a> {
-    /// `chosen` holds the columns that the user asked for. The answer may have others, from a filter or a finding.
+    /// `chosen` holds the columns that the user asked for. The answer may have others, from a
+    /// filter or a finding.
     pub fn new(answer: &'a MessagesAnswer, kind: QueueKind, chosen: &[String]) -> Self {
         let messages = &answer.messages;
         let has_causes = kind == QueueKind::ShareGroupDLQ;
@@ -96,10 +105,20 @@ impl<'a> MessageList<'a> {
             warnings.push(STATES_UNKNOWN.into());
         }
         let is_fallback = chosen.is_empty() && answer.columns == [CONNECT_PAYLOAD];
-        let columns = if is_fallback { &[] } else { answer.columns.as_slice() };
-        let rows = messages.iter().map(|message| MessageRow::new(message, has_causes, columns.len()));
+        let columns = if is_fallback {
+            &[]
+        } else {
+            answer.columns.as_slice()
+        };
+        let rows = messages
+            .iter()
+            .map(|message| MessageRow::new(message, has_causes, columns.len()));
         Self {
-            rows: if is_fallback { rows.map(MessageRow::without_schema).collect() } else { rows.collect() },
+            rows: if is_fallback {
+                rows.map(MessageRow::without_schema).collect()
+            } else {
+                rows.collect()
+            },
             columns,
             has_causes,
             has_exceptions: !has_causes && messages.iter().any(application::has_exception),
@@ -113,26 +132,40 @@ impl<'a> MessageList<'a> {
     /// Says why keys or values are shown as bytes, and what is invisible in the others.
     pub fn decoding_problems(&self) -> Vec<String> {
         let mut problems: Vec<(&str, String, Vec<String>)> = Vec::new();
-        for MessageRow { message, label: MessageLabel { address, .. }, .. } in &self.rows {
+        for MessageRow {
+            message,
+            label: MessageLabel { address, .. },
+            ..
+        } in &self.rows
+        {
             for (label, part) in [("Key", Part::key(message)), ("Value", Part::value(message))] {
                 // Binary keys and values are common, and their hex digits speak for themselves.
                 if part.decoded.is_some_and(is_plain_binary) {
                     continue;
                 }
                 for warning in part.warnings() {
-                    match problems.iter().position(|(known_label, known, _)| (*known_label, known) == (label, &warning))
-                    {
+                    match problems.iter().position(|(known_label, known, _)| {
+                        (*known_label, known) == (label, &warning)
+                    }) {
                         Some(index) => problems[index].2.push(address.clone()),
-                        None if problems.len() < MAX_PROBLEMS => problems.push((label, warning, vec![address.clone()])),
+                        None if problems.len() < MAX_PROBLEMS => {
+                            problems.push((label, warning, vec![address.clone()]))
+                        }
                         None => {}
                     }
                 }
             }
         }
-        let lines = problems.into_iter().map(|(label, warning, names)| match names.len() {
-            1 => format!("{label} of {}: {warning}", names[0]),
-            count => format!("{label} of {} and {} more: {warning}", names[0], number(count as i64 - 1)),
-        });
+        let lines = problems
+            .into_iter()
+            .map(|(label, warning, names)| match names.len() {
+                1 => format!("{label} of {}: {warning}", names[0]),
+                count => format!(
+                    "{label} of {} and {} more: {warning}",
+                    names[0],
+                    number(count as i64 - 1)
+                ),
+            });
         lines.collect()
     }
 }
@@ -143,21 +176,38 @@ impl<'a> MessageRow<'a> {
         Self {
             message,
             label: MessageLabel::new(message),
-            failure: if has_causes { text::cause(message.cause).into() } else { application::exception_line(message) },
-            first_failed: message.first_failed_at.as_ref().unwrap_or(&message.dead_lettered_at).0,
-            cells: (0..columns).map(|index| message.columns.get(index).and_then(Option::as_ref)).collect(),
+            failure: if has_causes {
+                text::cause(message.cause).into()
+            } else {
+                application::exception_line(message)
+            },
+            first_failed: message
+                .first_failed_at
+                .as_ref()
+                .unwrap_or(&message.dead_lettered_at)
+                .0,
+            cells: (0..columns)
+                .map(|index| message.columns.get(index).and_then(Option::as_ref))
+                .collect(),
             matches: payload::matches(message),
             value: value.line(),
-            decoding_error: value.decoded.and_then(|decoded| decoded.error.as_deref()).map(text::capitalize),
+            decoding_error: value
+                .decoded
+                .and_then(|decoded| decoded.error.as_deref())
+                .map(text::capitalize),
         }
     }
 
-    /// Shortens one of Connect's envelopes to the column [`CONNECT_PAYLOAD`]. The field's name stays, because filters need it.
+    /// Shortens one of Connect's envelopes to the column [`CONNECT_PAYLOAD`]. The field's name
+    /// stays, because filters need it.
     fn without_schema(mut self) -> Self {
         if let [Some(json)] = self.message.columns.as_slice()
             && self.value.starts_with(r#"{"schema":"#)
         {
-            self.value = format!(r#"{{…,"payload":{}}}"#, payload::line(&json.bytes, json.is_truncated()));
+            self.value = format!(
+                r#"{{…,"payload":{}}}"#,
+                payload::line(&json.bytes, json.is_truncated())
+            );
         }
         self
     }
@@ -165,8 +215,16 @@ impl<'a> MessageRow<'a> {
 
 /// Formats ranges as `--message` takes them: `0@1-3,1@7`.
 pub fn addresses(ranges: &[OffsetRange]) -> String {
-    let address = |&OffsetRange { partition, first, last }: &OffsetRange| {
-        if first == last { format!("{partition}@{first}") } else { format!("{partition}@{first}-{last}") }
+    let address = |&OffsetRange {
+                       partition,
+                       first,
+                       last,
+                   }: &OffsetRange| {
+        if first == last {
+            format!("{partition}@{first}")
+        } else {
+            format!("{partition}@{first}-{last}")
+        }
     };
     Vec::from_iter(ranges.iter().map(address)).join(",")
 }
@@ -175,14 +233,22 @@ fn is_plain_binary(decoded: &Decoded) -> bool {
     decoded.format == Decoded::BINARY && decoded.schema_id.is_none() && !decoded.schema_unavailable
 }
 
-/// Returns a sentence for each path that no message has, and for the messages that a filter could not be applied to.
+/// Returns a sentence for each path that no message has, and for the messages that a filter could
+/// not be applied to.
 pub fn filter_notes(report: Option<&FilterReport>) -> Vec<String> {
-    report.iter().flat_map(|report| report.notes()).map(|note| format!("{}.", sentence(&note))).collect()
+    report
+        .iter()
+        .flat_map(|report| report.notes())
+        .map(|note| format!("{}.", sentence(&note)))
+        .collect()
 }
 
 pub fn unsearchable(count: u64) -> Option<String> {
     (count > 0).then(|| {
-        format!("{} could not be searched: the original records are no longer readable.", counted(count, "message"))
+        format!(
+            "{} could not be searched: the original records are no longer readable.",
+            counted(count, "message")
+        )
     })
 }
 
@@ -194,16 +260,25 @@ impl EmptyColumns {
     pub fn observe(&mut self, message: &Message) {
         self.0.resize(message.columns.len(), false);
         for (has_value, cell) in self.0.iter_mut().zip(&message.columns) {
-            *has_value |= cell.as_ref().and_then(Content::text).is_some_and(|json| json != "null");
+            *has_value |= cell
+                .as_ref()
+                .and_then(Content::text)
+                .is_some_and(|json| json != "null");
         }
     }
 
-    /// Warns about each `chosen` column without a value. A mistyped field is null, which is easy to miss in a file. A
-    /// column that comes from a filter is often null because the filter asks for that.
+    /// Warns about each `chosen` column without a value. A mistyped field is null, which is easy to
+    /// miss in a file. A column that comes from a filter is often null because the filter asks for
+    /// that.
     pub fn warnings(&self, columns: &[String], chosen: &[String]) -> Vec<String> {
-        let empty = columns.iter().zip(&self.0).filter(|(column, has_value)| !**has_value && chosen.contains(column));
+        let empty = columns
+            .iter()
+            .zip(&self.0)
+            .filter(|(column, has_value)| !**has_value && chosen.contains(column));
         empty
-            .map(|(column, _)| format!("{column} is null or missing in all of these messages. Check its spelling."))
+            .map(|(column, _)| {
+                format!("{column} is null or missing in all of these messages. Check its spelling.")
+            })
             .collect()
     }
 }
@@ -219,7 +294,9 @@ mod tests {
         let cell = |text: &str| json!({"size": text.len(), "text": text});
         let mut empty = EmptyColumns::default();
         for first in ["1", "null"] {
-            empty.observe(&fixtures::message(json!({"columns": [cell(first), cell("null")]})).message);
+            empty.observe(
+                &fixtures::message(json!({"columns": [cell(first), cell("null")]})).message,
+            );
         }
         let columns = [".id".into(), ".cru".into()];
         assert_eq!(

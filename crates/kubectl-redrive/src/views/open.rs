@@ -59,7 +59,9 @@ impl Uncounted {
     }
 }
 
-pub const STATES_UNKNOWN: &str = "Replay states are unknown, because the ledger is lost, may not be read, or has an open transaction. Messages that were already replayed or dismissed may appear as open.";
+pub const STATES_UNKNOWN: &str = "Replay states are unknown, because the ledger is lost, may not \
+                                  be read, or has an open transaction. Messages that were already \
+                                  replayed or dismissed may appear as open.";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Freshness {
@@ -83,24 +85,38 @@ pub enum OpenPart {
 }
 
 impl QueueView {
-    /// Returns the open messages and their deadline, from a query's `live` count if there is one, or else from the status.
+    /// Returns the open messages and their deadline, from a query's `live` count if there is one,
+    /// or else from the status.
     pub fn open(&self, live: Option<&OpenCount>, is_operator_down: bool) -> Option<OpenSummary> {
-        OpenSummary::new(live, self.backlog(), is_operator_down || self.not_ready_message().is_some())
+        OpenSummary::new(
+            live,
+            self.backlog(),
+            is_operator_down || self.not_ready_message().is_some(),
+        )
     }
 }
 
 impl OpenSummary {
-    /// Returns the count to show above a table of causes. `is_whole_queue` means that the table is complete and unfiltered.
-    pub fn above_table(queue: &QueueView, table: &GroupsAnswer, is_whole_queue: bool) -> Option<Self> {
+    /// Returns the count to show above a table of causes. `is_whole_queue` means that the table is
+    /// complete and unfiltered.
+    pub fn above_table(
+        queue: &QueueView,
+        table: &GroupsAnswer,
+        is_whole_queue: bool,
+    ) -> Option<Self> {
         if table.states_unknown {
             return None;
         }
         let open = queue.open(table.open.as_ref(), false);
-        // A final status has no count only if the ledger was lost, and the table then includes closed messages.
-        let is_unknown = open.is_none() && queue.backlog().is_some_and(|backlog| !backlog.provisional);
-        // While the operator is still counting, its answer does not report the unconfirmed messages.
-        let knows_unconfirmed =
-            table.open.is_some() || table.uncertain.is_some() || open.as_ref().is_none_or(|open| open.unconfirmed == 0);
+        // A final status has no count only if the ledger was lost, and the table then includes
+        // closed messages.
+        let is_unknown =
+            open.is_none() && queue.backlog().is_some_and(|backlog| !backlog.provisional);
+        // While the operator is still counting, its answer does not report the unconfirmed
+        // messages.
+        let knows_unconfirmed = table.open.is_some()
+            || table.uncertain.is_some()
+            || open.as_ref().is_none_or(|open| open.unconfirmed == 0);
         if !is_whole_queue || is_unknown || !knows_unconfirmed {
             return open;
         }
@@ -111,8 +127,11 @@ impl OpenSummary {
     pub fn parts(&self, queue: &QueueView) -> Vec<(OpenPart, String)> {
         // The status, which counts the parked messages, can lag behind a live count.
         let parked = queue.parked_count().min(self.messages);
-        let counts =
-            [(OpenPart::Unconfirmed, self.unconfirmed), (OpenPart::Lost, self.lost), (OpenPart::Parked, parked)];
+        let counts = [
+            (OpenPart::Unconfirmed, self.unconfirmed),
+            (OpenPart::Lost, self.lost),
+            (OpenPart::Parked, parked),
+        ];
         counts
             .into_iter()
             .filter(|(_, count)| *count > 0)
@@ -133,17 +152,28 @@ impl OpenSummary {
         }
     }
 
-    /// Makes the summary agree with a complete, unfiltered table of causes on the same screen. Messages can arrive
-    /// between two counts, and the operator reports no live count while it catches up.
+    /// Makes the summary agree with a complete, unfiltered table of causes on the same screen.
+    /// Messages can arrive between two counts, and the operator reports no live count while it
+    /// catches up.
     fn agreeing_with(summary: Option<Self>, table: &GroupsAnswer) -> Self {
         let mut open = summary.unwrap_or_else(|| Self::from_live(&OpenCount::default()));
-        open.unconfirmed = table.uncertain.as_ref().map_or(0, |uncertain| uncertain.count.cast_signed());
+        open.unconfirmed = table
+            .uncertain
+            .as_ref()
+            .map_or(0, |uncertain| uncertain.count.cast_signed());
         open.messages = table.messages.cast_signed() + open.unconfirmed;
         if open.messages == 0 {
-            return Self { uncounted: open.uncounted, ..Self::from_live(&OpenCount::default()) };
+            return Self {
+                uncounted: open.uncounted,
+                ..Self::from_live(&OpenCount::default())
+            };
         }
         open.lost = open.lost.min(open.messages);
-        open.oldest_time = open.oldest_time.into_iter().chain(table.groups.iter().map(|group| group.first.0)).min();
+        open.oldest_time = open
+            .oldest_time
+            .into_iter()
+            .chain(table.groups.iter().map(|group| group.first.0))
+            .min();
         if open.freshness != Freshness::Provisional {
             open.freshness = Freshness::Live;
         }
@@ -200,7 +230,9 @@ impl OpenSummary {
 pub fn total(open: &OpenSummary, queue: &str) -> String {
     let count = match (open.messages, open.freshness) {
         (0, Freshness::Live) if open.uncounted.is_empty() => format!("Nothing is open in {queue}."),
-        (0, _) if open.uncounted.is_empty() => format!("Nothing was open in {queue} when it was last counted."),
+        (0, _) if open.uncounted.is_empty() => {
+            format!("Nothing was open in {queue} when it was last counted.")
+        }
         (count, _) => format!("{} open in {queue}.", number(count)),
     };
     caveat(open).map_or(count.clone(), |note| format!("{count} {note}"))
@@ -208,22 +240,37 @@ pub fn total(open: &OpenSummary, queue: &str) -> String {
 
 /// Says whether the count may be out of date, and what it leaves out.
 pub fn caveat(open: &OpenSummary) -> Option<String> {
-    let notes = freshness_note(open.freshness).map(str::to_owned).into_iter().chain(open.uncounted.sentence());
+    let notes = freshness_note(open.freshness)
+        .map(str::to_owned)
+        .into_iter()
+        .chain(open.uncounted.sentence());
     notes.reduce(|first, second| format!("{first} {second}"))
 }
 
-/// Says when retention makes the first open message impossible to replay, and which topic's retention that is.
+/// Says when retention makes the first open message impossible to replay, and which topic's
+/// retention that is.
 pub fn deadline(open: &OpenSummary, now: Timestamp) -> Option<String> {
     let by_time = open.expiry_time.map(|time| {
-        let when =
-            if time > now { format!("in {}", duration(time.duration_since(now))) } else { "at any moment".into() };
-        let topic = open.expiry_topic.as_ref().map(|topic| format!(" from {topic}")).unwrap_or_default();
+        let when = if time > now {
+            format!("in {}", duration(time.duration_since(now)))
+        } else {
+            "at any moment".into()
+        };
+        let topic = open
+            .expiry_topic
+            .as_ref()
+            .map(|topic| format!(" from {topic}"))
+            .unwrap_or_default();
         format!("Kafka may delete the first one{topic} {when}")
     });
     match (by_time, &open.size_limited_topic) {
-        (Some(by_time), Some(topic)) => Some(format!("{by_time}, or sooner if {topic} reaches its retention.bytes.")),
+        (Some(by_time), Some(topic)) => Some(format!(
+            "{by_time}, or sooner if {topic} reaches its retention.bytes."
+        )),
         (Some(by_time), None) => Some(format!("{by_time}.")),
-        (None, Some(topic)) => Some(format!("Kafka may delete them when {topic} reaches its retention.bytes.")),
+        (None, Some(topic)) => Some(format!(
+            "Kafka may delete them when {topic} reaches its retention.bytes."
+        )),
         (None, None) => None,
     }
 }
@@ -231,21 +278,33 @@ pub fn deadline(open: &OpenSummary, now: Timestamp) -> Option<String> {
 pub fn freshness_note(freshness: Freshness) -> Option<&'static str> {
     match freshness {
         Freshness::Live | Freshness::Status => None,
-        Freshness::Provisional => Some("This number is provisional: the operator is still counting."),
+        Freshness::Provisional => {
+            Some("This number is provisional: the operator is still counting.")
+        }
         Freshness::Stale => Some("This is the last known number, and it may be stale."),
     }
 }
 
 pub fn lost(count: i64) -> String {
-    let state = pluralize(count, "<is|are> lost: <its original is|their originals are> gone");
-    format!("{} {state}, and no payload is embedded.", counted(count, "message"))
+    let state = pluralize(
+        count,
+        "<is|are> lost: <its original is|their originals are> gone",
+    );
+    format!(
+        "{} {state}, and no payload is embedded.",
+        counted(count, "message")
+    )
 }
 
 /// Counts the open messages outside a preview or a replay.
 pub fn others(count: i64) -> String {
     match count {
         0 => "No other messages are open.".into(),
-        _ => format!("{} {} still open.", counted(count, "other message"), pluralize(count, "<is|are>")),
+        _ => format!(
+            "{} {} still open.",
+            counted(count, "other message"),
+            pluralize(count, "<is|are>")
+        ),
     }
 }
 
@@ -254,33 +313,65 @@ mod tests {
     use super::*;
 
     fn count(live: Option<u64>, backlog: &Backlog, is_stale: bool) -> Option<(i64, Freshness)> {
-        let live = live.map(|messages| OpenCount { messages, ..OpenCount::default() });
-        OpenSummary::new(live.as_ref(), Some(backlog), is_stale).map(|open| (open.messages, open.freshness))
+        let live = live.map(|messages| OpenCount {
+            messages,
+            ..OpenCount::default()
+        });
+        OpenSummary::new(live.as_ref(), Some(backlog), is_stale)
+            .map(|open| (open.messages, open.freshness))
     }
 
     #[test]
     fn live_count_wins_over_the_status() {
-        let backlog = Backlog { not_replayed: Some(15), provisional: true, ..Backlog::default() };
+        let backlog = Backlog {
+            not_replayed: Some(15),
+            provisional: true,
+            ..Backlog::default()
+        };
         assert_eq!(count(Some(0), &backlog, true), Some((0, Freshness::Live)));
-        assert_eq!(count(Some(31), &Backlog::default(), false), Some((31, Freshness::Live)));
+        assert_eq!(
+            count(Some(31), &Backlog::default(), false),
+            Some((31, Freshness::Live))
+        );
     }
 
     #[test]
     fn summary_never_contradicts_the_table() {
         for (in_status, in_table) in [(Some(0), 31), (Some(15), 0), (None, 4)] {
-            let backlog = Backlog { not_replayed: in_status, lost: in_status, ..Backlog::default() };
-            let table = GroupsAnswer { messages: in_table, ..GroupsAnswer::default() };
-            let open = OpenSummary::agreeing_with(OpenSummary::new(None, Some(&backlog), false), &table);
+            let backlog = Backlog {
+                not_replayed: in_status,
+                lost: in_status,
+                ..Backlog::default()
+            };
+            let table = GroupsAnswer {
+                messages: in_table,
+                ..GroupsAnswer::default()
+            };
+            let open =
+                OpenSummary::agreeing_with(OpenSummary::new(None, Some(&backlog), false), &table);
             assert_eq!((open.messages, open.lost), (in_table.cast_signed(), 0));
         }
     }
 
     #[test]
     fn status_says_how_fresh_it_is() {
-        let backlog = Backlog { not_replayed: Some(15), ..Backlog::default() };
+        let backlog = Backlog {
+            not_replayed: Some(15),
+            ..Backlog::default()
+        };
         assert_eq!(count(None, &backlog, false), Some((15, Freshness::Status)));
         assert_eq!(count(None, &backlog, true), Some((15, Freshness::Stale)));
-        assert_eq!(count(None, &Backlog { provisional: true, ..backlog }, false), Some((15, Freshness::Provisional)));
+        assert_eq!(
+            count(
+                None,
+                &Backlog {
+                    provisional: true,
+                    ..backlog
+                },
+                false
+            ),
+            Some((15, Freshness::Provisional))
+        );
         assert_eq!(count(None, &Backlog::default(), false), None);
     }
 
@@ -298,9 +389,14 @@ mod tests {
             freshness: Freshness::Live,
             uncounted: Uncounted::default(),
         };
-        assert_eq!(deadline(&open, now).as_deref(), Some("Kafka may delete the first one from orders in 50 min."));
+        assert_eq!(
+            deadline(&open, now).as_deref(),
+            Some("Kafka may delete the first one from orders in 50 min.")
+        );
         open.size_limited_topic = Some("dlq.orders".into());
-        assert!(deadline(&open, now).is_some_and(|text| text.contains("sooner if dlq.orders reaches")));
+        assert!(
+            deadline(&open, now).is_some_and(|text| text.contains("sooner if dlq.orders reaches"))
+        );
         open.expiry_time = None;
         assert!(deadline(&open, now).is_some_and(|text| text.contains("when dlq.orders reaches")));
     }

@@ -46,9 +46,14 @@ impl<'a> Part<'a> {
         self.decoded?.json.as_ref()
     }
 
-    /// The decoded value if it is text. A JSON payload that is a string keeps its quotes, because they are in its bytes.
+    /// The decoded value if it is text. A JSON payload that is a string keeps its quotes, because
+    /// they are in its bytes.
     pub fn string(self) -> Option<String> {
-        if self.decoded?.format == Decoded::JSON { None } else { unquote(self.json()?) }
+        if self.decoded?.format == Decoded::JSON {
+            None
+        } else {
+            unquote(self.json()?)
+        }
     }
 
     /// Formats it on one line, decoded if possible.
@@ -56,7 +61,11 @@ impl<'a> Part<'a> {
         match (self.json(), self.string()) {
             (Some(json), Some(string)) if !string.is_empty() => {
                 // A space at the cut is not a trailing space.
-                let string = if json.is_truncated() { string.trim_end() } else { &string };
+                let string = if json.is_truncated() {
+                    string.trim_end()
+                } else {
+                    &string
+                };
                 with_ellipsis(sanitize(&visible(string)), json)
             }
             (Some(json), None) => line(&json.bytes, json.is_truncated()),
@@ -64,7 +73,8 @@ impl<'a> Part<'a> {
         }
     }
 
-    /// Formats it in full: indented if it has fields, and as a hex dump if it is binary and cannot be decoded.
+    /// Formats it in full: indented if it has fields, and as a hex dump if it is binary and cannot
+    /// be decoded.
     pub fn pretty(self) -> String {
         match (self.raw, self.json(), self.string()) {
             (_, _, Some(string)) if !string.is_empty() => string,
@@ -76,22 +86,42 @@ impl<'a> Part<'a> {
 
     /// Names the format and the schema: `Avro, schema 43`.
     pub fn format(self) -> Option<String> {
-        let Decoded { format, schema_id, .. } = self.decoded?;
-        Some(schema_id.as_ref().map_or_else(|| format.clone(), |id| format!("{format}, schema {id}")))
+        let Decoded {
+            format, schema_id, ..
+        } = self.decoded?;
+        Some(
+            schema_id
+                .as_ref()
+                .map_or_else(|| format.clone(), |id| format!("{format}, schema {id}")),
+        )
     }
 
     /// Formats `Avro, schema 43` and `120 bytes`, as far as they are known.
     pub fn description(self) -> Vec<String> {
-        let size = self.raw.map(|raw| if self.is_masked { "masked".into() } else { counted(raw.size, "byte") });
+        let size = self.raw.map(|raw| {
+            if self.is_masked {
+                "masked".into()
+            } else {
+                counted(raw.size, "byte")
+            }
+        });
         self.format().into_iter().chain(size).collect()
     }
 
     /// Returns a sentence for why it cannot be decoded, and one for each note.
     pub fn warnings(self) -> Vec<String> {
-        let Some(decoded) = self.decoded else { return Vec::new() };
-        let error = decoded.error.iter().map(|error| format!("cannot be decoded: {error}"));
+        let Some(decoded) = self.decoded else {
+            return Vec::new();
+        };
+        let error = decoded
+            .error
+            .iter()
+            .map(|error| format!("cannot be decoded: {error}"));
         let end = |text: String| format!("{}.", sentence(&sanitize(&text)).trim_end_matches('.'));
-        error.chain(decoded.notes.iter().cloned()).map(end).collect()
+        error
+            .chain(decoded.notes.iter().cloned())
+            .map(end)
+            .collect()
     }
 }
 
@@ -100,10 +130,21 @@ pub fn position(message: &Message) -> String {
     format!("{}@{}", message.partition, message.offset)
 }
 
-/// Why the schema of the key or the value could not be loaded, which says nothing about the message itself.
+/// Why the schema of the key or the value could not be loaded, which says nothing about the message
+/// itself.
 pub fn schema_failure(message: &Message) -> Option<&str> {
-    let decoded = message.decoded_key.iter().chain(&message.decoded_value).find(|part| part.schema_unavailable)?;
-    Some(decoded.error.as_deref().unwrap_or_default().trim_end_matches('.'))
+    let decoded = message
+        .decoded_key
+        .iter()
+        .chain(&message.decoded_value)
+        .find(|part| part.schema_unavailable)?;
+    Some(
+        decoded
+            .error
+            .as_deref()
+            .unwrap_or_default()
+            .trim_end_matches('.'),
+    )
 }
 
 /// Formats undecoded bytes on one line, or says why there are none.
@@ -117,11 +158,13 @@ pub fn content_line(content: Option<&Content>, origin: Origin) -> String {
     }
 }
 
-/// Formats one of a message's `columns`. A string keeps its quotes only where they matter, as in `"12"` or `"CHF "`.
+/// Formats one of a message's `columns`. A string keeps its quotes only where they matter, as in
+/// `"12"` or `"CHF "`.
 pub fn cell(json: Option<&Content>) -> String {
     let Some(json) = json else { return "-".into() };
-    let is_plain =
-        |string: &String| !["", "-"].contains(&string.as_str()) && visible(string) == *string && !is_json(string);
+    let is_plain = |string: &String| {
+        !["", "-"].contains(&string.as_str()) && visible(string) == *string && !is_json(string)
+    };
     match unquote(json).filter(is_plain) {
         Some(string) => with_ellipsis(sanitize(&string), json),
         None => line(&json.bytes, json.is_truncated()),
@@ -130,33 +173,47 @@ pub fn cell(json: Option<&Content>) -> String {
 
 /// Formats the parts of a message that a search found, on one line.
 pub fn matches(message: &Message) -> String {
-    let parts = message.matches.iter().map(|part| line(&part.bytes, part.is_truncated()));
+    let parts = message
+        .matches
+        .iter()
+        .map(|part| line(&part.bytes, part.is_truncated()));
     parts.collect::<Vec<_>>().join(" | ")
 }
 
-/// Returns the text of a JSON string, which may be truncated. Returns `None` for any other JSON value.
+/// Returns the text of a JSON string, which may be truncated. Returns `None` for any other JSON
+/// value.
 pub fn unquote(json: &Content) -> Option<String> {
     let text = json.text().filter(|text| text.starts_with('"'))?;
     if !json.is_truncated() {
         return serde_json::from_str(text).ok();
     }
     // The text may end in the middle of an escape.
-    let prefixes = (0..=MAX_ESCAPE_BYTES).filter_map(|dropped| text.get(..text.len().checked_sub(dropped)?));
-    prefixes.map(|prefix| format!("{prefix}\"")).find_map(|closed| serde_json::from_str(&closed).ok())
+    let prefixes =
+        (0..=MAX_ESCAPE_BYTES).filter_map(|dropped| text.get(..text.len().checked_sub(dropped)?));
+    prefixes
+        .map(|prefix| format!("{prefix}\""))
+        .find_map(|closed| serde_json::from_str(&closed).ok())
 }
 
 fn with_ellipsis(text: String, content: &Content) -> String {
-    if content.is_truncated() { text + "…" } else { text }
+    if content.is_truncated() {
+        text + "…"
+    } else {
+        text
+    }
 }
 
 fn is_json(text: &str) -> bool {
     serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok()
 }
 
-/// Returns the bytes as text, or `None` if they are binary. If `is_truncated`, the last character may be incomplete.
+/// Returns the bytes as text, or `None` if they are binary. If `is_truncated`, the last character
+/// may be incomplete.
 pub fn text(bytes: &[u8], is_truncated: bool) -> Option<&str> {
     let text = match str::from_utf8(bytes) {
-        Err(error) if is_truncated && error.error_len().is_none() => str::from_utf8(&bytes[..error.valid_up_to()]),
+        Err(error) if is_truncated && error.error_len().is_none() => {
+            str::from_utf8(&bytes[..error.valid_up_to()])
+        }
         result => result,
     };
     text.ok().filter(|text| !text.contains(|c| c < '\x07'))
@@ -164,7 +221,8 @@ pub fn text(bytes: &[u8], is_truncated: bool) -> Option<&str> {
 
 /// Formats the bytes on one line: text as is, binary data as `0x` and hex digits.
 pub fn line(bytes: &[u8], is_truncated: bool) -> String {
-    let shown = text(bytes, is_truncated).map_or_else(|| format!("0x{}", hex_digits(bytes, "")), sanitize);
+    let shown =
+        text(bytes, is_truncated).map_or_else(|| format!("0x{}", hex_digits(bytes, "")), sanitize);
     if is_truncated { shown + "…" } else { shown }
 }
 
@@ -179,20 +237,39 @@ pub fn pretty(bytes: &[u8]) -> String {
 
 /// Formats a hex dump with offsets and an ASCII column.
 pub fn hex(bytes: &[u8]) -> String {
-    let to_ascii = |byte: &u8| if matches!(byte, b' '..=b'~') { char::from(*byte) } else { '.' };
+    let to_ascii = |byte: &u8| {
+        if matches!(byte, b' '..=b'~') {
+            char::from(*byte)
+        } else {
+            '.'
+        }
+    };
     let line = |(index, bytes): (usize, &[u8])| {
         let ascii: String = bytes.iter().map(to_ascii).collect();
-        format!("{:08x}  {:<47}  {ascii}", index * BYTES_PER_LINE, hex_digits(bytes, " "))
+        format!(
+            "{:08x}  {:<47}  {ascii}",
+            index * BYTES_PER_LINE,
+            hex_digits(bytes, " ")
+        )
     };
-    bytes.chunks(BYTES_PER_LINE).enumerate().map(line).collect::<Vec<_>>().join("\n")
+    bytes
+        .chunks(BYTES_PER_LINE)
+        .enumerate()
+        .map(line)
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 fn hex_digits(bytes: &[u8], separator: &str) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(separator)
+    bytes
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect::<Vec<_>>()
+        .join(separator)
 }
 
-/// Changes only whitespace. Reserializing would round numbers and drop duplicate keys, and either may be what broke the
-/// consumer.
+/// Changes only whitespace. Reserializing would round numbers and drop duplicate keys, and either
+/// may be what broke the consumer.
 fn indent_json(json: &str) -> String {
     let mut out = String::new();
     let mut depth = 0;
@@ -242,19 +319,39 @@ mod tests {
     #[test]
     fn pretty_preserves_numbers_order_and_duplicate_keys() {
         let shown = pretty(br#"{"z":12.50, "z":123456789012345678901234,"a":[ ]}"#);
-        assert_eq!(shown, "{\n  \"z\": 12.50,\n  \"z\": 123456789012345678901234,\n  \"a\": []\n}");
+        assert_eq!(
+            shown,
+            "{\n  \"z\": 12.50,\n  \"z\": 123456789012345678901234,\n  \"a\": []\n}"
+        );
     }
 
     #[test]
     fn truncated_utf8_is_text() {
-        assert_eq!([line(b"M\xc3", true), line(b"M\xc3", false), line(b"\0a", false)], ["M…", "0x4dc3", "0x0061"]);
+        assert_eq!(
+            [
+                line(b"M\xc3", true),
+                line(b"M\xc3", false),
+                line(b"\0a", false)
+            ],
+            ["M…", "0x4dc3", "0x0061"]
+        );
     }
 
     #[test]
     fn cell_quotes_only_ambiguous_strings() {
         let shown = |json: &str| cell(Some(&Content::excerpt(json.as_bytes(), usize::MAX)));
         assert_eq!(shown(r#""CHF""#), "CHF");
-        for json in [r#""12""#, r#""null""#, r#""CHF ""#, r#""""#, r#""-""#, r#""a\nb""#, "12.50", "null", "[1,2]"] {
+        for json in [
+            r#""12""#,
+            r#""null""#,
+            r#""CHF ""#,
+            r#""""#,
+            r#""-""#,
+            r#""a\nb""#,
+            "12.50",
+            "null",
+            "[1,2]",
+        ] {
             assert_eq!(shown(json), json);
         }
     }
@@ -270,10 +367,17 @@ mod tests {
 
     fn any_json() -> impl Strategy<Value = Value> {
         let text = r#"[a ,:"\\{}\[\]ü]{0,6}"#;
-        let leaf = prop_oneof![any::<i64>().prop_map(Value::from), text.prop_map(Value::from)];
+        let leaf = prop_oneof![
+            any::<i64>().prop_map(Value::from),
+            text.prop_map(Value::from)
+        ];
         leaf.prop_recursive(4, 32, 4, move |inner| {
-            let object = prop::collection::vec((text, inner.clone()), 0..4).prop_map(Value::from_iter);
-            prop_oneof![object, prop::collection::vec(inner, 0..4).prop_map(Value::from)]
+            let object =
+                prop::collection::vec((text, inner.clone()), 0..4).prop_map(Value::from_iter);
+            prop_oneof![
+                object,
+                prop::collection::vec(inner, 0..4).prop_map(Value::from)
+            ]
         })
     }
 

@@ -16,9 +16,18 @@ impl<'a> ProblemView<'a> {
         let mut text = problem.cause().to_owned();
         let mut remedies = Vec::new();
         for remedy in &problem.remedies {
-            if remedy.settings.iter().any(|setting| setting.field == SpecField::Unknown) {
-                // Only the operator, which is newer than this plugin, can put this remedy into words.
-                return Self { problem, text: problem.message.clone(), remedies: Vec::new() };
+            if remedy
+                .settings
+                .iter()
+                .any(|setting| setting.field == SpecField::Unknown)
+            {
+                // Only the operator, which is newer than this plugin, can put this remedy into
+                // words.
+                return Self {
+                    problem,
+                    text: problem.message.clone(),
+                    remedies: Vec::new(),
+                };
             }
             if remedy.settings.is_empty() && remedy.command.is_none() {
                 text += &format!(". {}", sentence(&remedy.description));
@@ -26,41 +35,69 @@ impl<'a> ProblemView<'a> {
                 remedies.push(remedy);
             }
         }
-        Self { problem, text, remedies }
+        Self {
+            problem,
+            text,
+            remedies,
+        }
     }
 }
 
-/// Leaves out the warning that both surfaces build from `preview.received`, with a way to dismiss those messages.
+/// Leaves out the warning that both surfaces build from `preview.received`, with a way to dismiss
+/// those messages.
 pub fn of_preview(preview: &Preview) -> impl Iterator<Item = ProblemView<'_>> {
-    preview.problems.iter().filter(|problem| problem.subtype.as_deref() != Some(RECEIVED_SINCE)).map(|problem| {
-        let mut view = ProblemView::new(problem);
-        if problem.messages >= preview.messages {
-            // Excluding them would leave nothing.
-            view.remedies
-                .retain(|remedy| remedy.settings.iter().all(|setting| setting.field != SpecField::ExcludeOffsets));
-        }
-        view
-    })
+    preview
+        .problems
+        .iter()
+        .filter(|problem| problem.subtype.as_deref() != Some(RECEIVED_SINCE))
+        .map(|problem| {
+            let mut view = ProblemView::new(problem);
+            if problem.messages >= preview.messages {
+                // Excluding them would leave nothing.
+                view.remedies.retain(|remedy| {
+                    remedy
+                        .settings
+                        .iter()
+                        .all(|setting| setting.field != SpecField::ExcludeOffsets)
+                });
+            }
+            view
+        })
 }
 
-/// Says how recently the selected messages failed, if that was just before the preview. Nothing shows whether that has been fixed since.
+/// Says how recently the selected messages failed, if that was just before the preview. Nothing
+/// shows whether that has been fixed since.
 pub fn recent_failure(preview: &Preview, operation: Operation) -> Option<String> {
-    let last = preview.last_failure_time.as_ref().filter(|_| preview.is_failing_now() && preview.edit.is_none())?;
+    let last = preview
+        .last_failure_time
+        .as_ref()
+        .filter(|_| preview.is_failing_now() && preview.edit.is_none())?;
     // The warning about returned messages has the same advice.
-    let has_returned = preview.problems.iter().any(|problem| problem.type_ == ProblemType::AlreadyReplayed);
+    let has_returned = preview
+        .problems
+        .iter()
+        .any(|problem| problem.type_ == ProblemType::AlreadyReplayed);
     let effect = match operation {
         Operation::Reopen => return None,
         Operation::Dismiss => " Later failures stay open.",
         Operation::Preview | Operation::Replay if has_returned => "",
-        Operation::Preview | Operation::Replay => " Unless the cause is fixed, they will fail again.",
+        Operation::Preview | Operation::Replay => {
+            " Unless the cause is fixed, they will fail again."
+        }
     };
-    Some(format!("The newest of these failed {}.{effect}", ago(last.0, preview.taken_at.0)))
+    Some(format!(
+        "The newest of these failed {}.{effect}",
+        ago(last.0, preview.taken_at.0)
+    ))
 }
 
-/// Drops what a preview saw of the consumers at the time, which says nothing about them now. The replay reports them itself.
+/// Drops what a preview saw of the consumers at the time, which says nothing about them now. The
+/// replay reports them itself.
 pub fn forget_momentary(preview: &mut Preview) {
     preview.last_failure_time = None;
-    preview.problems.retain(|problem| problem.blocking || problem.type_ != ProblemType::NoLiveConsumers);
+    preview
+        .problems
+        .retain(|problem| problem.blocking || problem.type_ != ProblemType::NoLiveConsumers);
 }
 
 #[cfg(test)]
@@ -70,8 +107,14 @@ mod tests {
 
     #[test]
     fn sentence_of_another_version_is_shown_as_it_is() {
-        let older = Problem::new(ProblemType::OtherReaders, 2, "others read it; set spec.allowOtherReaders: [a]");
-        let newer = older.clone().with_remedy(Remedy::set("go on", [SpecField::Unknown.to(1)]));
+        let older = Problem::new(
+            ProblemType::OtherReaders,
+            2,
+            "others read it; set spec.allowOtherReaders: [a]",
+        );
+        let newer = older
+            .clone()
+            .with_remedy(Remedy::set("go on", [SpecField::Unknown.to(1)]));
         for problem in [older, newer] {
             let view = ProblemView::new(&problem);
             assert_eq!((&view.text, view.remedies.len()), (&problem.message, 0));

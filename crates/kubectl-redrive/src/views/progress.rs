@@ -32,20 +32,33 @@ pub fn counts(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
     let unconfirmed = status::unconfirmed(replay);
     // Uncertain messages are unconfirmed too, but were never counted as sent.
     let unconfirmed_sends = unconfirmed - progress.uncertain;
-    let unsettled = (progress.sent - progress.settled - progress.returned - unconfirmed_sends).max(0);
+    let unsettled =
+        (progress.sent - progress.settled - progress.returned - unconfirmed_sends).max(0);
     // During a replay, every send briefly puts messages in doubt, so they are shown as in progress.
-    let (in_progress, in_doubt) = if is_finished { (0, progress.in_doubt) } else { (progress.in_doubt, 0) };
+    let (in_progress, in_doubt) = if is_finished {
+        (0, progress.in_doubt)
+    } else {
+        (progress.in_doubt, 0)
+    };
     // Each count is followed by whether it is shown at zero.
     let counts = [
         (
             Tone::Good,
-            if settlement::is_unproven(replay) { "No failure seen" } else { "Processed" },
+            if settlement::is_unproven(replay) {
+                "No failure seen"
+            } else {
+                "Processed"
+            },
             progress.settled,
             true,
         ),
         (
             Tone::Running,
-            if is_finished { "Sent, no result" } else { "In progress" },
+            if is_finished {
+                "Sent, no result"
+            } else {
+                "In progress"
+            },
             unsettled + in_progress,
             !is_finished,
         ),
@@ -55,8 +68,12 @@ pub fn counts(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
         (Tone::Plain, "Unconfirmed", unconfirmed, false),
         (Tone::Plain, "Possibly sent", in_doubt, false),
     ];
-    let shown = counts.into_iter().filter(|(.., count, is_shown_at_zero)| *count > 0 || *is_shown_at_zero);
-    shown.map(|(tone, label, count, _)| (tone, label, number(count))).collect()
+    let shown = counts
+        .into_iter()
+        .filter(|(.., count, is_shown_at_zero)| *count > 0 || *is_shown_at_zero);
+    shown
+        .map(|(tone, label, count, _)| (tone, label, number(count)))
+        .collect()
 }
 
 impl ReplaySteps {
@@ -66,12 +83,19 @@ impl ReplaySteps {
         let begun = all.split_off(all.len().saturating_sub(MAX_PAST_STEPS));
         let last = begun.last().map_or(0, |step| step.number);
         let has_remaining = replay.spec.action == Action::Replay && progress.remaining > 0;
-        let messages = if has_remaining { progress.selected - progress.skipped } else { 0 };
+        let messages = if has_remaining {
+            progress.selected - progress.skipped
+        } else {
+            0
+        };
         let mut sizes = status::planned_steps(&replay.spec, messages).skip(last as usize);
         // A step does not count the messages of an aborted or open transaction.
         let has_open_transaction = progress.in_doubt > 0 && status::is_finished(replay);
-        let unsent =
-            if progress.uncertain > 0 || has_open_transaction { "not sent or possibly sent" } else { "not sent" };
+        let unsent = if progress.uncertain > 0 || has_open_transaction {
+            "not sent or possibly sent"
+        } else {
+            "not sent"
+        };
         Self {
             begun: begun
                 .into_iter()
@@ -80,13 +104,16 @@ impl ReplaySteps {
                     step,
                 })
                 .collect(),
-            planned: (last + 1..).zip(sizes.by_ref().take(MAX_PLANNED_STEPS)).collect(),
+            planned: (last + 1..)
+                .zip(sizes.by_ref().take(MAX_PLANNED_STEPS))
+                .collect(),
             later: sizes.count(),
         }
     }
 }
 
-/// A step's counts stop when the replay ends, but the totals keep changing. Later results belong to the last step.
+/// A step's counts stop when the replay ends, but the totals keep changing. Later results belong to
+/// the last step.
 fn with_late_results(replay: &DLQReplay) -> Vec<Step> {
     let progress = status::progress(replay);
     let mut steps: Vec<Step> = status::steps(replay).into_iter().cloned().collect();
@@ -97,7 +124,10 @@ fn with_late_results(replay: &DLQReplay) -> Vec<Step> {
     {
         let returned_earlier: i64 = earlier.iter().map(|step| step.returned).sum();
         let without_result = progress.sent - progress.settled - progress.returned;
-        last.returned = last.returned.max(progress.returned - returned_earlier).min(last.sent);
+        last.returned = last
+            .returned
+            .max(progress.returned - returned_earlier)
+            .min(last.sent);
         last.settled = last.settled.max(last.sent - last.returned - without_result);
     }
     steps
@@ -105,19 +135,29 @@ fn with_late_results(replay: &DLQReplay) -> Vec<Step> {
 
 fn results(step: &Step, settled: &str, unsent: &str) -> Vec<(Tone, String)> {
     let (tone, pending) = match step.verdict {
-        Some(StepVerdict::Settled) if step.returned == 0 => return vec![(Tone::Plain, settled.into())],
-        Some(StepVerdict::Unchecked) if step.returned == 0 => return vec![(Tone::Plain, "sent, not checked".into())],
+        Some(StepVerdict::Settled) if step.returned == 0 => {
+            return vec![(Tone::Plain, settled.into())];
+        }
+        Some(StepVerdict::Unchecked) if step.returned == 0 => {
+            return vec![(Tone::Plain, "sent, not checked".into())];
+        }
         Some(_) => (Tone::Plain, "sent, no result"),
         None => (Tone::Running, "sent"),
     };
     let parts = [
         (tone, step.settled, settled),
         (Tone::Attention, step.returned, "failed again"),
-        (Tone::Plain, step.sent - step.settled - step.returned, pending),
+        (
+            Tone::Plain,
+            step.sent - step.settled - step.returned,
+            pending,
+        ),
         (Tone::Plain, step.size - step.sent, unsent),
     ];
     let shown = parts.into_iter().filter(|(_, count, _)| *count > 0);
-    shown.map(|(tone, count, label)| (tone, format!("{} {label}", number(count)))).collect()
+    shown
+        .map(|(tone, count, label)| (tone, format!("{} {label}", number(count))))
+        .collect()
 }
 
 #[cfg(test)]
@@ -134,8 +174,12 @@ mod tests {
             {"number": 1, "size": 10, "sent": 10, "settled": 10, "returned": 0},
             {"number": 2, "size": 20, "sent": 20, "settled": 0, "returned": 1},
         ]);
-        stopped.status.as_mut().expect("a status").steps = serde_json::from_value(steps).expect("steps");
-        let results: Vec<_> = with_late_results(&stopped).iter().map(|step| (step.settled, step.returned)).collect();
+        stopped.status.as_mut().expect("a status").steps =
+            serde_json::from_value(steps).expect("steps");
+        let results: Vec<_> = with_late_results(&stopped)
+            .iter()
+            .map(|step| (step.settled, step.returned))
+            .collect();
         assert_eq!(results, [(10, 0), (18, 2)]);
     }
 
@@ -143,7 +187,19 @@ mod tests {
     fn unconfirmed_messages_are_counted_once() {
         let progress = json!({"selected": 20, "sent": 10, "settled": 4, "expired": 2, "uncertain": 3, "unconfirmed": 8, "remaining": 7});
         let counts = counts(&replay("a", json!({}), "Unconfirmed", progress));
-        let counts: Vec<_> = counts.iter().map(|(_, label, count)| format!("{label} {count}")).collect();
-        assert_eq!(counts, ["Processed 4", "Sent, no result 1", "Failed again 0", "Not sent 7", "Unconfirmed 8"]);
+        let counts: Vec<_> = counts
+            .iter()
+            .map(|(_, label, count)| format!("{label} {count}"))
+            .collect();
+        assert_eq!(
+            counts,
+            [
+                "Processed 4",
+                "Sent, no result 1",
+                "Failed again 0",
+                "Not sent 7",
+                "Unconfirmed 8"
+            ]
+        );
     }
 }

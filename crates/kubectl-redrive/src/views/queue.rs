@@ -1,4 +1,5 @@
-//! The state of one queue: its open count, its times, its automatic replay and what is wrong with it.
+//! The state of one queue: its open count, its times, its automatic replay and what is wrong with
+//! it.
 
 use super::auto_replay::AutoReplaySummary;
 use super::open::{self, OpenPart, OpenSummary};
@@ -38,47 +39,81 @@ pub struct Notice {
 
 impl<'a> QueueSummary<'a> {
     pub fn new(queue: &'a QueueView, open: Option<OpenSummary>, now: Timestamp) -> Self {
-        let last_failure = queue
-            .newest_time()
-            .map(|time| Fact { is_urgent: now.duration_since(time) < FAILING_NOW, ..Fact::past(queue, time, now) });
+        let last_failure = queue.newest_time().map(|time| Fact {
+            is_urgent: now.duration_since(time) < FAILING_NOW,
+            ..Fact::past(queue, time, now)
+        });
         Self {
             queue,
-            parts: open.as_ref().map(|open| open.parts(queue)).unwrap_or_default(),
+            parts: open
+                .as_ref()
+                .map(|open| open.parts(queue))
+                .unwrap_or_default(),
             last_failure,
-            oldest: open.as_ref().and_then(|open| open.oldest_time).map(|time| Fact::past(queue, time, now)),
+            oldest: open
+                .as_ref()
+                .and_then(|open| open.oldest_time)
+                .map(|time| Fact::past(queue, time, now)),
             deadline: open.as_ref().and_then(|open| Fact::deadline(open, now)),
-            auto_replay: AutoReplaySummary::new(queue, open.as_ref().map(|open| open.messages), now),
+            auto_replay: AutoReplaySummary::new(
+                queue,
+                open.as_ref().map(|open| open.messages),
+                now,
+            ),
             open,
         }
     }
 
     /// Returns the open count, or `?` if it is unknown.
     pub fn count(&self) -> String {
-        self.open.as_ref().map_or("?".into(), |open| text::number(open.messages))
+        self.open
+            .as_ref()
+            .map_or("?".into(), |open| text::number(open.messages))
     }
 
     /// Gives the count, the oldest message and the deadline as a paragraph.
     pub fn paragraph(&self, now: Timestamp) -> String {
         let name = self.queue.id().label();
-        let Some(open) = &self.open else { return format!("The number of open messages in {name} is unknown.") };
-        let verb = if self.queue.has_original_timestamps() { "was" } else { "failed" };
+        let Some(open) = &self.open else {
+            return format!("The number of open messages in {name} is unknown.");
+        };
+        let verb = if self.queue.has_original_timestamps() {
+            "was"
+        } else {
+            "failed"
+        };
         let mut sentences = vec![open::total(open, &name)];
-        sentences.extend(self.oldest.as_ref().map(|oldest| format!("The oldest {verb} {}.", oldest.value)));
+        sentences.extend(
+            self.oldest
+                .as_ref()
+                .map(|oldest| format!("The oldest {verb} {}.", oldest.value)),
+        );
         sentences.extend(open::deadline(open, now));
         sentences.join(" ")
     }
 
     pub fn lost_warning(&self) -> Option<String> {
-        let lost = self.open.as_ref().map(|open| open.lost).filter(|lost| *lost > 0)?;
-        let prevention =
-            if self.queue.lacks_copy_records() { " To prevent this, set the queue's copyRecords." } else { "" };
+        let lost = self
+            .open
+            .as_ref()
+            .map(|open| open.lost)
+            .filter(|lost| *lost > 0)?;
+        let prevention = if self.queue.lacks_copy_records() {
+            " To prevent this, set the queue's copyRecords."
+        } else {
+            ""
+        };
         Some(open::lost(lost) + prevention)
     }
 }
 
 impl Fact {
     fn past(queue: &QueueView, time: Timestamp, now: Timestamp) -> Self {
-        let verb = if queue.has_original_timestamps() { "produced " } else { "" };
+        let verb = if queue.has_original_timestamps() {
+            "produced "
+        } else {
+            ""
+        };
         Self {
             value: format!("{verb}{}", text::ago(time, now)),
             note: format!("{} UTC", text::clock(time, now)),
@@ -86,56 +121,111 @@ impl Fact {
         }
     }
 
-    /// Says when retention makes the first open message impossible to replay, and which topic's retention that is.
+    /// Says when retention makes the first open message impossible to replay, and which topic's
+    /// retention that is.
     fn deadline(open: &OpenSummary, now: Timestamp) -> Option<Self> {
         let left = open.expiry_time.map(|time| time.duration_since(now));
-        let when =
-            left.map(|left| if left.is_positive() { format!("in {}", text::duration(left)) } else { "now".into() });
+        let when = left.map(|left| {
+            if left.is_positive() {
+                format!("in {}", text::duration(left))
+            } else {
+                "now".into()
+            }
+        });
         let value = match (when, open.size_limited_topic.is_some()) {
             (Some(when), true) => format!("{when} or sooner"),
             (Some(when), false) => when,
             (None, true) => "when the topic is full".into(),
             (None, false) => return None,
         };
-        let by_time = open.expiry_topic.iter().map(|topic| format!("{topic} retention"));
-        let by_size = open.size_limited_topic.iter().map(|topic| format!("{topic} retention.bytes"));
+        let by_time = open
+            .expiry_topic
+            .iter()
+            .map(|topic| format!("{topic} retention"));
+        let by_size = open
+            .size_limited_topic
+            .iter()
+            .map(|topic| format!("{topic} retention.bytes"));
         let note = by_time.chain(by_size).collect::<Vec<_>>().join(", ");
-        Some(Self { value, note, is_urgent: left.is_some_and(|left| left < EXPIRY_WARNING) })
+        Some(Self {
+            value,
+            note,
+            is_urgent: left.is_some_and(|left| left < EXPIRY_WARNING),
+        })
     }
 }
 
-/// Returns what the queue's conditions report, most severe first. `shows_lost` means that the screen has its own
-/// [warning](QueueSummary::lost_warning) about lost messages.
+/// Returns what the queue's conditions report, most severe first. `shows_lost` means that the
+/// screen has its own [warning](QueueSummary::lost_warning) about lost messages.
 pub fn notices(queue: &QueueView, shows_lost: bool) -> Vec<Notice> {
     let mut notices = Vec::new();
     if let Some(message) = queue.not_ready_message() {
-        notices.push(Notice { title: "Not ready".into(), text: sentence(message), is_severe: true });
-    } else if let Some(ready) = queue.condition(conditions::READY).filter(|ready| ready.reason != conditions::READY) {
-        notices.push(Notice { title: "Ready, with a warning".into(), text: sentence(&ready.message), is_severe: true });
+        notices.push(Notice {
+            title: "Not ready".into(),
+            text: sentence(message),
+            is_severe: true,
+        });
+    } else if let Some(ready) = queue
+        .condition(conditions::READY)
+        .filter(|ready| ready.reason != conditions::READY)
+    {
+        notices.push(Notice {
+            title: "Ready, with a warning".into(),
+            text: sentence(&ready.message),
+            is_severe: true,
+        });
     }
-    if let Some(replayable) = queue.condition(conditions::REPLAYABLE).filter(|condition| condition.status == "False") {
+    if let Some(replayable) = queue
+        .condition(conditions::REPLAYABLE)
+        .filter(|condition| condition.status == "False")
+    {
         for text in replayable.message.lines().map(sentence) {
             if notices.iter().all(|notice| notice.text != text) {
-                notices.push(Notice { title: "Not replayable".into(), text, is_severe: true });
+                notices.push(Notice {
+                    title: "Not replayable".into(),
+                    text,
+                    is_severe: true,
+                });
             }
         }
     }
-    if let Some(degraded) = queue.condition(conditions::DEGRADED).filter(|degraded| degraded.status == "True") {
+    if let Some(degraded) = queue
+        .condition(conditions::DEGRADED)
+        .filter(|degraded| degraded.status == "True")
+    {
         // The message has one warning on each line, and the reason is that of the first.
         let skips_first = shows_lost && degraded.reason == DlqReason::MessagesLost.to_string();
-        for text in degraded.message.lines().skip(usize::from(skips_first)).map(sentence) {
+        for text in degraded
+            .message
+            .lines()
+            .skip(usize::from(skips_first))
+            .map(sentence)
+        {
             if notices.iter().all(|notice| notice.text != text) {
-                notices.push(Notice { title: "Warning".into(), text, is_severe: false });
+                notices.push(Notice {
+                    title: "Warning".into(),
+                    text,
+                    is_severe: false,
+                });
             }
         }
     }
-    for topic in queue.replay_topics().iter().filter(|topic| !topic.other_readers.is_empty()) {
+    for topic in queue
+        .replay_topics()
+        .iter()
+        .filter(|topic| !topic.other_readers.is_empty())
+    {
         let text = format!(
-            "The replay topic {} is also read by {}. Replays are blocked unless they allow those groups. Give each group its own replay topic",
+            "The replay topic {} is also read by {}. Replays are blocked unless they allow those \
+             groups. Give each group its own replay topic",
             topic.name,
             topic.other_readers.join(", ")
         );
-        notices.push(Notice { title: "Warning".into(), text, is_severe: false });
+        notices.push(Notice {
+            title: "Warning".into(),
+            text,
+            is_severe: false,
+        });
     }
     notices
 }
@@ -145,7 +235,8 @@ pub fn other_readers(queue: &QueueView, groups: &[String]) -> Option<String> {
     (!groups.is_empty()).then(|| {
         let (name, groups) = (queue.id().label(), text::sanitize(&groups.join(", ")));
         format!(
-            "A replay of {name} would also reach {groups}, so it will be blocked. Give the queue a replay topic, or add --allow-reader to the replay."
+            "A replay of {name} would also reach {groups}, so it will be blocked. Give the queue \
+             a replay topic, or add --allow-reader to the replay."
         )
     })
 }
@@ -161,16 +252,25 @@ pub fn replay_topics(queue: &QueueView) -> Option<String> {
 
 /// Names the group, the dead-letter topic and any replay topic.
 pub fn subtitle(queue: &QueueView) -> String {
-    let topic = queue.topic().map(|topic| format!(" · {topic}")).unwrap_or_default();
-    let replays = replay_topics(queue).map(|topic| format!(" · replays to {topic}")).unwrap_or_default();
+    let topic = queue
+        .topic()
+        .map(|topic| format!(" · {topic}"))
+        .unwrap_or_default();
+    let replays = replay_topics(queue)
+        .map(|topic| format!(" · replays to {topic}"))
+        .unwrap_or_default();
     match queue.format() {
-        Some(format) => format!("Consumer group {}{topic} · {format} format{replays}", queue.group_id()),
+        Some(format) => format!(
+            "Consumer group {}{topic} · {format} format{replays}",
+            queue.group_id()
+        ),
         None => format!("Share group {}{topic}{replays}", queue.group_id()),
     }
 }
 
 impl QueueView {
-    /// Warns that a replay started now would send later, possibly when the user is no longer watching.
+    /// Warns that a replay started now would send later, possibly when the user is no longer
+    /// watching.
     pub fn delay_warning(&self, replays: &[DLQReplay], has_edit: bool) -> Option<String> {
         if let Some(cause) = self.not_ready_message() {
             let cause = sentence(cause);
@@ -180,28 +280,37 @@ impl QueueView {
             ));
         }
         // Automatic replay goes on beside a request for approval.
-        let is_request = self.approval().is_some_and(|approval| approval.covers(redrive_api::Action::Replay, has_edit));
+        let is_request = self
+            .approval()
+            .is_some_and(|approval| approval.covers(redrive_api::Action::Replay, has_edit));
         let unfinished = self
             .replays(replays)
             .into_iter()
             .filter(|replay| !status::is_finished(replay))
             .filter(|replay| !is_request || replay.auto_replay_run().is_none());
-        let running =
-            unfinished.min_by_key(|replay| (status::awaited_approval(replay).is_some(), replay.auto_replay_run()))?;
+        let running = unfinished.min_by_key(|replay| {
+            (
+                status::awaited_approval(replay).is_some(),
+                replay.auto_replay_run(),
+            )
+        })?;
         if running.auto_replay_run().is_some() {
             return Some(format!(
-                "Starting this cancels the automatic run {}. If that run has sent any of the same messages by then, preview again.",
+                "Starting this cancels the automatic run {}. If that run has sent any of the same \
+                 messages by then, preview again.",
                 running.name_any()
             ));
         }
         if status::awaited_approval(running).is_some() {
             let name = running.name_any();
             return Some(format!(
-                "{name} is waiting for approval. This does not wait for it. If both take the same message, cancel that one."
+                "{name} is waiting for approval. This does not wait for it. If both take the same \
+                 message, cancel that one."
             ));
         }
         Some(format!(
-            "{} has not finished. A replay waits for it, then starts automatically, unless that one has sent any of the same messages.",
+            "{} has not finished. A replay waits for it, then starts automatically, unless that \
+             one has sent any of the same messages.",
             running.name_any()
         ))
     }
@@ -214,27 +323,50 @@ mod tests {
     use serde_json::json;
 
     fn texts(ready: (&str, &str), degraded: (&str, &str), shows_lost: bool) -> Vec<String> {
-        let conditions =
-            [fixtures::condition("Ready", ready.0, ready.1), fixtures::condition("Degraded", degraded.0, degraded.1)];
+        let conditions = [
+            fixtures::condition("Ready", ready.0, ready.1),
+            fixtures::condition("Degraded", degraded.0, degraded.1),
+        ];
         let queue = fixtures::queue("orders", json!({"conditions": conditions}));
-        notices(&queue, shows_lost).into_iter().map(|notice| format!("{}: {}", notice.title, notice.text)).collect()
+        notices(&queue, shows_lost)
+            .into_iter()
+            .map(|notice| format!("{}: {}", notice.title, notice.text))
+            .collect()
     }
 
     #[test]
     fn replay_waits_for_a_user_but_cancels_an_automatic_run() {
-        let queue = fixtures::queue("orders", json!({"conditions": [fixtures::condition("Ready", "Ready", "")]}));
+        let queue = fixtures::queue(
+            "orders",
+            json!({"conditions": [fixtures::condition("Ready", "Ready", "")]}),
+        );
         let mut replay = fixtures::replay("other", json!({}), "Sending", json!({}));
-        assert!(queue.delay_warning(&[replay.clone()], false).unwrap().contains("A replay waits for it"));
+        assert!(
+            queue
+                .delay_warning(&[replay.clone()], false)
+                .unwrap()
+                .contains("A replay waits for it")
+        );
 
-        replay.labels_mut().insert(redrive_api::AUTO_REPLAY_RUN.into(), "1".into());
-        assert!(queue.delay_warning(&[replay], false).unwrap().contains("cancels the automatic run other"));
+        replay
+            .labels_mut()
+            .insert(redrive_api::AUTO_REPLAY_RUN.into(), "1".into());
+        assert!(
+            queue
+                .delay_warning(&[replay], false)
+                .unwrap()
+                .contains("cancels the automatic run other")
+        );
     }
 
     #[test]
     fn each_warning_is_said_once() {
         let lost = ("MessagesLost", "lost\nother");
         assert_eq!(texts(("Ready", ""), lost, true), ["Warning: Other"]);
-        assert_eq!(texts(("Ready", ""), lost, false), ["Warning: Lost", "Warning: Other"]);
+        assert_eq!(
+            texts(("Ready", ""), lost, false),
+            ["Warning: Lost", "Warning: Other"]
+        );
         assert_eq!(
             texts(("Odd", "odd"), ("Odd", "odd\nother"), true),
             ["Ready, with a warning: Odd", "Warning: Other"]

@@ -48,7 +48,8 @@ pub struct QueueRow<'a> {
     pub notice: Option<Notice>,
 }
 
-/// Returns a row for each queue, most urgent first. The order depends only on statuses, so every surface has the same.
+/// Returns a row for each queue, most urgent first. The order depends only on statuses, so every
+/// surface has the same.
 pub fn rank<'a>(
     queues: impl IntoIterator<Item = &'a QueueView>,
     replays: &'a [DLQReplay],
@@ -64,9 +65,17 @@ pub fn rank<'a>(
     }
     rows.sort_by_cached_key(|row| {
         let queue = row.summary.queue;
-        let severity =
-            (queue.not_ready_message().is_some(), queue.open_count().unwrap_or(i64::MAX), row.notice.is_some());
-        (row.health, Reverse(severity), queue.namespace(), queue.name())
+        let severity = (
+            queue.not_ready_message().is_some(),
+            queue.open_count().unwrap_or(i64::MAX),
+            row.notice.is_some(),
+        );
+        (
+            row.health,
+            Reverse(severity),
+            queue.namespace(),
+            queue.name(),
+        )
     });
     rows
 }
@@ -75,14 +84,32 @@ impl<'a> QueueRow<'a> {
     fn new(summary: QueueSummary<'a>, replay: Option<&'a DLQReplay>, now: Timestamp) -> Self {
         let reported = queue::notices(summary.queue, false).into_iter().next();
         let is_unhealthy = reported.as_ref().is_some_and(|notice| notice.is_severe);
-        let health = if is_unhealthy { Health::Unhealthy } else { Health::assess(&summary, replay, now) };
-        Self { notice: health.notice(&summary, replay).or(reported), summary, replay, health }
+        let health = if is_unhealthy {
+            Health::Unhealthy
+        } else {
+            Health::assess(&summary, replay, now)
+        };
+        Self {
+            notice: health.notice(&summary, replay).or(reported),
+            summary,
+            replay,
+            health,
+        }
     }
 
     /// Returns the row with what the operator answered, or with the news that it did not.
-    pub fn recounted(&self, live: Option<&OpenCount>, is_operator_down: bool, now: Timestamp) -> Self {
+    pub fn recounted(
+        &self,
+        live: Option<&OpenCount>,
+        is_operator_down: bool,
+        now: Timestamp,
+    ) -> Self {
         let queue = self.summary.queue;
-        Self::new(QueueSummary::new(queue, queue.open(live, is_operator_down), now), self.replay, now)
+        Self::new(
+            QueueSummary::new(queue, queue.open(live, is_operator_down), now),
+            self.replay,
+            now,
+        )
     }
 
     pub fn is_quiet(&self) -> bool {
@@ -90,17 +117,27 @@ impl<'a> QueueRow<'a> {
     }
 
     pub fn is_provisional(&self) -> bool {
-        self.summary.open.as_ref().is_some_and(|open| open.freshness == Freshness::Provisional)
+        self.summary
+            .open
+            .as_ref()
+            .is_some_and(|open| open.freshness == Freshness::Provisional)
     }
 
     /// Returns a caveat if the count may be out of date, and its parts.
     pub fn count_notes(&self) -> Vec<&str> {
-        let caveat = self.summary.open.as_ref().and_then(|open| match open.freshness {
-            Freshness::Provisional => Some("provisional"),
-            Freshness::Stale => Some("may be stale"),
-            Freshness::Live | Freshness::Status => None,
-        });
-        caveat.into_iter().chain(self.summary.parts.iter().map(|(_, label)| label.as_str())).collect()
+        let caveat = self
+            .summary
+            .open
+            .as_ref()
+            .and_then(|open| match open.freshness {
+                Freshness::Provisional => Some("provisional"),
+                Freshness::Stale => Some("may be stale"),
+                Freshness::Live | Freshness::Status => None,
+            });
+        caveat
+            .into_iter()
+            .chain(self.summary.parts.iter().map(|(_, label)| label.as_str()))
+            .collect()
     }
 
     /// Returns the parts of the count that the notice does not mention.
@@ -116,7 +153,10 @@ impl<'a> QueueRow<'a> {
 
     /// Says what the count leaves out, unless the notice or a running replay does.
     pub fn uncounted(&self) -> Option<String> {
-        if matches!(self.health, Health::Uncounted | Health::Waiting | Health::Replaying) {
+        if matches!(
+            self.health,
+            Health::Uncounted | Health::Waiting | Health::Replaying
+        ) {
             return None;
         }
         self.summary.open.as_ref()?.uncounted.sentence()
@@ -124,7 +164,8 @@ impl<'a> QueueRow<'a> {
 
     /// Returns the replay if it is what the row is about.
     pub fn running_replay(&self) -> Option<&'a DLQReplay> {
-        self.replay.filter(|_| matches!(self.health, Health::Replaying | Health::ReplayStalled))
+        self.replay
+            .filter(|_| matches!(self.health, Health::Replaying | Health::ReplayStalled))
     }
 
     /// Says how fast messages are failing, if that is news.
@@ -132,7 +173,12 @@ impl<'a> QueueRow<'a> {
         if self.summary.queue.has_original_timestamps() {
             return Some("failure time unknown".into());
         }
-        let count = self.summary.queue.backlog()?.last_hour.filter(|count| *count > 0)?;
+        let count = self
+            .summary
+            .queue
+            .backlog()?
+            .last_hour
+            .filter(|count| *count > 0)?;
         Some(format!("{} in the last hour", number(count)))
     }
 }
@@ -141,27 +187,46 @@ impl Health {
     fn assess(summary: &QueueSummary<'_>, replay: Option<&DLQReplay>, now: Timestamp) -> Self {
         let (queue, open) = (summary.queue, summary.open.as_ref());
         let is_running = replay.is_some_and(status::is_running);
-        let is_stuck = replay.is_some_and(|replay| Tone::for_reason(status::reason(replay)) == Tone::Attention);
+        let is_stuck = replay
+            .is_some_and(|replay| Tone::for_reason(status::reason(replay)) == Tone::Attention);
         let is_automatic = replay.is_some_and(|replay| replay.auto_replay_run().is_some());
         let is_open = open.is_none_or(|open| open.messages > 0);
-        let time_left = open.and_then(|open| open.expiry_time).map(|time| time.duration_since(now));
-        let quiet_time = queue.newest_time().map_or(SignedDuration::MAX, |time| now.duration_since(time));
+        let time_left = open
+            .and_then(|open| open.expiry_time)
+            .map(|time| time.duration_since(now));
+        let quiet_time = queue
+            .newest_time()
+            .map_or(SignedDuration::MAX, |time| now.duration_since(time));
         let is_recovering = queue
             .auto_replay_status()
             .zip(open)
             .is_some_and(|(status, open)| auto_replay::is_recovering(status, open.messages));
         let uncounted = open.map(|open| open.uncounted).unwrap_or_default();
-        let retried = queue.auto_replay_status().map_or(0, |status| status.unconfirmed);
+        let retried = queue
+            .auto_replay_status()
+            .map_or(0, |status| status.unconfirmed);
         let rules = [
             (is_running && is_stuck, Self::ReplayStalled),
             (is_running && !is_automatic, Self::Replaying),
-            (time_left.is_some_and(|left| left < EXPIRY_WARNING), Self::Expiring),
-            (summary.auto_replay.problem.is_some(), Self::AutoReplayBlocked),
+            (
+                time_left.is_some_and(|left| left < EXPIRY_WARNING),
+                Self::Expiring,
+            ),
+            (
+                summary.auto_replay.problem.is_some(),
+                Self::AutoReplayBlocked,
+            ),
             (is_recovering, Self::Recovering),
             (is_open && is_stuck && !is_automatic, Self::ReplayFailed),
-            (open.is_some_and(|open| open.unconfirmed > retried), Self::Unconfirmed),
+            (
+                open.is_some_and(|open| open.unconfirmed > retried),
+                Self::Unconfirmed,
+            ),
             (open.is_some_and(|open| open.lost > 0), Self::Lost),
-            (summary.auto_replay.parked.is_some() || !summary.auto_replay.held.is_empty(), Self::Parked),
+            (
+                summary.auto_replay.parked.is_some() || !summary.auto_replay.held.is_empty(),
+                Self::Parked,
+            ),
             (is_open && quiet_time < FAILING_NOW, Self::FailingNow),
             (is_open && quiet_time < RECENT, Self::Failing),
             (is_open && queue.has_original_timestamps(), Self::Undated),
@@ -169,7 +234,10 @@ impl Health {
             (is_open, Self::Open),
             (!uncounted.is_empty(), Self::Waiting),
         ];
-        rules.into_iter().find(|(applies, _)| *applies).map_or(Self::Empty, |(_, health)| health)
+        rules
+            .into_iter()
+            .find(|(applies, _)| *applies)
+            .map_or(Self::Empty, |(_, health)| health)
     }
 
     /// Returns the section of the queue list that the queue belongs in.
@@ -189,26 +257,43 @@ impl Health {
 
     fn notice(self, summary: &QueueSummary<'_>, replay: Option<&DLQReplay>) -> Option<Notice> {
         let (title, text) = match self {
-            Self::ReplayStalled => ("A replay is paused or waiting".into(), replay_sentence(replay?)),
+            Self::ReplayStalled => (
+                "A replay is paused or waiting".into(),
+                replay_sentence(replay?),
+            ),
             Self::ReplayFailed => ("The last replay failed".into(), replay_sentence(replay?)),
-            Self::Expiring => {
-                ("Kafka may soon delete open messages".into(), "Replay or dismiss them before the deadline.".into())
-            }
-            Self::AutoReplayBlocked => ("Automatic replay is blocked".into(), summary.auto_replay.problem.clone()?),
+            Self::Expiring => (
+                "Kafka may soon delete open messages".into(),
+                "Replay or dismiss them before the deadline.".into(),
+            ),
+            Self::AutoReplayBlocked => (
+                "Automatic replay is blocked".into(),
+                summary.auto_replay.problem.clone()?,
+            ),
             Self::Unconfirmed => (
                 format!(
                     "{} may or may not have been processed",
                     counted(summary.open.as_ref()?.unconfirmed, "message")
                 ),
-                "Check the unconfirmed messages in your application before you dismiss or resend them.".into(),
+                "Check the unconfirmed messages in your application before you dismiss or resend \
+                 them."
+                    .into(),
             ),
-            Self::Lost => ("Retention has deleted originals".into(), open::lost(summary.open.as_ref()?.lost)),
-            Self::Uncounted | Self::Waiting => {
-                ("Not everything is handled".into(), summary.open.as_ref()?.uncounted.sentence()?)
-            }
+            Self::Lost => (
+                "Retention has deleted originals".into(),
+                open::lost(summary.open.as_ref()?.lost),
+            ),
+            Self::Uncounted | Self::Waiting => (
+                "Not everything is handled".into(),
+                summary.open.as_ref()?.uncounted.sentence()?,
+            ),
             _ => return None,
         };
-        Some(Notice { title, text, is_severe: false })
+        Some(Notice {
+            title,
+            text,
+            is_severe: false,
+        })
     }
 }
 
@@ -218,28 +303,61 @@ pub fn replay_sentence(replay: &DLQReplay) -> String {
 
 /// Says how many of the queues need attention.
 pub fn title(rows: &[QueueRow<'_>], has_uncovered_groups: bool) -> String {
-    match rows.iter().filter(|row| row.health.heading().0 == Tone::Attention).count() {
+    match rows
+        .iter()
+        .filter(|row| row.health.heading().0 == Tone::Attention)
+        .count()
+    {
         0 if has_uncovered_groups => "Not every group has a queue".into(),
-        0 if rows.iter().any(|row| matches!(row.health, Health::Open | Health::Recovering | Health::Waiting)) => {
+        0 if rows.iter().any(|row| {
+            matches!(
+                row.health,
+                Health::Open | Health::Recovering | Health::Waiting
+            )
+        }) =>
+        {
             "Nothing is urgent".into()
         }
         0 => "Nothing needs attention".into(),
-        count => format!("{} {} attention", counted(count, "queue"), pluralize(count, "need<s|>")),
+        count => format!(
+            "{} {} attention",
+            counted(count, "queue"),
+            pluralize(count, "need<s|>")
+        ),
     }
 }
 
 /// Says how many queues are failing, and when the next deadline is. It may be empty.
 pub fn lead(rows: &[QueueRow<'_>], now: Timestamp) -> String {
-    let with_messages = rows.iter().filter(|row| row.summary.queue.open_count() != Some(0));
-    let failing =
-        with_messages.filter(|row| row.summary.last_failure.as_ref().is_some_and(|fact| fact.is_urgent)).count();
+    let with_messages = rows
+        .iter()
+        .filter(|row| row.summary.queue.open_count() != Some(0));
+    let failing = with_messages
+        .filter(|row| {
+            row.summary
+                .last_failure
+                .as_ref()
+                .is_some_and(|fact| fact.is_urgent)
+        })
+        .count();
     let mut sentences = Vec::new();
     if failing > 0 {
-        sentences.push(format!("{} {} failing right now.", number(failing as i64), pluralize(failing, "<is|are>")));
+        sentences.push(format!(
+            "{} {} failing right now.",
+            number(failing as i64),
+            pluralize(failing, "<is|are>")
+        ));
     }
-    match rows.iter().filter_map(|row| row.summary.queue.expiry_time()).min() {
+    match rows
+        .iter()
+        .filter_map(|row| row.summary.queue.expiry_time())
+        .min()
+    {
         Some(time) if time > now => {
-            sentences.push(format!("The next replay deadline is in {}.", text::duration(time.duration_since(now))));
+            sentences.push(format!(
+                "The next replay deadline is in {}.",
+                text::duration(time.duration_since(now))
+            ));
         }
         Some(_) => sentences.push("A replay deadline has passed.".into()),
         None => {}
@@ -269,20 +387,33 @@ mod tests {
             queue("expiring", 1, yesterday, "2026-12-24T13:00:00Z"),
             fixtures::queue("unready", json!({"conditions": []})),
         ];
-        let rows = rank(&queues, &[], "2026-12-24T12:00:00Z".parse().expect("a time"));
+        let rows = rank(
+            &queues,
+            &[],
+            "2026-12-24T12:00:00Z".parse().expect("a time"),
+        );
         let names: Vec<_> = rows.iter().map(|row| row.summary.queue.name()).collect();
-        assert_eq!(names, ["unready", "expiring", "failing", "large", "small", "empty"]);
+        assert_eq!(
+            names,
+            ["unready", "expiring", "failing", "large", "small", "empty"]
+        );
         assert_eq!(title(&rows, false), "3 queues need attention");
     }
 
     #[test]
     fn live_count_withdraws_a_notice_that_is_out_of_date() {
-        let queues = [fixtures::queue("a", json!({"backlog": {"messages": 3, "notReplayed": 3, "unconfirmed": 3}}))];
+        let queues = [fixtures::queue(
+            "a",
+            json!({"backlog": {"messages": 3, "notReplayed": 3, "unconfirmed": 3}}),
+        )];
         let row = rank(&queues, &[], Timestamp::UNIX_EPOCH).remove(0);
         assert_eq!(
             (row.health, row.count_notes(), row.other_parts()),
             (Health::Unconfirmed, vec!["3 unconfirmed"], vec![])
         );
-        assert!(row.recounted(Some(&OpenCount::default()), false, Timestamp::UNIX_EPOCH).is_quiet());
+        assert!(
+            row.recounted(Some(&OpenCount::default()), false, Timestamp::UNIX_EPOCH)
+                .is_quiet()
+        );
     }
 }

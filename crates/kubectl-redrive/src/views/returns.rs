@@ -1,4 +1,5 @@
-//! What is known about the messages that failed again. It gives evidence, and never says who is at fault.
+//! What is known about the messages that failed again. It gives evidence, and never says who is at
+//! fault.
 
 use super::application;
 use super::text::{counted, pluralize, sanitize};
@@ -13,8 +14,8 @@ pub struct ReturnEvidence<'a> {
     /// Compares their errors with those before the replay, as in `with a different error`.
     pub error_change: Option<&'static str>,
     pub sentences: Vec<String>,
-    /// The largest group of them that fails in one way, as no other open message does. Only for these may editing or dismissing
-    /// be suggested.
+    /// The largest group of them that fails in one way, as no other open message does. Only for
+    /// these may editing or dismissing be suggested.
     pub suspects: Vec<&'a Message>,
     /// Whether all that are open are suspects.
     pub are_alone: bool,
@@ -23,22 +24,37 @@ pub struct ReturnEvidence<'a> {
 impl<'a> ReturnEvidence<'a> {
     /// Without `shows_payloads`, a condition is reduced to its fields.
     pub fn new(returns: &'a Returns, shows_payloads: bool) -> Self {
-        let mut evidence = Self { error_change: error_change(&returns.messages), ..Self::default() };
+        let mut evidence = Self {
+            error_change: error_change(&returns.messages),
+            ..Self::default()
+        };
         if let Some(failure) = &returns.failure {
-            evidence
-                .sentences
-                .push(format!("Could not check whether other open messages fail in the same way. {failure}"));
+            evidence.sentences.push(format!(
+                "Could not check whether other open messages fail in the same way. {failure}"
+            ));
             return evidence;
         }
 
-        let open = Vec::from_iter(returns.messages.iter().filter(|failed| failed.message.state == MessageState::Open));
+        let open = Vec::from_iter(
+            returns
+                .messages
+                .iter()
+                .filter(|failed| failed.message.state == MessageState::Open),
+        );
         let subject = |count: usize| {
-            let subject = if count == open.len() { "<It|All>".into() } else { count.to_string() };
+            let subject = if count == open.len() {
+                "<It|All>".into()
+            } else {
+                count.to_string()
+            };
             pluralize(count, &format!("{subject} <has|have>"))
         };
         let mut alone = open.clone();
         for (index, cause) in returns.causes.iter().enumerate() {
-            let own = open.iter().filter(|failed| failed.causes.contains(&index)).count();
+            let own = open
+                .iter()
+                .filter(|failed| failed.causes.contains(&index))
+                .count();
             let others = cause.messages.saturating_sub(own as u64);
             if own > 0 && others > 0 {
                 let shared = condition(cause, shows_payloads).unwrap_or_else(|| error_name(cause));
@@ -53,9 +69,14 @@ impl<'a> ReturnEvidence<'a> {
 
         let largest = alone.iter().filter_map(|failed| failed.own_cause).min();
         // Where live traffic fails for no visible reason, so do some replayed messages.
-        alone.retain(|failed| failed.own_cause == largest && (largest.is_some() || !returns.fails_at_random));
-        let shared = largest.and_then(|index| condition(&returns.own_causes[index], shows_payloads));
-        evidence.sentences.extend(shared.map(|shared| format!("{} {shared}.", subject(alone.len()))));
+        alone.retain(|failed| {
+            failed.own_cause == largest && (largest.is_some() || !returns.fails_at_random)
+        });
+        let shared =
+            largest.and_then(|index| condition(&returns.own_causes[index], shows_payloads));
+        evidence
+            .sentences
+            .extend(shared.map(|shared| format!("{} {shared}.", subject(alone.len()))));
         evidence.are_alone = !open.is_empty() && alone.len() == open.len();
         evidence.suspects = alone.iter().map(|failed| &failed.message).collect();
         evidence
@@ -63,8 +84,13 @@ impl<'a> ReturnEvidence<'a> {
 }
 
 fn error_name(cause: &FailureCause) -> String {
-    let named = cause.exception.as_ref().filter(|group| !group.class.is_empty());
-    named.map_or("that error".into(), |group| sanitize(application::short_class(&group.class)))
+    let named = cause
+        .exception
+        .as_ref()
+        .filter(|group| !group.class.is_empty());
+    named.map_or("that error".into(), |group| {
+        sanitize(application::short_class(&group.class))
+    })
 }
 
 fn condition(cause: &FailureCause, shows_payloads: bool) -> Option<String> {
@@ -72,14 +98,23 @@ fn condition(cause: &FailureCause, shows_payloads: bool) -> Option<String> {
     if shows_payloads {
         return Some(expression.clone());
     }
-    let paths = distinct(&Vec::from_iter(Filter::parse(expression).ok()?.paths().iter().map(Path::redacted)));
+    let paths = distinct(&Vec::from_iter(
+        Filter::parse(expression)
+            .ok()?
+            .paths()
+            .iter()
+            .map(Path::redacted),
+    ));
     Some(format!("a cause in {}", paths.join(" and ")))
 }
 
 /// Returns `None` if an error is unknown. A broker's never says why a consumer failed.
 fn error_change(messages: &[FailedAgain]) -> Option<&'static str> {
     let mut same = 0;
-    for FailedAgain { message, before, .. } in messages {
+    for FailedAgain {
+        message, before, ..
+    } in messages
+    {
         same += usize::from(error_words(message)? == error_words(before.as_ref()?)?);
     }
     match same {
@@ -92,10 +127,14 @@ fn error_change(messages: &[FailedAgain]) -> Option<&'static str> {
 
 /// Leaves out the words with digits, because times and IDs differ between attempts.
 fn error_words(message: &Message) -> Option<Vec<String>> {
-    let is_known = message.cause == redrive_api::Cause::Other && application::has_exception(message);
+    let is_known =
+        message.cause == redrive_api::Cause::Other && application::has_exception(message);
     let line = is_known.then(|| application::exception_line(message))?;
     Some(
-        line.split_whitespace().filter(|word| !word.contains(|c: char| c.is_ascii_digit())).map(String::from).collect(),
+        line.split_whitespace()
+            .filter(|word| !word.contains(|c: char| c.is_ascii_digit()))
+            .map(String::from)
+            .collect(),
     )
 }
 
@@ -107,10 +146,19 @@ mod tests {
     use serde_json::json;
 
     fn returns(before: &str, after: &str, causes: &[usize]) -> Returns {
-        let [before, message] =
-            [before, after].map(|error| fixtures::message(json!({"cause": "Other", "error": error})).message);
-        let messages = vec![FailedAgain { message, before: Some(before), causes: causes.into(), own_cause: None }];
-        Returns { messages, causes: fixtures::two_causes().causes, ..Returns::default() }
+        let [before, message] = [before, after]
+            .map(|error| fixtures::message(json!({"cause": "Other", "error": error})).message);
+        let messages = vec![FailedAgain {
+            message,
+            before: Some(before),
+            causes: causes.into(),
+            own_cause: None,
+        }];
+        Returns {
+            messages,
+            causes: fixtures::two_causes().causes,
+            ..Returns::default()
+        }
     }
 
     #[test]
@@ -120,7 +168,10 @@ mod tests {
             ("KeyError", Some("with a different error")),
             ("", None),
         ] {
-            assert_eq!(ReturnEvidence::new(&returns("Timeout after 30 s", after, &[]), true).error_change, expected);
+            assert_eq!(
+                ReturnEvidence::new(&returns("Timeout after 30 s", after, &[]), true).error_change,
+                expected
+            );
         }
     }
 
@@ -133,9 +184,15 @@ mod tests {
             ReturnEvidence::new(&shared, false).sentences,
             ["It has a cause in .payment.method, like 92 other open messages."]
         );
-        let slow = Returns { failure: Some(Failure::new("Timeout.")), ..returns("A", "B", &[]) };
+        let slow = Returns {
+            failure: Some(Failure::new("Timeout.")),
+            ..returns("A", "B", &[])
+        };
         assert!(ReturnEvidence::new(&slow, true).sentences[0].starts_with("Could not check"));
-        let random = Returns { fails_at_random: true, ..returns("", "", &[]) };
+        let random = Returns {
+            fails_at_random: true,
+            ..returns("", "", &[])
+        };
 
         for returns in [shared, slow, random] {
             let evidence = ReturnEvidence::new(&returns, true);

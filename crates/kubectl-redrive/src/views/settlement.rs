@@ -12,9 +12,14 @@ pub fn is_unproven(replay: &DLQReplay) -> bool {
     status::settlement(replay) == Some(NoFailureSeen)
 }
 
-/// Names the messages that have settled. They are "processed" only if a failure would have been seen.
+/// Names the messages that have settled. They are "processed" only if a failure would have been
+/// seen.
 pub fn state(replay: &DLQReplay, words: Words) -> &'static str {
-    if is_unproven(replay) { UNPROVEN } else { words.processed() }
+    if is_unproven(replay) {
+        UNPROVEN
+    } else {
+        words.processed()
+    }
 }
 
 pub fn in_preview(strength: SettlementStrength) -> &'static str {
@@ -28,10 +33,20 @@ pub fn in_preview(strength: SettlementStrength) -> &'static str {
 pub fn in_result(replay: &DLQReplay) -> Option<String> {
     // Older operators know only this cause.
     let cause = status::settlement_report(replay).and_then(|report| report.blind_spot.as_deref());
-    let cause = cause.unwrap_or("the application can commit a failed message without a dead letter");
-    (is_unproven(replay) && status::progress(replay).settled > 0).then(|| format!("Check the application: {cause}."))
+    let cause =
+        cause.unwrap_or("the application can commit a failed message without a dead letter");
+    (is_unproven(replay) && status::progress(replay).settled > 0)
+        .then(|| format!("Check the application: {cause}."))
 }
 
 pub fn no_failure_seen(replay: &DLQReplay) -> String {
-    format!("{}.", sentence(&status::settlement_report(replay).cloned().unwrap_or_default().no_failure_seen()))
+    format!(
+        "{}.",
+        sentence(
+            &status::settlement_report(replay)
+                .cloned()
+                .unwrap_or_default()
+                .no_failure_seen()
+        )
+    )
 }

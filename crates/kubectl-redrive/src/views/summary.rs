@@ -12,22 +12,49 @@ const DECLINED: &str = "declined";
 /// Formats progress as `70 of 408 sent, 54 processed`, followed by any other nonzero counts.
 pub fn counts(replay: &DLQReplay) -> String {
     let progress = progress(replay);
-    let [selected, sent, settled] = [progress.selected, progress.sent, progress.settled].map(number);
-    let others =
-        [(progress.returned, "failed again"), (progress.skipped, "skipped"), (unconfirmed(replay), "unconfirmed")];
-    let others =
-        others.iter().filter(|(count, _)| *count > 0).map(|(count, label)| format!("{} {label}", number(*count)));
-    let main = format!("{sent} of {selected} sent, {settled} {}", settlement::state(replay, Words::Screen));
-    [main].into_iter().chain(others).collect::<Vec<_>>().join(", ")
+    let [selected, sent, settled] =
+        [progress.selected, progress.sent, progress.settled].map(number);
+    let others = [
+        (progress.returned, "failed again"),
+        (progress.skipped, "skipped"),
+        (unconfirmed(replay), "unconfirmed"),
+    ];
+    let others = others
+        .iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, label)| format!("{} {label}", number(*count)));
+    let main = format!(
+        "{sent} of {selected} sent, {settled} {}",
+        settlement::state(replay, Words::Screen)
+    );
+    [main]
+        .into_iter()
+        .chain(others)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
-/// Formats what became of a finished replay's messages, as `6 processed, 1 failed again, 298 not sent`.
+/// Formats what became of a finished replay's messages, as
+/// `6 processed, 1 failed again, 298 not sent`.
 pub fn results(replay: &DLQReplay, progress: &Progress) -> String {
     let counts = [
-        (progress.settled, if settlement::is_unproven(replay) { "sent with no failure seen" } else { "processed" }),
+        (
+            progress.settled,
+            if settlement::is_unproven(replay) {
+                "sent with no failure seen"
+            } else {
+                "processed"
+            },
+        ),
         (progress.returned, "failed again"),
-        (progress.sent - progress.settled - progress.returned - progress.expired, "sent with no result"),
-        (progress.expired + progress.uncertain + progress.in_doubt, "unconfirmed"),
+        (
+            progress.sent - progress.settled - progress.returned - progress.expired,
+            "sent with no result",
+        ),
+        (
+            progress.expired + progress.uncertain + progress.in_doubt,
+            "unconfirmed",
+        ),
         (progress.remaining + progress.skipped, "not sent"),
     ];
     let shown = counts.iter().filter(|(count, _)| *count > 0);
@@ -35,11 +62,19 @@ pub fn results(replay: &DLQReplay, progress: &Progress) -> String {
 }
 
 pub fn dismissed(progress: &Progress) -> String {
-    format!("{} of {} dismissed.", number(progress.dismissed.unwrap_or(0)), number(progress.selected))
+    format!(
+        "{} of {} dismissed.",
+        number(progress.dismissed.unwrap_or(0)),
+        number(progress.selected)
+    )
 }
 
 pub fn reopened(progress: &Progress) -> String {
-    format!("{} of {} reopened.", number(progress.reopened.unwrap_or(0)), number(progress.selected))
+    format!(
+        "{} of {} reopened.",
+        number(progress.reopened.unwrap_or(0)),
+        number(progress.selected)
+    )
 }
 
 /// Summarizes a replay in a few words, for a table cell.
@@ -50,30 +85,56 @@ pub fn brief(replay: &DLQReplay) -> String {
 pub fn brief_in(replay: &DLQReplay, words: Words) -> String {
     match conditions::find(conditions(replay), conditions::SUCCEEDED) {
         Some(_) if replay.declined().is_some() => DECLINED.into(),
-        Some(condition) if is_observed(replay) => {
-            describe(&condition.reason, &progress(replay), settlement::state(replay, words), words)
-        }
+        Some(condition) if is_observed(replay) => describe(
+            &condition.reason,
+            &progress(replay),
+            settlement::state(replay, words),
+            words,
+        ),
         _ => "waiting for the operator".into(),
     }
 }
 
-/// Like [`brief`], for a ledger entry. That does not say whether every failure would have been seen.
+/// Like [`brief`], for a ledger entry. That does not say whether every failure would have been
+/// seen.
 pub fn brief_from_ledger(activity: &Activity, words: Words) -> String {
     if activity.declined.is_some() {
         return DECLINED.into();
     }
-    let [selected, sent, dismissed] = [activity.selected, activity.sent, activity.dismissed].map(u64::cast_signed);
+    let [selected, sent, dismissed] =
+        [activity.selected, activity.sent, activity.dismissed].map(u64::cast_signed);
     let reopened = activity.reopened.map(u64::cast_signed);
     let Some(end) = &activity.end else {
-        return format!("not ended, {} of {}", number(sent + dismissed + reopened.unwrap_or(0)), number(selected));
+        return format!(
+            "not ended, {} of {}",
+            number(sent + dismissed + reopened.unwrap_or(0)),
+            number(selected)
+        );
     };
-    let returned = end.counts.get("returned").map_or(0, |count| count.cast_signed());
-    // The ledger holds the counts from when the replay stopped, so more messages may have returned since.
-    let settled = end.counts.get("settled").map_or(0, |count| count.cast_signed());
-    if returned > 0 && returned + settled < sent && end.reason.parse() != Ok(Reason::WithinTolerance) {
-        return format!("stopped, {} or more {}", number(returned), words.failed_again());
+    let returned = end
+        .counts
+        .get("returned")
+        .map_or(0, |count| count.cast_signed());
+    // The ledger holds the counts from when the replay stopped, so more messages may have returned
+    // since.
+    let settled = end
+        .counts
+        .get("settled")
+        .map_or(0, |count| count.cast_signed());
+    if returned > 0
+        && returned + settled < sent
+        && end.reason.parse() != Ok(Reason::WithinTolerance)
+    {
+        return format!(
+            "stopped, {} or more {}",
+            number(returned),
+            words.failed_again()
+        );
     }
-    let unconfirmed = end.counts.get("unconfirmed").map(|count| count.cast_signed());
+    let unconfirmed = end
+        .counts
+        .get("unconfirmed")
+        .map(|count| count.cast_signed());
     describe(
         &end.reason,
         &Progress {
@@ -85,7 +146,11 @@ pub fn brief_from_ledger(activity: &Activity, words: Words) -> String {
             reopened,
             ..Progress::default()
         },
-        if words == Words::Screen { settlement::UNPROVEN } else { words.processed() },
+        if words == Words::Screen {
+            settlement::UNPROVEN
+        } else {
+            words.processed()
+        },
         words,
     )
 }
@@ -104,27 +169,48 @@ fn describe(reason: &str, progress: &Progress, settled: &str, words: Words) -> S
     let fraction = format!("{} of {}", number(progress.sent), number(progress.selected));
     match reason.parse::<Reason>() {
         Ok(Reason::WithinTolerance) => {
-            format!("{} {settled}, {} {returned}", number(progress.sent - progress.returned), number(progress.returned))
+            format!(
+                "{} {settled}, {} {returned}",
+                number(progress.sent - progress.returned),
+                number(progress.returned)
+            )
         }
         Ok(reason) if progress.returned > 0 && !reason.is_final() => {
-            format!("{}, {fraction} sent, {} {returned}", reason_label(reason), number(progress.returned))
+            format!(
+                "{}, {fraction} sent, {} {returned}",
+                reason_label(reason),
+                number(progress.returned)
+            )
         }
-        Ok(_) if progress.returned > 0 => format!("stopped, {} {returned}", number(progress.returned)),
+        Ok(_) if progress.returned > 0 => {
+            format!("stopped, {} {returned}", number(progress.returned))
+        }
         Ok(_) if progress.expired > 0 => format!("stopped, {} expired", number(progress.expired)),
         Ok(Reason::Expired) => "stopped, some expired".into(),
         Ok(Reason::Unconfirmed) => match progress.unconfirmed {
             Some(count) => format!("stopped, {} unconfirmed", number(count)),
             None => "stopped, some unconfirmed".into(),
         },
-        Ok(Reason::AwaitingReplay) => format!("preview of {}", counted(progress.selected, "message")),
+        Ok(Reason::AwaitingReplay) => {
+            format!("preview of {}", counted(progress.selected, "message"))
+        }
         Ok(Reason::AllSettled) if progress.sent == progress.selected => {
             format!("all {} {settled}", number(progress.sent))
         }
         Ok(Reason::AllSettled) => {
-            format!("{} {settled}, {} skipped", number(progress.sent), number(progress.selected - progress.sent))
+            format!(
+                "{} {settled}, {} skipped",
+                number(progress.sent),
+                number(progress.selected - progress.sent)
+            )
         }
-        Ok(Reason::Dismissed) => format!("{} dismissed", number(progress.dismissed.unwrap_or_default())),
-        Ok(Reason::Reopened) => format!("{} reopened", number(progress.reopened.unwrap_or_default())),
+        Ok(Reason::Dismissed) => format!(
+            "{} dismissed",
+            number(progress.dismissed.unwrap_or_default())
+        ),
+        Ok(Reason::Reopened) => {
+            format!("{} reopened", number(progress.reopened.unwrap_or_default()))
+        }
         Ok(reason) if progress.sent == 0 => reason_label(reason).into(),
         Ok(reason) => format!("{}, {fraction} sent", reason_label(reason)),
         Err(_) => format!("{reason}, {fraction} sent"),
@@ -163,8 +249,16 @@ mod tests {
 
     #[test]
     fn tolerated_returns_are_not_a_stop() {
-        let progress = Progress { selected: 100, sent: 100, returned: 2, ..Progress::default() };
-        assert_eq!(describe("WithinTolerance", &progress, "processed", Words::Screen), "98 processed, 2 failed again");
+        let progress = Progress {
+            selected: 100,
+            sent: 100,
+            returned: 2,
+            ..Progress::default()
+        };
+        assert_eq!(
+            describe("WithinTolerance", &progress, "processed", Words::Screen),
+            "98 processed, 2 failed again"
+        );
         assert_eq!(
             describe("Settling", &progress, "processed", Words::Screen),
             "running, 100 of 100 sent, 2 failed again"
@@ -176,14 +270,22 @@ mod tests {
         let outcome = |reason, returned| {
             json_outcome(&describe(
                 reason,
-                &Progress { selected: 9, sent: 5, returned, ..Progress::default() },
+                &Progress {
+                    selected: 9,
+                    sent: 5,
+                    returned,
+                    ..Progress::default()
+                },
                 "settled",
                 Words::Script,
             ))
         };
         assert_eq!(outcome("MessagesReturned", 2), "stopped, 2 came back");
         assert_eq!(outcome("AllSettled", 0), "5 done, 4 skipped");
-        assert_eq!(outcome("KafkaUnreachable", 0), "waits for Kafka, 5 of 9 sent");
+        assert_eq!(
+            outcome("KafkaUnreachable", 0),
+            "waits for Kafka, 5 of 9 sent"
+        );
         assert_eq!(outcome("Cancelled", 0), "cancelled, 5 of 9 sent");
     }
 }

@@ -21,7 +21,8 @@ pub fn ago(time: Timestamp, now: Timestamp) -> String {
 /// Formats a time in UTC, with the date unless it is today.
 pub fn clock(time: Timestamp, now: Timestamp) -> String {
     let is_today = time.strftime("%F").to_string() == now.strftime("%F").to_string();
-    time.strftime(if is_today { "%T" } else { "%b %-d, %T" }).to_string()
+    time.strftime(if is_today { "%T" } else { "%b %-d, %T" })
+        .to_string()
 }
 
 /// Formats a time as the filters take it: `2026-11-30T08:00:00Z`.
@@ -29,7 +30,8 @@ pub fn exact_time(time: Timestamp) -> String {
     time.strftime("%FT%TZ").to_string()
 }
 
-/// Returns `None` for the epoch, which the operator reports if a record's timestamp is out of range, as one in microseconds is.
+/// Returns `None` for the epoch, which the operator reports if a record's timestamp is out of
+/// range, as one in microseconds is.
 pub fn valid_time(time: &Time) -> Option<Timestamp> {
     (time.0 != Timestamp::UNIX_EPOCH).then_some(time.0)
 }
@@ -37,11 +39,17 @@ pub fn valid_time(time: &Time) -> Option<Timestamp> {
 /// Replaces the times of messages that [`valid_time`] rejects with null.
 pub fn without_unknown_times(mut data: Value) -> Value {
     match &mut data {
-        Value::Array(items) => items.iter_mut().for_each(|item| *item = without_unknown_times(item.take())),
+        Value::Array(items) => items
+            .iter_mut()
+            .for_each(|item| *item = without_unknown_times(item.take())),
         Value::Object(fields) => {
             for (name, value) in fields {
                 let is_unknown = name.ends_with("At") && *value == "1970-01-01T00:00:00Z";
-                *value = if is_unknown { Value::Null } else { without_unknown_times(value.take()) };
+                *value = if is_unknown {
+                    Value::Null
+                } else {
+                    without_unknown_times(value.take())
+                };
             }
         }
         _ => {}
@@ -83,28 +91,41 @@ pub fn by_user(user: Option<&str>) -> String {
     user.map(|user| format!(" by {user}")).unwrap_or_default()
 }
 
-/// Returns ` (or 5 messages, if that is more)` if a percentage of so few messages would be less than the tolerance allows.
+/// Returns ` (or 5 messages, if that is more)` if a percentage of so few messages would be less
+/// than the tolerance allows.
 pub fn tolerance_minimum(tolerance: Tolerance, messages: i64) -> String {
     let minimum = tolerance.allowed(0);
-    if !tolerance.is_percentage() || minimum == 0 || tolerance.allowed(messages.cast_unsigned()) > minimum {
+    if !tolerance.is_percentage()
+        || minimum == 0
+        || tolerance.allowed(messages.cast_unsigned()) > minimum
+    {
         return String::new();
     }
     format!(" (or {}, if that is more)", counted(minimum, "message"))
 }
 
-/// Drops the prefix that all service accounts share, which would fill a table's cell: `shop:deployer`.
+/// Drops the prefix that all service accounts share, which would fill a table's cell:
+/// `shop:deployer`.
 pub fn short_user(user: &str) -> &str {
     user.strip_prefix("system:serviceaccount:").unwrap_or(user)
 }
 
 pub fn capitalize(text: &str) -> String {
     let mut chars = text.chars();
-    chars.next().into_iter().flat_map(char::to_uppercase).chain(chars).collect()
+    chars
+        .next()
+        .into_iter()
+        .flat_map(char::to_uppercase)
+        .chain(chars)
+        .collect()
 }
 
 /// Capitalizes an operator message, unless it starts with a field or object name.
 pub fn sentence(message: &str) -> String {
-    let is_word = message.split([' ', ':', ',']).next().is_some_and(|word| word.chars().all(char::is_lowercase));
+    let is_word = message
+        .split([' ', ':', ','])
+        .next()
+        .is_some_and(|word| word.chars().all(char::is_lowercase));
     match message.split_at_checked(1) {
         Some((first, rest)) if is_word => first.to_uppercase() + rest,
         _ => message.into(),
@@ -113,7 +134,8 @@ pub fn sentence(message: &str) -> String {
 
 /// Puts untrusted text on one line and replaces characters that could control a terminal.
 pub fn sanitize(text: &str) -> String {
-    text.replace(['\n', '\r', '\t'], " ").replace(is_unsafe_char, "·")
+    text.replace(['\n', '\r', '\t'], " ")
+        .replace(is_unsafe_char, "·")
 }
 
 /// Returns the candidate most similar to a mistyped name, if any is close enough.
@@ -121,14 +143,17 @@ pub fn closest_match(name: &str, candidates: impl Iterator<Item = String>) -> Op
     let similar = candidates
         .map(|candidate| (strsim::jaro_winkler(name, &candidate), candidate))
         .filter(|(similarity, _)| *similarity > 0.8);
-    similar.max_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, candidate)| candidate)
+    similar
+        .max_by(|(a, _), (b, _)| a.total_cmp(b))
+        .map(|(_, candidate)| candidate)
 }
 
 pub fn needs_escape(c: char) -> bool {
     is_unsafe_char(c) && c != '\n'
 }
 
-/// Escapes the remaining unsafe characters, because JSON itself escapes only the first 32 control characters.
+/// Escapes the remaining unsafe characters, because JSON itself escapes only the first 32 control
+/// characters.
 pub fn escape_json(json: &str) -> String {
     let mut text = String::with_capacity(json.len());
     for c in json.chars() {
@@ -147,20 +172,33 @@ mod tests {
 
     #[test]
     fn duration_uses_one_unit() {
-        for (seconds, expected) in [(-5, "0 s"), (119, "119 s"), (120, "2 min"), (7200, "2 h"), (172_800, "2 days")] {
+        for (seconds, expected) in [
+            (-5, "0 s"),
+            (119, "119 s"),
+            (120, "2 min"),
+            (7200, "2 h"),
+            (172_800, "2 days"),
+        ] {
             assert_eq!(duration(SignedDuration::from_secs(seconds)), expected);
         }
     }
 
     #[test]
     fn number_separates_thousands() {
-        assert_eq!([0, 999, 1004, 12_000_030].map(number), ["0", "999", "1,004", "12,000,030"]);
+        assert_eq!(
+            [0, 999, 1004, 12_000_030].map(number),
+            ["0", "999", "1,004", "12,000,030"]
+        );
     }
 
     #[test]
     fn plural_fits_any_integer() {
         assert_eq!(
-            [counted(1_usize, "pod"), counted(257_u64, "pod"), counted(-100_000, "pod")],
+            [
+                counted(1_usize, "pod"),
+                counted(257_u64, "pod"),
+                counted(-100_000, "pod")
+            ],
             ["1 pod", "257 pods", "-100,000 pods"]
         );
         let texts = [0, 1].map(|count| pluralize(count, "message<|s> <is|are> in <topic>"));
@@ -177,7 +215,10 @@ mod tests {
 
     #[test]
     fn shell_quote_escapes_special_characters() {
-        assert_eq!(["shop", "it's", "", "$(id)"].map(shell_quote), ["shop", r"'it'\''s'", "''", "'$(id)'"]);
+        assert_eq!(
+            ["shop", "it's", "", "$(id)"].map(shell_quote),
+            ["shop", r"'it'\''s'", "''", "'$(id)'"]
+        );
         assert_eq!(["=a", "a\tb"].map(shell_quote), ["'=a'", r"'a'$'\x09''b'"]);
     }
 }

@@ -1,5 +1,5 @@
-//! Reports unconfirmed messages, which may or may not have been processed. They count as open, but lists and
-//! replays skip them by default, so they have to be reported separately.
+//! Reports unconfirmed messages, which may or may not have been processed. They count as open, but
+//! lists and replays skip them by default, so they have to be reported separately.
 
 use super::payload::position;
 use super::text::counted;
@@ -8,17 +8,22 @@ use redrive_api::dlq_query::{Message, RedeliveryCause, Uncertain, UnconfirmedCau
 use std::collections::BTreeMap;
 
 /// Added to the advice for a consumer group, where sending a message again is the greater risk.
-pub const USUALLY_ARRIVED: &str =
-    "Those of an interrupted replay usually did arrive, because most consumers read uncommitted records.";
+pub const USUALLY_ARRIVED: &str = "Those of an interrupted replay usually did arrive, because \
+                                   most consumers read uncommitted records.";
 
 pub fn warning(uncertain: &Uncertain) -> String {
     describe(uncertain.count.cast_signed())
 }
 
 pub fn describe(count: i64) -> String {
-    let (verb, them) = if count == 1 { ("is", "it") } else { ("are", "them") };
+    let (verb, them) = if count == 1 {
+        ("is", "it")
+    } else {
+        ("are", "them")
+    };
     format!(
-        "{} {verb} unconfirmed: the group may or may not have processed {them}. Lists and replays skip {them} by default.",
+        "{} {verb} unconfirmed: the group may or may not have processed {them}. Lists and replays \
+         skip {them} by default.",
         counted(count, "open message")
     )
 }
@@ -26,12 +31,22 @@ pub fn describe(count: i64) -> String {
 /// Explains the unconfirmed ones among `messages`, with a line for each cause.
 pub fn causes(messages: &[Message], kind: QueueKind) -> Vec<String> {
     let mut by_cause: BTreeMap<&str, Vec<&Message>> = BTreeMap::new();
-    for message in messages.iter().filter(|message| message.redelivery.is_some() || message.unconfirmed.is_some()) {
-        by_cause.entry(cause(message, kind)).or_default().push(message);
+    for message in messages
+        .iter()
+        .filter(|message| message.redelivery.is_some() || message.unconfirmed.is_some())
+    {
+        by_cause
+            .entry(cause(message, kind))
+            .or_default()
+            .push(message);
     }
     let mut lines = Vec::new();
     for (cause, messages) in by_cause {
-        let others = if messages.len() > 1 { format!(" and {} more", messages.len() - 1) } else { String::new() };
+        let others = if messages.len() > 1 {
+            format!(" and {} more", messages.len() - 1)
+        } else {
+            String::new()
+        };
         lines.push(format!("{}{others}: {cause}", position(messages[0])));
     }
     lines
@@ -45,17 +60,23 @@ pub fn cause(message: &Message, kind: QueueKind) -> &'static str {
     match message.unconfirmed {
         None => "A replay is sending this message, or was interrupted while sending it.",
         Some(UnconfirmedCause::Interrupted) if kind == QueueKind::ConsumerGroupDLQ => {
-            "A replay was interrupted while sending this message. If it was written, it probably did arrive, because most consumers read uncommitted records."
+            "A replay was interrupted while sending this message. If it was written, it probably \
+             did arrive, because most consumers read uncommitted records."
         }
         Some(UnconfirmedCause::Interrupted) => {
-            "A replay was interrupted while sending this message. Consumers with read_committed did not receive it; others may have."
+            "A replay was interrupted while sending this message. Consumers with read_committed \
+             did not receive it; others may have."
         }
-        Some(UnconfirmedCause::Expired) => "Retention deleted the replayed record before the group processed it.",
+        Some(UnconfirmedCause::Expired) => {
+            "Retention deleted the replayed record before the group processed it."
+        }
         Some(UnconfirmedCause::Skipped) => {
-            "The group's offsets passed the replayed record, but nothing shows that a consumer received it."
+            "The group's offsets passed the replayed record, but nothing shows that a consumer \
+             received it."
         }
         Some(UnconfirmedCause::Ambiguous) => {
-            "This may be the same message as another dead letter. That one does not identify its message, or a recreated source topic or retention has removed the evidence."
+            "This may be the same message as another dead letter. That one does not identify its \
+             message, or a recreated source topic or retention has removed the evidence."
         }
     }
 }
@@ -63,13 +84,16 @@ pub fn cause(message: &Message, kind: QueueKind) -> &'static str {
 fn redelivery(cause: RedeliveryCause) -> &'static str {
     match cause {
         RedeliveryCause::Rewound => {
-            "The group was rewound or restarted below this message, so it may have received it again. It has not failed again."
+            "The group was rewound or restarted below this message, so it may have received it \
+             again. It has not failed again."
         }
         RedeliveryCause::Replayed => {
-            "Another replay wrote this message to a topic that the group reads. It has not failed again."
+            "Another replay wrote this message to a topic that the group reads. It has not failed \
+             again."
         }
         RedeliveryCause::Resent => {
-            "A later message has this one's key and dead-letter headers, but may have another value. If that replaces this one, dismiss this one."
+            "A later message has this one's key and dead-letter headers, but may have another \
+             value. If that replaces this one, dismiss this one."
         }
         RedeliveryCause::Other => "The group may have received this message again since it failed.",
     }

@@ -31,15 +31,27 @@ impl<'a> WhyReport<'a> {
     pub const HINT: &'static str = "Hint, which may be chance: no neighbor matches";
 
     /// `is_filtered` means that the answer is about a part of the queue.
-    pub fn new(answer: &'a WhyAnswer, queue: &QueueView, is_filtered: bool, now: Timestamp) -> Self {
+    pub fn new(
+        answer: &'a WhyAnswer,
+        queue: &QueueView,
+        is_filtered: bool,
+        now: Timestamp,
+    ) -> Self {
         let mut causes = CauseEntry::list(answer, now);
-        let explained = causes.len() - answer.causes.iter().filter(|cause| !cause.is_explained()).count();
+        let explained = causes.len()
+            - answer
+                .causes
+                .iter()
+                .filter(|cause| !cause.is_explained())
+                .count();
         let mut warnings = warnings(answer, queue);
         if explained == 0 {
             causes.clear();
         } else if answer.causes.is_empty() {
             warnings.push(
-                "These causes can overlap. Upgrade the operator to separate them, and to see which are fixed.".into(),
+                "These causes can overlap. Upgrade the operator to separate them, and to see \
+                 which are fixed."
+                    .into(),
             );
         } else if queue.has_original_timestamps() {
             warnings.push(application::ORIGINAL_TIMESTAMPS.into());
@@ -58,11 +70,20 @@ fn headline(answer: &WhyAnswer, queue: &QueueView, is_filtered: bool, causes: us
     let state = if is_filtered { "matching" } else { "open" };
     let about = if answer.estimated { "About " } else { "" };
     let total = format!("{about}{} {state}", number(answer.messages));
-    let total = if causes > 0 { format!("{total}, {}.", counted(causes, "cause")) } else { format!("{total}.") };
+    let total = if causes > 0 {
+        format!("{total}, {}.", counted(causes, "cause"))
+    } else {
+        format!("{total}.")
+    };
     match (answer.messages, answer.sampled) {
-        (0, true) => "No message in a sample of the queue matches. Narrow it to a time range.".into(),
+        (0, true) => {
+            "No message in a sample of the queue matches. Narrow it to a time range.".into()
+        }
         (0, false) => format!("There are no {state} messages in {}.", queue.id().label()),
-        (_, true) => format!("{total} Estimated from a sample of {}.", number(answer.failed + answer.unreadable)),
+        (_, true) => format!(
+            "{total} Estimated from a sample of {}.",
+            number(answer.failed + answer.unreadable)
+        ),
         (_, false) => total,
     }
 }
@@ -73,17 +94,28 @@ fn warnings(answer: &WhyAnswer, queue: &QueueView) -> Vec<String> {
         warnings.push(STATES_UNKNOWN.into());
     }
     if answer.messages == 0 {
-        warnings.extend(queue.open(None, false).and_then(|open| open.uncounted.sentence()));
+        warnings.extend(
+            queue
+                .open(None, false)
+                .and_then(|open| open.uncounted.sentence()),
+        );
     }
     if answer.unreadable > 0 {
         let unreadable = counted(answer.unreadable, "message");
-        warnings.push(format!("{unreadable} could not be compared: the original records are no longer readable."));
+        warnings.push(format!(
+            "{unreadable} could not be compared: the original records are no longer readable."
+        ));
     }
     if let Some(reason) = &answer.undecodable {
-        let values = if answer.findings.is_empty() { "values" } else { "unexplained values" };
+        let values = if answer.findings.is_empty() {
+            "values"
+        } else {
+            "unexplained values"
+        };
         warnings.push(format!(
-            "The {values} cannot be decoded ({reason}), so only their keys, headers and sizes were compared. \
-             For Avro or Protobuf, set spec.payload in the {}, or check its topic and messageType.",
+            "The {values} cannot be decoded ({reason}), so only their keys, headers and sizes \
+             were compared. For Avro or Protobuf, set spec.payload in the {}, or check its topic \
+             and messageType.",
             queue.id().kind
         ));
     }
@@ -94,19 +126,33 @@ fn verdict(answer: &WhyAnswer, is_filtered: bool) -> WhyVerdict {
     let (headline, detail) = if answer.failed == 0 {
         ("These messages cannot be compared.", String::new())
     } else if answer.failed < MIN_SUPPORT as u64 {
-        ("There are too few messages to compare.", format!("A pattern takes at least {MIN_SUPPORT} messages."))
+        (
+            "There are too few messages to compare.",
+            format!("A pattern takes at least {MIN_SUPPORT} messages."),
+        )
     } else if answer.others == 0 {
-        let filtered = if is_filtered { " do not match the filters," } else { "" };
+        let filtered = if is_filtered {
+            " do not match the filters,"
+        } else {
+            ""
+        };
         let detail = format!(
-            "The records around them were dead-lettered too,{filtered} are no longer readable, or have not been processed yet."
+            "The records around them were dead-lettered too,{filtered} are no longer readable, or \
+             have not been processed yet."
         );
         ("There is nothing to compare them with.", detail)
     } else if answer.undecodable.is_some() {
-        ("Nothing stands out in their keys, headers and sizes.", String::new())
+        (
+            "Nothing stands out in their keys, headers and sizes.",
+            String::new(),
+        )
     } else if !answer.exceptions.is_empty() {
         ("No pattern stands out in their contents.", String::new())
     } else {
-        ("These messages look like the others.", "Check the consumer's log for the cause.".into())
+        (
+            "These messages look like the others.",
+            "Check the consumer's log for the cause.".into(),
+        )
     };
     WhyVerdict { headline, detail }
 }

@@ -7,7 +7,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
-/// A block is full at this much JSON. Larger blocks would compress little better, and take longer to decode for one lookup.
+/// A block is full at this much JSON. Larger blocks would compress little better, and take longer
+/// to decode for one lookup.
 const BLOCK_BYTES: usize = 64 << 10;
 const COMPRESSION_LEVEL: i32 = 1;
 
@@ -25,7 +26,8 @@ pub struct Block {
     /// The times of the earliest and the latest start.
     pub first_start: i64,
     pub last_start: i64,
-    /// For each dead-letter partition, an offset above all that the replays have seen. It is cleared when the block expires.
+    /// For each dead-letter partition, an offset above all that the replays have seen. It is
+    /// cleared when the block expires.
     pub dead_letter_ends: BTreeMap<i32, i64>,
     /// Whether Kafka has deleted those dead letters.
     pub is_expired: bool,
@@ -61,21 +63,38 @@ impl Block {
         self.checksum = hash((self.checksum, &added));
         let mut json = match self.body.take() {
             Some(Body::Plain(json)) => json,
-            body => body.expect("only full blocks are evicted").json().into_owned(),
+            body => body
+                .expect("only full blocks are evicted")
+                .json()
+                .into_owned(),
         };
         json.extend(added);
-        self.body = if self.is_full() { Body::compressed(&json) } else { Body::Plain(json) }.into();
+        self.body = if self.is_full() {
+            Body::compressed(&json)
+        } else {
+            Body::Plain(json)
+        }
+        .into();
 
         let start = replay.start();
         self.entries.union_with(&replay.entries);
-        match self.groups.iter_mut().find(|(group, _)| *group == start.group) {
+        match self
+            .groups
+            .iter_mut()
+            .find(|(group, _)| *group == start.group)
+        {
             Some((_, count)) => *count += 1,
             None => self.groups.push((start.group.clone(), 1)),
         }
         self.first_start = self.first_start.min(start.at);
         self.last_start = self.last_start.max(start.at);
-        let handled = [&start.selected, &start.redundant].into_iter().flat_map(|sets| sets.spans());
-        for (partition, end) in handled.map(|span| (span.partition, span.until)).chain(start.dead_letter_ends.clone()) {
+        let handled = [&start.selected, &start.redundant]
+            .into_iter()
+            .flat_map(|sets| sets.spans());
+        for (partition, end) in handled
+            .map(|span| (span.partition, span.until))
+            .chain(start.dead_letter_ends.clone())
+        {
             let highest = self.dead_letter_ends.entry(partition).or_default();
             *highest = end.max(*highest);
         }
@@ -83,7 +102,9 @@ impl Block {
 
     pub fn remove(&mut self, uid: &str) -> Option<ReplayHistory> {
         let mut replays = self.read();
-        let index = replays.iter().position(|replay| replay.start.as_ref().is_some_and(|start| start.uid == uid))?;
+        let index = replays
+            .iter()
+            .position(|replay| replay.start.as_ref().is_some_and(|start| start.uid == uid))?;
         let replay = replays.remove(index);
         self.body = Body::of(&replays).into();
         self.checksum = hash((self.checksum, uid));
@@ -98,9 +119,15 @@ impl Block {
     ///
     /// If the block is evicted. Answering without it could send a message twice.
     pub fn read(&self) -> Vec<ReplayHistory> {
-        let json = self.body.get().expect("an evicted block is loaded before a lookup needs it").json();
+        let json = self
+            .body
+            .get()
+            .expect("an evicted block is loaded before a lookup needs it")
+            .json();
         let replays = serde_json::Deserializer::from_slice(&json).into_iter();
-        replays.map(|replay| replay.expect("a block holds what was serialized into it")).collect()
+        replays
+            .map(|replay| replay.expect("a block holds what was serialized into it"))
+            .collect()
     }
 
     pub fn compress(&mut self) {
@@ -131,7 +158,10 @@ impl Block {
     }
 
     pub fn replays_of(&self, group: &str) -> usize {
-        self.groups.iter().find(|(name, _)| name == group).map_or(0, |(_, count)| *count)
+        self.groups
+            .iter()
+            .find(|(name, _)| name == group)
+            .map_or(0, |(_, count)| *count)
     }
 }
 
@@ -141,17 +171,21 @@ impl Body {
     }
 
     fn compressed(json: &[u8]) -> Self {
-        let bytes = zstd::bulk::compress(json, COMPRESSION_LEVEL).expect("compressing into memory cannot fail");
+        let bytes = zstd::bulk::compress(json, COMPRESSION_LEVEL)
+            .expect("compressing into memory cannot fail");
         // The copy frees a buffer that has room for the worst case.
-        Self::Compressed { bytes: bytes.as_slice().into(), size: json.len() }
+        Self::Compressed {
+            bytes: bytes.as_slice().into(),
+            size: json.len(),
+        }
     }
 
     fn json(&self) -> Cow<'_, [u8]> {
         match self {
             Self::Plain(json) => json.into(),
-            Self::Compressed { bytes, size } => {
-                zstd::bulk::decompress(bytes, *size).expect("a block holds what was compressed into it").into()
-            }
+            Self::Compressed { bytes, size } => zstd::bulk::decompress(bytes, *size)
+                .expect("a block holds what was compressed into it")
+                .into(),
         }
     }
 }

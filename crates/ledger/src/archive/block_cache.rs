@@ -1,7 +1,8 @@
 //! Keeps the decoded blocks that one scan is working with.
 //!
-//! A scan reads dead letters roughly in the order in which they were replayed, so it needs few blocks at a time. A block that it
-//! keeps returning to is no longer evicted, which bounds the time spent decoding whatever the order.
+//! A scan reads dead letters roughly in the order in which they were replayed, so it needs few
+//! blocks at a time. A block that it keeps returning to is no longer evicted, which bounds the time
+//! spent decoding whatever the order.
 
 use super::BlockId;
 use parking_lot::Mutex;
@@ -55,7 +56,11 @@ impl<T, K: Copy + Eq + Hash> Blocks<T, K> {
 
 impl<T, K> Default for BlockCache<T, K> {
     fn default() -> Self {
-        Self(Mutex::new(Blocks { recent: VecDeque::new(), pinned: HashMap::new(), decodes: HashMap::new() }))
+        Self(Mutex::new(Blocks {
+            recent: VecDeque::new(),
+            pinned: HashMap::new(),
+            decodes: HashMap::new(),
+        }))
     }
 }
 
@@ -92,12 +97,18 @@ mod tests {
 
     #[test]
     fn scan_in_order_keeps_few_blocks() {
-        assert_eq!(look_up((0..100).flat_map(|block| [block, block + 1, block])), (101, CAPACITY));
+        assert_eq!(
+            look_up((0..100).flat_map(|block| [block, block + 1, block])),
+            (101, CAPACITY)
+        );
     }
 
     #[test]
     fn cycling_scan_decodes_each_block_a_limited_number_of_times() {
         let (decodes, _) = look_up((0..20).cycle().take(10_000));
-        assert!(decodes <= 20 * usize::from(MAX_DECODES), "{decodes} decodes");
+        assert!(
+            decodes <= 20 * usize::from(MAX_DECODES),
+            "{decodes} decodes"
+        );
     }
 }

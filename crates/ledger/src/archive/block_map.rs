@@ -4,7 +4,8 @@ use super::BlockId;
 use redrive_kafka::offset_set::OffsetSet;
 use std::collections::BTreeSet;
 
-/// Offsets rise from block to block, so the bounds of this many blocks together rule most of them out at once.
+/// Offsets rise from block to block, so the bounds of this many blocks together rule most of them
+/// out at once.
 const GROUP_SIZE: usize = 32;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,7 +31,9 @@ impl Bounds {
 impl BlockMap {
     /// Blocks must be added in ascending order.
     pub fn add(&mut self, block: BlockId, offsets: &OffsetSet) {
-        let Some((first, last)) = offsets.first().zip(offsets.last()) else { return };
+        let Some((first, last)) = offsets.first().zip(offsets.last()) else {
+            return;
+        };
         self.add_unarchived(offsets);
         self.add_bounds(block, Bounds(first, last));
     }
@@ -53,7 +56,11 @@ impl BlockMap {
 
     /// Keeps only the bounds of these blocks.
     pub fn expire(&mut self, expired: &BTreeSet<BlockId>) {
-        let ends = self.blocks.iter().filter(|(block, _)| expired.contains(block)).map(|(_, bounds)| bounds.1 + 1);
+        let ends = self
+            .blocks
+            .iter()
+            .filter(|(block, _)| expired.contains(block))
+            .map(|(_, bounds)| bounds.1 + 1);
         if let Some(end) = ends.max().filter(|end| *end > self.exact_from) {
             self.exact_from = end;
             self.offsets = self.offsets.within(end, i64::MAX);
@@ -82,14 +89,18 @@ impl BlockMap {
 
     /// Returns the blocks that may mention the offset.
     pub fn blocks_at(&self, offset: i64) -> impl Iterator<Item = BlockId> {
-        self.find(self.may_contain(offset), move |Bounds(first, last)| (first..=last).contains(&offset))
+        self.find(self.may_contain(offset), move |Bounds(first, last)| {
+            (first..=last).contains(&offset)
+        })
     }
 
     /// Returns the blocks that may mention any of the offsets.
     pub fn blocks_at_any(&self, offsets: &OffsetSet) -> impl Iterator<Item = BlockId> {
-        let may_overlap =
-            offsets.first().is_some_and(|first| first < self.exact_from) || !self.offsets.is_disjoint(offsets);
-        self.find(may_overlap, |Bounds(first, last)| offsets.contains(last) || offsets.len_within(first, last) > 0)
+        let may_overlap = offsets.first().is_some_and(|first| first < self.exact_from)
+            || !self.offsets.is_disjoint(offsets);
+        self.find(may_overlap, |Bounds(first, last)| {
+            offsets.contains(last) || offsets.len_within(first, last) > 0
+        })
     }
 
     /// Returns the blocks that mention this offset or a higher one.
@@ -97,9 +108,23 @@ impl BlockMap {
         self.find(true, move |Bounds(_, last)| last >= offset)
     }
 
-    fn find(&self, is_possible: bool, matches: impl Fn(Bounds) -> bool + Copy) -> impl Iterator<Item = BlockId> {
-        let groups = if is_possible { self.groups.as_slice() } else { &[] };
-        let groups = groups.iter().zip(self.blocks.chunks(GROUP_SIZE)).filter(move |(bounds, _)| matches(**bounds));
-        groups.flat_map(|(_, blocks)| blocks).filter(move |(_, bounds)| matches(*bounds)).map(|(block, _)| *block)
+    fn find(
+        &self,
+        is_possible: bool,
+        matches: impl Fn(Bounds) -> bool + Copy,
+    ) -> impl Iterator<Item = BlockId> {
+        let groups = if is_possible {
+            self.groups.as_slice()
+        } else {
+            &[]
+        };
+        let groups = groups
+            .iter()
+            .zip(self.blocks.chunks(GROUP_SIZE))
+            .filter(move |(bounds, _)| matches(**bounds));
+        groups
+            .flat_map(|(_, blocks)| blocks)
+            .filter(move |(_, bounds)| matches(*bounds))
+            .map(|(block, _)| *block)
     }
 }

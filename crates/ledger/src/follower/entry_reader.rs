@@ -1,4 +1,5 @@
-//! Decodes the ledger's records. A long read stays one batch ahead of its caller, so that a restart can use a second core.
+//! Decodes the ledger's records. A long read stays one batch ahead of its caller, so that a restart
+//! can use a second core.
 
 use crate::LedgerEntry;
 use crate::codec::{self, DecodeError};
@@ -19,13 +20,18 @@ pub struct EntryReader {
 
 impl EntryReader {
     pub fn new(reader: Reader) -> Self {
-        Self { reader, ahead: None }
+        Self {
+            reader,
+            ahead: None,
+        }
     }
 
     /// Returns the batches in the reader's order. This is not cancel safe.
     pub async fn next_batch(&mut self) -> Result<Option<Batch>, ReadError> {
         while let Some(records) = self.reader.next_batch().await.transpose()? {
-            if self.ahead.is_none() && records.iter().map(Record::size).sum::<usize>() < MIN_BYTES_FOR_THREAD {
+            if self.ahead.is_none()
+                && records.iter().map(Record::size).sum::<usize>() < MIN_BYTES_FOR_THREAD
+            {
                 return Ok(Some(decode(records)));
             }
             if let Some(earlier) = self.ahead.replace(spawn_blocking(|| decode(records))) {
@@ -33,7 +39,9 @@ impl EntryReader {
             }
         }
 
-        let Some(last) = self.ahead.take() else { return Ok(None) };
+        let Some(last) = self.ahead.take() else {
+            return Ok(None);
+        };
         Ok(Some(join(last).await))
     }
 }
@@ -41,7 +49,10 @@ impl EntryReader {
 fn decode(records: Vec<Record>) -> Batch {
     let mut batch = Vec::with_capacity(records.len());
     for record in records {
-        let entry = codec::decode(record.key.as_deref().unwrap_or_default(), record.value.as_deref());
+        let entry = codec::decode(
+            record.key.as_deref().unwrap_or_default(),
+            record.value.as_deref(),
+        );
         batch.push((record, entry));
     }
     batch
@@ -51,7 +62,8 @@ async fn join(decoding: JoinHandle<Batch>) -> Batch {
     match decoding.await.map_err(JoinError::try_into_panic) {
         Ok(batch) => batch,
         Err(Ok(panic)) => std::panic::resume_unwind(panic),
-        // Only a runtime that is shutting down cancels the work, and it is about to drop the caller too.
+        // Only a runtime that is shutting down cancels the work, and it is about to drop the caller
+        // too.
         Err(Err(_)) => std::future::pending().await,
     }
 }

@@ -1,4 +1,5 @@
-//! Keeps a follower's memory small: compresses what was added, and evicts by the log starts of the dead-letter topics.
+//! Keeps a follower's memory small: compresses what was added, and evicts by the log starts of the
+//! dead-letter topics.
 
 use crate::LedgerEntry;
 use crate::contents::Contents;
@@ -9,7 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Log starts are checked this often, or after this many finished replays. A read that is still going on waits for more of them.
+/// Log starts are checked this often, or after this many finished replays. A read that is still
+/// going on waits for more of them.
 const CHECK_INTERVAL: Duration = Duration::from_secs(600);
 const REPLAYS_PER_CHECK: usize = 100;
 const REPLAYS_PER_CHECK_WHILE_READING: usize = 10_000;
@@ -41,7 +43,9 @@ impl Retention {
     pub fn compress(&mut self, contents: &mut Arc<Contents>) {
         for dlq in std::mem::take(&mut self.uncompressed) {
             if let Some(history) = Arc::make_mut(contents).histories.get_mut(&dlq) {
-                Arc::make_mut(&mut Arc::make_mut(history).finished).archive.compress();
+                Arc::make_mut(&mut Arc::make_mut(history).finished)
+                    .archive
+                    .compress();
             }
         }
     }
@@ -53,7 +57,11 @@ impl Retention {
     }
 
     pub async fn evict_if_due(&mut self, contents: &mut Arc<Contents>, admin: &Admin) {
-        if self.new_replays < REPLAYS_PER_CHECK && self.checked_at.is_some_and(|at| at.elapsed() < CHECK_INTERVAL) {
+        if self.new_replays < REPLAYS_PER_CHECK
+            && self
+                .checked_at
+                .is_some_and(|at| at.elapsed() < CHECK_INTERVAL)
+        {
             return;
         }
         self.checked_at = Some(Instant::now());
@@ -92,15 +100,41 @@ async fn log_starts(
 ) -> Result<BTreeMap<TopicId, LogStarts>, AdminError> {
     let all_names = names.values().cloned().collect();
     let mut partitions = BTreeSet::new();
-    for topic in admin.topics(&all_names).await?.values().filter_map(|lookup| lookup.found()) {
-        partitions.extend(topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id)));
+    for topic in admin
+        .topics(&all_names)
+        .await?
+        .values()
+        .filter_map(|lookup| lookup.found())
+    {
+        partitions.extend(
+            topic
+                .partitions
+                .iter()
+                .map(|partition| TopicPartition::new(&topic.name, partition.id)),
+        );
     }
     let mut by_name = BTreeMap::<String, BTreeMap<i32, i64>>::new();
-    for (at, start) in admin.offsets(&partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted).await? {
-        by_name.entry(at.topic).or_default().extend(start.map(|start| (at.partition, start)));
+    for (at, start) in admin
+        .offsets(
+            &partitions,
+            OffsetSpec::Earliest,
+            Isolation::ReadUncommitted,
+        )
+        .await?
+    {
+        by_name
+            .entry(at.topic)
+            .or_default()
+            .extend(start.map(|start| (at.partition, start)));
     }
-    // The IDs come last, because the offsets of a topic that has been recreated say nothing about its predecessor.
+    // The IDs come last, because the offsets of a topic that has been recreated say nothing about
+    // its predecessor.
     let ids = admin.topic_ids(&all_names).await?;
-    let starts = |dlq, name| (ids.get(name) == Some(dlq)).then(|| by_name.get(name).cloned().unwrap_or_default());
-    Ok(names.iter().map(|(dlq, name)| (*dlq, starts(dlq, name))).collect())
+    let starts = |dlq, name| {
+        (ids.get(name) == Some(dlq)).then(|| by_name.get(name).cloned().unwrap_or_default())
+    };
+    Ok(names
+        .iter()
+        .map(|(dlq, name)| (*dlq, starts(dlq, name)))
+        .collect())
 }

@@ -24,12 +24,18 @@ impl LedgerSnapshot {
         self.contents.generation
     }
 
-    /// Fails if an entry about this dead-letter topic is unreadable. Those about other topics make no difference.
+    /// Fails if an entry about this dead-letter topic is unreadable. Those about other topics make
+    /// no difference.
     pub async fn history(&self, dlq: TopicId) -> Result<Arc<History>, LedgerError> {
         if let Some(entry) = self.unreadable(dlq) {
             return Err(entry.into());
         }
-        let history = self.contents.histories.get(&dlq).cloned().unwrap_or_default();
+        let history = self
+            .contents
+            .histories
+            .get(&dlq)
+            .cloned()
+            .unwrap_or_default();
         history.load_unexpired().await?;
         Ok(history)
     }
@@ -38,16 +44,24 @@ impl LedgerSnapshot {
         self.contents.unreadable(dlq)
     }
 
-    /// Whether the follower saw the ledger lose entries, and no entry about this dead-letter topic says so yet.
+    /// Whether the follower saw the ledger lose entries, and no entry about this dead-letter topic
+    /// says so yet.
     pub fn has_unrecorded_loss(&self, dlq: TopicId) -> bool {
         self.contents.unrecorded_losses.contains(&dlq)
     }
 
-    /// Returns the annotation value that accepts the latest loss of entries, if there was one. Records that were deleted while no
-    /// follower was running have no entry, and need the ledger's ID.
+    /// Returns the annotation value that accepts the latest loss of entries, if there was one.
+    /// Records that were deleted while no follower was running have no entry, and need the ledger's
+    /// ID.
     pub fn required_acceptance(&self, dlq: TopicId) -> Option<String> {
-        let recorded = self.contents.histories.get(&dlq).and_then(|history| history.loss.as_ref()?.accept_with.clone());
-        let truncated = self.generation().filter(|generation| generation.deleted > 0);
+        let recorded = self
+            .contents
+            .histories
+            .get(&dlq)
+            .and_then(|history| history.loss.as_ref()?.accept_with.clone());
+        let truncated = self
+            .generation()
+            .filter(|generation| generation.deleted > 0);
         recorded.or(truncated.map(|generation| topic_id_text(generation.id)))
     }
 
@@ -59,7 +73,8 @@ impl LedgerSnapshot {
         &self.contents.summary
     }
 
-    /// Returns the dead-letter topic on which the replay with this UID started, even if that topic no longer exists.
+    /// Returns the dead-letter topic on which the replay with this UID started, even if that topic
+    /// no longer exists.
     pub async fn find_start(&self, uid: &str) -> Result<Option<TopicId>, LedgerError> {
         for (dlq, history) in &self.contents.histories {
             history.load_named(uid).await?;

@@ -1,7 +1,9 @@
-//! Frees the replays whose dead letters Kafka has deleted, and loads them again for the few lookups that still need them.
+//! Frees the replays whose dead letters Kafka has deleted, and loads them again for the few lookups
+//! that still need them.
 //!
-//! Such a replay can still matter, because a message that it sent may have returned as a newer dead letter, or may fail again at
-//! any time. So eviction only saves memory, and never changes an answer.
+//! Such a replay can still matter, because a message that it sent may have returned as a newer dead
+//! letter, or may fail again at any time. So eviction only saves memory, and never changes an
+//! answer.
 
 use super::History;
 use crate::LedgerError;
@@ -12,13 +14,23 @@ use std::sync::Arc;
 impl History {
     /// Loads the replays with this UID or name.
     pub async fn load_named(&self, name: &str) -> Result<(), LedgerError> {
-        self.finished.load(self.finished.archive.blocks_with(name).collect()).await
+        self.finished
+            .load(self.finished.archive.blocks_with(name).collect())
+            .await
     }
 
-    /// Loads the replays whose dead letters may still exist. They were evicted if the topic could not be seen.
+    /// Loads the replays whose dead letters may still exist. They were evicted if the topic could
+    /// not be seen.
     pub(crate) async fn load_unexpired(&self) -> Result<(), LedgerError> {
         let archive = &self.finished.archive;
-        self.finished.load(archive.blocks().filter(|block| !archive.block(*block).is_expired).collect()).await
+        self.finished
+            .load(
+                archive
+                    .blocks()
+                    .filter(|block| !archive.block(*block).is_expired)
+                    .collect(),
+            )
+            .await
     }
 
     pub fn has_evicted(&self) -> bool {
@@ -27,25 +39,44 @@ impl History {
 
     /// Whether an entry of this replay can be added without loading its earlier ones.
     pub(crate) fn can_add(&self, uid: &str) -> bool {
-        !self.has_evicted() || self.finished.archive.blocks_with(uid).all(|block| self.finished.is_loaded(block))
+        !self.has_evicted()
+            || self
+                .finished
+                .archive
+                .blocks_with(uid)
+                .all(|block| self.finished.is_loaded(block))
     }
 
     /// The blocks that an eviction could free. The last one still grows.
     pub(crate) fn evictable(&self) -> impl Iterator<Item = BlockId> {
-        self.finished.archive.blocks().rev().skip(1).filter(|block| self.finished.is_loaded(*block))
+        self.finished
+            .archive
+            .blocks()
+            .rev()
+            .skip(1)
+            .filter(|block| self.finished.is_loaded(*block))
     }
 
     /// `log_starts` are those of the dead-letter topic, or `None` if it is gone or hidden.
     pub(crate) fn evict(&mut self, log_starts: Option<&BTreeMap<i32, i64>>) {
-        let expired = log_starts.map(|log_starts| self.newly_expired(log_starts)).unwrap_or_default();
+        let expired = log_starts
+            .map(|log_starts| self.newly_expired(log_starts))
+            .unwrap_or_default();
         let archive = &self.finished.archive;
-        let is_unneeded = |block: &BlockId| log_starts.is_none() || archive.block(*block).is_expired;
-        let evicted: Vec<_> = self.evictable().filter(is_unneeded).chain(expired.iter().copied()).collect();
+        let is_unneeded =
+            |block: &BlockId| log_starts.is_none() || archive.block(*block).is_expired;
+        let evicted: Vec<_> = self
+            .evictable()
+            .filter(is_unneeded)
+            .chain(expired.iter().copied())
+            .collect();
         if evicted.is_empty() {
             return;
         }
         if let Some(log_starts) = log_starts {
-            self.rewinds.values_mut().for_each(|rewinds| Arc::make_mut(rewinds).forget_below(log_starts));
+            self.rewinds
+                .values_mut()
+                .for_each(|rewinds| Arc::make_mut(rewinds).forget_below(log_starts));
         }
         let finished = Arc::make_mut(&mut self.finished);
         finished.has_evicted = true;
@@ -57,12 +88,21 @@ impl History {
                 block.dead_letter_ends.clear();
             }
         }
-        finished.dead_letters.values_mut().for_each(|map| map.remove(&expired));
-        finished.messages.values_mut().for_each(|map| map.expire(&expired));
-        self.targets.values_mut().for_each(|map| Arc::make_mut(map).expire(&expired));
+        finished
+            .dead_letters
+            .values_mut()
+            .for_each(|map| map.remove(&expired));
+        finished
+            .messages
+            .values_mut()
+            .for_each(|map| map.expire(&expired));
+        self.targets
+            .values_mut()
+            .for_each(|map| Arc::make_mut(map).expire(&expired));
     }
 
-    /// A block expires only with the next one, by when Kafka has usually deleted the dead letters that returned from it too.
+    /// A block expires only with the next one, by when Kafka has usually deleted the dead letters
+    /// that returned from it too.
     fn newly_expired(&self, log_starts: &BTreeMap<i32, i64>) -> BTreeSet<BlockId> {
         let archive = &self.finished.archive;
         let is_deleted = |block: BlockId| {
@@ -71,10 +111,17 @@ impl History {
         };
         let mut expired: BTreeSet<_> = self
             .evictable()
-            .filter(|block| !archive.block(*block).is_expired && is_deleted(*block) && is_deleted(block + 1))
+            .filter(|block| {
+                !archive.block(*block).is_expired && is_deleted(*block) && is_deleted(block + 1)
+            })
             .collect();
-        // The state of a replay that is not archived depends on others that handled its dead letters.
-        for start in self.recent.values().filter_map(|replay| replay.start.as_ref()) {
+        // The state of a replay that is not archived depends on others that handled its dead
+        // letters.
+        for start in self
+            .recent
+            .values()
+            .filter_map(|replay| replay.start.as_ref())
+        {
             expired = &expired - &self.finished.blocks_at_any(&start.selected);
         }
         expired

@@ -1,4 +1,5 @@
-//! The archived replays of one dead-letter topic, and what must be known about them without reading a block.
+//! The archived replays of one dead-letter topic, and what must be known about them without reading
+//! a block.
 
 use crate::LedgerError;
 use crate::archive::{Archive, BlockId, BlockMap};
@@ -27,15 +28,27 @@ impl FinishedReplays {
     pub fn add(&mut self, replay: &StartedReplay) -> BlockId {
         let start = replay.start();
         let block = self.archive.add(replay);
-        let dead_letters = [&start.selected, &start.redundant, &replay.sent(), &replay.dismissed(), &replay.reopened()];
+        let dead_letters = [
+            &start.selected,
+            &start.redundant,
+            &replay.sent(),
+            &replay.dismissed(),
+            &replay.reopened(),
+        ];
         for (partition, offsets) in dead_letters.into_iter().flatten() {
-            self.dead_letters.entry(*partition).or_default().add(block, offsets);
+            self.dead_letters
+                .entry(*partition)
+                .or_default()
+                .add(block, offsets);
         }
         for (partition, offsets) in replay.messages() {
             self.messages.get_or_default(partition).add(block, offsets);
         }
         for (topic, id) in &start.topics {
-            let (first, last) = self.topics.entry((topic.clone(), *id)).or_insert((start.at, start.at));
+            let (first, last) = self
+                .topics
+                .entry((topic.clone(), *id))
+                .or_insert((start.at, start.at));
             *first = start.at.min(*first);
             *last = start.at.max(*last);
         }
@@ -44,25 +57,33 @@ impl FinishedReplays {
 
     /// Returns the blocks that may mention any of these dead letters.
     pub fn blocks_at_any(&self, dead_letters: &PartitionSets) -> BTreeSet<BlockId> {
-        let known = dead_letters.iter().filter_map(|(partition, set)| Some((self.dead_letters.get(partition)?, set)));
-        known.flat_map(|(map, offsets)| map.blocks_at_any(offsets)).collect()
+        let known = dead_letters
+            .iter()
+            .filter_map(|(partition, set)| Some((self.dead_letters.get(partition)?, set)));
+        known
+            .flat_map(|(map, offsets)| map.blocks_at_any(offsets))
+            .collect()
     }
 
-    /// Returns the blocks that may mention a message at these coordinates, in any topic that has had the name.
+    /// Returns the blocks that may mention a message at these coordinates, in any topic that has
+    /// had the name.
     pub fn blocks_at_message(
         &self,
         topic: &str,
         partition: i32,
         offset: i64,
     ) -> impl Iterator<Item = BlockId> + use<'_> {
-        self.messages.of_any_id(topic, partition).flat_map(move |(_, map)| map.blocks_at(offset))
+        self.messages
+            .of_any_id(topic, partition)
+            .flat_map(move |(_, map)| map.blocks_at(offset))
     }
 
     pub fn is_loaded(&self, block: BlockId) -> bool {
         self.archive.block(block).is_loaded()
     }
 
-    /// Reads those of the blocks that are evicted from the ledger. They stay until the next eviction.
+    /// Reads those of the blocks that are evicted from the ledger. They stay until the next
+    /// eviction.
     pub async fn load(&self, blocks: BTreeSet<BlockId>) -> Result<(), LedgerError> {
         for block in blocks {
             let block = self.archive.block(block);

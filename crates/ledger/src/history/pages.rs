@@ -1,4 +1,5 @@
-//! Pages through a group's replays from the newest to the oldest, and reads only the blocks of one page.
+//! Pages through a group's replays from the newest to the oldest, and reads only the blocks of one
+//! page.
 
 use super::History;
 use crate::{LedgerError, StartedReplay};
@@ -6,20 +7,29 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 impl History {
-    /// Returns up to `limit` replays of `group`, starting with `first`, and the number of all that are not newer than that.
+    /// Returns up to `limit` replays of `group`, starting with `first`, and the number of all that
+    /// are not newer than that.
     pub async fn page(
         &self,
         group: &str,
         first: Option<&StartedReplay>,
         limit: usize,
     ) -> Result<(Vec<StartedReplay>, usize), LedgerError> {
-        let mut page = Page { group, first: first.map(sort_key), limit, replays: BTreeMap::new(), total: 0 };
+        let mut page = Page {
+            group,
+            first: first.map(sort_key),
+            limit,
+            replays: BTreeMap::new(),
+            total: 0,
+        };
         page.add(self.recent_and(std::iter::empty()));
         let archive = &self.finished.archive;
         let mut blocks: Vec<_> = archive.blocks().map(|id| (id, archive.block(id))).collect();
         blocks.sort_by_key(|(_, block)| Reverse(block.last_start));
         for (id, block) in blocks {
-            if block.replays_of(group) == 0 || first.is_some_and(|first| block.first_start > first.start().at) {
+            if block.replays_of(group) == 0
+                || first.is_some_and(|first| block.first_start > first.start().at)
+            {
                 continue;
             }
             if page.ends_after(block.last_start) {
@@ -27,7 +37,10 @@ impl History {
                 continue;
             }
             self.finished.load([id].into()).await?;
-            page.add(self.archived([id].into_iter()).filter_map(StartedReplay::new));
+            page.add(
+                self.archived([id].into_iter())
+                    .filter_map(StartedReplay::new),
+            );
         }
         Ok((page.replays.into_values().collect(), page.total))
     }
@@ -64,6 +77,11 @@ impl Page<'_> {
 
     /// Whether the page is full of replays that started after this time.
     fn ends_after(&self, time: i64) -> bool {
-        self.replays.len() == self.limit && self.replays.values().next_back().is_some_and(|last| last.start().at > time)
+        self.replays.len() == self.limit
+            && self
+                .replays
+                .values()
+                .next_back()
+                .is_some_and(|last| last.start().at > time)
     }
 }

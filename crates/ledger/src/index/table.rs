@@ -28,7 +28,8 @@ pub type ArchivedActions<'a> = dyn Fn(i32, i64) -> Vec<Action> + 'a;
 pub struct ActionTable {
     group: String,
     by_dead_letter: BTreeMap<i32, Actions>,
-    /// Holds each message under its origin, and under the record that failed, which is all that older versions recorded.
+    /// Holds each message under its origin, and under the record that failed, which is all that
+    /// older versions recorded.
     by_position: PartitionMap<Actions>,
     /// Keyed by UID.
     pub replays: HashMap<String, StartedReplay>,
@@ -48,7 +49,9 @@ impl Actions {
     fn add(&mut self, offsets: &OffsetSet, action: &Action) {
         self.all.union_with(offsets);
         match self.list.last_mut() {
-            Some((earlier, last)) if (last.order, last.attempt) == (action.order, action.attempt) => {
+            Some((earlier, last))
+                if (last.order, last.attempt) == (action.order, action.attempt) =>
+            {
                 earlier.union_with(offsets)
             }
             _ => self.list.push((offsets.clone(), action.clone())),
@@ -57,8 +60,15 @@ impl Actions {
 
     /// Returns the latest action first.
     fn at(&self, offset: i64) -> impl Iterator<Item = &Action> {
-        let list = if self.all.contains(offset) { self.list.as_slice() } else { &[] };
-        list.iter().rev().filter(move |(offsets, _)| offsets.contains(offset)).map(|(_, action)| action)
+        let list = if self.all.contains(offset) {
+            self.list.as_slice()
+        } else {
+            &[]
+        };
+        list.iter()
+            .rev()
+            .filter(move |(offsets, _)| offsets.contains(offset))
+            .map(|(_, action)| action)
     }
 }
 
@@ -70,7 +80,10 @@ impl ActionTable {
     ) -> Self {
         let mut replays: Vec<_> = replays.filter_map(StartedReplay::new).collect();
         replays.sort_by_key(|replay| replay.start_position);
-        let mut table = Self { group: scope.group.clone(), ..Self::default() };
+        let mut table = Self {
+            group: scope.group.clone(),
+            ..Self::default()
+        };
         for replay in &replays {
             table.add(replay, scope, archived);
         }
@@ -91,25 +104,46 @@ impl ActionTable {
             order: (replay.start_position, kind as u8),
             attempt: 0,
         };
-        let attempt = |sent: &Move, kind| Action { attempt: sent.attempt, ..action(kind) };
-        // A dead letter without coordinates is its own source, and its message is replayed once any topic of the group has it.
+        let attempt = |sent: &Move, kind| Action {
+            attempt: sent.attempt,
+            ..action(kind)
+        };
+        // A dead letter without coordinates is its own source, and its message is replayed once any
+        // topic of the group has it.
         let reaches_group = start.destination.topic.is_some() && !start.destination.is_elsewhere;
         let counts = |sent: &Move| {
-            replay.counts_for(sent, target) || (reaches_group && sent.source.topic == start.dead_letter_topic)
+            replay.counts_for(sent, target)
+                || (reaches_group && sent.source.topic == start.dead_letter_topic)
         };
-        let sent = || replay.sent_moves().map(|(sent, ..)| sent).filter(|sent| counts(sent));
+        let sent = || {
+            replay
+                .sent_moves()
+                .map(|(sent, ..)| sent)
+                .filter(|sent| counts(sent))
+        };
 
         sent().for_each(|sent| self.add_move(sent, &action(ActionKind::Sent)));
         self.add_dismissals(&replay.dismissed, &action(ActionKind::Dismissed));
         self.add_dismissals(&replay.reopened, &action(ActionKind::Reopened));
         // These are otherwise closed through their message.
         if start.group != scope.group && target.is_none() {
-            let kind = if start.dismisses { ActionKind::Dismissed } else { ActionKind::Sent };
+            let kind = if start.dismisses {
+                ActionKind::Dismissed
+            } else {
+                ActionKind::Sent
+            };
             self.add_dead_letters(&start.redundant, &action(kind));
         }
         let interrupted = self.without_sent(replay.uncertain_offsets(), replay, archived);
-        for (aborted, ..) in replay.uncertain_moves().filter(|(aborted, ..)| counts(aborted)) {
-            self.add_part(aborted, &interrupted, &attempt(aborted, ActionKind::Interrupted));
+        for (aborted, ..) in replay
+            .uncertain_moves()
+            .filter(|(aborted, ..)| counts(aborted))
+        {
+            self.add_part(
+                aborted,
+                &interrupted,
+                &attempt(aborted, ActionKind::Interrupted),
+            );
         }
         if may_have_sent_to(start, target) {
             for entry in &replay.uncertain {
@@ -118,11 +152,29 @@ impl ActionTable {
             }
         }
         if let Some(unconfirmed) = &replay.unconfirmed {
-            sent().for_each(|sent| self.add_part(sent, &unconfirmed.expired, &attempt(sent, ActionKind::Expired)));
-            sent().for_each(|sent| self.add_part(sent, &unconfirmed.skipped, &action(ActionKind::Skipped)));
-            sent().for_each(|sent| self.add_part(sent, &unconfirmed.ambiguous, &action(ActionKind::Ambiguous)));
-            for (sent, ..) in replay.sent_moves().chain(replay.uncertain_moves()).filter(|(sent, ..)| counts(sent)) {
-                self.add_part(sent, &unconfirmed.taken_back, &attempt(sent, ActionKind::TakenBack));
+            sent().for_each(|sent| {
+                self.add_part(
+                    sent,
+                    &unconfirmed.expired,
+                    &attempt(sent, ActionKind::Expired),
+                )
+            });
+            sent().for_each(|sent| {
+                self.add_part(sent, &unconfirmed.skipped, &action(ActionKind::Skipped))
+            });
+            sent().for_each(|sent| {
+                self.add_part(sent, &unconfirmed.ambiguous, &action(ActionKind::Ambiguous))
+            });
+            for (sent, ..) in replay
+                .sent_moves()
+                .chain(replay.uncertain_moves())
+                .filter(|(sent, ..)| counts(sent))
+            {
+                self.add_part(
+                    sent,
+                    &unconfirmed.taken_back,
+                    &attempt(sent, ActionKind::TakenBack),
+                );
             }
         }
     }
@@ -139,7 +191,9 @@ impl ActionTable {
                 let mut actions = archived(*partition, offset);
                 actions.retain(|action| action.order.0 < replay.start_position);
                 actions.extend(self.of_dead_letter(*partition, offset).cloned());
-                Trail::new(actions).into_latest().is_some_and(|last| last.kind == ActionKind::Sent)
+                Trail::new(actions)
+                    .into_latest()
+                    .is_some_and(|last| last.kind == ActionKind::Sent)
             };
             *offsets = offsets.iter().filter(|offset| !is_sent(*offset)).collect();
         }
@@ -147,7 +201,10 @@ impl ActionTable {
     }
 
     fn add_move(&mut self, sent: &Move, action: &Action) {
-        self.by_dead_letter.entry(sent.dlq_partition).or_default().add(&sent.dlq_offsets, action);
+        self.by_dead_letter
+            .entry(sent.dlq_partition)
+            .or_default()
+            .add(&sent.dlq_offsets, action);
         self.add_positions(sent.source_partition(), &sent.source_offsets, action);
         if let Some(origins) = &sent.origins {
             self.add_positions(origins.partition(), &origins.offsets, action);
@@ -156,26 +213,43 @@ impl ActionTable {
 
     /// Adds the messages of a move whose dead letters are among `dead_letters`.
     fn add_part(&mut self, sent: &Move, dead_letters: &PartitionSets, action: &Action) {
-        let Some(wanted) = dead_letters.get(&sent.dlq_partition) else { return };
-        let part: OffsetSet = sent.dlq_offsets.iter().filter(|offset| wanted.contains(*offset)).collect();
+        let Some(wanted) = dead_letters.get(&sent.dlq_partition) else {
+            return;
+        };
+        let part: OffsetSet = sent
+            .dlq_offsets
+            .iter()
+            .filter(|offset| wanted.contains(*offset))
+            .collect();
         if part.is_empty() {
             return;
         }
         if part == sent.dlq_offsets {
             return self.add_move(sent, action);
         }
-        self.by_dead_letter.entry(sent.dlq_partition).or_default().add(&part, action);
+        self.by_dead_letter
+            .entry(sent.dlq_partition)
+            .or_default()
+            .add(&part, action);
         if let Some(origins) = &sent.origins {
             let messages = sent.pairs().zip(origins.offsets.iter());
-            let offsets = messages.filter(|((dlq_offset, _), _)| part.contains(*dlq_offset)).map(|(_, origin)| origin);
+            let offsets = messages
+                .filter(|((dlq_offset, _), _)| part.contains(*dlq_offset))
+                .map(|(_, origin)| origin);
             self.add_positions(origins.partition(), &offsets.collect(), action);
         }
     }
 
     fn add_dismissals(&mut self, entries: &[Dismissed], action: &Action) {
-        entries.iter().for_each(|entry| self.add_dead_letters(&entry.dlq_offsets(), action));
+        entries
+            .iter()
+            .for_each(|entry| self.add_dead_letters(&entry.dlq_offsets(), action));
         for dismissal in entries.iter().flat_map(|entry| &entry.dismissals) {
-            self.add_positions(dismissal.source_partition(), &dismissal.source_offsets, action);
+            self.add_positions(
+                dismissal.source_partition(),
+                &dismissal.source_offsets,
+                action,
+            );
             if let Some(origins) = &dismissal.origins {
                 self.add_positions(origins.partition(), &origins.offsets, action);
             }
@@ -184,31 +258,46 @@ impl ActionTable {
 
     fn add_dead_letters(&mut self, dead_letters: &PartitionSets, action: &Action) {
         for (partition, offsets) in dead_letters {
-            self.by_dead_letter.entry(*partition).or_default().add(offsets, action);
+            self.by_dead_letter
+                .entry(*partition)
+                .or_default()
+                .add(offsets, action);
         }
     }
 
-    /// Two groups can fail on one record, so only the group's own actions apply to the message. An action on the dead letter
-    /// itself applies whichever group the queue named at the time.
+    /// Two groups can fail on one record, so only the group's own actions apply to the message. An
+    /// action on the dead letter itself applies whichever group the queue named at the time.
     fn add_positions(&mut self, partition: Partition<'_>, offsets: &OffsetSet, action: &Action) {
         if action.replay.group == self.group {
-            self.by_position.get_or_default(partition).add(offsets, action);
+            self.by_position
+                .get_or_default(partition)
+                .add(offsets, action);
         }
     }
 
     /// Returns the actions on this exact dead letter, the latest first.
     pub fn of_dead_letter(&self, partition: i32, offset: i64) -> impl Iterator<Item = &Action> {
-        self.by_dead_letter.get(&partition).into_iter().flat_map(move |actions| actions.at(offset))
+        self.by_dead_letter
+            .get(&partition)
+            .into_iter()
+            .flat_map(move |actions| actions.at(offset))
     }
 
     /// Returns the actions on the message of this record, the latest first.
     pub fn of_record(&self, record: Position<'_>) -> impl Iterator<Item = &Action> + use<'_> {
         let offset = record.offset;
-        self.by_position.get(record.partition()).into_iter().flat_map(move |actions| actions.at(offset))
+        self.by_position
+            .get(record.partition())
+            .into_iter()
+            .flat_map(move |actions| actions.at(offset))
     }
 
-    /// Returns the actions on messages at these coordinates, in every topic that has had the name, each with that topic's ID.
-    pub fn of_any_id(&self, at: &Coordinates) -> impl Iterator<Item = (TopicId, &Action)> + use<'_> {
+    /// Returns the actions on messages at these coordinates, in every topic that has had the name,
+    /// each with that topic's ID.
+    pub fn of_any_id(
+        &self,
+        at: &Coordinates,
+    ) -> impl Iterator<Item = (TopicId, &Action)> + use<'_> {
         let offset = at.offset;
         let topics = self.by_position.of_any_id(&at.topic, at.partition);
         topics.flat_map(move |(id, actions)| actions.at(offset).map(move |action| (id, action)))

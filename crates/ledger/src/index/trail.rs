@@ -1,4 +1,5 @@
-//! Works out which of the actions on a message is in effect, given that a reopening undoes a dismissal.
+//! Works out which of the actions on a message is in effect, given that a reopening undoes a
+//! dismissal.
 
 use super::{Action, ActionKind};
 
@@ -30,7 +31,8 @@ impl Trail {
         trail
     }
 
-    /// Undoes the latest action only if that is a dismissal, so that a reopening never affects a message that was sent since.
+    /// Undoes the latest action only if that is a dismissal, so that a reopening never affects a
+    /// message that was sent since.
     pub fn reopen(&mut self) {
         self.0.pop_if(|action| action.kind == ActionKind::Dismissed);
     }

@@ -8,48 +8,84 @@ use std::collections::BTreeSet;
 const OFFSETS: i64 = 60;
 const GROUPS: [&str; 2] = ["billing", "mail"];
 
-/// Returns the entries of one replay, except for its end. `number` is its position among the replays.
-fn replay_entries(number: usize, (group, kind, first, count): (usize, u8, i64, i64)) -> Vec<LedgerEntry> {
+/// Returns the entries of one replay, except for its end. `number` is its position among the
+/// replays.
+fn replay_entries(
+    number: usize,
+    (group, kind, first, count): (usize, u8, i64, i64),
+) -> Vec<LedgerEntry> {
     let uid = format!("u{number}");
     let range = |first: i64| format!("{first}-{}", first + count - 1);
-    let (dead_letters, origins, targets) = (range(first), range(first / 2), range(OFFSETS + 5 * number as i64));
+    let (dead_letters, origins, targets) = (
+        range(first),
+        range(first / 2),
+        range(OFFSETS + 5 * number as i64),
+    );
     let start = Start {
         name: format!("name-{}", number % 7),
         // With this much text, a few replays fill a block, and some fill one alone.
         dead_letter_topic: "t".repeat(if number % 17 == 5 { 300_000 } else { 15_000 }),
         selected: sets(0, &dead_letters),
-        redundant: if kind == 1 { sets(0, &(first + count).to_string()) } else { PartitionSets::new() },
+        redundant: if kind == 1 {
+            sets(0, &(first + count).to_string())
+        } else {
+            PartitionSets::new()
+        },
         topics: BTreeMap::from([("orders".into(), TopicId::from_u128(1 + number as u128 % 3))]),
         dismisses: kind == 0,
         at: number as i64,
         ..start(&uid, GROUPS[group])
     };
-    let moves = vec![ordered(&Vec::from_iter(first..first + count), &origins, &targets)];
+    let moves = vec![ordered(
+        &Vec::from_iter(first..first + count),
+        &origins,
+        &targets,
+    )];
     let action = match kind {
         0 => dismissed(&uid, 0, &dead_letters, &origins),
-        2 => {
-            LedgerEntry::Uncertain(Uncertain { uid, step: 1, number: 0, moves, unlocated: PartitionSets::new(), at: 1 })
-        }
+        2 => LedgerEntry::Uncertain(Uncertain {
+            uid,
+            step: 1,
+            number: 0,
+            moves,
+            unlocated: PartitionSets::new(),
+            at: 1,
+        }),
         _ => LedgerEntry::Outcome(outcome(&uid, 1, 0, moves)),
     };
     vec![LedgerEntry::Start(start), action]
 }
 
-/// Returns a ledger whose replays end in any order, and some of which get more entries after their end.
+/// Returns a ledger whose replays end in any order, and some of which get more entries after their
+/// end.
 fn any_ledger() -> impl Strategy<Value = Vec<LedgerEntry>> {
     let replay = (0..GROUPS.len(), 0..6u8, 0..OFFSETS - 6, 1..5i64);
-    vec((replay, 0..4usize, option::weighted(0.3, 4..20usize)), 20..40).prop_map(|replays| {
+    vec(
+        (replay, 0..4usize, option::weighted(0.3, 4..20usize)),
+        20..40,
+    )
+    .prop_map(|replays| {
         let mut timed = Vec::new();
         for (number, (replay, duration, late)) in replays.into_iter().enumerate() {
             let uid = format!("u{number}");
             let entries = replay_entries(number, replay);
             timed.extend(entries.iter().map(|entry| (number, entry.clone())));
-            timed.push((number + duration, LedgerEntry::End(End { uid: uid.clone(), ..End::default() })));
+            timed.push((
+                number + duration,
+                LedgerEntry::End(End {
+                    uid: uid.clone(),
+                    ..End::default()
+                }),
+            ));
             if let Some(late) = late {
                 let expired = sets(0, &replay.2.to_string());
                 timed.push((
                     number + late,
-                    LedgerEntry::Unconfirmed(Unconfirmed { uid, expired, ..Unconfirmed::default() }),
+                    LedgerEntry::Unconfirmed(Unconfirmed {
+                        uid,
+                        expired,
+                        ..Unconfirmed::default()
+                    }),
                 ));
                 timed.push((number + late, entries[0].clone()));
             }
@@ -62,7 +98,10 @@ fn any_ledger() -> impl Strategy<Value = Vec<LedgerEntry>> {
 /// A replay that is released instead of ended is never archived.
 fn without_ends(entries: &[LedgerEntry]) -> Vec<LedgerEntry> {
     let replace = |entry: &LedgerEntry| match entry {
-        LedgerEntry::End(end) => LedgerEntry::Release(Release { uid: end.uid.clone(), at: end.at }),
+        LedgerEntry::End(end) => LedgerEntry::Release(Release {
+            uid: end.uid.clone(),
+            at: end.at,
+        }),
         other => other.clone(),
     };
     entries.iter().map(replace).collect()
@@ -103,8 +142,8 @@ fn describe(index: &ReplayIndex, offset: i64) -> String {
     };
     let of_any_id = index.of_any_id(&Coordinates::new("orders", 3, offset));
     let all: BTreeSet<_> = of_any_id.iter().map(|(_, action)| brief(action)).collect();
-    let latest =
-        [index.of_dead_letter(0, offset), index.of_record(at(offset))].map(|action| action.as_ref().map(brief));
+    let latest = [index.of_dead_letter(0, offset), index.of_record(at(offset))]
+        .map(|action| action.as_ref().map(brief));
     format!("{latest:?} {all:?} {}", index.is_redundant(0, offset))
 }
 
@@ -168,9 +207,12 @@ proptest! {
     }
 }
 
-/// Returns the entries of a replay that sends 50 messages in three steps. Its IDs and digests are as random as real ones.
+/// Returns the entries of a replay that sends 50 messages in three steps. Its IDs and digests are
+/// as random as real ones.
 fn finished_replay(number: i64) -> Vec<LedgerEntry> {
-    let random = |salt: u128| (number as u128 * 4 + salt).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
+    let random = |salt: u128| {
+        (number as u128 * 4 + salt).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835)
+    };
     let uid = TopicId::from_u128(random(1)).to_string();
     let base = 50 * number;
     let mut entries = vec![LedgerEntry::Start(Start {
@@ -181,13 +223,21 @@ fn finished_replay(number: i64) -> Vec<LedgerEntry> {
         at: 1_790_000_000_000 + 15_001 * number,
         ..start(&uid, "billing")
     })];
-    for (step, first, last) in [(1, base, base), (2, base + 1, base + 10), (3, base + 11, base + 49)] {
+    for (step, first, last) in [
+        (1, base, base),
+        (2, base + 1, base + 10),
+        (3, base + 11, base + 49),
+    ] {
         let range = format!("{first}-{last}");
         entries.push(LedgerEntry::Intent(intent(&uid, step, &range)));
         let moves = vec![ordered(&Vec::from_iter(first..=last), &range, &range)];
         entries.push(LedgerEntry::Outcome(outcome(&uid, step, step, moves)));
     }
-    entries.push(LedgerEntry::End(End { uid, reason: "AllSettled".into(), ..End::default() }));
+    entries.push(LedgerEntry::End(End {
+        uid,
+        reason: "AllSettled".into(),
+        ..End::default()
+    }));
     entries
 }
 
@@ -208,9 +258,16 @@ fn finished_replays_take_little_memory() {
         let index = ReplayIndex::new(&history, DLQ, "billing", None);
         for offset in 0..50 * REPLAYS {
             let action = index.of_dead_letter(0, offset).unwrap();
-            assert_eq!(action.replay.name, format!("shop/billing-auto-{}", offset / 50));
+            assert_eq!(
+                action.replay.name,
+                format!("shop/billing-auto-{}", offset / 50)
+            );
             assert_eq!(lineage.link(at(offset)).unwrap().replay, action.replay);
         }
     });
-    assert!(scan.bytes_max < 2 << 20, "a scan of every replay took {} bytes", scan.bytes_max);
+    assert!(
+        scan.bytes_max < 2 << 20,
+        "a scan of every replay took {} bytes",
+        scan.bytes_max
+    );
 }

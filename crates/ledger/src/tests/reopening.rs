@@ -14,9 +14,22 @@ enum Step {
 fn entries(uid: &str, step: Step) -> Vec<LedgerEntry> {
     let moves = vec![ordered(&[0], "10", "100")];
     let send = LedgerEntry::Outcome(outcome(uid, 1, 0, moves.clone()));
-    let skipped = Unconfirmed { uid: uid.into(), skipped: sets(0, "0"), ..Unconfirmed::default() };
-    let aborted = Uncertain { uid: uid.into(), step: 1, number: 0, moves, unlocated: PartitionSets::new(), at: 1 };
-    let LedgerEntry::Dismissed(marked) = dismissed(uid, 0, "0", "10") else { unreachable!() };
+    let skipped = Unconfirmed {
+        uid: uid.into(),
+        skipped: sets(0, "0"),
+        ..Unconfirmed::default()
+    };
+    let aborted = Uncertain {
+        uid: uid.into(),
+        step: 1,
+        number: 0,
+        moves,
+        unlocated: PartitionSets::new(),
+        at: 1,
+    };
+    let LedgerEntry::Dismissed(marked) = dismissed(uid, 0, "0", "10") else {
+        unreachable!()
+    };
     let mut entries = vec![LedgerEntry::Start(start(uid, "g"))];
     entries.extend(match step {
         Step::Send => vec![send],
@@ -28,15 +41,24 @@ fn entries(uid: &str, step: Step) -> Vec<LedgerEntry> {
     entries
 }
 
-/// Ends the replays whose bit is set in `archived`, each followed by enough others to fill its block.
+/// Ends the replays whose bit is set in `archived`, each followed by enough others to fill its
+/// block.
 fn history_of(steps: &[Step], archived: usize) -> History {
-    let end = |uid: &str| LedgerEntry::End(End { uid: uid.into(), ..End::default() });
+    let end = |uid: &str| {
+        LedgerEntry::End(End {
+            uid: uid.into(),
+            ..End::default()
+        })
+    };
     let mut all = Vec::new();
     for (index, step) in steps.iter().enumerate() {
         let uid = index.to_string();
         all.extend(entries(&uid, *step));
         if archived & (1 << index) != 0 {
-            let filler = Start { reason: Some("x".repeat(70_000)), ..start(&format!("filler-{uid}"), "g") };
+            let filler = Start {
+                reason: Some("x".repeat(70_000)),
+                ..start(&format!("filler-{uid}"), "g")
+            };
             all.extend([end(&uid), end(&filler.uid), LedgerEntry::Start(filler)]);
         }
     }
@@ -60,16 +82,25 @@ fn reopening_restores_what_was_in_effect_before_the_dismissal() {
         for archived in [0, 0b0101, 0b1010, 0b1111] {
             let history = history_of(steps, archived);
             let index = ReplayIndex::new(&history, DLQ, "g", None);
-            let of_any_id = index.of_any_id(&redrive_kafka::Coordinates::new("orders", 3, 10)).pop();
+            let of_any_id = index
+                .of_any_id(&redrive_kafka::Coordinates::new("orders", 3, 10))
+                .pop();
             let lookups = [
                 index.of_dead_letter(0, 0),
                 index.of_record(at(10)),
                 index.of_message((0, 7), &[at(10)]).action,
                 of_any_id.map(|(_, action)| action),
             ];
-            assert_eq!(lookups.map(|action| Some(action?.kind)), [expected; 4], "{steps:?}, {archived:b}");
+            assert_eq!(
+                lookups.map(|action| Some(action?.kind)),
+                [expected; 4],
+                "{steps:?}, {archived:b}"
+            );
             let in_effect = history.dismissals(&sets(0, "0"));
-            assert_eq!(Vec::from_iter(in_effect.iter().map(|(replay, _)| &replay.start().uid)), dismissals);
+            assert_eq!(
+                Vec::from_iter(in_effect.iter().map(|(replay, _)| &replay.start().uid)),
+                dismissals
+            );
         }
     }
 }
@@ -77,19 +108,33 @@ fn reopening_restores_what_was_in_effect_before_the_dismissal() {
 #[test]
 fn reopened_message_awaits_its_verdict_again() {
     let mut history = history(entries("u", Step::Send));
-    history.add(LedgerEntry::Start(Start { tracks_settlement: true, ..start("u", "g") }));
-    entries("d", Step::Dismiss).into_iter().for_each(|entry| history.add(entry));
+    history.add(LedgerEntry::Start(Start {
+        tracks_settlement: true,
+        ..start("u", "g")
+    }));
+    entries("d", Step::Dismiss)
+        .into_iter()
+        .for_each(|entry| history.add(entry));
     assert!(history.unsettled("g").is_empty());
-    entries("r", Step::Reopen).into_iter().for_each(|entry| history.add(entry));
+    entries("r", Step::Reopen)
+        .into_iter()
+        .for_each(|entry| history.add(entry));
     assert_eq!(history.unsettled("g"), sets(0, "0"));
 }
 
 #[test]
 fn reopening_is_written_in_format_3() {
-    let start = LedgerEntry::Start(Start { dismisses: true, reopens: true, ..start("r", "g") });
+    let start = LedgerEntry::Start(Start {
+        dismisses: true,
+        reopens: true,
+        ..start("r", "g")
+    });
     for entry in [start, entries("r", Step::Reopen).remove(1)] {
         let value = codec::encode(&entry);
         assert!(value.starts_with(br#"{"v":3,"#));
-        assert_eq!(codec::decode(entry.key(DLQ).as_bytes(), Some(&value)).unwrap(), entry);
+        assert_eq!(
+            codec::decode(entry.key(DLQ).as_bytes(), Some(&value)).unwrap(),
+            entry
+        );
     }
 }

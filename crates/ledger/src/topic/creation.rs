@@ -3,7 +3,9 @@
 use super::{Ledger, LedgerSpec, MAX_ENTRY_BYTES, unsafe_settings};
 use crate::LedgerError;
 use redrive_kafka::admin::{Admin, AdminError, ConfigNames, Configs, NewTopic, TopicLookup};
-use redrive_kafka::config::{BROKER_MAX_MESSAGE, CLEANUP, MAX_MESSAGE, MIN_IN_SYNC, UNCLEAN_ELECTION};
+use redrive_kafka::config::{
+    BROKER_MAX_MESSAGE, CLEANUP, MAX_MESSAGE, MIN_IN_SYNC, UNCLEAN_ELECTION,
+};
 use std::collections::BTreeMap;
 
 const MAX_BATCH_BYTES: usize = MAX_ENTRY_BYTES + (1 << 20);
@@ -22,19 +24,31 @@ pub struct LedgerProblem {
 }
 
 impl Ledger {
-    /// Explains why Kafka would not create the ledger, or why the existing one is unsafe, with a remedy.
-    pub async fn preflight(admin: &Admin, spec: &LedgerSpec) -> Result<Option<LedgerProblem>, AdminError> {
+    /// Explains why Kafka would not create the ledger, or why the existing one is unsafe, with a
+    /// remedy.
+    pub async fn preflight(
+        admin: &Admin,
+        spec: &LedgerSpec,
+    ) -> Result<Option<LedgerProblem>, AdminError> {
         let message = match admin.topic(&spec.topic).await? {
             TopicLookup::Found(topic) => {
-                let configs = admin.topic_config(&spec.topic, ConfigNames::only([CLEANUP, UNCLEAN_ELECTION])).await?;
-                let Ok(configs) = configs else { return Ok(None) };
+                let configs = admin
+                    .topic_config(&spec.topic, ConfigNames::only([CLEANUP, UNCLEAN_ELECTION]))
+                    .await?;
+                let Ok(configs) = configs else {
+                    return Ok(None);
+                };
                 match unsafe_settings(spec, &topic, &configs) {
                     None if configs.value(UNCLEAN_ELECTION).is_none() => {
                         let message = format!(
-                            "Kafka does not report {UNCLEAN_ELECTION} of the ledger {}. If the service elects out-of-sync replicas, it can forget what was sent",
+                            "Kafka does not report {UNCLEAN_ELECTION} of the ledger {}. If the \
+                             service elects out-of-sync replicas, it can forget what was sent",
                             spec.topic
                         );
-                        return Ok(Some(LedgerProblem { message, prevents_replays: false }));
+                        return Ok(Some(LedgerProblem {
+                            message,
+                            prevents_replays: false,
+                        }));
                     }
                     error => error.map(|error| error.to_string()),
                 }
@@ -43,27 +57,58 @@ impl Ledger {
                 let (topic, error) = accepted_topic(admin, spec).await?;
                 error.map(|error| manual_creation_hint(&topic, &error))
             }
-            TopicLookup::Invalid => Some(LedgerError::InvalidName { topic: spec.topic.clone() }.to_string()),
+            TopicLookup::Invalid => Some(
+                LedgerError::InvalidName {
+                    topic: spec.topic.clone(),
+                }
+                .to_string(),
+            ),
             // Missing ACLs are reported when the ledger is read.
             TopicLookup::NotAuthorized => None,
         };
-        Ok(message.map(|message| LedgerProblem { message, prevents_replays: true }))
+        Ok(message.map(|message| LedgerProblem {
+            message,
+            prevents_replays: true,
+        }))
     }
 }
 
 pub(super) async fn create(admin: &Admin, spec: &LedgerSpec) -> Result<(), LedgerError> {
-    match async { admin.create_topic(&accepted_topic(admin, spec).await?.0).await }.await {
+    match async {
+        admin
+            .create_topic(&accepted_topic(admin, spec).await?.0)
+            .await
+    }
+    .await
+    {
         // If the topic exists, another operator created it first.
         Ok(_) | Err(AdminError::TopicExists { .. }) => Ok(()),
-        Err(source) => Err(LedgerError::CreateFailed { topic: spec.topic.clone(), source }),
+        Err(source) => Err(LedgerError::CreateFailed {
+            topic: spec.topic.clone(),
+            source,
+        }),
     }
 }
 
-/// Returns the best topic that Kafka accepts. If it accepts none, returns the ideal one with the error.
-async fn accepted_topic(admin: &Admin, spec: &LedgerSpec) -> Result<(NewTopic, Option<AdminError>), AdminError> {
-    let brokers = admin.broker_configs(&[UNCLEAN_ELECTION, BROKER_MAX_MESSAGE, LOG_SEGMENT, MIN_IN_SYNC]).await?;
+/// Returns the best topic that Kafka accepts. If it accepts none, returns the ideal one with the
+/// error.
+async fn accepted_topic(
+    admin: &Admin,
+    spec: &LedgerSpec,
+) -> Result<(NewTopic, Option<AdminError>), AdminError> {
+    let brokers = admin
+        .broker_configs(&[
+            UNCLEAN_ELECTION,
+            BROKER_MAX_MESSAGE,
+            LOG_SEGMENT,
+            MIN_IN_SYNC,
+        ])
+        .await?;
     // A default that a broker hides is overridden.
-    let brokers: BTreeMap<_, _> = brokers.into_iter().map(|(id, configs)| (id, configs.unwrap_or_default())).collect();
+    let brokers: BTreeMap<_, _> = brokers
+        .into_iter()
+        .map(|(id, configs)| (id, configs.unwrap_or_default()))
+        .collect();
     let ideal = NewTopic {
         name: spec.topic.clone(),
         partitions: Some(spec.partitions),
@@ -78,9 +123,14 @@ async fn accepted_topic(admin: &Admin, spec: &LedgerSpec) -> Result<(NewTopic, O
     {
         return Ok((ideal, error));
     }
-    let elects_unclean = brokers.values().any(|broker| broker.is_true(UNCLEAN_ELECTION));
+    let elects_unclean = brokers
+        .values()
+        .any(|broker| broker.is_true(UNCLEAN_ELECTION));
     for configs in fallbacks(&ideal.configs, elects_unclean) {
-        let topic = NewTopic { configs, ..ideal.clone() };
+        let topic = NewTopic {
+            configs,
+            ..ideal.clone()
+        };
         if admin.validate_topic(&topic).await?.is_none() {
             return Ok((topic, None));
         }
@@ -88,15 +138,22 @@ async fn accepted_topic(admin: &Admin, spec: &LedgerSpec) -> Result<(NewTopic, O
     Ok((ideal, error))
 }
 
-/// Lists the configs that are safe too, the best first. A smaller message size only limits the size of a replay.
-fn fallbacks(ideal: &BTreeMap<String, String>, elects_unclean: bool) -> Vec<BTreeMap<String, String>> {
-    let election = [None].into_iter().chain((!elects_unclean).then_some(Some(UNCLEAN_ELECTION)));
+/// Lists the configs that are safe too, the best first. A smaller message size only limits the size
+/// of a replay.
+fn fallbacks(
+    ideal: &BTreeMap<String, String>,
+    elects_unclean: bool,
+) -> Vec<BTreeMap<String, String>> {
+    let election = [None]
+        .into_iter()
+        .chain((!elects_unclean).then_some(Some(UNCLEAN_ELECTION)));
     let mut all = Vec::new();
     for dropped_election in election {
         for size in [Some(MAX_BATCH_BYTES), Some(HOSTED_MAX_BATCH_BYTES), None] {
             for dropped_segment in [None, Some(SEGMENT)] {
                 let mut configs = ideal.clone();
-                configs.retain(|name, _| ![dropped_election, dropped_segment].contains(&Some(name)));
+                configs
+                    .retain(|name, _| ![dropped_election, dropped_segment].contains(&Some(name)));
                 if configs.remove(MAX_MESSAGE).is_some() {
                     configs.extend(size.map(|size| (MAX_MESSAGE.into(), size.to_string())));
                 }
@@ -109,34 +166,53 @@ fn fallbacks(ideal: &BTreeMap<String, String>, elects_unclean: bool) -> Vec<BTre
     all
 }
 
-/// Omits values that the topic inherits anyway, because a topic policy may reject a config by its name alone.
-fn configs(replication_factor: Option<i16>, brokers: &BTreeMap<i32, Configs>) -> BTreeMap<String, String> {
+/// Omits values that the topic inherits anyway, because a topic policy may reject a config by its
+/// name alone.
+fn configs(
+    replication_factor: Option<i16>,
+    brokers: &BTreeMap<i32, Configs>,
+) -> BTreeMap<String, String> {
     // Each tuple holds the topic config, the matching broker config and the value.
     let mut overrides = vec![
         (UNCLEAN_ELECTION, UNCLEAN_ELECTION, "false".to_owned()),
         (MAX_MESSAGE, BROKER_MAX_MESSAGE, MAX_BATCH_BYTES.to_string()),
-        // Only closed segments are compacted; the default of 1 GiB would keep superseded entries for very long.
+        // Only closed segments are compacted; the default of 1 GiB would keep superseded entries
+        // for very long.
         (SEGMENT, LOG_SEGMENT, (64 << 20).to_string()),
     ];
     // With three replicas, losing one broker neither loses an entry nor blocks writes.
     let min_in_sync = replication_factor.map(|replicas| if replicas >= 3 { 2 } else { 1 });
     overrides.extend(min_in_sync.map(|replicas| (MIN_IN_SYNC, MIN_IN_SYNC, replicas.to_string())));
     overrides.retain(|(_, name, value)| {
-        brokers.is_empty() || brokers.values().any(|broker| broker.value(name) != Some(value))
+        brokers.is_empty()
+            || brokers
+                .values()
+                .any(|broker| broker.value(name) != Some(value))
     });
-    let overrides = overrides.into_iter().map(|(name, _, value)| (name.to_owned(), value));
-    overrides.chain([(CLEANUP.into(), "compact".into())]).collect()
+    let overrides = overrides
+        .into_iter()
+        .map(|(name, _, value)| (name.to_owned(), value));
+    overrides
+        .chain([(CLEANUP.into(), "compact".into())])
+        .collect()
 }
 
 /// The suggested command sets only the configs that the ledger requires.
 fn manual_creation_hint(topic: &NewTopic, error: &AdminError) -> String {
-    let replicas = topic.replication_factor.map(|count| format!(" --replication-factor {count}")).unwrap_or_default();
+    let replicas = topic
+        .replication_factor
+        .map(|count| format!(" --replication-factor {count}"))
+        .unwrap_or_default();
     let config = |name: &str| Some(format!(" --config {name}={}", topic.configs.get(name)?));
-    let configs: String = [CLEANUP, UNCLEAN_ELECTION].into_iter().filter_map(config).collect();
+    let configs: String = [CLEANUP, UNCLEAN_ELECTION]
+        .into_iter()
+        .filter_map(config)
+        .collect();
     format!(
-        "no replay can start without the ledger, which records what was sent. {error}. You can create it manually (for very large \
-         replays, raise its {MAX_MESSAGE} as far as allowed, up to {MAX_BATCH_BYTES}): kafka-topics.sh --bootstrap-server ... --create \
-         --topic {}{replicas}{configs}",
+        "no replay can start without the ledger, which records what was sent. {error}. You can \
+         create it manually (for very large replays, raise its {MAX_MESSAGE} as far as allowed, \
+         up to {MAX_BATCH_BYTES}): kafka-topics.sh --bootstrap-server ... --create --topic \
+         {}{replicas}{configs}",
         topic.name
     )
 }

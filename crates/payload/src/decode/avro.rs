@@ -1,7 +1,7 @@
 //! Reads Avro's binary encoding.
 //!
-//! The apache-avro crate cannot limit one message, rejects a whole record for one invalid UUID, and does not say where
-//! a broken record fails, so it is used only in tests.
+//! The apache-avro crate cannot limit one message, rejects a whole record for one invalid UUID, and
+//! does not say where a broken record fails, so it is used only in tests.
 
 use std::borrow::Cow;
 
@@ -13,10 +13,12 @@ use super::{DecodeError, Decoded, Defect, Format, Note, logical};
 use crate::schema::avro::{AvroSchema, BytesMeaning, TYPE_FIELD, Type, TypeId};
 use crate::{Text, Value};
 
-/// A block's count is only a claim, so no more items than this are allocated before they have been read.
+/// A block's count is only a claim, so no more items than this are allocated before they have been
+/// read.
 const MAX_RESERVED_ITEMS: u64 = 256;
 
-/// Decodes a payload that names its schema. Consumers ignore bytes after the value, so they are only noted.
+/// Decodes a payload that names its schema. Consumers ignore bytes after the value, so they are
+/// only noted.
 pub fn decode_framed(schema: &AvroSchema, bytes: &[u8], start: usize) -> Decoded {
     if schema.is_raw_bytes() {
         return Decoded::new(Format::Avro, Ok(logical::base64(&bytes[start..]))).starting_at(start);
@@ -28,11 +30,16 @@ pub fn decode_framed(schema: &AvroSchema, bytes: &[u8], start: usize) -> Decoded
     decoded
 }
 
-/// Decodes a payload that does not name its schema. Bytes after the value mean that it was written with another one.
+/// Decodes a payload that does not name its schema. Bytes after the value mean that it was written
+/// with another one.
 pub fn decode_bare(schema: &AvroSchema, bytes: &[u8], start: usize) -> Decoded {
     let (decoded, end) = read(schema, bytes, start);
     if decoded.value.is_ok() && end < bytes.len() {
-        let error = DecodeError::Malformed { format: Format::Avro, defect: Defect::TrailingData, position: end };
+        let error = DecodeError::Malformed {
+            format: Format::Avro,
+            defect: Defect::TrailingData,
+            position: end,
+        };
         return Decoded::new(Format::Avro, Err(error)).starting_at(start);
     }
     decoded
@@ -41,7 +48,9 @@ pub fn decode_bare(schema: &AvroSchema, bytes: &[u8], start: usize) -> Decoded {
 /// Returns the value and the position of its end.
 fn read(schema: &AvroSchema, bytes: &[u8], start: usize) -> (Decoded, usize) {
     let mut reader = Reader::new(schema, bytes, start);
-    let mut decoded = Decoded::new(Format::Avro, reader.value(schema.root)).with_whitespace_notes().starting_at(start);
+    let mut decoded = Decoded::new(Format::Avro, reader.value(schema.root))
+        .with_whitespace_notes()
+        .starting_at(start);
     if decoded.value.is_ok() && reader.has_invalid_utf8 {
         decoded.notes.push(Note::InvalidUtf8);
     }
@@ -49,7 +58,12 @@ fn read(schema: &AvroSchema, bytes: &[u8], start: usize) -> (Decoded, usize) {
 }
 
 /// Returns the position at which the value of type `id` that begins at `start` ends.
-pub fn value_end(schema: &AvroSchema, id: TypeId, bytes: &[u8], start: usize) -> Result<usize, DecodeError> {
+pub fn value_end(
+    schema: &AvroSchema,
+    id: TypeId,
+    bytes: &[u8],
+    start: usize,
+) -> Result<usize, DecodeError> {
     let mut reader = Reader::new(schema, bytes, start);
     reader.value(id)?;
     Ok(reader.cursor.position())
@@ -75,11 +89,18 @@ struct Reader<'a> {
 impl<'a> Reader<'a> {
     fn new(schema: &'a AvroSchema, bytes: &'a [u8], start: usize) -> Self {
         let cursor = Cursor::new(Format::Avro, bytes, start..bytes.len());
-        Self { schema, cursor, budget: Budget::default(), has_invalid_utf8: false, intact_end: start }
+        Self {
+            schema,
+            cursor,
+            budget: Budget::default(),
+            has_invalid_utf8: false,
+            intact_end: start,
+        }
     }
 
     fn value(&mut self, id: TypeId) -> Result<Value, DecodeError> {
-        self.resolve_and_read(id).inspect(|_| self.intact_end = self.cursor.position())
+        self.resolve_and_read(id)
+            .inspect(|_| self.intact_end = self.cursor.position())
     }
 
     fn resolve_and_read(&mut self, mut id: TypeId) -> Result<Value, DecodeError> {
@@ -93,9 +114,12 @@ impl<'a> Reader<'a> {
                     branch_name = schema.branch_name(branches, id);
                 }
                 Type::Record(fields) => return self.record(fields, branch_name),
-                Type::Array(item) => return self.blocks(|reader| reader.value(*item)).map(Value::Array),
+                Type::Array(item) => {
+                    return self.blocks(|reader| reader.value(*item)).map(Value::Array);
+                }
                 Type::Map(value) => {
-                    let entries = self.blocks(|reader| Ok((reader.string()?, reader.value(*value)?)))?;
+                    let entries =
+                        self.blocks(|reader| Ok((reader.string()?, reader.value(*value)?)))?;
                     return Ok(Value::Object(entries.into()));
                 }
                 scalar => return self.scalar(scalar),
@@ -117,7 +141,8 @@ impl<'a> Reader<'a> {
             Type::String | Type::UuidString => return self.string().map(Value::String),
             Type::Bytes { size, meaning } => self.bytes(*size, *meaning)?,
             Type::Enum(symbols) => Value::String(self.choose(symbols, "enum symbol")?.clone()),
-            // A date or time that is out of range stays a number, because it may be what broke the consumer.
+            // A date or time that is out of range stays a number, because it may be what broke the
+            // consumer.
             Type::Date => {
                 let days = self.int()?;
                 logical::date(days).unwrap_or_else(|| days.into())
@@ -130,7 +155,11 @@ impl<'a> Reader<'a> {
                 let count = self.cursor.zigzag()?;
                 logical::timestamp(unit.times(count), *is_utc).unwrap_or_else(|| count.into())
             }
-            Type::Reference(_) | Type::Union(_) | Type::Record(_) | Type::Array(_) | Type::Map(_) => {
+            Type::Reference(_)
+            | Type::Union(_)
+            | Type::Record(_)
+            | Type::Array(_)
+            | Type::Map(_) => {
                 unreachable!("`resolve_and_read` reads these")
             }
         };
@@ -138,7 +167,11 @@ impl<'a> Reader<'a> {
         Ok(value)
     }
 
-    fn record(&mut self, fields: &[(Text, TypeId)], branch_name: Option<&Text>) -> Result<Value, DecodeError> {
+    fn record(
+        &mut self,
+        fields: &[(Text, TypeId)],
+        branch_name: Option<&Text>,
+    ) -> Result<Value, DecodeError> {
         self.budget.enter()?;
         self.budget.add_items(fields.len())?;
         let mut values = Vec::with_capacity(fields.len() + usize::from(branch_name.is_some()));
@@ -156,7 +189,10 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads the items of an array or map, which come in blocks that each start with a count.
-    fn blocks<T>(&mut self, read_item: impl Fn(&mut Self) -> Result<T, DecodeError>) -> Result<Vec<T>, DecodeError> {
+    fn blocks<T>(
+        &mut self,
+        read_item: impl Fn(&mut Self) -> Result<T, DecodeError>,
+    ) -> Result<Vec<T>, DecodeError> {
         self.budget.enter()?;
         let mut items = Vec::new();
         loop {
@@ -174,9 +210,11 @@ impl<'a> Reader<'a> {
                 let start = self.cursor.position();
                 self.budget.add_items(1)?;
                 items.push(read_item(self)?);
-                // Items that take no bytes never reach the end of the payload, so too many are refused at once.
+                // Items that take no bytes never reach the end of the payload, so too many are
+                // refused at once.
                 if self.cursor.position() == start {
-                    self.budget.check_items(usize::try_from(remaining).unwrap_or(usize::MAX))?;
+                    self.budget
+                        .check_items(usize::try_from(remaining).unwrap_or(usize::MAX))?;
                 }
             }
         }
@@ -185,21 +223,30 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads the index of a union's branch or an enum's symbol.
-    fn choose<'o, T>(&mut self, options: &'o [T], what: &'static str) -> Result<&'o T, DecodeError> {
+    fn choose<'o, T>(
+        &mut self,
+        options: &'o [T],
+        what: &'static str,
+    ) -> Result<&'o T, DecodeError> {
         let start = self.cursor.position();
         let index = usize::try_from(self.cursor.zigzag()?).ok();
-        index.and_then(|index| options.get(index)).ok_or_else(|| self.cursor.invalid(what, start))
+        index
+            .and_then(|index| options.get(index))
+            .ok_or_else(|| self.cursor.invalid(what, start))
     }
 
     fn int(&mut self) -> Result<i32, DecodeError> {
         let start = self.cursor.position();
-        i32::try_from(self.cursor.zigzag()?).map_err(|_| self.cursor.invalid("32-bit integer", start))
+        i32::try_from(self.cursor.zigzag()?)
+            .map_err(|_| self.cursor.invalid("32-bit integer", start))
     }
 
-    /// Java consumers replace invalid UTF-8 instead of failing, so it does not make a record malformed.
+    /// Java consumers replace invalid UTF-8 instead of failing, so it does not make a record
+    /// malformed.
     fn string(&mut self) -> Result<Text, DecodeError> {
         let bytes = length_prefixed(&mut self.cursor)?;
-        let text = str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed);
+        let text =
+            str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed);
         self.has_invalid_utf8 |= matches!(text, Cow::Owned(_));
         self.budget.add_text(text.len())?;
         Ok(Text::new(text))
@@ -214,11 +261,22 @@ impl<'a> Reader<'a> {
             BytesMeaning::Raw => None,
             BytesMeaning::Decimal { scale, .. } => Some(logical::decimal(bytes, scale)),
             BytesMeaning::BigDecimal => big_decimal(bytes).ok(),
-            BytesMeaning::Uuid => Uuid::from_slice(bytes).ok().map(|uuid| uuid.to_string().into()),
+            BytesMeaning::Uuid => Uuid::from_slice(bytes)
+                .ok()
+                .map(|uuid| uuid.to_string().into()),
             BytesMeaning::Duration => {
                 self.budget.add_items(3)?;
-                let amounts = bytes.as_chunks().0.iter().map(|amount| u32::from_le_bytes(*amount).into());
-                Some(Value::Object(["months", "days", "milliseconds"].into_iter().zip(amounts).collect()))
+                let amounts = bytes
+                    .as_chunks()
+                    .0
+                    .iter()
+                    .map(|amount| u32::from_le_bytes(*amount).into());
+                Some(Value::Object(
+                    ["months", "days", "milliseconds"]
+                        .into_iter()
+                        .zip(amounts)
+                        .collect(),
+                ))
             }
         };
         Ok(value.unwrap_or_else(|| logical::base64(bytes)))

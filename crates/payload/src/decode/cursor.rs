@@ -4,7 +4,8 @@ use std::ops::Range;
 
 use super::{DecodeError, Defect, Format};
 
-/// A position in a range of the payload. Positions count from the payload's first byte, so that errors can report them.
+/// A position in a range of the payload. Positions count from the payload's first byte, so that
+/// errors can report them.
 #[derive(Clone)]
 pub struct Cursor<'a> {
     format: Format,
@@ -15,7 +16,12 @@ pub struct Cursor<'a> {
 
 impl<'a> Cursor<'a> {
     pub fn new(format: Format, payload: &'a [u8], range: Range<usize>) -> Self {
-        Self { format, payload, position: range.start, end: range.end }
+        Self {
+            format,
+            payload,
+            position: range.start,
+            end: range.end,
+        }
     }
 
     pub fn position(&self) -> usize {
@@ -44,7 +50,10 @@ impl<'a> Cursor<'a> {
 
     #[inline]
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
-        Ok(self.bytes(N as u64)?.try_into().expect("the slice has N bytes"))
+        Ok(self
+            .bytes(N as u64)?
+            .try_into()
+            .expect("the slice has N bytes"))
     }
 
     #[inline]
@@ -71,7 +80,11 @@ impl<'a> Cursor<'a> {
 
     #[cold]
     pub fn invalid(&self, what: &'static str, position: usize) -> DecodeError {
-        DecodeError::Malformed { format: self.format, defect: Defect::Invalid(what), position }
+        DecodeError::Malformed {
+            format: self.format,
+            defect: Defect::Invalid(what),
+            position,
+        }
     }
 
     #[cold]
@@ -79,7 +92,11 @@ impl<'a> Cursor<'a> {
         if self.end < self.payload.len() {
             return self.invalid("length", self.position);
         }
-        DecodeError::Malformed { format: self.format, defect: Defect::EndsEarly, position: self.end }
+        DecodeError::Malformed {
+            format: self.format,
+            defect: Defect::EndsEarly,
+            position: self.end,
+        }
     }
 }
 

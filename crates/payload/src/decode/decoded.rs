@@ -26,7 +26,13 @@ pub(crate) struct Body {
 
 impl Decoded {
     pub fn new(format: Format, value: Result<Value, DecodeError>) -> Self {
-        Self { format, schema_id: None, value, notes: Vec::new(), body: Body::default() }
+        Self {
+            format,
+            schema_id: None,
+            value,
+            notes: Vec::new(),
+            body: Body::default(),
+        }
     }
 
     /// A missing key, or the value of a tombstone.
@@ -41,7 +47,10 @@ impl Decoded {
     /// Points out whitespace around a payload that is a single string, such as a key.
     pub(super) fn with_whitespace_notes(mut self) -> Self {
         if let Ok(Value::String(text)) = &self.value {
-            if text.trim_start_matches('\u{feff}').starts_with(char::is_whitespace) {
+            if text
+                .trim_start_matches('\u{feff}')
+                .starts_with(char::is_whitespace)
+            {
                 self.notes.push(Note::LeadingWhitespace);
             }
             if text.ends_with(char::is_whitespace) {
@@ -53,7 +62,9 @@ impl Decoded {
 
     /// Makes an error's position count the `prefix_bytes` in front of the body that was decoded.
     pub(super) fn offset_by(self, prefix_bytes: usize) -> Self {
-        let value = self.value.map_err(|error| error.map_position(|position| position + prefix_bytes));
+        let value = self
+            .value
+            .map_err(|error| error.map_position(|position| position + prefix_bytes));
         Self { value, ..self }.starting_at(prefix_bytes)
     }
 
@@ -134,8 +145,13 @@ impl fmt::Display for Note {
             Self::TrailingBytes(count) => write!(f, "{count} extra bytes follow the value"),
             Self::UnknownFields(1) => f.write_str("1 field is not in the schema"),
             Self::UnknownFields(count) => write!(f, "{count} fields are not in the schema"),
-            Self::Hidden(count) => write!(f, "its {count} bytes are hidden, because they may hold masked values"),
-            Self::JsonInsteadOf(format) => write!(f, "JSON, although the topic's schema is {format}"),
+            Self::Hidden(count) => write!(
+                f,
+                "its {count} bytes are hidden, because they may hold masked values"
+            ),
+            Self::JsonInsteadOf(format) => {
+                write!(f, "JSON, although the topic's schema is {format}")
+            }
         }
     }
 }

@@ -7,9 +7,14 @@ use crate::{SchemaError, SchemaId};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// `position` counts from the first byte of the key or value, including any prefix, starting at 0.
+    /// `position` counts from the first byte of the key or value, including any prefix, starting
+    /// at 0.
     #[error("{format} {defect}, at byte {position}")]
-    Malformed { format: Format, defect: Defect, position: usize },
+    Malformed {
+        format: Format,
+        defect: Defect,
+        position: usize,
+    },
     /// The position would show the length of a masked value.
     #[error("{format} {defect}")]
     MalformedAndHidden { format: Format, defect: Defect },
@@ -32,8 +37,9 @@ pub enum DecodeError {
 }
 
 impl DecodeError {
-    /// Whether the record is at fault, rather than the queue's configuration or a limit of Redrive. Only such records
-    /// are `$malformed`, so that dismissing those never discards messages that a consumer can read.
+    /// Whether the record is at fault, rather than the queue's configuration or a limit of Redrive.
+    /// Only such records are `$malformed`, so that dismissing those never discards messages that a
+    /// consumer can read.
     pub fn is_malformed(&self) -> bool {
         matches!(
             self,
@@ -54,7 +60,8 @@ impl DecodeError {
     }
 }
 
-/// What is wrong with a malformed payload. It displays as a predicate, after the name of the format.
+/// What is wrong with a malformed payload. It displays as a predicate, after the name of the
+/// format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Defect {
     #[error("ends early")]
@@ -81,7 +88,11 @@ impl fmt::Display for Limit {
             Self::Bytes => write!(f, "more than {} MiB", MAX_BYTES >> 20),
             Self::Depth => write!(f, "more than {MAX_DEPTH} levels of nesting"),
             Self::Items => write!(f, "more than {},000 fields and items", MAX_ITEMS / 1000),
-            Self::Text => write!(f, "more than {} MiB of names and text", MAX_TEXT_BYTES >> 20),
+            Self::Text => write!(
+                f,
+                "more than {} MiB of names and text",
+                MAX_TEXT_BYTES >> 20
+            ),
         }
     }
 }

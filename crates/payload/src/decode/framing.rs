@@ -37,7 +37,8 @@ pub enum MessageType<'a> {
     InBody,
     /// Confluent's indexes, from a header.
     Indexes(&'a [u8]),
-    /// Apicurio's headers with the Java class and the Protobuf type. The class may be a generic one.
+    /// Apicurio's headers with the Java class and the Protobuf type. The class may be a generic
+    /// one.
     Names([Option<&'a [u8]>; 2]),
     /// The record does not say, so it holds the first message.
     First,
@@ -79,7 +80,11 @@ fn header_names(part: Part) -> &'static HeaderNames {
 
 /// Returns the value of the last header with this name, which is the one that deserializers read.
 fn last_header<'a>(headers: &[Header<'a>], name: &str) -> Option<&'a [u8]> {
-    headers.iter().rev().find(|(key, _)| *key == name.as_bytes())?.1
+    headers
+        .iter()
+        .rev()
+        .find(|(key, _)| *key == name.as_bytes())?
+        .1
 }
 
 pub fn from_headers<'a>(part: Part, headers: &[Header<'a>], id_type: IdType) -> Option<Frame<'a>> {
@@ -87,17 +92,35 @@ pub fn from_headers<'a>(part: Part, headers: &[Header<'a>], id_type: IdType) -> 
     if let Some(header) = last_header(headers, names.confluent)
         && let Some((id, indexes)) = split_id(header, id_type)
     {
-        let message_type = if indexes.is_empty() { MessageType::First } else { MessageType::Indexes(indexes) };
-        return Some(Frame { id, body_start: 0, message_type });
+        let message_type = if indexes.is_empty() {
+            MessageType::First
+        } else {
+            MessageType::Indexes(indexes)
+        };
+        return Some(Frame {
+            id,
+            body_start: 0,
+            message_type,
+        });
     }
-    let number = |name| Some(u64::from_be_bytes(last_header(headers, name)?.try_into().ok()?));
+    let number = |name| {
+        Some(u64::from_be_bytes(
+            last_header(headers, name)?.try_into().ok()?,
+        ))
+    };
     let global_id = number(names.global_id).map(SchemaId::GlobalId);
     let id = global_id.or_else(|| number(names.content_id).map(SchemaId::ContentId))?;
-    let message_type = match [names.message_type, "apicurio.protobuf.type"].map(|name| last_header(headers, name)) {
+    let message_type = match [names.message_type, "apicurio.protobuf.type"]
+        .map(|name| last_header(headers, name))
+    {
         [None, None] => MessageType::First,
         type_names => MessageType::Names(type_names),
     };
-    Some(Frame { id, body_start: 0, message_type })
+    Some(Frame {
+        id,
+        body_start: 0,
+        message_type,
+    })
 }
 
 pub fn from_prefix(bytes: &[u8], id_type: IdType) -> Option<Frame<'static>> {
@@ -106,7 +129,11 @@ pub fn from_prefix(bytes: &[u8], id_type: IdType) -> Option<Frame<'static>> {
     if text::detect_utf16(bytes).is_some() {
         return None;
     }
-    Some(Frame { id, body_start: bytes.len() - body.len(), message_type: MessageType::InBody })
+    Some(Frame {
+        id,
+        body_start: bytes.len() - body.len(),
+        message_type: MessageType::InBody,
+    })
 }
 
 fn split_id(bytes: &[u8], id_type: IdType) -> Option<(SchemaId, &[u8])> {
@@ -120,12 +147,17 @@ fn split_id(bytes: &[u8], id_type: IdType) -> Option<(SchemaId, &[u8])> {
     }
 }
 
-/// Reads an ID of four bytes, or of eight if the first four are zero, as Apicurio's deserializer does. No registry
-/// assigns the ID 0, so a small integer in eight bytes is not mistaken for a prefix.
+/// Reads an ID of four bytes, or of eight if the first four are zero, as Apicurio's deserializer
+/// does. No registry assigns the ID 0, so a small integer in eight bytes is not mistaken for a
+/// prefix.
 fn split_number(bytes: &[u8], id_type: IdType) -> Option<(SchemaId, &[u8])> {
     let (first, rest) = bytes.split_first_chunk()?;
     let is_wide = *first == [0; 4];
-    let (digits, body) = if is_wide { rest.split_first_chunk()? } else { (first, rest) };
+    let (digits, body) = if is_wide {
+        rest.split_first_chunk()?
+    } else {
+        (first, rest)
+    };
     let number = u32::from_be_bytes(*digits);
     let id = match id_type {
         _ if number == 0 => return None,
@@ -143,9 +175,11 @@ pub fn is_avro_json(part: Part, headers: &[Header<'_>]) -> bool {
     last_header(headers, header_names(part).encoding) == Some(b"JSON")
 }
 
-/// Returns where the body starts in Avro's single-object encoding, behind a marker and a schema fingerprint.
+/// Returns where the body starts in Avro's single-object encoding, behind a marker and a schema
+/// fingerprint.
 pub fn single_object_body_start(bytes: &[u8]) -> Option<usize> {
-    (bytes.starts_with(&[0xc3, 1]) && bytes.len() >= SINGLE_OBJECT_PREFIX_BYTES).then_some(SINGLE_OBJECT_PREFIX_BYTES)
+    (bytes.starts_with(&[0xc3, 1]) && bytes.len() >= SINGLE_OBJECT_PREFIX_BYTES)
+        .then_some(SINGLE_OBJECT_PREFIX_BYTES)
 }
 
 /// Returns where the body starts in an uncompressed record of AWS Glue's serializer.
@@ -155,7 +189,11 @@ pub fn glue_body_start(bytes: &[u8]) -> Option<usize> {
 
 /// Names a framing that Redrive recognizes but cannot resolve.
 pub fn unsupported(part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Option<&'static str> {
-    if header_names(part).without_id.iter().any(|name| last_header(headers, name).is_some()) {
+    if header_names(part)
+        .without_id
+        .iter()
+        .any(|name| last_header(headers, name).is_some())
+    {
         return Some("an Apicurio schema reference without a global ID or content ID");
     }
     let is_glue = matches!(bytes, [3, 0 | 5, ..]) && bytes.len() >= GLUE_PREFIX_BYTES;

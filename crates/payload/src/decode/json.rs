@@ -1,4 +1,5 @@
-//! A strict JSON parser. Unlike serde_json, it keeps the text of numbers and duplicate keys, and reports byte positions.
+//! A strict JSON parser. Unlike serde_json, it keeps the text of numbers and duplicate keys, and
+//! reports byte positions.
 
 mod compare;
 
@@ -20,8 +21,8 @@ pub fn parse(text: &str) -> Result<Value, DecodeError> {
     }
 }
 
-/// Whether the text was meant to be JSON, so that failing to parse it is an error. A log line such as `[INFO] started`
-/// or `[2026-01-01] started` was not.
+/// Whether the text was meant to be JSON, so that failing to parse it is an error. A log line such
+/// as `[INFO] started` or `[2026-01-01] started` was not.
 pub fn is_intended(text: &[u8]) -> bool {
     match text.trim_ascii_start() {
         // The basic header block of a SWIFT message.
@@ -40,7 +41,15 @@ pub fn is_intended(text: &[u8]) -> bool {
 /// Locates a byte as an editor does.
 pub fn line_and_column(text: &str, position: usize) -> (usize, usize) {
     let before = String::from_utf8_lossy(&text.as_bytes()[..position.min(text.len())]);
-    (before.matches('\n').count() + 1, before.chars().rev().take_while(|character| *character != '\n').count() + 1)
+    (
+        before.matches('\n').count() + 1,
+        before
+            .chars()
+            .rev()
+            .take_while(|character| *character != '\n')
+            .count()
+            + 1,
+    )
 }
 
 struct Parser<'a> {
@@ -51,7 +60,11 @@ struct Parser<'a> {
 
 impl<'a> Parser<'a> {
     fn new(text: &'a str) -> Self {
-        Self { text, position: 0, budget: Budget::default() }
+        Self {
+            text,
+            position: 0,
+            budget: Budget::default(),
+        }
     }
 
     fn value(&mut self) -> Result<Value, DecodeError> {
@@ -78,9 +91,14 @@ impl<'a> Parser<'a> {
                 return Err(parser.error(Defect::Expected("a colon")));
             }
             let value = parser.value()?;
-            // Reserving for an object with one field would let a chain of them take eight times the memory.
+            // Reserving for an object with one field would let a chain of them take eight times the
+            // memory.
             if fields.is_empty() {
-                fields.reserve_exact(if parser.peek() == Some(b',') { INITIAL_FIELDS } else { 1 });
+                fields.reserve_exact(if parser.peek() == Some(b',') {
+                    INITIAL_FIELDS
+                } else {
+                    1
+                });
             }
             fields.push((name, value));
             Ok(())
@@ -132,7 +150,11 @@ impl<'a> Parser<'a> {
             match self.peek() {
                 Some(b'"') => {
                     self.position += 1;
-                    return Ok(if unescaped.is_empty() { plain.into() } else { (unescaped + plain).into() });
+                    return Ok(if unescaped.is_empty() {
+                        plain.into()
+                    } else {
+                        (unescaped + plain).into()
+                    });
                 }
                 Some(b'\\') => {
                     unescaped.push_str(plain);
@@ -179,7 +201,8 @@ impl<'a> Parser<'a> {
         let mut unit = 0;
         for _ in 0..4 {
             let digit = self.peek().and_then(|byte| char::from(byte).to_digit(16));
-            unit = unit << 4 | digit.ok_or_else(|| self.error(Defect::Invalid("escape sequence")))? as u16;
+            unit = unit << 4
+                | digit.ok_or_else(|| self.error(Defect::Invalid("escape sequence")))? as u16;
             self.position += 1;
         }
         Ok(unit)
@@ -230,15 +253,25 @@ impl<'a> Parser<'a> {
 
     #[cold]
     fn error(&self, defect: Defect) -> DecodeError {
-        let defect = if self.peek().is_none() { Defect::EndsEarly } else { defect };
-        DecodeError::Malformed { format: Format::Json, defect, position: self.position }
+        let defect = if self.peek().is_none() {
+            Defect::EndsEarly
+        } else {
+            defect
+        };
+        DecodeError::Malformed {
+            format: Format::Json,
+            defect,
+            position: self.position,
+        }
     }
 }
 
-/// Counts the bytes before the first quote, backslash or control character. It tests eight bytes at a time.
+/// Counts the bytes before the first quote, backslash or control character. It tests eight bytes at
+/// a time.
 pub fn plain_length(bytes: &[u8]) -> usize {
     const ONES: u64 = u64::from_le_bytes([1; 8]);
-    // Sets the top bit of the first byte that is less than `bound`. Later bytes may be flagged wrongly.
+    // Sets the top bit of the first byte that is less than `bound`. Later bytes may be flagged
+    // wrongly.
     let less_than = |word: u64, bound: u64| word.wrapping_sub(ONES * bound) & !word & (ONES * 0x80);
     let equal_to = |word: u64, byte: u8| less_than(word ^ (ONES * u64::from(byte)), 1);
     let (chunks, tail) = bytes.as_chunks::<8>();
@@ -249,5 +282,9 @@ pub fn plain_length(bytes: &[u8]) -> usize {
             return index * 8 + flags.trailing_zeros() as usize / 8;
         }
     }
-    chunks.len() * 8 + tail.iter().take_while(|byte| !matches!(byte, b'"' | b'\\' | ..b' ')).count()
+    chunks.len() * 8
+        + tail
+            .iter()
+            .take_while(|byte| !matches!(byte, b'"' | b'\\' | ..b' '))
+            .count()
 }

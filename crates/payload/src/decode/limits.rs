@@ -6,7 +6,8 @@ use crate::Value;
 pub const MAX_BYTES: usize = 16 << 20;
 pub const MAX_DEPTH: usize = 128;
 pub const MAX_ITEMS: usize = 500_000;
-/// Bounds the rendered size of Avro and Protobuf, where a single byte can stand for a long name from the schema.
+/// Bounds the rendered size of Avro and Protobuf, where a single byte can stand for a long name
+/// from the schema.
 pub const MAX_TEXT_BYTES: usize = 32 << 20;
 
 /// What one key or value has used so far.
@@ -32,7 +33,11 @@ impl Budget {
 
     /// Fails if `count` more items would exceed the limit, without using them up.
     pub fn check_items(&self, count: usize) -> Result<(), DecodeError> {
-        if count > MAX_ITEMS.saturating_sub(self.items) { Err(DecodeError::Limit(Limit::Items)) } else { Ok(()) }
+        if count > MAX_ITEMS.saturating_sub(self.items) {
+            Err(DecodeError::Limit(Limit::Items))
+        } else {
+            Ok(())
+        }
     }
 
     pub fn add_scalar(&mut self, value: &Value) -> Result<(), DecodeError> {
@@ -50,5 +55,9 @@ impl Budget {
 
 fn charge(used: &mut usize, amount: usize, max: usize, limit: Limit) -> Result<(), DecodeError> {
     *used = used.saturating_add(amount);
-    if *used > max { Err(DecodeError::Limit(limit)) } else { Ok(()) }
+    if *used > max {
+        Err(DecodeError::Limit(limit))
+    } else {
+        Ok(())
+    }
 }

@@ -34,7 +34,8 @@ fn non_finite(value: f64) -> Value {
     }
 }
 
-/// Converts a big-endian two's complement integer, divided by `10^scale`. One that is too long stays bytes.
+/// Converts a big-endian two's complement integer, divided by `10^scale`. One that is too long
+/// stays bytes.
 pub fn decimal(unscaled: &[u8], scale: i64) -> Value {
     if unscaled.len() > MAX_DECIMAL_BYTES {
         return base64(unscaled);
@@ -44,7 +45,11 @@ pub fn decimal(unscaled: &[u8], scale: i64) -> Value {
     let mut buffer = itoa::Buffer::new();
     let long_digits;
     let digits = if unscaled.len() <= size_of::<i128>() {
-        let value = unscaled.iter().fold(-i128::from(is_negative), |value, byte| value << 8 | i128::from(*byte));
+        let value = unscaled
+            .iter()
+            .fold(-i128::from(is_negative), |value, byte| {
+                value << 8 | i128::from(*byte)
+            });
         buffer.format(value.unsigned_abs())
     } else {
         long_digits = magnitude_digits(unscaled, is_negative);
@@ -82,7 +87,10 @@ fn magnitude_digits(bytes: &[u8], is_negative: bool) -> String {
     }
     multiply_and_add(1, u64::from(is_negative));
     let mut limbs = limbs.iter().rev();
-    let first = limbs.next().expect("there is at least one limb").to_string();
+    let first = limbs
+        .next()
+        .expect("there is at least one limb")
+        .to_string();
     limbs.fold(first, |digits, limb| digits + &format!("{limb:09}"))
 }
 
@@ -90,7 +98,10 @@ fn magnitude_digits(bytes: &[u8], is_negative: bool) -> String {
 pub fn timestamp(since_epoch: SignedDuration, is_utc: bool) -> Option<Value> {
     let time = after_epoch(since_epoch)?;
     let digits = fraction_digits(time.subsec_nanosecond());
-    Some(Value::String(format_smolstr!("{time:.digits$}{}", if is_utc { "Z" } else { "" })))
+    Some(Value::String(format_smolstr!(
+        "{time:.digits$}{}",
+        if is_utc { "Z" } else { "" }
+    )))
 }
 
 pub fn date(days: i32) -> Option<Value> {
@@ -110,13 +121,21 @@ pub fn duration(duration: SignedDuration) -> Value {
     let seconds = duration.as_secs().unsigned_abs();
     let nanos = duration.subsec_nanos().abs();
     let fraction = format!(".{nanos:09}");
-    let length = if nanos == 0 { 0 } else { 1 + fraction_digits(nanos) };
+    let length = if nanos == 0 {
+        0
+    } else {
+        1 + fraction_digits(nanos)
+    };
     format!("{sign}{seconds}{}s", &fraction[..length]).into()
 }
 
-/// Uses a civil time because jiff's timestamps end before 9999-12-31, which many systems use to mean "never".
+/// Uses a civil time because jiff's timestamps end before 9999-12-31, which many systems use to
+/// mean "never".
 fn after_epoch(duration: SignedDuration) -> Option<DateTime> {
-    EPOCH.checked_add(duration).ok().filter(|time| time.year() >= 0)
+    EPOCH
+        .checked_add(duration)
+        .ok()
+        .filter(|time| time.year() >= 0)
 }
 
 /// Fractions have 0, 3, 6 or 9 digits, as in Java and in Protobuf's JSON.

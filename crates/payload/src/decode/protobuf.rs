@@ -1,7 +1,7 @@
 //! Reads Protobuf's binary encoding.
 //!
-//! prost-reflect's `DynamicMessage` cannot limit the number of items, shuffles maps and does not say where a broken
-//! message fails, so it is used only in tests.
+//! prost-reflect's `DynamicMessage` cannot limit the number of items, shuffles maps and does not
+//! say where a broken message fails, so it is used only in tests.
 
 mod message_type;
 mod well_known;
@@ -29,22 +29,45 @@ pub fn decode_framed(schema: &ProtobufSchema, bytes: &[u8], frame: &Frame<'_>) -
     let decode_as = |id| decode(schema, id, bytes, resolved.body_start);
     let fits = |decoded: &Decoded| decoded.value.is_ok() && decoded.notes.is_empty();
     match resolved.candidates {
-        [None, None] => Decoded::new(Format::Protobuf, Err(DecodeError::UnknownMessageType(frame.id))),
+        [None, None] => Decoded::new(
+            Format::Protobuf,
+            Err(DecodeError::UnknownMessageType(frame.id)),
+        ),
         [Some(likelier), Some(other)] if likelier != other => {
             let decoded = decode_as(likelier);
-            if fits(&decoded) { decoded } else { Some(decode_as(other)).filter(fits).unwrap_or(decoded) }
+            if fits(&decoded) {
+                decoded
+            } else {
+                Some(decode_as(other)).filter(fits).unwrap_or(decoded)
+            }
         }
         [Some(id), _] | [None, Some(id)] => decode_as(id),
     }
 }
 
 pub fn decode(schema: &ProtobufSchema, id: MessageId, payload: &[u8], start: usize) -> Decoded {
-    let mut reader = Reader { schema, payload, budget: Budget::default(), unknown_fields: 0, has_invalid_utf8: false };
-    let mut decoded = Decoded::new(Format::Protobuf, reader.whole_message(id, start..payload.len()));
-    decoded.body = Body { start, message: Some(id) };
+    let mut reader = Reader {
+        schema,
+        payload,
+        budget: Budget::default(),
+        unknown_fields: 0,
+        has_invalid_utf8: false,
+    };
+    let mut decoded = Decoded::new(
+        Format::Protobuf,
+        reader.whole_message(id, start..payload.len()),
+    );
+    decoded.body = Body {
+        start,
+        message: Some(id),
+    };
     if decoded.value.is_ok() {
-        decoded.notes.extend((reader.unknown_fields > 0).then_some(Note::UnknownFields(reader.unknown_fields)));
-        decoded.notes.extend(reader.has_invalid_utf8.then_some(Note::InvalidUtf8));
+        decoded.notes.extend(
+            (reader.unknown_fields > 0).then_some(Note::UnknownFields(reader.unknown_fields)),
+        );
+        decoded
+            .notes
+            .extend(reader.has_invalid_utf8.then_some(Note::InvalidUtf8));
     }
     decoded
 }
@@ -57,7 +80,8 @@ struct Reader<'a> {
     has_invalid_utf8: bool,
 }
 
-/// The occurrences of a message's fields, each list sorted by field number and otherwise in wire order.
+/// The occurrences of a message's fields, each list sorted by field number and otherwise in wire
+/// order.
 struct Occurrences {
     known: Vec<WireField>,
     unknown: Vec<WireField>,
@@ -65,7 +89,15 @@ struct Occurrences {
 
 impl<'a> Reader<'a> {
     fn whole_message(&mut self, id: MessageId, range: Range<usize>) -> Result<Value, DecodeError> {
-        self.message(id, &[WireField { number: 0, wire_type: WireType::Bytes, bits: 0, range }])
+        self.message(
+            id,
+            &[WireField {
+                number: 0,
+                wire_type: WireType::Bytes,
+                bits: 0,
+                range,
+            }],
+        )
     }
 
     /// A message that occurs several times is merged, as if its `parts` were concatenated.
@@ -74,7 +106,9 @@ impl<'a> Reader<'a> {
         self.budget.enter()?;
         let occurrences = self.split(message, parts)?;
         let value = match message.well_known {
-            Some(WellKnown::Any) if occurrences.unknown.is_empty() => self.any(message, &occurrences.known)?,
+            Some(WellKnown::Any) if occurrences.unknown.is_empty() => {
+                self.any(message, &occurrences.known)?
+            }
             Some(well_known) if occurrences.unknown.is_empty() => {
                 let value = well_known::simplify(well_known, self.fields(message, &occurrences)?);
                 self.budget.add_scalar(&value)?;
@@ -86,7 +120,11 @@ impl<'a> Reader<'a> {
         Ok(value)
     }
 
-    fn split(&mut self, message: &Message, parts: &[WireField]) -> Result<Occurrences, DecodeError> {
+    fn split(
+        &mut self,
+        message: &Message,
+        parts: &[WireField],
+    ) -> Result<Occurrences, DecodeError> {
         let mut known = Vec::new();
         let mut unknown = Vec::new();
         let mut oneof_occurrences = 0;
@@ -112,10 +150,19 @@ impl<'a> Reader<'a> {
         Ok(Occurrences { known, unknown })
     }
 
-    /// Returns the known fields by number, including absent ones that have a default, and then the unknown ones.
-    fn fields(&mut self, message: &Message, occurrences: &Occurrences) -> Result<Vec<(Text, Value)>, DecodeError> {
+    /// Returns the known fields by number, including absent ones that have a default, and then the
+    /// unknown ones.
+    fn fields(
+        &mut self,
+        message: &Message,
+        occurrences: &Occurrences,
+    ) -> Result<Vec<(Text, Value)>, DecodeError> {
         let mut fields = Vec::with_capacity(message.defaulted.len());
-        let mut defaulted = message.defaulted.iter().map(|index| &message.fields[*index]).peekable();
+        let mut defaulted = message
+            .defaulted
+            .iter()
+            .map(|index| &message.fields[*index])
+            .peekable();
         for same_field in occurrences.known.chunk_by(|a, b| a.number == b.number) {
             let number = same_field[0].number;
             while let Some(field) = defaulted.next_if(|field| field.number <= number) {
@@ -145,7 +192,9 @@ impl<'a> Reader<'a> {
         self.budget.add_text(field.name.len())?;
         self.budget.add_items(usize::from(occurrences.is_empty()))?;
         let value = match field.field_type {
-            FieldType::Message(id) if field.is_repeated && self.schema.messages[id].is_map_entry => {
+            FieldType::Message(id)
+                if field.is_repeated && self.schema.messages[id].is_map_entry =>
+            {
                 self.map(&self.schema.messages[id], occurrences)?
             }
             field_type if field.is_repeated => self.list(message, field_type, occurrences)?,
@@ -202,7 +251,10 @@ impl<'a> Reader<'a> {
         let mut map = Vec::with_capacity(entries.len());
         for entry in entries {
             let occurrences = self.split(entry_type, std::slice::from_ref(entry))?;
-            let mut fields = self.fields(entry_type, &occurrences)?.into_iter().map(|(_, value)| value);
+            let mut fields = self
+                .fields(entry_type, &occurrences)?
+                .into_iter()
+                .map(|(_, value)| value);
             let key = match fields.next().unwrap_or_default() {
                 Value::String(key) => key,
                 other => other.to_json().into(),
@@ -215,17 +267,24 @@ impl<'a> Reader<'a> {
 
     /// Unpacks the embedded message if the schema has its type. Otherwise, it stays bytes.
     fn any(&mut self, any: &Message, occurrences: &[WireField]) -> Result<Value, DecodeError> {
-        let (type_urls, contents) = occurrences.split_at(occurrences.partition_point(|field| field.number == 1));
+        let (type_urls, contents) =
+            occurrences.split_at(occurrences.partition_point(|field| field.number == 1));
         let type_url = self.singular(any, FieldType::String, type_urls)?;
-        let id = type_url.as_str().and_then(|url| self.schema.by_full_name(url.rsplit('/').next()?));
+        let id = type_url
+            .as_str()
+            .and_then(|url| self.schema.by_full_name(url.rsplit('/').next()?));
         let content = match id {
-            Some(id) => self.whole_message(id, contents.last().map_or(0..0, |last| last.range.clone()))?,
+            Some(id) => {
+                self.whole_message(id, contents.last().map_or(0..0, |last| last.range.clone()))?
+            }
             None => self.singular(any, FieldType::Bytes, contents)?,
         };
         self.budget.add_items(2)?;
         let mut fields = vec![(Text::new_inline("@type"), type_url)];
         match content {
-            Value::Object(object) if id.is_some_and(|id| self.schema.messages[id].well_known.is_none()) => {
+            Value::Object(object)
+                if id.is_some_and(|id| self.schema.messages[id].well_known.is_none()) =>
+            {
                 fields.extend(object);
             }
             content => fields.push((Text::new_inline("value"), content)),
@@ -233,7 +292,8 @@ impl<'a> Reader<'a> {
         Ok(Value::Object(fields.into()))
     }
 
-    /// Names the field `#` and its number. Its type is unknown, so content is text if it can be, and base64 otherwise.
+    /// Names the field `#` and its number. Its type is unknown, so content is text if it can be,
+    /// and base64 otherwise.
     fn unknown_field(&mut self, occurrences: &[WireField]) -> Result<(Text, Value), DecodeError> {
         self.unknown_fields += 1;
         let mut values = Vec::with_capacity(occurrences.len());
@@ -247,7 +307,11 @@ impl<'a> Reader<'a> {
             self.budget.add_scalar(&value)?;
             values.push(value);
         }
-        let value = if values.len() == 1 { values.remove(0) } else { Value::Array(values) };
+        let value = if values.len() == 1 {
+            values.remove(0)
+        } else {
+            Value::Array(values)
+        };
         Ok((format_smolstr!("#{}", occurrences[0].number), value))
     }
 
@@ -280,7 +344,9 @@ impl<'a> Reader<'a> {
             FieldType::Bool => Value::Bool(bits != 0),
             FieldType::Enum(id) => {
                 let number = bits as i32;
-                self.schema.enums[id].get(&number).map_or_else(|| number.into(), |name| Value::String(name.clone()))
+                self.schema.enums[id]
+                    .get(&number)
+                    .map_or_else(|| number.into(), |name| Value::String(name.clone()))
             }
             _ => bits.into(),
         }
@@ -294,17 +360,24 @@ impl<'a> Reader<'a> {
 /// A repeated number may be packed or not, whatever the schema says.
 pub fn accepts(field: &Field, wire_type: WireType) -> bool {
     let expected = WireType::of(field.field_type);
-    wire_type == expected || (field.is_repeated && expected.is_number() && wire_type == WireType::Bytes)
+    wire_type == expected
+        || (field.is_repeated && expected.is_number() && wire_type == WireType::Bytes)
 }
 
-/// Setting a member of a oneof clears the others, so only the last run of occurrences of one member counts.
+/// Setting a member of a oneof clears the others, so only the last run of occurrences of one member
+/// counts.
 fn drop_replaced_oneof_members(message: &Message, occurrences: &mut Vec<WireField>) {
     let oneof = |occurrence: &WireField| message.field(occurrence.number)?.oneof;
     // For each oneof, the member that was set last and the index at which its run starts.
     let mut last_runs = HashMap::new();
     for (index, occurrence) in occurrences.iter().enumerate() {
-        let Some(oneof) = oneof(occurrence) else { continue };
-        if last_runs.get(&oneof).is_none_or(|(number, _)| *number != occurrence.number) {
+        let Some(oneof) = oneof(occurrence) else {
+            continue;
+        };
+        if last_runs
+            .get(&oneof)
+            .is_none_or(|(number, _)| *number != occurrence.number)
+        {
             last_runs.insert(oneof, (occurrence.number, index));
         }
     }

@@ -15,11 +15,19 @@ pub(crate) const TOPIC: &str = "orders";
 pub(crate) const ID: SchemaId = SchemaId::Id(7);
 
 pub(crate) fn seeded(cases: u32) -> ProptestConfig {
-    ProptestConfig { cases, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() }
+    ProptestConfig {
+        cases,
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    }
 }
 
 pub(crate) fn file(name: &str, text: &str) -> SchemaFile {
-    SchemaFile { name: name.into(), text: text.into() }
+    SchemaFile {
+        name: name.into(),
+        text: text.into(),
+    }
 }
 
 pub(crate) fn compile(kind: SchemaKind, text: &str) -> Schema {
@@ -29,7 +37,12 @@ pub(crate) fn compile(kind: SchemaKind, text: &str) -> Schema {
 pub(crate) fn with_registry(id_type: IdType, id: SchemaId, schema: Schema) -> Decoder {
     let mut schemas = Schemas::default();
     schemas.insert(id, Ok(schema));
-    Decoder::new(Settings { registry: Some(id_type) }, schemas)
+    Decoder::new(
+        Settings {
+            registry: Some(id_type),
+        },
+        schemas,
+    )
 }
 
 pub(crate) fn with_local(schema: Schema) -> Decoder {
@@ -44,7 +57,10 @@ pub(crate) fn prefixed(body: &[u8]) -> Vec<u8> {
 }
 
 fn decode_prefixed(schema: Schema, body: &[u8]) -> Decoded {
-    decode_value(&with_registry(IdType::Confluent, ID, schema), &prefixed(body))
+    decode_value(
+        &with_registry(IdType::Confluent, ID, schema),
+        &prefixed(body),
+    )
 }
 
 fn decode_value(decoder: &Decoder, bytes: &[u8]) -> Decoded {
@@ -57,15 +73,27 @@ fn to_json(decoded: &Decoded) -> String {
 }
 
 fn malformed(format: Format, defect: Defect, position: usize) -> Result<Value, DecodeError> {
-    Err(DecodeError::Malformed { format, defect, position })
+    Err(DecodeError::Malformed {
+        format,
+        defect,
+        position,
+    })
 }
 
 pub(crate) type Mutations = Vec<(u8, Index, u8)>;
 
 /// Favors the bytes that mean something in one of the formats.
 pub(crate) fn any_mutations() -> impl Strategy<Value = Mutations> {
-    let meaningful = prop::sample::select(&b"\0\x01\x02\x0a\x0b\x0c\x7f\x80\xff\"\\{}[],:;.-e0u "[..]);
-    prop::collection::vec((0..6_u8, any::<Index>(), prop_oneof![any::<u8>(), meaningful]), 1..4)
+    let meaningful =
+        prop::sample::select(&b"\0\x01\x02\x0a\x0b\x0c\x7f\x80\xff\"\\{}[],:;.-e0u "[..]);
+    prop::collection::vec(
+        (
+            0..6_u8,
+            any::<Index>(),
+            prop_oneof![any::<u8>(), meaningful],
+        ),
+        1..4,
+    )
 }
 
 pub(crate) fn mutate(bytes: &[u8], mutations: &Mutations) -> Vec<u8> {
@@ -89,7 +117,10 @@ pub(crate) fn mutate(bytes: &[u8], mutations: &Mutations) -> Vec<u8> {
 #[track_caller]
 fn assert_sound(decoded: &Decoded, bytes: &[u8]) {
     match &decoded.value {
-        Ok(value) => assert_eq!(Value::parse_json(&value.to_pretty_json()).as_ref(), Ok(value)),
+        Ok(value) => assert_eq!(
+            Value::parse_json(&value.to_pretty_json()).as_ref(),
+            Ok(value)
+        ),
         Err(DecodeError::Malformed { position, .. }) => assert!(*position <= bytes.len()),
         Err(_) => {}
     }

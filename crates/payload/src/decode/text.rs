@@ -43,7 +43,9 @@ pub enum JsonPolicy {
 
 pub fn decode(bytes: &[u8], policy: JsonPolicy) -> Decoded {
     let source = Source::new(bytes);
-    let mut decoded = source.decode_json(policy).unwrap_or_else(|| source.decode_text());
+    let mut decoded = source
+        .decode_json(policy)
+        .unwrap_or_else(|| source.decode_text());
     if decoded.format != Format::Binary {
         if source.encoding != Encoding::Utf8 {
             decoded.notes.push(Note::Encoding(source.encoding));
@@ -62,19 +64,25 @@ pub fn detect_utf16(bytes: &[u8]) -> Option<Encoding> {
         [0xff, 0xfe, ..] => Some(Encoding::Utf16Le),
         [0xfe, 0xff, ..] => Some(Encoding::Utf16Be),
         _ => match *bytes.first_chunk::<MIN_UTF16_BYTES>()? {
-            [a, 0, b, 0, c, 0] if [a, b, c].into_iter().all(is_ascii_text) => Some(Encoding::Utf16Le),
-            [0, a, 0, b, 0, c] if [a, b, c].into_iter().all(is_ascii_text) => Some(Encoding::Utf16Be),
+            [a, 0, b, 0, c, 0] if [a, b, c].into_iter().all(is_ascii_text) => {
+                Some(Encoding::Utf16Le)
+            }
+            [0, a, 0, b, 0, c] if [a, b, c].into_iter().all(is_ascii_text) => {
+                Some(Encoding::Utf16Be)
+            }
             _ => None,
         },
     }
 }
 
-/// Control characters mark data as binary, except for whitespace and the escape that colors a log line.
+/// Control characters mark data as binary, except for whitespace and the escape that colors a log
+/// line.
 pub fn is_binary(c: char) -> bool {
     c < ' ' && !matches!(c, '\t' | '\n' | '\r' | '\u{c}' | '\u{1b}')
 }
 
-/// Whether invalid UTF-8 is plausible as Latin-1: it is at least half ASCII and has no C1 control characters.
+/// Whether invalid UTF-8 is plausible as Latin-1: it is at least half ASCII and has no C1 control
+/// characters.
 fn is_latin1(bytes: &[u8]) -> bool {
     let non_ascii = bytes.iter().filter(|byte| !byte.is_ascii()).count();
     non_ascii * 2 <= bytes.len() && !bytes.iter().any(|byte| (0x80..0xa0).contains(byte))
@@ -96,24 +104,53 @@ impl<'a> Source<'a> {
         }
         let byte_count = bytes.len();
         let error = match str::from_utf8(bytes) {
-            Ok(text) => return Self { text: text.into(), encoding: Encoding::Utf8, defect: None, byte_count },
+            Ok(text) => {
+                return Self {
+                    text: text.into(),
+                    encoding: Encoding::Utf8,
+                    defect: None,
+                    byte_count,
+                };
+            }
             Err(error) => error,
         };
         let valid = bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid());
         // A valid multi-byte character before the error shows that this is damaged UTF-8.
         if valid.is_ascii() && is_latin1(bytes) {
             let text = bytes.iter().copied().map(char::from).collect();
-            return Self { text, encoding: Encoding::Latin1, defect: None, byte_count };
+            return Self {
+                text,
+                encoding: Encoding::Latin1,
+                defect: None,
+                byte_count,
+            };
         }
-        let defect = if error.error_len().is_none() { Defect::EndsEarly } else { Defect::Invalid("UTF-8 sequence") };
-        Self { text: valid.into(), encoding: Encoding::Utf8, defect: Some(defect), byte_count }
+        let defect = if error.error_len().is_none() {
+            Defect::EndsEarly
+        } else {
+            Defect::Invalid("UTF-8 sequence")
+        };
+        Self {
+            text: valid.into(),
+            encoding: Encoding::Utf8,
+            defect: Some(defect),
+            byte_count,
+        }
     }
 
     fn from_utf16(bytes: &[u8], encoding: Encoding) -> Self {
-        let to_unit = if encoding == Encoding::Utf16Le { u16::from_le_bytes } else { u16::from_be_bytes };
+        let to_unit = if encoding == Encoding::Utf16Le {
+            u16::from_le_bytes
+        } else {
+            u16::from_be_bytes
+        };
         let (pairs, odd_byte) = bytes.as_chunks::<2>();
         let mut text = String::with_capacity(pairs.len());
-        let mut defect = if odd_byte.is_empty() { None } else { Some(Defect::EndsEarly) };
+        let mut defect = if odd_byte.is_empty() {
+            None
+        } else {
+            Some(Defect::EndsEarly)
+        };
         for c in char::decode_utf16(pairs.iter().copied().map(to_unit)) {
             let Ok(c) = c else {
                 defect = Some(Defect::Invalid("UTF-16 sequence"));
@@ -121,12 +158,20 @@ impl<'a> Source<'a> {
             };
             text.push(c);
         }
-        Self { text: text.into(), encoding, defect, byte_count: bytes.len() }
+        Self {
+            text: text.into(),
+            encoding,
+            defect,
+            byte_count: bytes.len(),
+        }
     }
 
     /// Returns `None` if the payload should be read as plain text instead.
     fn decode_json(&self, policy: JsonPolicy) -> Option<Decoded> {
-        let json = self.text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&self.text);
+        let json = self
+            .text
+            .strip_prefix(BYTE_ORDER_MARK)
+            .unwrap_or(&self.text);
         let should_parse = match policy {
             JsonPolicy::Never => false,
             JsonPolicy::IfStructured => json.trim_ascii_start().starts_with(['{', '[']),
@@ -136,12 +181,28 @@ impl<'a> Source<'a> {
             return None;
         }
         let start = self.text.len() - json.len();
-        let result = json::parse(json).map_err(|error| error.map_position(|index| self.byte_position(start + index)));
+        let result = json::parse(json)
+            .map_err(|error| error.map_position(|index| self.byte_position(start + index)));
         let result = match (result, self.defect) {
-            (Ok(_) | Err(DecodeError::Malformed { defect: Defect::EndsEarly, .. }), Some(defect)) => {
+            (
+                Ok(_)
+                | Err(DecodeError::Malformed {
+                    defect: Defect::EndsEarly,
+                    ..
+                }),
+                Some(defect),
+            ) => {
                 let is_cut = defect == Defect::EndsEarly;
-                let position = if is_cut { self.byte_count } else { self.byte_position(self.text.len()) };
-                Err(DecodeError::Malformed { format: Format::Json, defect, position })
+                let position = if is_cut {
+                    self.byte_count
+                } else {
+                    self.byte_position(self.text.len())
+                };
+                Err(DecodeError::Malformed {
+                    format: Format::Json,
+                    defect,
+                    position,
+                })
             }
             (result, _) => result,
         };
@@ -155,9 +216,17 @@ impl<'a> Source<'a> {
         if self.defect.is_some() || self.text.contains(is_binary) {
             return Decoded::new(Format::Binary, Err(DecodeError::Binary));
         }
-        let content = self.text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&self.text);
-        // A UTF-16 decoder consumes the mark, while a UTF-8 decoder hands it to the application as part of the text.
-        let text = if self.encoding == Encoding::Utf8 { &self.text } else { content };
+        let content = self
+            .text
+            .strip_prefix(BYTE_ORDER_MARK)
+            .unwrap_or(&self.text);
+        // A UTF-16 decoder consumes the mark, while a UTF-8 decoder hands it to the application as
+        // part of the text.
+        let text = if self.encoding == Encoding::Utf8 {
+            &self.text
+        } else {
+            content
+        };
         Decoded::new(Format::Text, Ok(text.into())).with_whitespace_notes()
     }
 

@@ -10,11 +10,17 @@ use crate::filter::eval::{Evaluator, Flow, is_true};
 use crate::filter::expr::{Access, Expr, Hop};
 use crate::{DecodedMessage, Value};
 
-pub fn run<'a>(rules: &[Expr], original: &'a Value, message: &DecodedMessage<'_>) -> Result<Draft<'a>, Failure> {
+pub fn run<'a>(
+    rules: &[Expr],
+    original: &'a Value,
+    message: &DecodedMessage<'_>,
+) -> Result<Draft<'a>, Failure> {
     let budget = Budget::new(message.size());
     let evaluator = Evaluator::new(message, &budget);
     let mut draft = Draft::Original(original);
-    rules.iter().try_for_each(|rule| apply(rule, &mut draft, 0, &evaluator))?;
+    rules
+        .iter()
+        .try_for_each(|rule| apply(rule, &mut draft, 0, &evaluator))?;
     Ok(draft)
 }
 
@@ -26,9 +32,15 @@ pub fn change(expr: &Expr, input: &Value, evaluator: &Evaluator<'_>) -> Flow<Val
     Ok(draft.to_value())
 }
 
-/// Replaces a draft that is inside `depth` containers with the expression's result. It changes the draft in place where it can,
-/// because a computed value does not say which of its parts are the original's.
-fn apply(expr: &Expr, draft: &mut Draft<'_>, depth: usize, evaluator: &Evaluator<'_>) -> Result<(), Failure> {
+/// Replaces a draft that is inside `depth` containers with the expression's result. It changes the
+/// draft in place where it can, because a computed value does not say which of its parts are the
+/// original's.
+fn apply(
+    expr: &Expr,
+    draft: &mut Draft<'_>,
+    depth: usize,
+    evaluator: &Evaluator<'_>,
+) -> Result<(), Failure> {
     evaluator.budget.spend(0)?;
     match expr {
         Expr::Identity => Ok(()),
@@ -40,13 +52,29 @@ fn apply(expr: &Expr, draft: &mut Draft<'_>, depth: usize, evaluator: &Evaluator
             let value = evaluator.single(source, &draft.value(), 0)?;
             apply(body, draft, depth, &evaluator.bind(&value))
         }
-        Expr::If { condition, then, otherwise } => {
+        Expr::If {
+            condition,
+            then,
+            otherwise,
+        } => {
             let holds = is_true(&evaluator.single(condition, &draft.value(), 0)?)?;
-            apply(if holds { then } else { otherwise }, draft, depth, evaluator)
+            apply(
+                if holds { then } else { otherwise },
+                draft,
+                depth,
+                evaluator,
+            )
         }
         Expr::Update(targets, change) => targets.iter().try_for_each(|target| {
-            let depth = depth + target.iter().filter(|hop| matches!(hop, Hop::Access(_))).count();
-            visit(draft, target, evaluator, &mut |found| apply(change, found, depth, evaluator)).map(drop)
+            let depth = depth
+                + target
+                    .iter()
+                    .filter(|hop| matches!(hop, Hop::Access(_)))
+                    .count();
+            visit(draft, target, evaluator, &mut |found| {
+                apply(change, found, depth, evaluator)
+            })
+            .map(drop)
         }),
         Expr::Delete(targets) => {
             let paths = selected(targets.iter().map(Vec::as_slice), draft, evaluator)?;
@@ -54,7 +82,11 @@ fn apply(expr: &Expr, draft: &mut Draft<'_>, depth: usize, evaluator: &Evaluator
         }
         _ => {
             let is_constant = matches!(expr, Expr::Literal(_) | Expr::Local(_));
-            let input = if is_constant { Default::default() } else { draft.value() };
+            let input = if is_constant {
+                Default::default()
+            } else {
+                draft.value()
+            };
             let value = evaluator.single(expr, &input, depth)?;
             draft.assign(&value);
             Ok(())
@@ -64,12 +96,19 @@ fn apply(expr: &Expr, draft: &mut Draft<'_>, depth: usize, evaluator: &Evaluator
 
 type Change<'c> = &'c mut dyn FnMut(&mut Draft<'_>) -> Result<(), Failure>;
 
-/// Calls `change` for each value at the path, creating what is missing. Returns whether there was any.
-fn visit(draft: &mut Draft<'_>, path: &[Hop], evaluator: &Evaluator<'_>, change: Change<'_>) -> Result<bool, Failure> {
+/// Calls `change` for each value at the path, creating what is missing. Returns whether there was
+/// any.
+fn visit(
+    draft: &mut Draft<'_>,
+    path: &[Hop],
+    evaluator: &Evaluator<'_>,
+    change: Change<'_>,
+) -> Result<bool, Failure> {
     let access = match path.first() {
         None => return change(draft).map(|()| true),
         Some(Hop::Select(condition)) => {
-            return Ok(evaluator.selects(condition, &draft.value())? && visit(draft, &path[1..], evaluator, change)?);
+            return Ok(evaluator.selects(condition, &draft.value())?
+                && visit(draft, &path[1..], evaluator, change)?);
         }
         Some(Hop::Access(access)) => access,
     };
@@ -77,8 +116,11 @@ fn visit(draft: &mut Draft<'_>, path: &[Hop], evaluator: &Evaluator<'_>, change:
         return visit_members(draft, access, &path[1..], evaluator, change);
     }
     // Null becomes a container only if something is put into it.
-    let mut created =
-        if let Step::Field(_) = access.step { Draft::Object(Vec::new()) } else { Draft::Array(Vec::new()) };
+    let mut created = if let Step::Field(_) = access.step {
+        Draft::Object(Vec::new())
+    } else {
+        Draft::Array(Vec::new())
+    };
     let is_changed = visit_members(&mut created, access, &path[1..], evaluator, change)?;
     if is_changed {
         *draft = created;
@@ -96,9 +138,14 @@ fn visit_members(
     expand(draft)?;
     let (members, index) = match (&access.step, &mut *draft) {
         (Step::Each, Draft::Array(items)) => {
-            return items.iter_mut().enumerate().try_fold(false, |any, (index, item)| {
-                Ok(visit(&mut item.value, rest, evaluator, change).map_err(|failure| failure.in_item(index))? || any)
-            });
+            return items
+                .iter_mut()
+                .enumerate()
+                .try_fold(false, |any, (index, item)| {
+                    Ok(visit(&mut item.value, rest, evaluator, change)
+                        .map_err(|failure| failure.in_item(index))?
+                        || any)
+                });
         }
         (Step::Each, Draft::Object(fields)) => {
             drop_shadowed(fields, |_| true);
@@ -111,7 +158,10 @@ fn visit_members(
             if fields.iter().filter(|field| field.name == *name).count() > 1 {
                 drop_shadowed(fields, |other| other == name);
             }
-            let index = fields.iter().position(|field| field.name == *name).unwrap_or(fields.len());
+            let index = fields
+                .iter()
+                .position(|field| field.name == *name)
+                .unwrap_or(fields.len());
             (fields, Some(index))
         }
         (Step::Index(index), Draft::Array(items)) => {
@@ -127,7 +177,11 @@ fn visit_members(
 
 fn expand(draft: &mut Draft<'_>) -> Result<(), Cause> {
     draft.expand();
-    if draft.scalar().is_some_and(Value::hides_members) { Err(Cause::Masked) } else { Ok(()) }
+    if draft.scalar().is_some_and(Value::hides_members) {
+        Err(Cause::Masked)
+    } else {
+        Ok(())
+    }
 }
 
 /// Follows the step to the member at `index`, which is added if it is just past the end.
@@ -147,7 +201,11 @@ fn visit_member(
         return Ok(false);
     }
     index.ok_or(Cause::IndexOutOfRange)?;
-    let name = if let Step::Field(name) = step { name } else { "" };
+    let name = if let Step::Field(name) = step {
+        name
+    } else {
+        ""
+    };
     evaluator.budget.write(MEMBER_BYTES + name.len())?;
     // A new container usually gets one member, for which a vector would reserve four.
     members.reserve_exact(1);
@@ -155,7 +213,8 @@ fn visit_member(
     Ok(true)
 }
 
-/// Keeps only the last of the fields with the same name, if the rule names them, so that no parser sees a stale one.
+/// Keeps only the last of the fields with the same name, if the rule names them, so that no parser
+/// sees a stale one.
 fn drop_shadowed(fields: &mut Vec<Member<'_>>, is_named: impl Fn(&str) -> bool) {
     let mut seen = HashSet::new();
     fields.reverse();
@@ -188,7 +247,11 @@ fn selected<'p>(
 }
 
 /// Deletes all paths at once, so that each index refers to the array as it was.
-fn delete(draft: &mut Draft<'_>, paths: &[Remainder<'_>], evaluator: &Evaluator<'_>) -> Result<(), Failure> {
+fn delete(
+    draft: &mut Draft<'_>,
+    paths: &[Remainder<'_>],
+    evaluator: &Evaluator<'_>,
+) -> Result<(), Failure> {
     let paths = || paths.iter().flatten();
     if paths().next().is_none() {
         return Ok(());
@@ -206,7 +269,9 @@ fn delete(draft: &mut Draft<'_>, paths: &[Remainder<'_>], evaluator: &Evaluator<
             return Err(wrong_type(step, draft));
         }
     }
-    let (Draft::Array(members) | Draft::Object(members)) = draft else { return Ok(()) };
+    let (Draft::Array(members) | Draft::Object(members)) = draft else {
+        return Ok(());
+    };
     if is_object {
         drop_shadowed(members, |name| {
             paths().any(|(Access { step, .. }, _)| {
@@ -216,10 +281,17 @@ fn delete(draft: &mut Draft<'_>, paths: &[Remainder<'_>], evaluator: &Evaluator<
     }
     let mut is_deleted = Vec::with_capacity(members.len());
     for index in 0..members.len() {
-        let leading = paths().filter(|(access, _)| applies(&access.step) && selects(&access.step, members, index));
+        let leading = paths()
+            .filter(|(access, _)| applies(&access.step) && selects(&access.step, members, index));
         let rests: Vec<_> = leading.map(|(_, rest)| *rest).collect();
         let Member { name, value, .. } = &mut members[index];
-        let locate = |failure: Failure| if is_array { failure.in_item(index) } else { failure.in_field(name) };
+        let locate = |failure: Failure| {
+            if is_array {
+                failure.in_item(index)
+            } else {
+                failure.in_field(name)
+            }
+        };
         let remainders = selected(rests.into_iter(), value, evaluator).map_err(locate)?;
         is_deleted.push(remainders.iter().any(Option::is_none));
         delete(value, &remainders, evaluator).map_err(locate)?;
@@ -239,7 +311,12 @@ fn selects(step: &Step, members: &[Member<'_>], index: usize) -> bool {
 
 /// A negative index counts from the end.
 fn resolve(index: i64, length: usize) -> Option<usize> {
-    usize::try_from(if index < 0 { index + length as i64 } else { index }).ok()
+    usize::try_from(if index < 0 {
+        index + length as i64
+    } else {
+        index
+    })
+    .ok()
 }
 
 fn wrong_type(step: &Step, found: &Draft<'_>) -> Failure {
@@ -248,5 +325,9 @@ fn wrong_type(step: &Step, found: &Draft<'_>) -> Failure {
         Step::Index(_) => "an index",
         Step::Each => "[]",
     };
-    Cause::WrongType { operation, found: found.type_with_article() }.into()
+    Cause::WrongType {
+        operation,
+        found: found.type_with_article(),
+    }
+    .into()
 }

@@ -63,14 +63,22 @@ impl Writer<'_> {
             Type::Union(branches) => self.union(branches, draft, original),
             Type::Record(fields) => self.record(fields, &object()?, original),
             Type::Map(value) => self.blocks(*value, true, &object()?, original),
-            Type::Array(item) => {
-                self.blocks(*item, false, &draft.items().ok_or(Cause::Expected("an array"))?, original)
-            }
+            Type::Array(item) => self.blocks(
+                *item,
+                false,
+                &draft.items().ok_or(Cause::Expected("an array"))?,
+                original,
+            ),
             other => Ok(scalar::write(other, &draft.to_value(), self.out)?),
         }
     }
 
-    fn union(&mut self, branches: &[TypeId], draft: &Draft<'_>, original: Original) -> Result<(), Failure> {
+    fn union(
+        &mut self,
+        branches: &[TypeId],
+        draft: &Draft<'_>,
+        original: Original,
+    ) -> Result<(), Failure> {
         let mut previous = None;
         let mut content = None;
         if let Some(range) = original {
@@ -80,10 +88,19 @@ impl Writer<'_> {
         }
         let index = union::choose(self.schema, branches, draft, previous)?;
         write_long(index as i64, self.out);
-        self.value(branches[index], draft, content.filter(|_| previous == Some(index)))
+        self.value(
+            branches[index],
+            draft,
+            content.filter(|_| previous == Some(index)),
+        )
     }
 
-    fn record(&mut self, fields: &[(Text, TypeId)], members: &[Member<'_>], original: Original) -> Result<(), Failure> {
+    fn record(
+        &mut self,
+        fields: &[(Text, TypeId)],
+        members: &[Member<'_>],
+        original: Original,
+    ) -> Result<(), Failure> {
         let mut by_field = vec![None; fields.len()];
         for member in members.iter().filter(|member| member.name != TYPE_FIELD) {
             let index = fields.iter().position(|(name, _)| *name == *member.name);
@@ -111,8 +128,17 @@ impl Writer<'_> {
     }
 
     /// Writes an array or a map as one block.
-    fn blocks(&mut self, id: TypeId, is_map: bool, members: &[Member<'_>], original: Original) -> Result<(), Failure> {
-        let entries = original.map(|range| self.entries(id, is_map, range)).transpose()?.unwrap_or_default();
+    fn blocks(
+        &mut self,
+        id: TypeId,
+        is_map: bool,
+        members: &[Member<'_>],
+        original: Original,
+    ) -> Result<(), Failure> {
+        let entries = original
+            .map(|range| self.entries(id, is_map, range))
+            .transpose()?
+            .unwrap_or_default();
         if !members.is_empty() {
             write_long(members.len() as i64, self.out);
         }
@@ -124,13 +150,24 @@ impl Writer<'_> {
                 None => {}
             }
             self.value(id, &member.value, entry.map(|entry| entry.value.clone()))
-                .map_err(|failure| if is_map { failure.in_field(&member.name) } else { failure.in_item(index) })?;
+                .map_err(|failure| {
+                    if is_map {
+                        failure.in_field(&member.name)
+                    } else {
+                        failure.in_item(index)
+                    }
+                })?;
         }
         write_long(0, self.out);
         Ok(())
     }
 
-    fn entries(&self, id: TypeId, is_map: bool, range: Range<usize>) -> Result<Vec<OriginalItem>, Failure> {
+    fn entries(
+        &self,
+        id: TypeId,
+        is_map: bool,
+        range: Range<usize>,
+    ) -> Result<Vec<OriginalItem>, Failure> {
         let mut cursor = Cursor::new(Format::Avro, self.body, range);
         let mut entries = Vec::new();
         loop {
@@ -149,7 +186,10 @@ impl Writer<'_> {
                 }
                 let key = start..cursor.position();
                 let length = value_end(self.schema, id, self.body, key.end)? - key.end;
-                entries.push(OriginalItem { key, value: cursor.range(length as u64)? });
+                entries.push(OriginalItem {
+                    key,
+                    value: cursor.range(length as u64)?,
+                });
             }
         }
     }

@@ -1,4 +1,5 @@
-//! Finds where a draft differs from its original, and checks those places against the schema's rules.
+//! Finds where a draft differs from its original, and checks those places against the schema's
+//! rules.
 
 use super::draft::Draft;
 use super::{Cause, Edited, Failure};
@@ -13,24 +14,40 @@ const MAX_PATHS: usize = 32;
 pub type Trail<'a> = Vec<Option<&'a str>>;
 
 /// Describes the edit whose result is `bytes`, unless the schema forbids a change.
-pub fn check(message: &DecodedMessage<'_>, draft: &Draft<'_>, bytes: Vec<u8>) -> Result<Edited, Failure> {
+pub fn check(
+    message: &DecodedMessage<'_>,
+    draft: &Draft<'_>,
+    bytes: Vec<u8>,
+) -> Result<Edited, Failure> {
     let (original, schema) = (message.value().value.as_ref().ok(), message.value_schema());
     let mut encrypted = None;
     if let Some(schema) = schema {
         visit(draft, original, &mut Vec::new(), &mut |trail, _, new| {
-            if new.is_some_and(|new| schema.1.cover(trail.iter().flatten().copied(), || new.to_value())) {
+            if new.is_some_and(|new| {
+                schema
+                    .1
+                    .cover(trail.iter().flatten().copied(), || new.to_value())
+            }) {
                 encrypted = Some(to_path(trail));
             }
         });
     }
     if let Some(path) = encrypted {
-        return Err(Failure { cause: Cause::Encrypted, path: Some(path).filter(|path| !path.steps.is_empty()) });
+        return Err(Failure {
+            cause: Cause::Encrypted,
+            path: Some(path).filter(|path| !path.steps.is_empty()),
+        });
     }
     let warnings = match schema.map(|schema| &schema.0) {
         Some(Compiled::Json(schema)) => schema.check_edit(original, &draft.to_value())?,
         _ => Vec::new(),
     };
-    Ok(Edited { bytes, erases: false, paths: paths(draft, original), warnings })
+    Ok(Edited {
+        bytes,
+        erases: false,
+        paths: paths(draft, original),
+        warnings,
+    })
 }
 
 /// Returns the first places that have changed.
@@ -44,7 +61,8 @@ pub fn paths(draft: &Draft<'_>, original: Option<&Value>) -> Vec<Path> {
     trails.iter().map(to_path).collect()
 }
 
-/// Calls `found` with the old and the new value of each place that was changed, added or removed. A reordered array has neither.
+/// Calls `found` with the old and the new value of each place that was changed, added or removed. A
+/// reordered array has neither.
 pub fn visit<'a>(
     draft: &'a Draft<'_>,
     original: Option<&'a Value>,
@@ -54,10 +72,15 @@ pub fn visit<'a>(
     let (members, old): (_, Vec<_>) = match (draft, original) {
         (Draft::Original(_), _) => return,
         (Draft::Scalar(_), Some(original)) if draft.is_identical_to(original) => return,
-        (Draft::Array(items), Some(Value::Array(old))) => (items, old.iter().map(|item| (None, item)).collect()),
-        (Draft::Object(fields), Some(Value::Object(old))) => {
-            (fields, old.iter().map(|(name, value)| (Some(name), value)).collect())
+        (Draft::Array(items), Some(Value::Array(old))) => {
+            (items, old.iter().map(|item| (None, item)).collect())
         }
+        (Draft::Object(fields), Some(Value::Object(old))) => (
+            fields,
+            old.iter()
+                .map(|(name, value)| (Some(name), value))
+                .collect(),
+        ),
         _ => return found(trail, original, Some(draft)),
     };
     let is_array = matches!(draft, Draft::Array(_));
@@ -66,9 +89,17 @@ pub fn visit<'a>(
     }
     let mut is_kept = vec![false; old.len()];
     for member in members {
-        member.origin.into_iter().for_each(|origin| is_kept[origin] = true);
+        member
+            .origin
+            .into_iter()
+            .for_each(|origin| is_kept[origin] = true);
         trail.push((!is_array).then_some(&member.name));
-        visit(&member.value, member.find_in(&old).map(|(_, value)| *value), trail, found);
+        visit(
+            &member.value,
+            member.find_in(&old).map(|(_, value)| *value),
+            trail,
+            found,
+        );
         trail.pop();
     }
     for ((name, value), _) in old.iter().zip(is_kept).filter(|(_, is_kept)| !is_kept) {
@@ -79,6 +110,11 @@ pub fn visit<'a>(
 }
 
 pub fn to_path(trail: &Trail<'_>) -> Path {
-    let steps = trail.iter().map(|name| name.map_or(Step::Each, |name| Step::Field(name.into())));
-    Path { root: Root::Value, steps: steps.collect() }
+    let steps = trail
+        .iter()
+        .map(|name| name.map_or(Step::Each, |name| Step::Field(name.into())));
+    Path {
+        root: Root::Value,
+        steps: steps.collect(),
+    }
 }

@@ -1,4 +1,5 @@
-//! Converts displayed values back to the numbers, decimals, times and bytes that Avro and Protobuf store.
+//! Converts displayed values back to the numbers, decimals, times and bytes that Avro and Protobuf
+//! store.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -27,9 +28,15 @@ pub fn to_zigzag(value: i64) -> u64 {
 
 /// Accepts any spelling of a whole number, such as `5.0`.
 pub fn integer<T: TryFrom<i128>>(value: &Value, expected: &'static str) -> Result<T, Cause> {
-    let Value::Number(number) = value else { return Err(Cause::Expected(expected)) };
-    let whole = Unscaled::new(number, 0).ok().and_then(|unscaled| unscaled.to_i128());
-    whole.and_then(|whole| T::try_from(whole).ok()).ok_or(Cause::Expected(expected))
+    let Value::Number(number) = value else {
+        return Err(Cause::Expected(expected));
+    };
+    let whole = Unscaled::new(number, 0)
+        .ok()
+        .and_then(|unscaled| unscaled.to_i128());
+    whole
+        .and_then(|whole| T::try_from(whole).ok())
+        .ok_or(Cause::Expected(expected))
 }
 
 pub fn boolean(value: &Value) -> Result<bool, Cause> {
@@ -44,7 +51,10 @@ pub fn string(value: &Value) -> Result<&str, Cause> {
 }
 
 pub fn bytes(value: &Value) -> Result<Vec<u8>, Cause> {
-    value.as_str().and_then(|text| BASE64_STANDARD.decode(text).ok()).ok_or(Cause::Expected("bytes in base64"))
+    value
+        .as_str()
+        .and_then(|text| BASE64_STANDARD.decode(text).ok())
+        .ok_or(Cause::Expected("bytes in base64"))
 }
 
 pub fn double(value: &Value) -> Result<f64, Cause> {
@@ -56,11 +66,16 @@ pub fn float(value: &Value) -> Result<f32, Cause> {
 }
 
 /// Refuses a number that would be rounded, so that what is sent is what the user saw.
-fn floating<T: std::str::FromStr + Copy>(value: &Value, to_number: fn(T) -> Option<Number>) -> Result<T, Cause> {
+fn floating<T: std::str::FromStr + Copy>(
+    value: &Value,
+    to_number: fn(T) -> Option<Number>,
+) -> Result<T, Cause> {
     match value {
         Value::Number(number) => {
             let parsed = number.as_str().parse().ok();
-            parsed.filter(|parsed| to_number(*parsed).as_ref() == Some(number)).ok_or(Cause::TooPrecise)
+            parsed
+                .filter(|parsed| to_number(*parsed).as_ref() == Some(number))
+                .ok_or(Cause::TooPrecise)
         }
         Value::String(text) if matches!(text.as_str(), "NaN" | "Infinity" | "-Infinity") => {
             text.parse().map_err(|_| Cause::Expected("a number"))
@@ -82,7 +97,10 @@ impl Unscaled {
         let all_digits = mantissa.replace(['-', '.'], "");
         let significant = all_digits.trim_matches('0');
         if significant.is_empty() {
-            return Ok(Self { is_negative: false, digits: String::new() });
+            return Ok(Self {
+                is_negative: false,
+                digits: String::new(),
+            });
         }
         let trailing_zeros = all_digits.len() - all_digits.trim_end_matches('0').len();
         let zeros = trailing_zeros as i128 + i128::from(scale) - i128::from(written_scale(number));
@@ -100,8 +118,16 @@ impl Unscaled {
     }
 
     fn to_i128(&self) -> Option<i128> {
-        let magnitude: i128 = if self.digits.is_empty() { 0 } else { self.digits.parse().ok()? };
-        Some(if self.is_negative { -magnitude } else { magnitude })
+        let magnitude: i128 = if self.digits.is_empty() {
+            0
+        } else {
+            self.digits.parse().ok()?
+        };
+        Some(if self.is_negative {
+            -magnitude
+        } else {
+            magnitude
+        })
     }
 
     /// Returns the big-endian two's complement in the fewest bytes, but at least `min_length`.
@@ -116,8 +142,12 @@ impl Unscaled {
             }
         };
         let sign = if self.is_negative { -1 } else { 1 };
-        self.digits.bytes().for_each(|digit| multiply_and_add(10, sign * i32::from(digit - b'0')));
-        while bytes.len() > min_length && matches!(bytes[..], [.., 0..=0x7f, 0] | [.., 0x80..=0xff, 0xff]) {
+        self.digits
+            .bytes()
+            .for_each(|digit| multiply_and_add(10, sign * i32::from(digit - b'0')));
+        while bytes.len() > min_length
+            && matches!(bytes[..], [.., 0..=0x7f, 0] | [.., 0x80..=0xff, 0xff])
+        {
             bytes.pop();
         }
         bytes.reverse();
@@ -127,15 +157,24 @@ impl Unscaled {
 
 /// Returns the scale as it is written: 2 for `1.50`, and -3 for `1e3`.
 pub fn written_scale(number: &Number) -> i64 {
-    let (mantissa, exponent) = number.as_str().split_once(['e', 'E']).unwrap_or((number.as_str(), "0"));
-    let decimals = mantissa.split_once('.').map_or(0, |(_, fraction)| fraction.len());
+    let (mantissa, exponent) = number
+        .as_str()
+        .split_once(['e', 'E'])
+        .unwrap_or((number.as_str(), "0"));
+    let decimals = mantissa
+        .split_once('.')
+        .map_or(0, |(_, fraction)| fraction.len());
     (decimals as i64).saturating_sub(exponent.parse().unwrap_or(i64::MIN))
 }
 
-/// Returns the time since 1970, and whether the text has a UTC offset. A date alone stands for its midnight.
+/// Returns the time since 1970, and whether the text has a UTC offset. A date alone stands for its
+/// midnight.
 pub fn timestamp_nanos(text: &str) -> Option<(i128, bool)> {
     let pieces = Pieces::parse(text).ok()?;
-    let local = pieces.date().to_datetime(pieces.time().unwrap_or(Time::midnight())).duration_since(EPOCH);
+    let local = pieces
+        .date()
+        .to_datetime(pieces.time().unwrap_or(Time::midnight()))
+        .duration_since(EPOCH);
     let offset = pieces.to_numeric_offset();
     let offset_nanos = offset.map_or(0, |offset| i128::from(offset.seconds()) * NANOS_PER_SECOND);
     Some((local.as_nanos() - offset_nanos, offset.is_some()))
@@ -150,11 +189,21 @@ pub fn utc_timestamp_nanos(value: &Value) -> Result<i128, Cause> {
 }
 
 pub fn time_of_day_nanos(text: &str) -> Option<i128> {
-    let is_time_alone = text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b':' | b'.'));
-    Some(text.parse::<Time>().ok().filter(|_| is_time_alone)?.duration_since(Time::midnight()).as_nanos())
+    let is_time_alone = text
+        .bytes()
+        .all(|byte| matches!(byte, b'0'..=b'9' | b':' | b'.'));
+    Some(
+        text.parse::<Time>()
+            .ok()
+            .filter(|_| is_time_alone)?
+            .duration_since(Time::midnight())
+            .as_nanos(),
+    )
 }
 
 /// Reads seconds with the suffix `s`.
 pub fn duration_nanos(text: &str) -> Option<i128> {
-    Unscaled::new(&Number::parse(text.strip_suffix('s')?)?, 9).ok()?.to_i128()
+    Unscaled::new(&Number::parse(text.strip_suffix('s')?)?, 9)
+        .ok()?
+        .to_i128()
 }

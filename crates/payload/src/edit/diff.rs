@@ -26,8 +26,14 @@ pub struct DiffLimits {
 }
 
 impl DiffLimits {
-    pub const BRIEF: Self = Self { changes: 20, chars: 200 };
-    pub const WHOLE: Self = Self { changes: usize::MAX, chars: usize::MAX };
+    pub const BRIEF: Self = Self {
+        changes: 20,
+        chars: 200,
+    };
+    pub const WHOLE: Self = Self {
+        changes: usize::MAX,
+        chars: usize::MAX,
+    };
 
     fn excerpt(self, text: &str) -> String {
         let mut chars = text.chars();
@@ -54,7 +60,8 @@ pub struct Change {
     pub after: Option<String>,
 }
 
-/// Hides the change, except in this crate's tests, so that payload data cannot reach a log by accident.
+/// Hides the change, except in this crate's tests, so that payload data cannot reach a log by
+/// accident.
 impl fmt::Debug for Change {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if cfg!(test) {
@@ -68,7 +75,11 @@ impl fmt::Debug for Change {
 pub fn diff(before: &Value, after: &Value, limits: DiffLimits) -> Diff {
     let mut draft = Draft::Original(before);
     draft.assign(after);
-    let mut differ = Differ { path: Root::Value.into(), limits, diff: Diff::default() };
+    let mut differ = Differ {
+        path: Root::Value.into(),
+        limits,
+        diff: Diff::default(),
+    };
     differ.compare(Some(before), Some(&draft));
     differ.diff
 }
@@ -87,20 +98,32 @@ impl Differ {
             (Some(Value::Array(old)), Some(Draft::Array(new)))
                 if new.iter().filter_map(|item| item.origin).is_sorted() =>
             {
-                self.members(&old.iter().map(|item| ("", item)).collect::<Vec<_>>(), new, |_, index| {
-                    Step::Index(index as i64)
-                });
+                self.members(
+                    &old.iter().map(|item| ("", item)).collect::<Vec<_>>(),
+                    new,
+                    |_, index| Step::Index(index as i64),
+                );
             }
             (Some(Value::Object(old)), Some(Draft::Object(new))) => {
-                self.members(&old.iter().collect::<Vec<_>>(), new, |name, _| Step::Field(name.into()));
+                self.members(&old.iter().collect::<Vec<_>>(), new, |name, _| {
+                    Step::Field(name.into())
+                });
             }
             _ if self.diff.changes.len() >= self.limits.changes => self.diff.omitted += 1,
-            _ => self.record(before.map(Value::to_json), after.map(|after| after.to_value().to_json())),
+            _ => self.record(
+                before.map(Value::to_json),
+                after.map(|after| after.to_value().to_json()),
+            ),
         }
     }
 
     /// Compares the old members in order, and then lists the added ones.
-    fn members(&mut self, old: &[(&str, &Value)], new: &[Member<'_>], step: fn(&str, usize) -> Step) {
+    fn members(
+        &mut self,
+        old: &[(&str, &Value)],
+        new: &[Member<'_>],
+        step: fn(&str, usize) -> Step,
+    ) {
         let mut successors = vec![None; old.len()];
         for member in new {
             if let Some(origin) = member.origin {
@@ -110,7 +133,11 @@ impl Differ {
         for (index, ((name, before), after)) in old.iter().zip(successors).enumerate() {
             self.member(step(name, index), Some(before), after);
         }
-        for (index, member) in new.iter().enumerate().filter(|(_, member)| member.origin.is_none()) {
+        for (index, member) in new
+            .iter()
+            .enumerate()
+            .filter(|(_, member)| member.origin.is_none())
+        {
             self.member(step(&member.name, index), None, Some(&member.value));
         }
     }
@@ -125,15 +152,25 @@ impl Differ {
         let limits = self.limits;
         let path = limits.excerpt(&self.path.to_string());
         match (before, after) {
-            (Some(before), Some(after)) if before.chars().count().max(after.chars().count()) > MAX_COMPARED_CHARS => {
-                let left = DiffLimits { changes: limits.changes - self.diff.changes.len(), ..limits };
+            (Some(before), Some(after))
+                if before.chars().count().max(after.chars().count()) > MAX_COMPARED_CHARS =>
+            {
+                let left = DiffLimits {
+                    changes: limits.changes - self.diff.changes.len(),
+                    ..limits
+                };
                 let parts = diff_text(&path, &before, &after, left);
                 self.diff.changes.extend(parts.changes);
                 self.diff.omitted += parts.omitted;
             }
             (before, after) => {
-                let [before, after] = [before, after].map(|json| json.map(|json| limits.excerpt(&json)));
-                self.diff.changes.push(Change { path, before, after });
+                let [before, after] =
+                    [before, after].map(|json| json.map(|json| limits.excerpt(&json)));
+                self.diff.changes.push(Change {
+                    path,
+                    before,
+                    after,
+                });
             }
         }
     }
@@ -143,14 +180,19 @@ impl Differ {
 pub fn diff_text(path: &str, before: &str, after: &str, limits: DiffLimits) -> Diff {
     let [old, new] = [before, after].map(words);
     let deadline = Instant::now() + TEXT_DIFF_TIMEOUT;
-    let operations = similar::capture_diff_slices_deadline(Algorithm::Myers, &old, &new, Some(deadline));
+    let operations =
+        similar::capture_diff_slices_deadline(Algorithm::Myers, &old, &new, Some(deadline));
     let places = similar::group_diff_ops(operations, CONTEXT_WORDS);
     let change = |place: &Vec<DiffOp>| {
         let (first, last) = (place[0], place[place.len() - 1]);
         let part = |words: &[&str], range: Range<usize>| {
             let mark = |is_cut| if is_cut { "…" } else { "" };
             let text = words[range.clone()].concat();
-            Some(limits.excerpt(&format!("{}{text}{}", mark(range.start > 0), mark(range.end < words.len()))))
+            Some(limits.excerpt(&format!(
+                "{}{text}{}",
+                mark(range.start > 0),
+                mark(range.end < words.len())
+            )))
         };
         Change {
             path: path.into(),
@@ -168,7 +210,11 @@ pub fn diff_text(path: &str, before: &str, after: &str, limits: DiffLimits) -> D
 fn words(text: &str) -> Vec<&str> {
     let mut length = 0;
     let ends_word = |character: char| {
-        length = if character.is_alphanumeric() { (length + 1) % MAX_WORD_CHARS } else { 0 };
+        length = if character.is_alphanumeric() {
+            (length + 1) % MAX_WORD_CHARS
+        } else {
+            0
+        };
         length == 0
     };
     text.split_inclusive(ends_word).collect()

@@ -10,11 +10,12 @@ use crate::decode::{avro, line_and_column, protobuf};
 use crate::schema::Compiled;
 use crate::{DecodeError, DecodedMessage, Format, MAX_BYTES, Value};
 
-/// Zeros decode as the empty value of every Avro type. This many are enough for any ordinary schema.
+/// Zeros decode as the empty value of every Avro type. This many are enough for any ordinary
+/// schema.
 const PADDING_BYTES: usize = 64 << 10;
 
-/// Returns the text to open in an editor. JSON and text are as they were written, even if they are malformed. Avro and
-/// Protobuf are indented JSON, in which the fields from a defect on are empty.
+/// Returns the text to open in an editor. JSON and text are as they were written, even if they are
+/// malformed. Avro and Protobuf are indented JSON, in which the fields from a defect on are empty.
 pub fn document(message: &DecodedMessage<'_>) -> Result<String, Failure> {
     let payload = editable_bytes(message)?;
     let decoded = message.value();
@@ -25,7 +26,9 @@ pub fn document(message: &DecodedMessage<'_>) -> Result<String, Failure> {
         }
         (_, Ok(value)) => Ok(value.to_pretty_json()),
         (Format::Avro | Format::Protobuf, Err(DecodeError::Malformed { .. })) => {
-            Ok(salvage(message, payload).ok_or_else(|| Failure::undecodable(decoded))?.to_pretty_json())
+            Ok(salvage(message, payload)
+                .ok_or_else(|| Failure::undecodable(decoded))?
+                .to_pretty_json())
         }
         _ => Err(Failure::undecodable(decoded)),
     }
@@ -35,32 +38,37 @@ pub fn document(message: &DecodedMessage<'_>) -> Result<String, Failure> {
 fn salvage(message: &DecodedMessage<'_>, payload: &[u8]) -> Option<Value> {
     let body = message.value().body;
     match &message.value_schema()?.0 {
-        Compiled::Avro(schema) => {
-            [avro::intact_end(schema, payload, body.start), body.start].into_iter().find_map(|end| {
+        Compiled::Avro(schema) => [avro::intact_end(schema, payload, body.start), body.start]
+            .into_iter()
+            .find_map(|end| {
                 let padded = [&payload[..end], &vec![0; PADDING_BYTES]].concat();
                 avro::decode_framed(schema, &padded, body.start).value.ok()
-            })
-        }
+            }),
         Compiled::Protobuf(schema) => {
-            let Err(DecodeError::Malformed { position, .. }) = message.value().value else { return None };
+            let Err(DecodeError::Malformed { position, .. }) = message.value().value else {
+                return None;
+            };
             let mut cursor = Cursor::new(Format::Protobuf, payload, body.start..position);
             let mut end = body.start;
             while wire::read_field(&mut cursor, &mut Budget::default()).is_ok() {
                 end = cursor.position();
             }
             let id = body.message?;
-            [end, body.start]
-                .into_iter()
-                .find_map(|end| protobuf::decode(schema, id, &payload[..end], body.start).value.ok())
+            [end, body.start].into_iter().find_map(|end| {
+                protobuf::decode(schema, id, &payload[..end], body.start)
+                    .value
+                    .ok()
+            })
         }
         Compiled::Json(_) => None,
     }
 }
 
-/// Replaces the whole value, keeping its prefix and schema ID. JSON and text are stored as typed, in UTF-8. Avro and
-/// Protobuf are encoded from JSON, and what did not change keeps its bytes.
+/// Replaces the whole value, keeping its prefix and schema ID. JSON and text are stored as typed,
+/// in UTF-8. Avro and Protobuf are encoded from JSON, and what did not change keeps its bytes.
 pub fn replace(message: &DecodedMessage<'_>, document: &str) -> Outcome {
-    try_replace(message, document.trim_start_matches(BYTE_ORDER_MARK)).unwrap_or_else(Outcome::Failed)
+    try_replace(message, document.trim_start_matches(BYTE_ORDER_MARK))
+        .unwrap_or_else(Outcome::Failed)
 }
 
 fn try_replace(message: &DecodedMessage<'_>, document: &str) -> Result<Outcome, Failure> {
@@ -75,7 +83,9 @@ fn try_replace(message: &DecodedMessage<'_>, document: &str) -> Result<Outcome, 
             draft.assign(&parse_json(document)?);
             encode(message, &draft, MAX_BYTES)
         }
-        (Format::Json | Format::Text, _) | (_, Err(DecodeError::Binary)) => replace_text(message, payload, document),
+        (Format::Json | Format::Text, _) | (_, Err(DecodeError::Binary)) => {
+            replace_text(message, payload, document)
+        }
         _ => Err(Failure::undecodable(decoded)),
     }
 }
@@ -83,18 +93,34 @@ fn try_replace(message: &DecodedMessage<'_>, document: &str) -> Result<Outcome, 
 /// Locates a defect by line and column, as an editor does.
 fn parse_json(document: &str) -> Result<Value, Cause> {
     Value::parse_json(document).map_err(|error| {
-        let DecodeError::Malformed { defect, position, .. } = error else { return Cause::InvalidResult(error) };
+        let DecodeError::Malformed {
+            defect, position, ..
+        } = error
+        else {
+            return Cause::InvalidResult(error);
+        };
         let (line, column) = line_and_column(document, position);
-        Cause::InvalidJson { defect, line, column }
+        Cause::InvalidJson {
+            defect,
+            line,
+            column,
+        }
     })
 }
 
-fn replace_text(message: &DecodedMessage<'_>, payload: &[u8], mut document: &str) -> Result<Outcome, Failure> {
+fn replace_text(
+    message: &DecodedMessage<'_>,
+    payload: &[u8],
+    mut document: &str,
+) -> Result<Outcome, Failure> {
     let before = message.value();
     let (prefix, body) = payload.split_at(before.body.start);
     // Most editors end a file with a line break that the user did not type.
     if !text::to_utf8(before, body).ends_with('\n') {
-        document = document.strip_suffix("\r\n").or_else(|| document.strip_suffix('\n')).unwrap_or(document);
+        document = document
+            .strip_suffix("\r\n")
+            .or_else(|| document.strip_suffix('\n'))
+            .unwrap_or(document);
     }
     if before.format == Format::Json {
         parse_json(document)?;

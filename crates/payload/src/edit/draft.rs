@@ -27,10 +27,15 @@ pub struct Member<'a> {
 
 impl<'a> Member<'a> {
     pub fn new(name: &str, value: Draft<'a>) -> Self {
-        Self { name: name.to_owned().into(), origin: None, value }
+        Self {
+            name: name.to_owned().into(),
+            origin: None,
+            value,
+        }
     }
 
-    /// Picks this member's entry from a list that has one for each member of the original container.
+    /// Picks this member's entry from a list that has one for each member of the original
+    /// container.
     pub fn find_in<'o, T>(&self, originals: &'o [T]) -> Option<&'o T> {
         originals.get(self.origin?)
     }
@@ -41,10 +46,18 @@ impl<'a> Draft<'a> {
 
     pub fn new(value: &Value) -> Self {
         match value {
-            Value::Array(items) => Self::Array(items.iter().map(|item| Member::new("", Self::new(item))).collect()),
-            Value::Object(object) => {
-                Self::Object(object.iter().map(|(name, value)| Member::new(name, Self::new(value))).collect())
-            }
+            Value::Array(items) => Self::Array(
+                items
+                    .iter()
+                    .map(|item| Member::new("", Self::new(item)))
+                    .collect(),
+            ),
+            Value::Object(object) => Self::Object(
+                object
+                    .iter()
+                    .map(|(name, value)| Member::new(name, Self::new(value)))
+                    .collect(),
+            ),
             scalar => Self::Scalar(scalar.clone()),
         }
     }
@@ -59,7 +72,9 @@ impl<'a> Draft<'a> {
 
     pub fn scalar(&self) -> Option<&Value> {
         match self {
-            Self::Original(Value::Array(_) | Value::Object(_)) | Self::Array(_) | Self::Object(_) => None,
+            Self::Original(Value::Array(_) | Value::Object(_))
+            | Self::Array(_)
+            | Self::Object(_) => None,
             Self::Original(value) => Some(value),
             Self::Scalar(value) => Some(value),
         }
@@ -67,7 +82,9 @@ impl<'a> Draft<'a> {
 
     pub fn items(&self) -> Option<Cow<'_, [Member<'a>]>> {
         match self {
-            Self::Original(Value::Array(items)) => Some(originals(items.iter().map(|item| ("", item))).into()),
+            Self::Original(Value::Array(items)) => {
+                Some(originals(items.iter().map(|item| ("", item))).into())
+            }
             Self::Array(items) => Some(items.into()),
             _ => None,
         }
@@ -84,7 +101,9 @@ impl<'a> Draft<'a> {
     /// Splits an original array or object into its members, so that they can be changed one by one.
     pub fn expand(&mut self) {
         match *self {
-            Self::Original(Value::Array(items)) => *self = Self::Array(originals(items.iter().map(|item| ("", item)))),
+            Self::Original(Value::Array(items)) => {
+                *self = Self::Array(originals(items.iter().map(|item| ("", item))))
+            }
             Self::Original(Value::Object(object)) => *self = Self::Object(originals(object.iter())),
             _ => {}
         }
@@ -101,7 +120,11 @@ impl<'a> Draft<'a> {
     /// Whether null has taken the place of some value of the original.
     pub fn erases(&self, original: &Value) -> bool {
         let in_members = |members: &[Member<'_>], originals: &[&Value]| {
-            members.iter().any(|member| member.find_in(originals).is_some_and(|original| member.value.erases(original)))
+            members.iter().any(|member| {
+                member
+                    .find_in(originals)
+                    .is_some_and(|original| member.value.erases(original))
+            })
         };
         match (self, original) {
             (Self::Scalar(Value::Null), _) => *original != Value::Null,
@@ -117,10 +140,15 @@ impl<'a> Draft<'a> {
         match self {
             Self::Original(value) => (*value).clone(),
             Self::Scalar(value) => value.clone(),
-            Self::Array(items) => Value::Array(items.iter().map(|item| item.value.to_value()).collect()),
-            Self::Object(fields) => {
-                Value::Object(fields.iter().map(|field| (&*field.name, field.value.to_value())).collect())
+            Self::Array(items) => {
+                Value::Array(items.iter().map(|item| item.value.to_value()).collect())
             }
+            Self::Object(fields) => Value::Object(
+                fields
+                    .iter()
+                    .map(|field| (&*field.name, field.value.to_value()))
+                    .collect(),
+            ),
         }
     }
 
@@ -136,16 +164,23 @@ impl<'a> Draft<'a> {
     /// Unlike equality of values, this distinguishes `1.0` from `1`, as some consumers do.
     pub fn is_identical_to(&self, other: &Value) -> bool {
         match (self, other) {
-            (Self::Original(value), _) => std::ptr::eq(*value, other) || are_identical(value, other),
+            (Self::Original(value), _) => {
+                std::ptr::eq(*value, other) || are_identical(value, other)
+            }
             (Self::Scalar(value), _) => are_identical(value, other),
             (Self::Array(items), Value::Array(others)) => {
                 items.len() == others.len()
-                    && items.iter().zip(others).all(|(item, other)| item.value.is_identical_to(other))
+                    && items
+                        .iter()
+                        .zip(others)
+                        .all(|(item, other)| item.value.is_identical_to(other))
             }
             (Self::Object(fields), Value::Object(others)) => {
                 let mut pairs = fields.iter().zip(others.iter());
                 fields.len() == others.len()
-                    && pairs.all(|(field, (name, other))| field.name == name && field.value.is_identical_to(other))
+                    && pairs.all(|(field, (name, other))| {
+                        field.name == name && field.value.is_identical_to(other)
+                    })
             }
             _ => false,
         }
@@ -184,11 +219,16 @@ fn are_identical(left: &Value, right: &Value) -> bool {
     match (left, right) {
         (Value::Number(left), Value::Number(right)) => left.as_str() == right.as_str(),
         (Value::Array(left), Value::Array(right)) => {
-            left.len() == right.len() && left.iter().zip(right).all(|(left, right)| are_identical(left, right))
+            left.len() == right.len()
+                && left
+                    .iter()
+                    .zip(right)
+                    .all(|(left, right)| are_identical(left, right))
         }
         (Value::Object(left), Value::Object(right)) => {
             let mut pairs = left.iter().zip(right.iter());
-            left.len() == right.len() && pairs.all(|(left, right)| left.0 == right.0 && are_identical(left.1, right.1))
+            left.len() == right.len()
+                && pairs.all(|(left, right)| left.0 == right.0 && are_identical(left.1, right.1))
         }
         _ => left == right,
     }
@@ -201,41 +241,62 @@ fn reuse<'a, 'n>(
     new: impl Iterator<Item = (&'n str, &'n Value)>,
 ) -> Vec<Member<'a>> {
     let mut old: Vec<_> = old.into_iter().map(Some).collect();
-    let members = new.zip(matches).map(|((name, value), index)| match index.and_then(|index| old[index].take()) {
-        Some(mut member) => {
-            member.value.assign(value);
-            member
+    let members = new.zip(matches).map(|((name, value), index)| {
+        match index.and_then(|index| old[index].take()) {
+            Some(mut member) => {
+                member.value.assign(value);
+                member
+            }
+            None => Member::new(name, Draft::new(value)),
         }
-        None => Member::new(name, Draft::new(value)),
     });
     members.collect()
 }
 
 /// Duplicate keys are matched from the end, because the last one counts.
-fn match_names<'n>(old: &[Member<'_>], names: impl DoubleEndedIterator<Item = &'n str>) -> Vec<Option<usize>> {
+fn match_names<'n>(
+    old: &[Member<'_>],
+    names: impl DoubleEndedIterator<Item = &'n str>,
+) -> Vec<Option<usize>> {
     let mut unused = HashMap::<&str, Vec<usize>>::new();
     for (index, member) in old.iter().enumerate() {
         unused.entry(&member.name).or_default().push(index);
     }
-    let mut matches: Vec<_> = names.rev().map(|name| unused.get_mut(name)?.pop()).collect();
+    let mut matches: Vec<_> = names
+        .rev()
+        .map(|name| unused.get_mut(name)?.pop())
+        .collect();
     matches.reverse();
     matches
 }
 
-/// An item continues an equal one, preferably at the same index. The others are paired in order only if equally many
-/// are left on both sides, because a wrong guess would give an item another's union branch.
+/// An item continues an equal one, preferably at the same index. The others are paired in order
+/// only if equally many are left on both sides, because a wrong guess would give an item another's
+/// union branch.
 fn match_items(old: &[Member<'_>], new: &[Value]) -> Vec<Option<usize>> {
-    let is_in_place = |index: usize| old.len() == new.len() && old[index].value.is_identical_to(&new[index]);
-    let mut matches: Vec<_> = (0..new.len()).map(|index| is_in_place(index).then_some(index)).collect();
+    let is_in_place =
+        |index: usize| old.len() == new.len() && old[index].value.is_identical_to(&new[index]);
+    let mut matches: Vec<_> = (0..new.len())
+        .map(|index| is_in_place(index).then_some(index))
+        .collect();
     let mut unused = HashMap::<Cow<'_, Value>, Vec<usize>>::new();
-    for (index, member) in old.iter().enumerate().rev().filter(|(index, _)| !is_in_place(*index)) {
+    for (index, member) in old
+        .iter()
+        .enumerate()
+        .rev()
+        .filter(|(index, _)| !is_in_place(*index))
+    {
         let value = match &member.value {
             Draft::Original(value) => Cow::Borrowed(*value),
             changed => Cow::Owned(changed.to_value()),
         };
         unused.entry(value).or_default().push(index);
     }
-    for (found, item) in matches.iter_mut().zip(new).filter(|(found, _)| found.is_none()) {
+    for (found, item) in matches
+        .iter_mut()
+        .zip(new)
+        .filter(|(found, _)| found.is_none())
+    {
         *found = unused.get_mut(item).and_then(Vec::pop);
     }
     if old.len() == new.len() {

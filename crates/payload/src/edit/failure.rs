@@ -25,7 +25,10 @@ pub enum Cause {
     #[error("the value is compressed, so it can only be replayed as it is")]
     Compressed,
     #[error("{operation} cannot be applied to {found}")]
-    WrongType { operation: &'static str, found: &'static str },
+    WrongType {
+        operation: &'static str,
+        found: &'static str,
+    },
     #[error("tonumber cannot be applied to text that is not a number")]
     NotANumber,
     #[error(transparent)]
@@ -36,9 +39,15 @@ pub enum Cause {
     Expected(&'static str),
     #[error("the rule computes from a masked value; use only the other fields")]
     Masked,
-    #[error("the rule overwrites a masked value; change only the other fields, or leave this message out")]
+    #[error(
+        "the rule overwrites a masked value; change only the other fields, or leave this message \
+         out"
+    )]
     OverwritesMasked,
-    #[error("the rule moves a masked value to a field that its mask does not cover; leave it where it is")]
+    #[error(
+        "the rule moves a masked value to a field that its mask does not cover; leave it where it \
+         is"
+    )]
     MovesMasked,
     #[error("the schema's ENCRYPT rule covers the field, and Redrive cannot encrypt a new value")]
     Encrypted,
@@ -65,7 +74,11 @@ pub enum Cause {
     #[error("the new value cannot be read: {0}")]
     InvalidResult(DecodeError),
     #[error("JSON {defect}, at line {line}, column {column}")]
-    InvalidJson { defect: Defect, line: usize, column: usize },
+    InvalidJson {
+        defect: Defect,
+        line: usize,
+        column: usize,
+    },
     #[error("the new value would not read back as it was written")]
     ReadsBackDifferently,
     #[error("the new value would be too large or too deeply nested")]
@@ -75,7 +88,8 @@ pub enum Cause {
 }
 
 impl Failure {
-    /// The field and the cause. It can hold payload data, so it does not belong in a status, an Event or a log.
+    /// The field and the cause. It can hold payload data, so it does not belong in a status, an
+    /// Event or a log.
     pub fn detail(&self) -> String {
         match &self.path {
             Some(path) => format!("{path}: {}", self.cause),
@@ -84,12 +98,21 @@ impl Failure {
     }
 
     pub(super) fn undecodable(decoded: &Decoded) -> Self {
-        decoded.value.as_ref().err().cloned().unwrap_or(DecodeError::Binary).into()
+        decoded
+            .value
+            .as_ref()
+            .err()
+            .cloned()
+            .unwrap_or(DecodeError::Binary)
+            .into()
     }
 
     /// Puts a step in front of the path, as the failure passes from a member to its container.
     pub(super) fn within(mut self, step: Step) -> Self {
-        self.path.get_or_insert_with(|| Root::Value.into()).steps.insert(0, step);
+        self.path
+            .get_or_insert_with(|| Root::Value.into())
+            .steps
+            .insert(0, step);
         self
     }
 
@@ -114,7 +137,10 @@ impl Failure {
 impl Cause {
     /// Whether every other edit of the value would fail too.
     pub fn is_permanent(&self) -> bool {
-        matches!(self, Self::Tombstone | Self::Compressed | Self::Undecodable(DecodeError::Unsupported(_)))
+        matches!(
+            self,
+            Self::Tombstone | Self::Compressed | Self::Undecodable(DecodeError::Unsupported(_))
+        )
     }
 
     pub(super) fn into_stop(self) -> Stop {
@@ -145,7 +171,9 @@ impl From<Stop> for Failure {
         let error = match stop {
             Stop::Error(error) => error,
             Stop::Hidden => return Cause::Masked.into(),
-            Stop::Done | Stop::Undecodable => unreachable!("a rule has a decoded value, and takes all results"),
+            Stop::Done | Stop::Undecodable => {
+                unreachable!("a rule has a decoded value, and takes all results")
+            }
         };
         Self::from(match error {
             EvalError::WrongType { operation, found } => Cause::WrongType { operation, found },

@@ -20,8 +20,24 @@ pub fn write(draft: &Draft<'_>, original: &str, out: &mut String) {
     match draft {
         Draft::Original(_) => out.push_str(original),
         Draft::Scalar(value) => value.write_json(out),
-        Draft::Array(items) => write_members(items, if original.starts_with('[') { original } else { "[]" }, out),
-        Draft::Object(fields) => write_members(fields, if original.starts_with('{') { original } else { "{}" }, out),
+        Draft::Array(items) => write_members(
+            items,
+            if original.starts_with('[') {
+                original
+            } else {
+                "[]"
+            },
+            out,
+        ),
+        Draft::Object(fields) => write_members(
+            fields,
+            if original.starts_with('{') {
+                original
+            } else {
+                "{}"
+            },
+            out,
+        ),
     }
 }
 
@@ -66,20 +82,30 @@ fn split(container: &str) -> (Vec<Span<'_>>, &str) {
         let (name, after_name) = member.split_at(if is_object { value_length(member) } else { 0 });
         let (colon, after_colon) = after_name.split_at(separator_length(after_name));
         let (value, after_value) = after_colon.split_at(value_length(after_colon));
-        spans.push(Span { gap, name, colon, value });
+        spans.push(Span {
+            gap,
+            name,
+            colon,
+            value,
+        });
         rest = after_value;
     }
 }
 
 fn separator_length(text: &str) -> usize {
-    text.bytes().take_while(|byte| matches!(byte, b',' | b':' | ..=b' ')).count()
+    text.bytes()
+        .take_while(|byte| matches!(byte, b',' | b':' | ..=b' '))
+        .count()
 }
 
 /// Returns the length of the value that the text starts with.
 fn value_length(text: &str) -> usize {
     let bytes = text.as_bytes();
     if !matches!(bytes[0], b'"' | b'[' | b'{') {
-        return bytes.iter().take_while(|byte| !matches!(byte, b',' | b']' | b'}' | ..=b' ')).count();
+        return bytes
+            .iter()
+            .take_while(|byte| !matches!(byte, b',' | b']' | b'}' | ..=b' '))
+            .count();
     }
     let mut depth = 0_usize;
     let mut end = 0;

@@ -8,9 +8,12 @@ use crate::filter::syntax::tokenize;
 /// This keeps factors, indexes and versions.
 const MAX_DIGITS: usize = 4;
 
-/// Returns the rule on one line, without its strings, and without the numbers and names that have many digits.
+/// Returns the rule on one line, without its strings, and without the numbers and names that have
+/// many digits.
 pub fn redact(rule: &str) -> String {
-    let Ok(tokens) = tokenize(rule) else { return "…".into() };
+    let Ok(tokens) = tokenize(rule) else {
+        return "…".into();
+    };
     let mut pieces = Vec::new();
     flatten(&tokens, &mut pieces);
 
@@ -35,7 +38,9 @@ fn flatten<'a>(tokens: &[Token<&'a str>], pieces: &mut Vec<(&'a str, &'a str)>) 
                 flatten(inner, pieces);
             }
             Tok::Str(_) => pieces.push((text, "\"…\"")),
-            _ if text.bytes().filter(u8::is_ascii_digit).count() > MAX_DIGITS => pieces.push((text, "…")),
+            _ if text.bytes().filter(u8::is_ascii_digit).count() > MAX_DIGITS => {
+                pieces.push((text, "…"))
+            }
             _ => pieces.push((text, text)),
         }
     }
@@ -48,10 +53,19 @@ mod tests {
     #[test]
     fn only_the_structure_is_kept() {
         for (rule, expected) in [
-            (".amount *= 100 | del(.items[0], .note)", ".amount *= 100 | del(.items[0], .note)"),
+            (
+                ".amount *= 100 | del(.items[0], .note)",
+                ".amount *= 100 | del(.items[0], .note)",
+            ),
             (r#".to = "a@example.org \(.id + "x")""#, r#".to = "…""#),
-            (r#". + {pan: 4111111111111111, "CH93 0076": -1.5}"#, r#". + {pan: …, "…": -1.5}"#),
-            ("del(.cards.c4111111111111111)\n  | .n = 1", "del(.cards…) | .n = 1"),
+            (
+                r#". + {pan: 4111111111111111, "CH93 0076": -1.5}"#,
+                r#". + {pan: …, "…": -1.5}"#,
+            ),
+            (
+                "del(.cards.c4111111111111111)\n  | .n = 1",
+                "del(.cards…) | .n = 1",
+            ),
             (r#".to = "a@exam"#, "…"),
         ] {
             assert_eq!(redact(rule), expected);

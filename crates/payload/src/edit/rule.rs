@@ -12,7 +12,8 @@ use crate::filter::syntax::tokenize;
 
 /// The patterns of an edit with several rules share this much memory.
 const MAX_EDIT_REGEX_BYTES: usize = 4 * MAX_REGEX_BYTES;
-const FORMS: &str = r#"write a rule as in .currency = "CHF", .currency |= ascii_upcase or del(.note)"#;
+const FORMS: &str =
+    r#"write a rule as in .currency = "CHF", .currency |= ascii_upcase or del(.note)"#;
 
 /// Parses one of an edit's `rule_count` rules.
 pub fn parse(text: &str, rule_count: usize) -> Result<Expr, FilterError> {
@@ -20,19 +21,33 @@ pub fn parse(text: &str, rule_count: usize) -> Result<Expr, FilterError> {
         return Err(FilterError::new("the rule is empty", FORMS));
     }
     let tokens = tokenize(text)?;
-    let expr = compile_tokens(text, &tokens, Purpose::Rule, MAX_REGEX_BYTES.min(MAX_EDIT_REGEX_BYTES / rule_count))?;
-    let Some(stage) = stage_that_loses_the_message(&expr).or(matches!(expr, Expr::Identity).then_some(&expr)) else {
+    let expr = compile_tokens(
+        text,
+        &tokens,
+        Purpose::Rule,
+        MAX_REGEX_BYTES.min(MAX_EDIT_REGEX_BYTES / rule_count),
+    )?;
+    let Some(stage) =
+        stage_that_loses_the_message(&expr).or(matches!(expr, Expr::Identity).then_some(&expr))
+    else {
         return Ok(expr);
     };
     Err(match stage {
         Expr::Compare(_, Cmp::Eq, _) => {
             let error = FilterError::new("== is a comparison", "assign with =");
-            match &tokens.iter().filter(|token| token.0 == "==").collect::<Vec<_>>()[..] {
+            match &tokens
+                .iter()
+                .filter(|token| token.0 == "==")
+                .collect::<Vec<_>>()[..]
+            {
                 [operator] => error.with_fix(span(text, operator.0), "="),
                 _ => error,
             }
         }
-        Expr::List(_) => FilterError::new("a comma or empty would not give exactly one result", "join changes with |"),
+        Expr::List(_) => FilterError::new(
+            "a comma or empty would not give exactly one result",
+            "join changes with |",
+        ),
         Expr::Select(_) => FilterError::new(
             "select would leave nothing of the other messages",
             "put the condition in a filter, or write if CONDITION then CHANGE end",
@@ -50,14 +65,26 @@ pub fn parse(text: &str, rule_count: usize) -> Result<Expr, FilterError> {
 }
 
 fn stage_that_loses_the_message(expr: &Expr) -> Option<&Expr> {
-    let in_either = |left, right| stage_that_loses_the_message(left).or_else(|| stage_that_loses_the_message(right));
+    let in_either = |left, right| {
+        stage_that_loses_the_message(left).or_else(|| stage_that_loses_the_message(right))
+    };
     match expr {
-        Expr::Pipe(left, right) | Expr::If { then: left, otherwise: right, .. } => in_either(left, right),
+        Expr::Pipe(left, right)
+        | Expr::If {
+            then: left,
+            otherwise: right,
+            ..
+        } => in_either(left, right),
         Expr::Bind(_, body) => stage_that_loses_the_message(body),
-        Expr::Math(left, Math::Add | Math::Mul, right) => {
-            stage_that_loses_the_message(left).and(stage_that_loses_the_message(right)).map(|_| expr)
-        }
-        Expr::Identity | Expr::Update(..) | Expr::Delete(_) | Expr::Walk(_) | Expr::Object(_) | Expr::Array(_) => None,
+        Expr::Math(left, Math::Add | Math::Mul, right) => stage_that_loses_the_message(left)
+            .and(stage_that_loses_the_message(right))
+            .map(|_| expr),
+        Expr::Identity
+        | Expr::Update(..)
+        | Expr::Delete(_)
+        | Expr::Walk(_)
+        | Expr::Object(_)
+        | Expr::Array(_) => None,
         _ if expr.calls("to_entries") || expr.calls("from_entries") => None,
         _ => Some(expr),
     }

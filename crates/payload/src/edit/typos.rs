@@ -1,4 +1,5 @@
-//! Finds the paths of rules that no message has. jq reads a mistyped field as null, and creates one that is assigned.
+//! Finds the paths of rules that no message has. jq reads a mistyped field as null, and creates one
+//! that is assigned.
 
 use super::{Edit, Outcome};
 use crate::DecodedMessage;
@@ -33,7 +34,11 @@ impl TypoCheck {
     pub fn new(edit: &Edit) -> Self {
         let usage = Usage::of_rules(&edit.0);
         let coverage = Coverage::of_paths(usage.read.iter().chain(&usage.written));
-        Self { usage, coverage, erases: false }
+        Self {
+            usage,
+            coverage,
+            erases: false,
+        }
     }
 
     pub fn observe(&mut self, message: &DecodedMessage<'_>, outcome: &Outcome) {
@@ -42,7 +47,12 @@ impl TypoCheck {
     }
 
     pub fn typos(&self) -> Vec<Typo> {
-        let Usage { read, copied, written, .. } = &self.usage;
+        let Usage {
+            read,
+            copied,
+            written,
+            ..
+        } = &self.usage;
         let classify = |missing: &MissingPath| {
             let is_read = read.contains(&missing.path);
             let effect = if is_read && self.erases && copied.contains(&missing.path) {
@@ -51,11 +61,23 @@ impl TypoCheck {
                 TypoEffect::ReadsNull
             } else {
                 // A rule that reads the similar field renames it.
-                missing.respelling().filter(|similar| !read.contains(similar)).map(|_| TypoEffect::AddsField)?
+                missing
+                    .respelling()
+                    .filter(|similar| !read.contains(similar))
+                    .map(|_| TypoEffect::AddsField)?
             };
             let nearest = missing.public_nearest().map(|path| path.redacted());
-            Some(Typo { path: missing.path.redacted(), nearest, effect })
+            Some(Typo {
+                path: missing.path.redacted(),
+                nearest,
+                effect,
+            })
         };
-        self.coverage.missing().iter().filter(|missing| missing.was_checked()).filter_map(classify).collect()
+        self.coverage
+            .missing()
+            .iter()
+            .filter(|missing| missing.was_checked())
+            .filter_map(classify)
+            .collect()
     }
 }

@@ -1,4 +1,5 @@
-//! Gives each failed message at most one cause: its error, and the first pattern that it shares with others of that error.
+//! Gives each failed message at most one cause: its error, and the first pattern that it shares
+//! with others of that error.
 
 use super::patterns::{PatternSearch, Patterns};
 use super::rows::Rows;
@@ -15,7 +16,8 @@ pub struct Cause {
     pub pattern: Pattern,
     /// Indexes of failed messages.
     pub members: Vec<usize>,
-    /// The members that no other condition could have failed, or all if there are none. Only these date the cause.
+    /// The members that no other condition could have failed, or all if there are none. Only these
+    /// date the cause.
     pub certain: Vec<usize>,
     /// The failed messages of any cause that meet its condition.
     pub matching: BTreeSet<usize>,
@@ -38,15 +40,28 @@ pub(super) fn divide(search: &PatternSearch<'_>, overall: &Patterns) -> Vec<Caus
     let PatternSearch { sample, table, .. } = search;
     let mut causes = Vec::new();
     for error in BTreeSet::from_iter(sample.failed.iter().map(|failed| failed.error)) {
-        let group = table.select(|row| sample.failed.get(row).is_some_and(|failed| failed.error == error));
-        let mut patterns = if group == table.failed { overall.clone() } else { search.run(&group) };
-        // Another error's condition never succeeds either, so it stands out in the few messages of this one that meet it.
-        patterns
-            .findings
-            .retain(|(_, rows)| rows.count_in(&group) * 2 > group.count().min(rows.count_in(&table.failed)));
+        let group = table.select(|row| {
+            sample
+                .failed
+                .get(row)
+                .is_some_and(|failed| failed.error == error)
+        });
+        let mut patterns = if group == table.failed {
+            overall.clone()
+        } else {
+            search.run(&group)
+        };
+        // Another error's condition never succeeds either, so it stands out in the few messages of
+        // this one that meet it.
+        patterns.findings.retain(|(_, rows)| {
+            rows.count_in(&group) * 2 > group.count().min(rows.count_in(&table.failed))
+        });
         // One condition can lead to several errors, each too rare to show it.
         if patterns.unexplained == group && group.count() >= MIN_SUPPORT {
-            let shared = overall.findings.iter().find(|(_, rows)| rows.count_in(&group) == group.count());
+            let shared = overall
+                .findings
+                .iter()
+                .find(|(_, rows)| rows.count_in(&group) == group.count());
             patterns.findings.extend(shared.cloned());
         }
         causes.extend(of_error(sample, error, &group, patterns));
@@ -56,27 +71,54 @@ pub(super) fn divide(search: &PatternSearch<'_>, overall: &Patterns) -> Vec<Caus
     causes
 }
 
-fn of_error(sample: &Sample<'_>, error: Option<usize>, group: &Rows, patterns: Patterns) -> Vec<Cause> {
+fn of_error(
+    sample: &Sample<'_>,
+    error: Option<usize>,
+    group: &Rows,
+    patterns: Patterns,
+) -> Vec<Cause> {
     let mut causes = Vec::new();
     let mut left = group.clone();
     for (finding, rows) in &patterns.findings {
         let mut cause = Cause::new(error, Pattern::None, left.and(rows).iter().collect());
         left = left.without(rows);
-        cause.certain.retain(|row| patterns.findings.iter().filter(|(_, rows)| rows.contains(*row)).count() == 1);
+        cause.certain.retain(|row| {
+            patterns
+                .findings
+                .iter()
+                .filter(|(_, rows)| rows.contains(*row))
+                .count()
+                == 1
+        });
         if cause.certain.is_empty() {
             cause.certain.clone_from(&cause.members);
         }
         causes.push(cause.with_condition(sample, finding, rows));
     }
 
-    causes.extend(patterns.duplicates.map(|found| Cause::new(error, Pattern::Duplicates(found.path), found.failed)));
+    causes.extend(
+        patterns
+            .duplicates
+            .map(|found| Cause::new(error, Pattern::Duplicates(found.path), found.failed)),
+    );
     for (outage, rows) in patterns.outages {
-        let pattern = if patterns.is_confined { Pattern::FailingPartitions(outage) } else { Pattern::Outage(outage) };
+        let pattern = if patterns.is_confined {
+            Pattern::FailingPartitions(outage)
+        } else {
+            Pattern::Outage(outage)
+        };
         causes.push(Cause::new(error, pattern, rows.iter().collect()));
     }
     if error.is_some() {
-        let explained = Rows::new(group.capacity(), causes.iter().flat_map(|cause| &cause.members).copied());
-        causes.push(Cause::new(error, Pattern::None, group.without(&explained).iter().collect()));
+        let explained = Rows::new(
+            group.capacity(),
+            causes.iter().flat_map(|cause| &cause.members).copied(),
+        );
+        causes.push(Cause::new(
+            error,
+            Pattern::None,
+            group.without(&explained).iter().collect(),
+        ));
     }
     causes.retain(|cause| !cause.members.is_empty());
     causes
@@ -84,22 +126,50 @@ fn of_error(sample: &Sample<'_>, error: Option<usize>, group: &Rows, patterns: P
 
 impl Cause {
     fn new(error: Option<usize>, pattern: Pattern, members: Vec<usize>) -> Self {
-        Self { error, pattern, certain: members.clone(), members, matching: BTreeSet::new(), neighbors: 0 }
+        Self {
+            error,
+            pattern,
+            certain: members.clone(),
+            members,
+            matching: BTreeSet::new(),
+            neighbors: 0,
+        }
     }
 
-    /// Matching messages succeed before a cause begins and after it ends. If any did, only the neighbors in between count.
+    /// Matching messages succeed before a cause begins and after it ends. If any did, only the
+    /// neighbors in between count.
     fn with_condition(self, sample: &Sample<'_>, finding: &Finding, rows: &Rows) -> Self {
         let spans = self.spans(sample);
-        let is_within = |at: Position| spans.get(&at.partition).is_some_and(|span| span.contains(&at.offset));
-        let mut neighbors = Vec::from_iter(sample.others.iter().map(|other| other.position).zip(sample.failed.len()..));
+        let is_within = |at: Position| {
+            spans
+                .get(&at.partition)
+                .is_some_and(|span| span.contains(&at.offset))
+        };
+        let mut neighbors = Vec::from_iter(
+            sample
+                .others
+                .iter()
+                .map(|other| other.position)
+                .zip(sample.failed.len()..),
+        );
         if finding.others > 0 && neighbors.iter().any(|(at, _)| is_within(*at)) {
             neighbors.retain(|(at, _)| is_within(*at));
         }
 
-        let others = neighbors.iter().filter(|(_, row)| rows.contains(*row)).count();
+        let others = neighbors
+            .iter()
+            .filter(|(_, row)| rows.contains(*row))
+            .count();
         Self {
-            pattern: Pattern::Condition(Finding { failed: self.members.len(), others, ..finding.clone() }),
-            matching: rows.iter().take_while(|row| *row < sample.failed.len()).collect(),
+            pattern: Pattern::Condition(Finding {
+                failed: self.members.len(),
+                others,
+                ..finding.clone()
+            }),
+            matching: rows
+                .iter()
+                .take_while(|row| *row < sample.failed.len())
+                .collect(),
             neighbors: neighbors.len(),
             ..self
         }
@@ -116,6 +186,9 @@ impl Cause {
     }
 
     pub(super) fn positions(&self, sample: &Sample<'_>) -> BTreeSet<Position> {
-        self.certain.iter().map(|row| sample.failed[*row].position).collect()
+        self.certain
+            .iter()
+            .map(|row| sample.failed[*row].position)
+            .collect()
     }
 }

@@ -26,8 +26,17 @@ pub enum Domain {
 
 impl Domain {
     fn of(value: &Value) -> Option<Self> {
-        [Self::LongInteger, Self::Number, Self::Time, Self::Date, Self::Text].into_iter().find(|domain| {
-            let is_short = matches!(value, Value::Number(number) if number.as_str().len() <= MAX_EXACT_BYTES);
+        [
+            Self::LongInteger,
+            Self::Number,
+            Self::Time,
+            Self::Date,
+            Self::Text,
+        ]
+        .into_iter()
+        .find(|domain| {
+            let is_short =
+                matches!(value, Value::Number(number) if number.as_str().len() <= MAX_EXACT_BYTES);
             !(is_short && *domain == Self::LongInteger) && domain.measure(value).is_some()
         })
     }
@@ -40,10 +49,15 @@ impl Domain {
         match (self, value) {
             (Self::Number, Value::Number(number)) => Some(number.to_f64()),
             (Self::LongInteger, Value::Number(number)) => number.to_i64().map(hash),
-            (Self::Time, Value::String(text)) => Some(text.parse::<Timestamp>().ok()?.as_microsecond() as f64),
-            (Self::Date, Value::String(text)) if text.len() == "2026-01-31".len() => {
-                Some(text.parse::<Date>().ok()?.duration_since(Date::ZERO).as_secs_f64())
+            (Self::Time, Value::String(text)) => {
+                Some(text.parse::<Timestamp>().ok()?.as_microsecond() as f64)
             }
+            (Self::Date, Value::String(text)) if text.len() == "2026-01-31".len() => Some(
+                text.parse::<Date>()
+                    .ok()?
+                    .duration_since(Date::ZERO)
+                    .as_secs_f64(),
+            ),
             (Self::Text, Value::String(text)) if text.len() <= MAX_TEXT_BYTES => Some(hash(text)),
             _ => None,
         }
@@ -88,8 +102,18 @@ impl Columns {
 
     pub fn add(&mut self, field: &Field<'_>, number: usize, rows: usize) {
         // The others come last, and show what the field should hold.
-        let Some(domain) = field.cells.iter().rev().find_map(|cell| Domain::of(cell.value)) else { return };
-        let cells = field.cells.iter().map(|cell| (cell.row, domain.measure(cell.value).unwrap_or(f64::NAN)));
+        let Some(domain) = field
+            .cells
+            .iter()
+            .rev()
+            .find_map(|cell| Domain::of(cell.value))
+        else {
+            return;
+        };
+        let cells = field
+            .cells
+            .iter()
+            .map(|cell| (cell.row, domain.measure(cell.value).unwrap_or(f64::NAN)));
         let is_rounded = field
             .cells
             .iter()
@@ -106,15 +130,29 @@ impl Columns {
                     Domain::Number | Domain::LongInteger => format!("({path} | numbers)"),
                     Domain::Date | Domain::Text => format!("({path} | strings)"),
                 };
-                self.scalars.push(Column { operand, field: number, domain, values, is_rounded });
+                self.scalars.push(Column {
+                    operand,
+                    field: number,
+                    domain,
+                    values,
+                    is_rounded,
+                });
             }
-            [array, item] if domain == Domain::Number && self.items.len() < Self::MAX_ITEMS => self.items.push(Items {
-                array: Path { root: field.path.root, steps: array.to_vec() },
-                item: Path { root: Root::Value, steps: item.to_vec() },
-                field: number,
-                cells: cells.collect(),
-                is_rounded,
-            }),
+            [array, item] if domain == Domain::Number && self.items.len() < Self::MAX_ITEMS => {
+                self.items.push(Items {
+                    array: Path {
+                        root: field.path.root,
+                        steps: array.to_vec(),
+                    },
+                    item: Path {
+                        root: Root::Value,
+                        steps: item.to_vec(),
+                    },
+                    field: number,
+                    cells: cells.collect(),
+                    is_rounded,
+                })
+            }
             _ => {}
         }
     }
@@ -124,10 +162,20 @@ impl Columns {
         let mut sums = Vec::new();
         for (index, a) in self.items.iter().enumerate() {
             sums.push(a.sum(&a.item.to_string(), a.cells.iter().copied(), rows));
-            for b in self.items[..index].iter().filter(|b| b.array == a.array && b.cells.len() == a.cells.len()) {
-                let products = a.cells.iter().zip(&b.cells).map(|((row, a), (_, b))| (*row, a * b));
+            for b in self.items[..index]
+                .iter()
+                .filter(|b| b.array == a.array && b.cells.len() == a.cells.len())
+            {
+                let products = a
+                    .cells
+                    .iter()
+                    .zip(&b.cells)
+                    .map(|((row, a), (_, b))| (*row, a * b));
                 let sum = a.sum(&format!("{} * {}", b.item, a.item), products, rows);
-                sums.push(Column { is_rounded: a.is_rounded || b.is_rounded, ..sum });
+                sums.push(Column {
+                    is_rounded: a.is_rounded || b.is_rounded,
+                    ..sum
+                });
             }
         }
         sums
@@ -140,12 +188,19 @@ impl Items {
         for (row, value) in cells {
             *sums[row].get_or_insert(0.0) += value;
         }
-        let guard = if sums.contains(&None) { " | numbers" } else { "" };
+        let guard = if sums.contains(&None) {
+            " | numbers"
+        } else {
+            ""
+        };
         Column {
             operand: format!("([{}[] | {term}] | add{guard})", self.array),
             field: self.field,
             domain: Domain::Number,
-            values: sums.into_iter().map(|sum| sum.unwrap_or(f64::NAN)).collect(),
+            values: sums
+                .into_iter()
+                .map(|sum| sum.unwrap_or(f64::NAN))
+                .collect(),
             is_rounded: self.is_rounded,
         }
     }

@@ -43,8 +43,8 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// The share of its score that a condition keeps. It decides between near ties, except that a length must fit clearly
-    /// better, because almost any real cause changes a length too.
+    /// The share of its score that a condition keeps. It decides between near ties, except that a
+    /// length must fit clearly better, because almost any real cause changes a length too.
     pub fn weight(self) -> f64 {
         match self {
             Self::Length => 0.8,
@@ -62,14 +62,22 @@ impl Kind {
         self == Self::Threshold || self.is_length()
     }
 
-    /// Whether it describes something that is wrong with a field, rather than one of its ordinary values.
+    /// Whether it describes something that is wrong with a field, rather than one of its ordinary
+    /// values.
     pub fn is_defect(self) -> bool {
-        matches!(self, Self::Null | Self::Spelling | Self::Type | Self::Presence | Self::Form | Self::Shape)
+        matches!(
+            self,
+            Self::Null | Self::Spelling | Self::Type | Self::Presence | Self::Form | Self::Shape
+        )
     }
 
-    /// Whether it describes a message's structure, which unlike its values rarely differs from one batch to the next.
+    /// Whether it describes a message's structure, which unlike its values rarely differs from one
+    /// batch to the next.
     pub fn is_structural(self) -> bool {
-        matches!(self, Self::Schema | Self::Null | Self::Type | Self::Presence)
+        matches!(
+            self,
+            Self::Schema | Self::Null | Self::Type | Self::Presence
+        )
     }
 }
 
@@ -90,9 +98,11 @@ pub struct Conditions {
     pub fixed: Vec<Condition>,
     /// The best threshold depends on which messages are left to explain, so it is chosen later.
     pub scales: Vec<Scale>,
-    /// How many conditions were considered. The more there are, the better the best one fits by chance.
+    /// How many conditions were considered. The more there are, the better the best one fits by
+    /// chance.
     pub tests: usize,
-    /// The same for relations, which are counted apart so that their number does not hide simpler conditions.
+    /// The same for relations, which are counted apart so that their number does not hide simpler
+    /// conditions.
     pub relation_tests: usize,
     /// The path of each field, by number.
     pub paths: Vec<Path>,
@@ -103,14 +113,30 @@ pub struct Conditions {
 impl Conditions {
     pub fn new(table: &Table<'_>) -> Self {
         let messages = || table.messages.iter();
-        let schema_ids: Vec<_> =
-            messages().map(|message| message.value().schema_id.map(SchemaId::to_value).unwrap_or_default()).collect();
+        let schema_ids: Vec<_> = messages()
+            .map(|message| {
+                message
+                    .value()
+                    .schema_id
+                    .map(SchemaId::to_value)
+                    .unwrap_or_default()
+            })
+            .collect();
         let sizes: Vec<_> = messages().map(|message| message.size_value()).collect();
         let roots = vec![
-            root(Root::Value, messages().map(|message| message.value().value.as_ref().ok())),
+            root(
+                Root::Value,
+                messages().map(|message| message.value().value.as_ref().ok()),
+            ),
             root(Root::SchemaId, schema_ids.iter().map(Some)),
-            root(Root::Headers, messages().map(|message| Some(message.headers()))),
-            root(Root::Key, messages().map(|message| message.key().value.as_ref().ok())),
+            root(
+                Root::Headers,
+                messages().map(|message| Some(message.headers())),
+            ),
+            root(
+                Root::Key,
+                messages().map(|message| message.key().value.as_ref().ok()),
+            ),
             root(Root::Size, sizes.iter().map(Some)),
         ];
         let mut conditions = Self::default();
@@ -121,7 +147,16 @@ impl Conditions {
         fields::visit(roots, min_support, |field| {
             let (path, number) = (field.path.to_string(), conditions.paths.len());
             conditions.paths.push(field.path.clone());
-            Proposer { conditions: &mut conditions, field, path, number, failed, others, min_support }.run();
+            Proposer {
+                conditions: &mut conditions,
+                field,
+                path,
+                number,
+                failed,
+                others,
+                min_support,
+            }
+            .run();
         });
         let relations = Relations::new(&conditions.columns, table);
         conditions.fixed.extend(relations.conditions);
@@ -133,15 +168,30 @@ impl Conditions {
     pub fn are_nested(&self, a: &Condition, b: &Condition) -> bool {
         let (a, b) = (&self.paths[a.field], &self.paths[b.field]);
         // A tombstone has no schema either.
-        let root = |path: &Path| if path.root == Root::SchemaId { Root::Value } else { path.root };
+        let root = |path: &Path| {
+            if path.root == Root::SchemaId {
+                Root::Value
+            } else {
+                path.root
+            }
+        };
         let is_prefix = a.steps.iter().zip(&b.steps).all(|(a, b)| a == b);
-        if a.root == b.root { is_prefix } else { root(a) == root(b) && a.steps == b.steps }
+        if a.root == b.root {
+            is_prefix
+        } else {
+            root(a) == root(b) && a.steps == b.steps
+        }
     }
 }
 
 fn root<'a>(root: Root, values: impl Iterator<Item = Option<&'a Value>>) -> Field<'a> {
-    let cells = values.enumerate().filter_map(|(row, value)| Some(Cell::new(row, value?)));
-    Field { path: root.into(), cells: cells.collect() }
+    let cells = values
+        .enumerate()
+        .filter_map(|(row, value)| Some(Cell::new(row, value?)));
+    Field {
+        path: root.into(),
+        cells: cells.collect(),
+    }
 }
 
 /// Adds the conditions on one field.
@@ -173,7 +223,9 @@ impl Proposer<'_, '_> {
 
     /// Adds all that depends on more than the field's presence and type.
     fn add_contents(&mut self) {
-        self.conditions.columns.add(self.field, self.number, self.failed.capacity());
+        self.conditions
+            .columns
+            .add(self.field, self.number, self.failed.capacity());
         let is_enumeration = self.add_values(Kind::Equals);
         if self.has(|value| matches!(value, Value::Number(_))) {
             self.add_number_forms();
@@ -185,18 +237,31 @@ impl Proposer<'_, '_> {
             // The spelling of a few fixed values says less than the values themselves.
             if !is_enumeration {
                 self.add_formats();
-                self.add_scales(format!("({} | length)", self.operand("string")), Kind::Length, text_length);
+                self.add_scales(
+                    format!("({} | length)", self.operand("string")),
+                    Kind::Length,
+                    text_length,
+                );
             }
         }
         if self.has(|value| matches!(value, Value::Array(_))) {
-            self.add_scales(format!("({} | length)", self.operand("array")), Kind::Length, array_length);
+            self.add_scales(
+                format!("({} | length)", self.operand("array")),
+                Kind::Length,
+                array_length,
+            );
         }
     }
 
-    /// Returns the path, restricted to a type if it has others too. In jq, null is less than any number and has length 0.
+    /// Returns the path, restricted to a type if it has others too. In jq, null is less than any
+    /// number and has length 0.
     fn operand(&self, type_name: &str) -> String {
         let path = &self.path;
-        if self.has(|value| value.type_name() != type_name) { format!("({path} | {type_name}s)") } else { path.clone() }
+        if self.has(|value| value.type_name() != type_name) {
+            format!("({path} | {type_name}s)")
+        } else {
+            path.clone()
+        }
     }
 
     /// Whether the failed messages are too few for findings, so that the conditions serve as hints.
@@ -223,7 +288,13 @@ impl Proposer<'_, '_> {
         }
         self.conditions.tests += 1;
         if rows.count_in(self.failed) >= self.min_support {
-            self.conditions.fixed.push(Condition { expression, kind, field: self.number, rows, note });
+            self.conditions.fixed.push(Condition {
+                expression,
+                kind,
+                field: self.number,
+                rows,
+                note,
+            });
         }
     }
 
@@ -236,8 +307,16 @@ impl Proposer<'_, '_> {
             }
         }
         if types.contains(&"null") {
-            self.add(Kind::Null, format!("{path} == null"), self.rows(|cell| *cell.value == Value::Null));
-            self.add(Kind::Presence, format!("{path} != null"), self.rows(|cell| *cell.value != Value::Null));
+            self.add(
+                Kind::Null,
+                format!("{path} == null"),
+                self.rows(|cell| *cell.value == Value::Null),
+            );
+            self.add(
+                Kind::Presence,
+                format!("{path} != null"),
+                self.rows(|cell| *cell.value != Value::Null),
+            );
             self.add_presence();
         }
         types.retain(|name| *name != "null");
@@ -246,35 +325,70 @@ impl Proposer<'_, '_> {
         }
         for name in types {
             let is_type = |cell: &Cell<'_>| cell.value.type_name() == name;
-            self.add(Kind::Type, format!("({path} | type) == \"{name}\""), self.rows(is_type));
-            self.add(Kind::Presence, format!("({path} | type) != \"{name}\""), self.rows(|cell| !is_type(cell)));
+            self.add(
+                Kind::Type,
+                format!("({path} | type) == \"{name}\""),
+                self.rows(is_type),
+            );
+            self.add(
+                Kind::Presence,
+                format!("({path} | type) != \"{name}\""),
+                self.rows(|cell| !is_type(cell)),
+            );
         }
     }
 
     /// Distinguishes a missing field from an explicit null, if both occur.
     fn add_presence(&mut self) {
-        let Some((Step::Field(name), steps)) = self.field.path.steps.split_last() else { return };
+        let Some((Step::Field(name), steps)) = self.field.path.steps.split_last() else {
+            return;
+        };
         let missing = self.rows(|cell| cell.is_missing);
-        if missing.count() == 0 || self.rows(|cell| !cell.is_missing && *cell.value == Value::Null).count() == 0 {
+        if missing.count() == 0
+            || self
+                .rows(|cell| !cell.is_missing && *cell.value == Value::Null)
+                .count()
+                == 0
+        {
             return;
         }
-        let parent = Path { root: self.field.path.root, steps: steps.to_vec() };
+        let parent = Path {
+            root: self.field.path.root,
+            steps: steps.to_vec(),
+        };
         let has = format!("{parent} | has({})", quote(name));
         self.add(Kind::Presence, format!("({has} | not)"), missing);
-        self.add(Kind::Presence, format!("({has})"), self.rows(|cell| !cell.is_missing));
+        self.add(
+            Kind::Presence,
+            format!("({has})"),
+            self.rows(|cell| !cell.is_missing),
+        );
     }
 
-    /// Adds comparisons with common values, and returns whether the failed messages have only a few repeated ones.
+    /// Adds comparisons with common values, and returns whether the failed messages have only a few
+    /// repeated ones.
     fn add_values(&mut self, kind: Kind) -> bool {
         let mut rows_by_value = HashMap::<&Value, Vec<usize>>::new();
-        for cell in self.field.cells.iter().filter(|cell| is_literal(cell.value)) {
+        for cell in self
+            .field
+            .cells
+            .iter()
+            .filter(|cell| is_literal(cell.value))
+        {
             rows_by_value.entry(cell.value).or_default().push(cell.row);
         }
         // A new value is a surprise only if the others have values, and none has one of its own.
         if self.is_for_hints() {
-            let counts =
-                rows_by_value.values().map(|rows| rows.iter().filter(|row| self.others.contains(**row)).count());
-            if counts.filter(|count| *count > 0).min().is_none_or(|count| count == 1) {
+            let counts = rows_by_value.values().map(|rows| {
+                rows.iter()
+                    .filter(|row| self.others.contains(**row))
+                    .count()
+            });
+            if counts
+                .filter(|count| *count > 0)
+                .min()
+                .is_none_or(|count| count == 1)
+            {
                 return false;
             }
         }
@@ -283,9 +397,17 @@ impl Proposer<'_, '_> {
         let all_others = self.others.count();
         let mut values = Vec::new();
         for (value, rows) in rows_by_value {
-            let failed = rows.iter().filter(|row| self.failed.contains(**row)).count();
+            let failed = rows
+                .iter()
+                .filter(|row| self.failed.contains(**row))
+                .count();
             let others = rows.len() - failed;
-            values.push((share(failed, all_failed) - share(others, all_others), value.to_json(), value, rows));
+            values.push((
+                share(failed, all_failed) - share(others, all_others),
+                value.to_json(),
+                value,
+                rows,
+            ));
         }
         // The text breaks ties, so that the order of the hash map does not matter.
         values.sort_by(|a, b| b.0.total_cmp(&a.0).then_with(|| a.1.cmp(&b.1)));
@@ -293,9 +415,18 @@ impl Proposer<'_, '_> {
         let path = self.path.clone();
         // A value that is typical of the others gives the only inequality worth trying.
         if let Some((_, literal, value, rows)) = values.last()
-            && rows.iter().filter(|row| self.others.contains(**row)).count() * 4 >= all_others
+            && rows
+                .iter()
+                .filter(|row| self.others.contains(**row))
+                .count()
+                * 4
+                >= all_others
         {
-            self.add(Kind::Differs, format!("{path} != {literal}"), self.rows(|cell| differs(cell.value, value)));
+            self.add(
+                Kind::Differs,
+                format!("{path} != {literal}"),
+                self.rows(|cell| differs(cell.value, value)),
+            );
         }
         self.conditions.tests += values.len().saturating_sub(MAX_VALUES_PER_FIELD);
         let mut covered = self.rows(|cell| cell.value.as_str().is_none());
@@ -309,8 +440,12 @@ impl Proposer<'_, '_> {
     }
 
     fn add_scales(&mut self, operand: String, kind: Kind, measure: fn(&Value) -> Option<f64>) {
-        let points: Vec<_> =
-            self.field.cells.iter().filter_map(|cell| Some((measure(cell.value)?, cell.row))).collect();
+        let points: Vec<_> = self
+            .field
+            .cells
+            .iter()
+            .filter_map(|cell| Some((measure(cell.value)?, cell.row)))
+            .collect();
         for scale in Scale::both_directions(&operand, kind, self.number, &points) {
             self.conditions.tests += TESTS_PER_SCALE;
             self.conditions.scales.push(scale);
@@ -329,11 +464,19 @@ fn is_literal(value: &Value) -> bool {
 
 /// Whether a filter can tell that the value is not the literal.
 fn differs(value: &Value, literal: &Value) -> bool {
-    if value.is_hidden() { value.type_() != literal.type_() } else { value != literal }
+    if value.is_hidden() {
+        value.type_() != literal.type_()
+    } else {
+        value != literal
+    }
 }
 
 fn number(value: &Value) -> Option<f64> {
-    if let Value::Number(number) = value { Some(number.to_f64()) } else { None }
+    if let Value::Number(number) = value {
+        Some(number.to_f64())
+    } else {
+        None
+    }
 }
 
 fn text_length(value: &Value) -> Option<f64> {
@@ -341,5 +484,9 @@ fn text_length(value: &Value) -> Option<f64> {
 }
 
 fn array_length(value: &Value) -> Option<f64> {
-    if let Value::Array(items) = value { Some(items.len() as f64) } else { None }
+    if let Value::Array(items) = value {
+        Some(items.len() as f64)
+    } else {
+        None
+    }
 }

@@ -14,31 +14,52 @@ use std::collections::HashMap;
 const OTHERS_PER_REPEAT: usize = 100;
 
 /// Looks among the rows in `failed`.
-pub fn find(sample: &Sample<'_>, conditions: &Conditions, runs: &Runs, failed: &Rows) -> Option<Duplicates> {
+pub fn find(
+    sample: &Sample<'_>,
+    conditions: &Conditions,
+    runs: &Runs,
+    failed: &Rows,
+) -> Option<Duplicates> {
     if failed.count() < MIN_SUPPORT {
         return None;
     }
     let columns = &conditions.columns.scalars;
     let mut found = Vec::new();
     for column in columns {
-        let Some((rows, repeats, all_others)) = repeated(sample, column, failed) else { continue };
+        let Some((rows, repeats, all_others)) = repeated(sample, column, failed) else {
+            continue;
+        };
         let (matching, all_failed) = runs.count(failed, &rows);
-        let counts = Counts { failed: matching, all_failed, others: repeats, all_others };
+        let counts = Counts {
+            failed: matching,
+            all_failed,
+            others: repeats,
+            all_others,
+        };
         if matching >= MIN_SUPPORT && counts.p_value() * (columns.len() as f64) < SIGNIFICANCE {
             found.push((&conditions.paths[column.field], rows));
         }
     }
     // A copy of a whole message repeats many fields.
-    let (path, rows) = found.into_iter().min_by_key(|(path, rows)| (Reverse(rows.count()), !is_named_id(path)))?;
-    Some(Duplicates { path: path.to_string(), failed: rows.iter().collect() })
+    let (path, rows) = found
+        .into_iter()
+        .min_by_key(|(path, rows)| (Reverse(rows.count()), !is_named_id(path)))?;
+    Some(Duplicates {
+        path: path.to_string(),
+        failed: rows.iter().collect(),
+    })
 }
 
-/// Returns the failed rows that repeat a value, how many of the others do, and how many have one. Returns `None` if the
-/// column is no ID.
+/// Returns the failed rows that repeat a value, how many of the others do, and how many have one.
+/// Returns `None` if the column is no ID.
 fn repeated(sample: &Sample<'_>, column: &Column, failed: &Rows) -> Option<(Rows, usize, usize)> {
     let mut positions = HashMap::<u64, Position>::new();
     let mut repeats = 0;
-    for (other, value) in sample.others.iter().zip(&column.values[sample.failed.len()..]) {
+    for (other, value) in sample
+        .others
+        .iter()
+        .zip(&column.values[sample.failed.len()..])
+    {
         if !value.is_nan() && positions.insert(value.to_bits(), other.position).is_some() {
             repeats += 1;
             if repeats > 1 + positions.len() / OTHERS_PER_REPEAT {
@@ -46,13 +67,18 @@ fn repeated(sample: &Sample<'_>, column: &Column, failed: &Rows) -> Option<(Rows
             }
         }
     }
-    // A later success may be the failed message, sent again. Only within a partition is the order known.
+    // A later success may be the failed message, sent again. Only within a partition is the order
+    // known.
     let is_repeat = |row: &usize| {
         let Position { partition, offset } = sample.failed[*row].position;
         let first = positions.get(&column.values[*row].to_bits());
         first.is_some_and(|first| first.partition == partition && first.offset < offset)
     };
-    Some((Rows::new(failed.capacity(), failed.iter().filter(is_repeat)), repeats, positions.len() + repeats))
+    Some((
+        Rows::new(failed.capacity(), failed.iter().filter(is_repeat)),
+        repeats,
+        positions.len() + repeats,
+    ))
 }
 
 fn is_named_id(path: &Path) -> bool {

@@ -1,4 +1,5 @@
-//! Searches some of the failed messages for findings, then what is left for duplicates, and then for outages.
+//! Searches some of the failed messages for findings, then what is left for duplicates, and then
+//! for outages.
 
 use super::rows::Rows;
 use super::rules::RuleSearch;
@@ -34,29 +35,54 @@ pub struct Patterns {
 
 impl PatternSearch<'_> {
     pub fn run(&self, failed: &Rows) -> Patterns {
-        let Self { sample, table, rules } = self;
+        let Self {
+            sample,
+            table,
+            rules,
+        } = self;
         let findings = self.findings(failed);
-        let mut unexplained = findings.iter().fold(failed.clone(), |left, (_, rows)| left.without(rows));
+        let mut unexplained = findings
+            .iter()
+            .fold(failed.clone(), |left, (_, rows)| left.without(rows));
         let undecodable = undecodable(table, &unexplained);
 
-        let duplicates = duplicates::find(sample, rules.conditions, rules.runs, &self.comparable(&unexplained));
+        let duplicates = duplicates::find(
+            sample,
+            rules.conditions,
+            rules.runs,
+            &self.comparable(&unexplained),
+        );
         if let Some(duplicates) = &duplicates {
-            unexplained = unexplained.without(&Rows::new(unexplained.capacity(), duplicates.failed.iter().copied()));
+            unexplained = unexplained.without(&Rows::new(
+                unexplained.capacity(),
+                duplicates.failed.iter().copied(),
+            ));
         }
 
         let is_confined = is_confined_to_partitions(sample, &unexplained);
         let mut outages = Vec::new();
-        for members in if is_confined { vec![unexplained.clone()] } else { remaining_outages(rules.runs, &unexplained) }
-        {
+        for members in if is_confined {
+            vec![unexplained.clone()]
+        } else {
+            remaining_outages(rules.runs, &unexplained)
+        } {
             let hints = table.evaluate_all(rules.hints(&members, &table.others()));
             unexplained = unexplained.without(&members);
             outages.push((outage(sample, &members, hints), members));
         }
-        Patterns { findings, duplicates, outages, is_confined, unexplained, undecodable }
+        Patterns {
+            findings,
+            duplicates,
+            outages,
+            is_confined,
+            unexplained,
+            undecodable,
+        }
     }
 
     pub fn comparable(&self, failed: &Rows) -> Rows {
-        self.table.select(|row| failed.contains(row) && self.sample.failed[row].has_neighbors)
+        self.table
+            .select(|row| failed.contains(row) && self.sample.failed[row].has_neighbors)
     }
 
     fn findings(&self, failed: &Rows) -> Vec<(Finding, Rows)> {
@@ -65,12 +91,21 @@ impl PatternSearch<'_> {
         let mut explained = table.select(|row| findings.iter().any(|(_, rows)| rows.contains(row)));
 
         let comparable = self.comparable(failed);
-        // The arbitrary contents of a large outage would hide the cause of other failures, so those are searched first.
-        let isolated = table.select(|row| comparable.contains(row) && !rules.runs.is_in_outage(row));
-        let scopes = if isolated == comparable { vec![&comparable] } else { vec![&isolated, &comparable] };
+        // The arbitrary contents of a large outage would hide the cause of other failures, so those
+        // are searched first.
+        let isolated =
+            table.select(|row| comparable.contains(row) && !rules.runs.is_in_outage(row));
+        let scopes = if isolated == comparable {
+            vec![&comparable]
+        } else {
+            vec![&isolated, &comparable]
+        };
         for scope in scopes {
             while findings.len() < MAX_FINDINGS
-                && let Some(rule) = rules.best_rule(&scope.without(&explained), &table.others().without(&explained))
+                && let Some(rule) = rules.best_rule(
+                    &scope.without(&explained),
+                    &table.others().without(&explained),
+                )
                 && let Some((finding, rows)) = table.evaluate(rule.expression, rule.note)
                 && rows.without(&explained).count_in(scope) > 0
             {
@@ -83,20 +118,34 @@ impl PatternSearch<'_> {
     }
 }
 
-/// A malformed value needs no statistics, even if there is only one, unless the others are malformed too.
+/// A malformed value needs no statistics, even if there is only one, unless the others are
+/// malformed too.
 fn malformed(table: &Table<'_>, failed: &Rows) -> Option<(Finding, Rows)> {
     let (finding, rows) = table.evaluate("$malformed".into(), None)?;
     let stands_out = match table.others().count() {
         0 => finding.failed < table.failed.count(),
-        others => share(rows.count_in(failed), failed.count()) >= MIN_RATIO * share(finding.others, others),
+        others => {
+            share(rows.count_in(failed), failed.count())
+                >= MIN_RATIO * share(finding.others, others)
+        }
     };
     let note = describe(&table.errors(&rows.and(failed)))?;
-    stands_out.then_some((Finding { note: Some(note), ..finding }, rows))
+    stands_out.then_some((
+        Finding {
+            note: Some(note),
+            ..finding
+        },
+        rows,
+    ))
 }
 
 fn undecodable(table: &Table<'_>, rows: &Rows) -> Option<String> {
     let errors = table.errors(rows);
-    if errors.len() * 2 > rows.count() { describe(&errors) } else { None }
+    if errors.len() * 2 > rows.count() {
+        describe(&errors)
+    } else {
+        None
+    }
 }
 
 /// Returns the most common of the errors.
@@ -106,10 +155,15 @@ fn describe(errors: &[&DecodeError]) -> Option<String> {
         *counts.entry(error.to_string()).or_default() += 1;
     }
     let (reason, count) = counts.into_iter().max_by_key(|(_, count)| *count)?;
-    Some(if count == errors.len() { reason } else { format!("for example, {reason}") })
+    Some(if count == errors.len() {
+        reason
+    } else {
+        format!("for example, {reason}")
+    })
 }
 
-/// Returns the unexplained messages of each outage, largest first. A series that findings mostly explain was no outage.
+/// Returns the unexplained messages of each outage, largest first. A series that findings mostly
+/// explain was no outage.
 fn remaining_outages(runs: &Runs, unexplained: &Rows) -> Vec<Rows> {
     let mut outages = Vec::new();
     for members in &runs.outages {
@@ -125,22 +179,39 @@ fn remaining_outages(runs: &Runs, unexplained: &Rows) -> Vec<Rows> {
 
 fn outage(sample: &Sample<'_>, members: &Rows, hints: Vec<Finding>) -> Outage {
     let times = || members.iter().map(|row| sample.failed[row].time);
-    let positions: BTreeSet<_> = members.iter().map(|row| sample.failed[row].position).collect();
+    let positions: BTreeSet<_> = members
+        .iter()
+        .map(|row| sample.failed[row].position)
+        .collect();
     Outage {
         from: times().min().unwrap_or_default(),
         until: times().max().unwrap_or_default(),
         // The positions ascend, so each partition's last offset replaces the others.
-        last_offsets: positions.iter().map(|position| (position.partition, position.offset)).collect(),
+        last_offsets: positions
+            .iter()
+            .map(|position| (position.partition, position.offset))
+            .collect(),
         failed: members.count(),
         hints,
     }
 }
 
-/// Whether these failures are in at most half of the partitions, and too many to be there by chance.
+/// Whether these failures are in at most half of the partitions, and too many to be there by
+/// chance.
 fn is_confined_to_partitions(sample: &Sample<'_>, rows: &Rows) -> bool {
-    let failing: BTreeSet<_> = rows.iter().map(|row| sample.failed[row].position.partition).collect();
-    let with_failures: BTreeSet<_> = sample.failed.iter().map(|failed| failed.position.partition).collect();
+    let failing: BTreeSet<_> = rows
+        .iter()
+        .map(|row| sample.failed[row].position.partition)
+        .collect();
+    let with_failures: BTreeSet<_> = sample
+        .failed
+        .iter()
+        .map(|failed| failed.position.partition)
+        .collect();
     let all = with_failures.len() + sample.healthy_partitions;
-    let ln_chance = statistics::ln_choose(all, failing.len()) + rows.count() as f64 * share(failing.len(), all).ln();
-    rows.count() >= MIN_OUTAGE_MESSAGES && failing.len() <= sample.healthy_partitions && ln_chance < SIGNIFICANCE.ln()
+    let ln_chance = statistics::ln_choose(all, failing.len())
+        + rows.count() as f64 * share(failing.len(), all).ln();
+    rows.count() >= MIN_OUTAGE_MESSAGES
+        && failing.len() <= sample.healthy_partitions
+        && ln_chance < SIGNIFICANCE.ln()
 }

@@ -1,4 +1,5 @@
-//! Learns the relations between fields that the others keep, and proposes that failed messages break them.
+//! Learns the relations between fields that the others keep, and proposes that failed messages
+//! break them.
 
 use super::Table;
 use super::columns::{Column, Columns, Domain};
@@ -9,7 +10,8 @@ use std::ops::Range;
 
 /// A relation must hold for this many of the others.
 const MIN_WITNESSES: usize = 20;
-/// One in this many of the others may break it, and two more, so that a wrong relation is dropped after a few messages.
+/// One in this many of the others may break it, and two more, so that a wrong relation is dropped
+/// after a few messages.
 const WITNESSES_PER_EXCEPTION: usize = 50;
 const MAX_RELATIONS: usize = 100;
 /// The number of columns among which sums and products are tried.
@@ -43,19 +45,35 @@ impl Relations {
     pub fn new(columns: &Columns, table: &Table<'_>) -> Self {
         let (failed, rows) = (table.failed.count(), table.messages.len());
         let min_support = table.min_support();
-        let mut relations =
-            Self { conditions: Vec::new(), tests: 0, failed: 0..failed, others: failed..rows, min_support };
-        // A threshold describes a comparison with a constant, or with a field whose values are all higher or lower.
-        let mut varying: Vec<_> = columns.scalars.iter().map(|column| (column, relations.range(column))).collect();
+        let mut relations = Self {
+            conditions: Vec::new(),
+            tests: 0,
+            failed: 0..failed,
+            others: failed..rows,
+            min_support,
+        };
+        // A threshold describes a comparison with a constant, or with a field whose values are all
+        // higher or lower.
+        let mut varying: Vec<_> = columns
+            .scalars
+            .iter()
+            .map(|column| (column, relations.range(column)))
+            .collect();
         varying.retain(|(column, range)| relations.varies(column, range.start));
         for (index, (a, a_range)) in varying.iter().enumerate() {
             for (b, b_range) in &varying[index + 1..] {
-                if a.domain == b.domain && a_range.start <= b_range.end && b_range.start <= a_range.end {
+                if a.domain == b.domain
+                    && a_range.start <= b_range.end
+                    && b_range.start <= a_range.end
+                {
                     relations.compare(a, b);
                 }
             }
         }
-        let numbers = varying.iter().map(|(column, _)| *column).filter(|column| column.domain == Domain::Number);
+        let numbers = varying
+            .iter()
+            .map(|(column, _)| *column)
+            .filter(|column| column.domain == Domain::Number);
         let numbers: Vec<_> = numbers.take(MAX_TERMS).collect();
         let sums = columns.sums(rows);
         for total in &numbers {
@@ -69,12 +87,17 @@ impl Relations {
         let values = &column.values[self.others.clone()];
         values
             .iter()
-            .fold(f64::INFINITY..f64::NEG_INFINITY, |range, value| range.start.min(*value)..range.end.max(*value))
+            .fold(f64::INFINITY..f64::NEG_INFINITY, |range, value| {
+                range.start.min(*value)..range.end.max(*value)
+            })
     }
 
-    /// Whether a tenth of the others' values exceed the lowest. Counters that are mostly zero would keep any relation.
+    /// Whether a tenth of the others' values exceed the lowest. Counters that are mostly zero would
+    /// keep any relation.
     fn varies(&self, column: &Column, lowest: f64) -> bool {
-        let values = column.values[self.others.clone()].iter().filter(|value| !value.is_nan());
+        let values = column.values[self.others.clone()]
+            .iter()
+            .filter(|value| !value.is_nan());
         values.clone().filter(|value| **value > lowest).count() * 10 > values.count()
     }
 
@@ -88,12 +111,22 @@ impl Relations {
         }
         self.tests += if a.domain.is_ordered() { 3 } else { 1 };
         for (operator, holds) in &COMPARISONS[..if a.domain.is_ordered() { 6 } else { 2 }] {
-            let orderings = [Ordering::Less, Ordering::Equal, Ordering::Greater].into_iter().zip(counts);
-            let support: usize = orderings.filter(|(ordering, _)| holds(*ordering)).map(|(_, count)| count).sum();
+            let orderings = [Ordering::Less, Ordering::Equal, Ordering::Greater]
+                .into_iter()
+                .zip(counts);
+            let support: usize = orderings
+                .filter(|(ordering, _)| holds(*ordering))
+                .map(|(_, count)| count)
+                .sum();
             if support >= self.min_support
-                && let Some(rows) = self.exceptions(|row| left[row].partial_cmp(&right[row]).map(holds))
+                && let Some(rows) =
+                    self.exceptions(|row| left[row].partial_cmp(&right[row]).map(holds))
             {
-                self.add(format!("{} {operator} {}", a.operand, b.operand), a.field, rows);
+                self.add(
+                    format!("{} {operator} {}", a.operand, b.operand),
+                    a.field,
+                    rows,
+                );
             }
         }
     }
@@ -103,26 +136,43 @@ impl Relations {
         for sum in sums {
             self.tests += 1;
             if let Some(rows) = self.exceptions(|row| differs(total.values[row], sum.values[row])) {
-                self.add(inequality(total, &sum.operand, sum.is_rounded), total.field, rows);
+                self.add(
+                    inequality(total, &sum.operand, sum.is_rounded),
+                    total.field,
+                    rows,
+                );
                 return;
             }
         }
-        let terms: Vec<_> = numbers.iter().copied().filter(|term| term.field != total.field).chain(sums).collect();
+        let terms: Vec<_> = numbers
+            .iter()
+            .copied()
+            .filter(|term| term.field != total.field)
+            .chain(sums)
+            .collect();
         for (index, a) in terms.iter().enumerate() {
             for b in &terms[index + 1..] {
-                // These do not count as tests, because no such equation holds for the others by chance.
+                // These do not count as tests, because no such equation holds for the others by
+                // chance.
                 for (operator, apply) in OPERATIONS {
-                    let is_broken = |row: usize| differs(total.values[row], apply(a.values[row], b.values[row]));
+                    let is_broken = |row: usize| {
+                        differs(total.values[row], apply(a.values[row], b.values[row]))
+                    };
                     if let Some(rows) = self.exceptions(is_broken) {
                         let expected = format!("{} {operator} {}", a.operand, b.operand);
-                        self.add(inequality(total, &expected, a.is_rounded || b.is_rounded), total.field, rows);
+                        self.add(
+                            inequality(total, &expected, a.is_rounded || b.is_rounded),
+                            total.field,
+                            rows,
+                        );
                     }
                 }
             }
         }
     }
 
-    /// Returns the rows that break a relation, if the others keep it. `is_broken` gives `None` if a value is missing.
+    /// Returns the rows that break a relation, if the others keep it. `is_broken` gives `None` if a
+    /// value is missing.
     fn exceptions(&self, is_broken: impl Fn(usize) -> Option<bool>) -> Option<Rows> {
         let (mut witnesses, mut broken) = (0, 0);
         for (seen, row) in self.others.clone().enumerate() {
@@ -141,9 +191,19 @@ impl Relations {
     }
 
     fn add(&mut self, expression: String, field: usize, rows: Rows) {
-        let support = self.failed.clone().filter(|row| rows.contains(*row)).count();
+        let support = self
+            .failed
+            .clone()
+            .filter(|row| rows.contains(*row))
+            .count();
         if support >= self.min_support && self.conditions.len() < MAX_RELATIONS {
-            self.conditions.push(Condition { expression, kind: Kind::Relation, field, rows, note: None });
+            self.conditions.push(Condition {
+                expression,
+                kind: Kind::Relation,
+                field,
+                rows,
+                note: None,
+            });
         }
     }
 }

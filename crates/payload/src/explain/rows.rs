@@ -9,7 +9,10 @@ pub struct Rows {
 
 impl Rows {
     pub fn new(capacity: usize, rows: impl IntoIterator<Item = usize>) -> Self {
-        let mut set = Self { words: vec![0; capacity.div_ceil(64)], capacity };
+        let mut set = Self {
+            words: vec![0; capacity.div_ceil(64)],
+            capacity,
+        };
         rows.into_iter().for_each(|row| set.insert(row));
         set
     }
@@ -32,7 +35,11 @@ impl Rows {
 
     /// Counts the rows that are in both sets.
     pub fn count_in(&self, other: &Self) -> usize {
-        self.words.iter().zip(&other.words).map(|(a, b)| (a & b).count_ones() as usize).sum()
+        self.words
+            .iter()
+            .zip(&other.words)
+            .map(|(a, b)| (a & b).count_ones() as usize)
+            .sum()
     }
 
     pub fn iter(&self) -> impl Iterator<Item = usize> + '_ {
@@ -56,7 +63,15 @@ impl Rows {
     }
 
     fn combine(&self, other: &Self, operation: impl Fn(u64, u64) -> u64) -> Self {
-        let words = self.words.iter().zip(&other.words).map(|(a, b)| operation(*a, *b)).collect();
-        Self { words, capacity: self.capacity }
+        let words = self
+            .words
+            .iter()
+            .zip(&other.words)
+            .map(|(a, b)| operation(*a, *b))
+            .collect();
+        Self {
+            words,
+            capacity: self.capacity,
+        }
     }
 }

@@ -1,4 +1,5 @@
-//! Searches for the rule, one condition or a few joined by `and`, that best separates failed messages from the others.
+//! Searches for the rule, one condition or a few joined by `and`, that best separates failed
+//! messages from the others.
 
 use super::coincidences;
 use super::conditions::{Condition, Conditions, Kind};
@@ -10,12 +11,14 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 const MAX_CONDITIONS: usize = 3;
-/// This many of the best single conditions are tested, and this many are narrowed down by further ones.
+/// This many of the best single conditions are tested, and this many are narrowed down by further
+/// ones.
 const MAX_SINGLES: usize = 20;
 const MAX_BASES: usize = 8;
 /// A condition that chance explains this easily is not worth narrowing down.
 const MAX_BASE_P_VALUE: f64 = 0.01;
-/// The share of its score that a rule keeps for each further condition. It only decides between near ties.
+/// The share of its score that a rule keeps for each further condition. It only decides between
+/// near ties.
 const FURTHER_CONDITION_WEIGHT: f64 = 0.99;
 /// A rule that rests on few runs must hold for this share of their messages.
 const MIN_RUN_COVERAGE: f64 = 0.9;
@@ -38,7 +41,12 @@ struct Contrast {
 
 impl Contrast {
     fn new(failed: Rows, others: Rows) -> Self {
-        Self { all_failed: failed.count(), all_others: others.count(), failed, others }
+        Self {
+            all_failed: failed.count(),
+            all_others: others.count(),
+            failed,
+            others,
+        }
     }
 
     fn within(&self, rows: &Rows) -> Self {
@@ -50,7 +58,12 @@ impl Contrast {
     }
 
     fn with_matches(&self, failed: usize, others: usize) -> Counts {
-        Counts { failed, all_failed: self.all_failed, others, all_others: self.all_others }
+        Counts {
+            failed,
+            all_failed: self.all_failed,
+            others,
+            all_others: self.all_others,
+        }
     }
 }
 
@@ -59,7 +72,11 @@ struct Rule<'a>(Vec<Cow<'a, Condition>>);
 
 impl Rule<'_> {
     fn rows(&self) -> Rows {
-        self.0[1..].iter().fold(self.0[0].rows.clone(), |rows, condition| rows.and(&condition.rows))
+        self.0[1..]
+            .iter()
+            .fold(self.0[0].rows.clone(), |rows, condition| {
+                rows.and(&condition.rows)
+            })
     }
 
     fn without(&self, index: usize) -> Self {
@@ -69,11 +86,18 @@ impl Rule<'_> {
     }
 
     fn rating(&self, contrast: &Contrast) -> f64 {
-        let kinds: f64 = self.0.iter().map(|condition| condition.kind.weight()).product();
-        contrast.counts(&self.rows()).score() * kinds * FURTHER_CONDITION_WEIGHT.powi(self.0.len() as i32 - 1)
+        let kinds: f64 = self
+            .0
+            .iter()
+            .map(|condition| condition.kind.weight())
+            .product();
+        contrast.counts(&self.rows()).score()
+            * kinds
+            * FURTHER_CONDITION_WEIGHT.powi(self.0.len() as i32 - 1)
     }
 
-    /// Whether this rule is longer or vaguer than an exact one only to take in a stray failure or two.
+    /// Whether this rule is longer or vaguer than an exact one only to take in a stray failure or
+    /// two.
     fn is_overfit_of(&self, exact: &Self, contrast: &Contrast) -> bool {
         let (rows, exact_rows) = (self.rows(), exact.rows());
         matches!(&exact.0[..], [condition] if condition.kind != Kind::Size)
@@ -82,12 +106,28 @@ impl Rule<'_> {
             && rows.without(&exact_rows).count_in(&contrast.failed) < MIN_SUPPORT
     }
 
-    /// A value comes before what is missing or extreme in messages with that value, as in a sentence.
+    /// A value comes before what is missing or extreme in messages with that value, as in a
+    /// sentence.
     fn joined(mut self) -> Condition {
-        self.0.sort_by_key(|condition| (!matches!(condition.kind, Kind::Schema | Kind::Equals), condition.field));
-        let expression = self.0.iter().map(|condition| condition.expression.as_str()).collect::<Vec<_>>().join(" and ");
+        self.0.sort_by_key(|condition| {
+            (
+                !matches!(condition.kind, Kind::Schema | Kind::Equals),
+                condition.field,
+            )
+        });
+        let expression = self
+            .0
+            .iter()
+            .map(|condition| condition.expression.as_str())
+            .collect::<Vec<_>>()
+            .join(" and ");
         let note = self.0.iter().find_map(|condition| condition.note.clone());
-        Condition { expression, note, rows: self.rows(), ..*self.0[0] }
+        Condition {
+            expression,
+            note,
+            rows: self.rows(),
+            ..*self.0[0]
+        }
     }
 }
 
@@ -98,7 +138,10 @@ impl<'a> RuleSearch<'a> {
         if contrast.all_failed < MIN_SUPPORT || contrast.all_others == 0 {
             return None;
         }
-        let singles = self.ranked(&contrast, &contrast, Counts::score).into_iter().take(MAX_SINGLES);
+        let singles = self
+            .ranked(&contrast, &contrast, Counts::score)
+            .into_iter()
+            .take(MAX_SINGLES);
         let mut rules: Vec<_> = singles.map(|condition| Rule(vec![condition])).collect();
         for base in self.bases(&contrast) {
             let mut rule = Rule(vec![base]);
@@ -109,14 +152,24 @@ impl<'a> RuleSearch<'a> {
                 rule = narrower;
             }
         }
-        let mut rated: Vec<_> = rules.into_iter().map(|rule| (rule.rating(&contrast), rule)).collect();
+        let mut rated: Vec<_> = rules
+            .into_iter()
+            .map(|rule| (rule.rating(&contrast), rule))
+            .collect();
         rated.sort_by(|a, b| b.0.total_cmp(&a.0));
         let mut rules = rated.into_iter().map(|(_, rule)| rule);
         let best = rules.find(|rule| self.is_convincing(rule, &contrast))?;
-        let exact = rules.find(|rule| best.is_overfit_of(rule, &contrast) && self.is_convincing(rule, &contrast));
+        let exact = rules.find(|rule| {
+            best.is_overfit_of(rule, &contrast) && self.is_convincing(rule, &contrast)
+        });
         let rule = self.without_periods(exact.unwrap_or(best), &contrast);
         if let [condition] = &rule.0[..] {
-            let preferred = Rule(vec![Cow::Owned(coincidences::resolve(condition, self.conditions, failed, others))]);
+            let preferred = Rule(vec![Cow::Owned(coincidences::resolve(
+                condition,
+                self.conditions,
+                failed,
+                others,
+            ))]);
             if self.is_convincing(&preferred, &contrast) {
                 return Some(preferred.joined());
             }
@@ -124,7 +177,8 @@ impl<'a> RuleSearch<'a> {
         Some(rule.joined())
     }
 
-    /// A condition such as `.orderId > 2700` helps to find a cause that began or ended, but only says when that was.
+    /// A condition such as `.orderId > 2700` helps to find a cause that began or ended, but only
+    /// says when that was.
     fn without_periods(&self, rule: Rule<'a>, contrast: &Contrast) -> Rule<'a> {
         let mut timeless = rule.clone();
         timeless.0.retain(|condition| {
@@ -132,7 +186,11 @@ impl<'a> RuleSearch<'a> {
             let includes_successes = condition.rows.count_in(&contrast.others) >= MIN_OTHERS;
             !(may_be_clock && includes_successes && self.runs.is_period(&condition.rows))
         });
-        if timeless.0.is_empty() { rule } else { timeless }
+        if timeless.0.is_empty() {
+            rule
+        } else {
+            timeless
+        }
     }
 
     /// Returns conditions that nearly all messages of an outage meet, and none of the others.
@@ -145,18 +203,39 @@ impl<'a> RuleSearch<'a> {
         // Every clock and counter has a range of its own during an outage.
         hints.retain(|hint| {
             let counts = contrast.counts(&hint.rows);
-            !hint.kind.is_scaled() && counts.others == 0 && counts.failed_share() >= MIN_RUN_COVERAGE
+            !hint.kind.is_scaled()
+                && counts.others == 0
+                && counts.failed_share() >= MIN_RUN_COVERAGE
         });
-        best_of_each_field(hints, 1).into_iter().take(MAX_HINTS).map(Cow::into_owned).collect()
+        best_of_each_field(hints, 1)
+            .into_iter()
+            .take(MAX_HINTS)
+            .map(Cow::into_owned)
+            .collect()
     }
 
-    /// Ranks the conditions by the messages of `scope` that meet them, as a share of those in `whole`.
-    fn ranked(&self, scope: &Contrast, whole: &Contrast, rate: fn(Counts) -> f64) -> Vec<Cow<'a, Condition>> {
+    /// Ranks the conditions by the messages of `scope` that meet them, as a share of those in
+    /// `whole`.
+    fn ranked(
+        &self,
+        scope: &Contrast,
+        whole: &Contrast,
+        rate: fn(Counts) -> f64,
+    ) -> Vec<Cow<'a, Condition>> {
         let rate = |failed, others| rate(whole.with_matches(failed, others));
-        let thresholds =
-            self.conditions.scales.iter().filter_map(|scale| scale.best(&scope.failed, &scope.others, rate));
+        let thresholds = self
+            .conditions
+            .scales
+            .iter()
+            .filter_map(|scale| scale.best(&scope.failed, &scope.others, rate));
         let mut ranked = Vec::new();
-        for condition in self.conditions.fixed.iter().map(Cow::Borrowed).chain(thresholds.map(Cow::Owned)) {
+        for condition in self
+            .conditions
+            .fixed
+            .iter()
+            .map(Cow::Borrowed)
+            .chain(thresholds.map(Cow::Owned))
+        {
             let counts = scope.counts(&condition.rows);
             let rating = rate(counts.failed, counts.others);
             if counts.failed >= MIN_SUPPORT && rating > 0.0 {
@@ -175,10 +254,14 @@ impl<'a> RuleSearch<'a> {
         bases
     }
 
-    /// Adds the condition that best excludes the others that match the rule, unless one of the conditions is then needless.
+    /// Adds the condition that best excludes the others that match the rule, unless one of the
+    /// conditions is then needless.
     fn narrow(&self, rule: &Rule<'a>, contrast: &Contrast) -> Option<Rule<'a>> {
-        let best_addition =
-            |rule: &Rule<'a>| self.ranked(&contrast.within(&rule.rows()), contrast, Counts::score).into_iter().next();
+        let best_addition = |rule: &Rule<'a>| {
+            self.ranked(&contrast.within(&rule.rows()), contrast, Counts::score)
+                .into_iter()
+                .next()
+        };
         if contrast.counts(&rule.rows()).others == 0 {
             return None;
         }
@@ -192,7 +275,10 @@ impl<'a> RuleSearch<'a> {
         }
         let is_needed = |index: usize| {
             let among_the_rest = contrast.within(&narrower.without(index).rows());
-            self.is_significant(among_the_rest.counts(&narrower.0[index].rows), &narrower.0[index..=index])
+            self.is_significant(
+                among_the_rest.counts(&narrower.0[index].rows),
+                &narrower.0[index..=index],
+            )
         };
         (0..narrower.0.len()).all(is_needed).then_some(narrower)
     }
@@ -200,22 +286,35 @@ impl<'a> RuleSearch<'a> {
     fn is_convincing(&self, rule: &Rule<'_>, contrast: &Contrast) -> bool {
         let rows = rule.rows();
         let counts = contrast.counts(&rows);
-        if counts.failed < MIN_SUPPORT || counts.failed_share() < MIN_RATIO * counts.others_share() {
+        if counts.failed < MIN_SUPPORT || counts.failed_share() < MIN_RATIO * counts.others_share()
+        {
             return false;
         }
-        // What the very next messages have too describes a time or a partition, and not the failures.
-        let nearest = self.runs.nearest_to(&rows.and(&contrast.failed)).and(&contrast.others);
+        // What the very next messages have too describes a time or a partition, and not the
+        // failures.
+        let nearest = self
+            .runs
+            .nearest_to(&rows.and(&contrast.failed))
+            .and(&contrast.others);
         if rows.count_in(&nearest) * 2 >= nearest.count() {
             return false;
         }
         let (failed, all_failed) = self.runs.count(&contrast.failed, &rows);
-        let by_run = Counts { failed, all_failed, ..counts };
+        let by_run = Counts {
+            failed,
+            all_failed,
+            ..counts
+        };
         if by_run.failed >= MIN_SUPPORT && self.is_significant(by_run, &rule.0) {
             return true;
         }
         // One batch is enough if its structure differs from everything around it.
         let tally = self.runs.tally(&contrast.failed, &rows);
-        let in_same_runs = tally.iter().filter(|(matching, _)| *matching > 0).map(|(_, all)| all).sum();
+        let in_same_runs = tally
+            .iter()
+            .filter(|(matching, _)| *matching > 0)
+            .map(|(_, all)| all)
+            .sum();
         matches!(&rule.0[..], [condition] if condition.kind.is_structural())
             && counts.others == 0
             && counts.all_others >= MIN_OTHERS
@@ -223,16 +322,27 @@ impl<'a> RuleSearch<'a> {
             && self.is_significant(counts, &rule.0)
     }
 
-    /// Applies the Bonferroni correction. A rule of several conditions was chosen from more candidates.
+    /// Applies the Bonferroni correction. A rule of several conditions was chosen from more
+    /// candidates.
     fn is_significant(&self, counts: Counts, rule: &[Cow<'_, Condition>]) -> bool {
-        let has_relation = rule.iter().any(|condition| condition.kind == Kind::Relation);
-        let tests = self.conditions.tests + if has_relation { self.conditions.relation_tests } else { 0 };
+        let has_relation = rule
+            .iter()
+            .any(|condition| condition.kind == Kind::Relation);
+        let tests = self.conditions.tests
+            + if has_relation {
+                self.conditions.relation_tests
+            } else {
+                0
+            };
         let candidates = tests * MAX_BASES.pow(rule.len() as u32 - 1);
         counts.p_value() * (candidates as f64) < SIGNIFICANCE
     }
 }
 
-fn best_of_each_field(ranked: Vec<Cow<'_, Condition>>, max_per_field: usize) -> Vec<Cow<'_, Condition>> {
+fn best_of_each_field(
+    ranked: Vec<Cow<'_, Condition>>,
+    max_per_field: usize,
+) -> Vec<Cow<'_, Condition>> {
     let mut counts = BTreeMap::<usize, usize>::new();
     let is_among_best = |condition: &Cow<'_, Condition>| {
         let count = counts.entry(condition.field).or_default();

@@ -1,7 +1,8 @@
 //! Groups failures that follow each other without a success in between.
 //!
-//! Consecutive messages often share a tenant, a producer or a minute, and fail together for reasons that have nothing to
-//! do with their contents. A run therefore counts as one observation, however long it is.
+//! Consecutive messages often share a tenant, a producer or a minute, and fail together for reasons
+//! that have nothing to do with their contents. A run therefore counts as one observation, however
+//! long it is.
 
 use super::rows::Rows;
 use super::{Position, Sample, share};
@@ -14,7 +15,8 @@ const MAX_RUN_PROBABILITY: f64 = 1e-5;
 const SURROUNDINGS: i64 = 50;
 /// Runs that are at most this far apart belong to the same outage.
 const MAX_OUTAGE_GAP_MILLIS: i64 = 60_000;
-/// Scattered rows have at most one row for each change between them and the others. A period has at least this many.
+/// Scattered rows have at most one row for each change between them and the others. A period has at
+/// least this many.
 const MIN_PERIOD_ROWS: usize = 2;
 
 pub struct Runs {
@@ -37,8 +39,9 @@ struct Run {
 
 impl Runs {
     pub fn new(sample: &Sample<'_>) -> Self {
-        let (improbable, ordinary): (Vec<_>, Vec<_>) =
-            runs(sample).into_iter().partition(|run| run.is_improbable(sample));
+        let (improbable, ordinary): (Vec<_>, Vec<_>) = runs(sample)
+            .into_iter()
+            .partition(|run| run.is_improbable(sample));
         let mut observations: Vec<_> = ordinary.into_iter().map(|run| run.rows).collect();
         let mut outages = Vec::new();
         for runs in group_by_time(improbable) {
@@ -47,15 +50,26 @@ impl Runs {
             observations.extend(merge_partitions(runs));
         }
         let failed = sample.failed.iter().map(|failed| failed.position);
-        let mut positions = Vec::from_iter(failed.chain(sample.others.iter().map(|other| other.position)).zip(0..));
+        let mut positions = Vec::from_iter(
+            failed
+                .chain(sample.others.iter().map(|other| other.position))
+                .zip(0..),
+        );
         positions.sort_unstable();
-        Self { observations, nearest: nearest(sample), outages, positions }
+        Self {
+            observations,
+            nearest: nearest(sample),
+            outages,
+            positions,
+        }
     }
 
-    /// Whether the rows are long stretches of their partitions, as those beyond some value of a clock or a counter are.
+    /// Whether the rows are long stretches of their partitions, as those beyond some value of a
+    /// clock or a counter are.
     pub fn is_period(&self, rows: &Rows) -> bool {
         let changes = self.positions.windows(2).filter(|pair| {
-            pair[0].0.partition == pair[1].0.partition && rows.contains(pair[0].1) != rows.contains(pair[1].1)
+            pair[0].0.partition == pair[1].0.partition
+                && rows.contains(pair[0].1) != rows.contains(pair[1].1)
         });
         let changes = changes.count();
         changes > 0 && changes * MIN_PERIOD_ROWS <= rows.count().min(rows.capacity() - rows.count())
@@ -65,24 +79,44 @@ impl Runs {
         self.outages.iter().any(|outage| outage.contains(row))
     }
 
-    /// For each observation with rows in `failed`, returns how many of those are in `matching`, and how many there are.
+    /// For each observation with rows in `failed`, returns how many of those are in `matching`, and
+    /// how many there are.
     pub fn tally(&self, failed: &Rows, matching: &Rows) -> Vec<(usize, usize)> {
         let tally = |rows: &Vec<usize>| {
             let rows = rows.iter().filter(|row| failed.contains(**row));
-            (rows.clone().filter(|row| matching.contains(**row)).count(), rows.count())
+            (
+                rows.clone().filter(|row| matching.contains(**row)).count(),
+                rows.count(),
+            )
         };
-        self.observations.iter().map(tally).filter(|(_, count)| *count > 0).collect()
+        self.observations
+            .iter()
+            .map(tally)
+            .filter(|(_, count)| *count > 0)
+            .collect()
     }
 
-    /// Returns how many observations with rows in `failed` are in `matching`, counting parts, and how many there are.
+    /// Returns how many observations with rows in `failed` are in `matching`, counting parts, and
+    /// how many there are.
     pub fn count(&self, failed: &Rows, matching: &Rows) -> (usize, usize) {
         let tally = self.tally(failed, matching);
-        (tally.iter().map(|(matching, all)| share(*matching, *all)).sum::<f64>() as usize, tally.len())
+        (
+            tally
+                .iter()
+                .map(|(matching, all)| share(*matching, *all))
+                .sum::<f64>() as usize,
+            tally.len(),
+        )
     }
 
     /// Returns the nearest other messages of these failed ones.
     pub fn nearest_to(&self, failed: &Rows) -> Rows {
-        Rows::new(failed.capacity(), failed.iter().flat_map(|row| self.nearest[row].iter().copied()))
+        Rows::new(
+            failed.capacity(),
+            failed
+                .iter()
+                .flat_map(|row| self.nearest[row].iter().copied()),
+        )
     }
 }
 
@@ -92,7 +126,11 @@ fn runs(sample: &Sample<'_>) -> Vec<Run> {
     rows.sort_by_key(|row| position(*row));
     let is_unbroken = |a: &usize, b: &usize| {
         position(*a).partition == position(*b).partition
-            && sample.passed.range(position(*a)..position(*b)).next().is_none()
+            && sample
+                .passed
+                .range(position(*a)..position(*b))
+                .next()
+                .is_none()
     };
     let run = |rows: &[usize]| {
         let times = || rows.iter().map(|row| sample.failed[*row].time);
@@ -107,7 +145,8 @@ fn runs(sample: &Sample<'_>) -> Vec<Run> {
 }
 
 impl Run {
-    /// Whether the run is too long to be chance. Where most messages fail because of their contents, long runs are normal.
+    /// Whether the run is too long to be chance. Where most messages fail because of their
+    /// contents, long runs are normal.
     fn is_improbable(&self, sample: &Sample<'_>) -> bool {
         let first = sample.failed[self.rows[0]].position;
         let last = sample.failed[self.rows[self.rows.len() - 1]].position;
@@ -117,11 +156,20 @@ impl Run {
             return false;
         }
         let in_partition = |passed: &&Position| passed.partition == self.partition;
-        let before = sample.passed.range(..first).next_back().filter(in_partition);
+        let before = sample
+            .passed
+            .range(..first)
+            .next_back()
+            .filter(in_partition);
         let after = sample.passed.range(last..).next().filter(in_partition);
-        let before = before.map_or(0, |passed| count(passed.offset - SURROUNDINGS..passed.offset));
-        let after = after.map_or(0, |passed| count(passed.offset..passed.offset.saturating_add(SURROUNDINGS)));
-        // The worse side counts, because the other may lie beyond the start or the end of the incident.
+        let before = before.map_or(0, |passed| {
+            count(passed.offset - SURROUNDINGS..passed.offset)
+        });
+        let after = after.map_or(0, |passed| {
+            count(passed.offset..passed.offset.saturating_add(SURROUNDINGS))
+        });
+        // The worse side counts, because the other may lie beyond the start or the end of the
+        // incident.
         let rate = before.max(after) as f64 / (SURROUNDINGS + 1) as f64;
         rate.powf(length as f64) < MAX_RUN_PROBABILITY
     }
@@ -142,7 +190,8 @@ fn group_by_time(mut runs: Vec<Run>) -> Vec<Vec<Run>> {
     groups
 }
 
-/// An outage hits all partitions at once, so their first runs are one observation, their second runs another, and so on.
+/// An outage hits all partitions at once, so their first runs are one observation, their second
+/// runs another, and so on.
 fn merge_partitions(runs: Vec<Run>) -> Vec<Vec<usize>> {
     let mut observations: Vec<Vec<usize>> = Vec::new();
     let mut runs_so_far = BTreeMap::<usize, usize>::new();
@@ -158,10 +207,27 @@ fn merge_partitions(runs: Vec<Run>) -> Vec<Vec<usize>> {
 }
 
 fn nearest(sample: &Sample<'_>) -> Vec<Vec<usize>> {
-    let rows: BTreeMap<_, _> = sample.others.iter().map(|other| other.position).zip(sample.failed.len()..).collect();
+    let rows: BTreeMap<_, _> = sample
+        .others
+        .iter()
+        .map(|other| other.position)
+        .zip(sample.failed.len()..)
+        .collect();
     let around = |position: Position| {
-        let sides = [rows.range(..position).next_back(), rows.range(position..).next()].into_iter().flatten();
-        sides.filter(|(other, _)| other.partition == position.partition).map(|(_, row)| *row).collect()
+        let sides = [
+            rows.range(..position).next_back(),
+            rows.range(position..).next(),
+        ]
+        .into_iter()
+        .flatten();
+        sides
+            .filter(|(other, _)| other.partition == position.partition)
+            .map(|(_, row)| *row)
+            .collect()
     };
-    sample.failed.iter().map(|failed| around(failed.position)).collect()
+    sample
+        .failed
+        .iter()
+        .map(|failed| around(failed.position))
+        .collect()
 }

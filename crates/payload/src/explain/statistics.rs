@@ -2,7 +2,8 @@
 
 use super::share;
 
-/// The accepted probability that chance alone produces a finding, among all the conditions that were tried.
+/// The accepted probability that chance alone produces a finding, among all the conditions that
+/// were tried.
 pub const SIGNIFICANCE: f64 = 0.005;
 
 /// How many of the failed messages and of the others match a condition.
@@ -28,7 +29,8 @@ impl Counts {
         self.failed_share() - self.others_share()
     }
 
-    /// Ranks findings, from 0 to 1. The cube makes an exact cause of half the failures beat a vague description of all.
+    /// Ranks findings, from 0 to 1. The cube makes an exact cause of half the failures beat a vague
+    /// description of all.
     pub fn score(self) -> f64 {
         if self.difference() <= 0.0 {
             return 0.0;
@@ -37,11 +39,12 @@ impl Counts {
         self.failed_share() * precision * precision * precision
     }
 
-    /// Fisher's exact test, one-sided: the probability that chance puts at least this many of the matches among the
-    /// failed messages.
+    /// Fisher's exact test, one-sided: the probability that chance puts at least this many of the
+    /// matches among the failed messages.
     pub fn p_value(self) -> f64 {
         let matches = self.failed + self.others;
-        let mut probability = (ln_choose(self.all_failed, self.failed) + ln_choose(self.all_others, self.others)
+        let mut probability = (ln_choose(self.all_failed, self.failed)
+            + ln_choose(self.all_others, self.others)
             - ln_choose(self.all_failed + self.all_others, matches))
         .exp();
         let mut total = probability;
@@ -57,7 +60,9 @@ impl Counts {
 }
 
 pub fn ln_choose(n: usize, k: usize) -> f64 {
-    (1..=k.min(n - k)).map(|i| ((n + 1 - i) as f64 / i as f64).ln()).sum()
+    (1..=k.min(n - k))
+        .map(|i| ((n + 1 - i) as f64 / i as f64).ln())
+        .sum()
 }
 
 #[cfg(test)]
@@ -66,7 +71,15 @@ mod tests {
 
     #[test]
     fn p_value_matches_the_tea_tasting_experiment() {
-        let p_value = |failed, others| Counts { failed, all_failed: 4, others, all_others: 4 }.p_value();
+        let p_value = |failed, others| {
+            Counts {
+                failed,
+                all_failed: 4,
+                others,
+                all_others: 4,
+            }
+            .p_value()
+        };
         assert!((p_value(4, 0) - 1.0 / 70.0).abs() < 1e-12);
         assert!((p_value(3, 1) - 17.0 / 70.0).abs() < 1e-12);
     }

@@ -1,4 +1,5 @@
-//! Plants causes, or none, in seeded streams of orders, and measures how often the explanation is right.
+//! Plants causes, or none, in seeded streams of orders, and measures how often the explanation is
+//! right.
 
 mod benchmark;
 mod bookings;
@@ -18,7 +19,8 @@ const QUIET_SEEDS: u64 = 8;
 type Scenario = fn(&mut [Order], &mut Random);
 
 fn fail_if(log: &mut [Order], is_bad: impl Fn(&Order) -> bool) {
-    log.iter_mut().for_each(|order| order.has_cause |= is_bad(order));
+    log.iter_mut()
+        .for_each(|order| order.has_cause |= is_bad(order));
 }
 
 fn spoil(log: &mut [Order], random: &mut Random, count: usize, change: impl Fn(&mut Order)) {
@@ -30,26 +32,50 @@ fn spoil(log: &mut [Order], random: &mut Random, count: usize, change: impl Fn(&
 }
 
 fn fail_at_random(log: &mut [Order], random: &mut Random, probability: f64) {
-    log.iter_mut().for_each(|order| order.is_unlucky |= random.fraction() < probability);
+    log.iter_mut()
+        .for_each(|order| order.is_unlucky |= random.fraction() < probability);
 }
 
 /// Each scenario has the beginnings of the findings that it expects.
 const CAUSES: [(&[&str], Scenario); 15] = [
-    (&[r#".currency == "JPY""#], |log, _| fail_if(log, |order| order.currency == "JPY")),
-    (&[".zip == null"], |log, random| spoil(log, random, 5, |order| order.zip = None)),
-    (&[r#"(.amount | type) == "string""#], |log, random| spoil(log, random, 30, |order| order.quotes_amount = true)),
-    (&[".amount >"], |log, _| fail_if(log, |order| order.amount > 400.0)),
-    (&[r#".currency == "JPY" and .method == "sepa""#], |log, _| {
-        fail_if(log, |order| order.currency == "JPY" && order.method == "sepa");
+    (&[r#".currency == "JPY""#], |log, _| {
+        fail_if(log, |order| order.currency == "JPY")
     }),
+    (&[".zip == null"], |log, random| {
+        spoil(log, random, 5, |order| order.zip = None)
+    }),
+    (&[r#"(.amount | type) == "string""#], |log, random| {
+        spoil(log, random, 30, |order| order.quotes_amount = true)
+    }),
+    (&[".amount >"], |log, _| {
+        fail_if(log, |order| order.amount > 400.0)
+    }),
+    (
+        &[r#".currency == "JPY" and .method == "sepa""#],
+        |log, _| {
+            fail_if(log, |order| {
+                order.currency == "JPY" && order.method == "sepa"
+            });
+        },
+    ),
     (&[r#".method == "sepa" and .amount >"#], |log, _| {
         fail_if(log, |order| order.method == "sepa" && order.amount > 150.0);
     }),
-    (&["$schemaId == 43"], |log, random| spoil(log, random, 30, |order| order.schema_id = 43)),
-    (&[r#"$headers.region == "ap""#], |log, random| spoil(log, random, 30, |order| order.region = "ap")),
-    (&[".items[].qty == 0"], |log, random| spoil(log, random, 30, |order| order.quantities.push(0))),
-    (&[r#"(.mail | contains("+"))"#], |log, random| spoil(log, random, 30, |order| order.mail.insert(1, '+'))),
-    (&[".user == 777777"], |log, random| spoil(log, random, 20, |order| order.user = 777_777)),
+    (&["$schemaId == 43"], |log, random| {
+        spoil(log, random, 30, |order| order.schema_id = 43)
+    }),
+    (&[r#"$headers.region == "ap""#], |log, random| {
+        spoil(log, random, 30, |order| order.region = "ap")
+    }),
+    (&[".items[].qty == 0"], |log, random| {
+        spoil(log, random, 30, |order| order.quantities.push(0))
+    }),
+    (&[r#"(.mail | contains("+"))"#], |log, random| {
+        spoil(log, random, 30, |order| order.mail.insert(1, '+'))
+    }),
+    (&[".user == 777777"], |log, random| {
+        spoil(log, random, 20, |order| order.user = 777_777)
+    }),
     (&[r#".currency == "eur""#, ".zip == null"], |log, random| {
         spoil(log, random, 60, |order| order.currency = "eur");
         spoil(log, random, 25, |order| order.zip = None);
@@ -61,7 +87,9 @@ const CAUSES: [(&[&str], Scenario); 15] = [
         fail_if(log, |order| order.zip.is_none());
     }),
     // Long runs are normal where most messages fail.
-    (&[r#".currency != "JPY""#], |log, _| fail_if(&mut log[..400], |order| order.currency != "JPY")),
+    (&[r#".currency != "JPY""#], |log, _| {
+        fail_if(&mut log[..400], |order| order.currency != "JPY")
+    }),
     (&[".user == 777777"], |log, random| {
         spoil(log, random, 20, |order| order.user = 777_777);
         fail_at_random(&mut log[300..500], random, 1.0);
@@ -94,19 +122,36 @@ fn run(scenario: Scenario, seed: u64) -> (Vec<Order>, Explanation) {
 }
 
 fn expressions(findings: &[Finding]) -> Vec<&str> {
-    findings.iter().map(|finding| finding.expression.as_str()).collect()
+    findings
+        .iter()
+        .map(|finding| finding.expression.as_str())
+        .collect()
 }
 
-/// Whether the findings select every message with a planted cause, and no neighbor from the time when it failed.
-fn is_exact(log: &[Order], Explanation { findings, causes, .. }: &Explanation) -> bool {
-    let filters: Vec<_> = findings.iter().map(|finding| Filter::parse(&finding.expression).unwrap()).collect();
-    let is_selected = |order: &Order| filters.iter().any(|filter| filter.matches(&order.record().message()));
+/// Whether the findings select every message with a planted cause, and no neighbor from the time
+/// when it failed.
+fn is_exact(
+    log: &[Order],
+    Explanation {
+        findings, causes, ..
+    }: &Explanation,
+) -> bool {
+    let filters: Vec<_> = findings
+        .iter()
+        .map(|finding| Filter::parse(&finding.expression).unwrap())
+        .collect();
+    let is_selected = |order: &Order| {
+        filters
+            .iter()
+            .any(|filter| filter.matches(&order.record().message()))
+    };
     let spares_neighbors = |finding: &Finding| {
         causes.iter().any(|cause| {
         matches!(&cause.pattern, Pattern::Condition(own) if own.expression == finding.expression && own.others == 0)
     })
     };
-    log.iter().filter(|order| order.has_cause).all(is_selected) && findings.iter().all(spares_neighbors)
+    log.iter().filter(|order| order.has_cause).all(is_selected)
+        && findings.iter().all(spares_neighbors)
 }
 
 #[test]
@@ -117,7 +162,10 @@ fn finds_95_percent_of_planted_causes() {
             let (log, explanation) = run(scenario, index * 1000 + seed);
             let found = expressions(&explanation.findings);
             let is_expected = found.len() == expected.len()
-                && found.iter().zip(expected).all(|(found, expected)| found.starts_with(expected));
+                && found
+                    .iter()
+                    .zip(expected)
+                    .all(|(found, expected)| found.starts_with(expected));
             if !is_expected || !is_exact(&log, &explanation) {
                 misses.push(format!("scenario {index}, seed {seed}: {found:?}"));
             }
@@ -134,7 +182,10 @@ fn invents_a_cause_in_at_most_2_percent() {
         for seed in 0..QUIET_SEEDS {
             let (_, explanation) = run(scenario, index * 1000 + seed);
             if !explanation.findings.is_empty() {
-                inventions.push(format!("scenario {index}, seed {seed}: {:?}", expressions(&explanation.findings)));
+                inventions.push(format!(
+                    "scenario {index}, seed {seed}: {:?}",
+                    expressions(&explanation.findings)
+                ));
             }
         }
     }
@@ -149,10 +200,19 @@ fn reports_a_lone_malformed_message() {
         spoil(log, random, 1, |order| order.is_truncated = true);
     };
     let (_, explanation) = run(scenario, 1);
-    assert_eq!(expressions(&explanation.findings), [r#".currency == "JPY""#, "$malformed"]);
+    assert_eq!(
+        expressions(&explanation.findings),
+        [r#".currency == "JPY""#, "$malformed"]
+    );
     let malformed = &explanation.findings[1];
     assert_eq!((malformed.failed, malformed.others), (1, 0));
-    assert!(malformed.note.as_ref().unwrap().starts_with("JSON ends early"));
+    assert!(
+        malformed
+            .note
+            .as_ref()
+            .unwrap()
+            .starts_with("JSON ends early")
+    );
     assert!(explanation.unexplained.is_empty() && explanation.undecodable.is_none());
 }
 
@@ -169,26 +229,43 @@ fn undecodable_topic_has_no_finding() {
 #[test]
 fn unbroken_run_is_an_outage_with_a_hint() {
     let scenario: Scenario = |log, random| {
-        log[900..1000].iter_mut().for_each(|order| order.currency = "XXX");
+        log[900..1000]
+            .iter_mut()
+            .for_each(|order| order.currency = "XXX");
         fail_at_random(&mut log[900..1000], random, 1.0);
     };
     let (log, explanation) = run(scenario, 1);
-    let [outage] = &explanation.outages[..] else { panic!("{} outages", explanation.outages.len()) };
-    assert_eq!((outage.from, outage.until, outage.failed), (log[900].time, log[999].time, 100));
+    let [outage] = &explanation.outages[..] else {
+        panic!("{} outages", explanation.outages.len())
+    };
+    assert_eq!(
+        (outage.from, outage.until, outage.failed),
+        (log[900].time, log[999].time, 100)
+    );
     assert_eq!(expressions(&outage.hints)[0], r#".currency == "XXX""#);
     assert!(explanation.findings.is_empty() && explanation.unexplained.is_empty());
 }
 
 #[test]
 fn flaky_period_is_no_outage() {
-    let (_, explanation) = run(|log, random| fail_at_random(&mut log[600..1000], random, 0.6), 1);
+    let (_, explanation) = run(
+        |log, random| fail_at_random(&mut log[600..1000], random, 0.6),
+        1,
+    );
     assert!(explanation.outages.is_empty());
 }
 
 #[test]
 fn awkward_text_is_quoted() {
-    let scenario: Scenario = |log, random| spoil(log, random, 20, |order| order.method = "a\"'\\(b)\u{202e}\n");
+    let scenario: Scenario = |log, random| {
+        spoil(log, random, 20, |order| {
+            order.method = "a\"'\\(b)\u{202e}\n"
+        })
+    };
     let (log, explanation) = run(scenario, 1);
-    assert_eq!(expressions(&explanation.findings), [r#".method == "a\"'\\(b)\u202e\n""#]);
+    assert_eq!(
+        expressions(&explanation.findings),
+        [r#".method == "a\"'\\(b)\u202e\n""#]
+    );
     assert!(is_exact(&log, &explanation));
 }

@@ -27,9 +27,15 @@ pub fn apply(left: &Value, operator: Math, right: &Value, budget: &Budget) -> Fl
             Value::Array(kept)
         }
         (Value::Object(left), Math::Mul, Value::Object(right)) => merge(left, right, budget)?,
-        (Value::String(text), Math::Div, Value::String(separator)) => function::split(text, separator, budget)?,
-        (Value::String(_), Math::Mul, Value::Number(_)) | (Value::Number(_), Math::Mul, Value::String(_)) => {
-            return Err(EvalError::Refused("* would repeat a text; convert it with tonumber first").into());
+        (Value::String(text), Math::Div, Value::String(separator)) => {
+            function::split(text, separator, budget)?
+        }
+        (Value::String(_), Math::Mul, Value::Number(_))
+        | (Value::Number(_), Math::Mul, Value::String(_)) => {
+            return Err(EvalError::Refused(
+                "* would repeat a text; convert it with tonumber first",
+            )
+            .into());
         }
         _ => return Err(mismatch(operator.as_str(), left, right)),
     };
@@ -39,13 +45,20 @@ pub fn apply(left: &Value, operator: Math, right: &Value, budget: &Budget) -> Fl
 /// Adds all values in one pass. Null adds nothing.
 pub fn sum(values: &[&Value], budget: &Budget) -> Flow<Value> {
     require_visible(values)?;
-    let mut values = values.iter().copied().filter(|value| **value != Value::Null);
-    let Some(first) = values.next() else { return Ok(Value::Null) };
+    let mut values = values
+        .iter()
+        .copied()
+        .filter(|value| **value != Value::Null);
+    let Some(first) = values.next() else {
+        return Ok(Value::Null);
+    };
     let mut total = first.clone();
     let (mut text, mut fields) = (first.as_str().unwrap_or_default().to_owned(), Vec::new());
     for value in values {
         match (&mut total, value) {
-            (Value::Number(left), Value::Number(right)) => total = calculate(left, Math::Add, right, budget)?,
+            (Value::Number(left), Value::Number(right)) => {
+                total = calculate(left, Math::Add, right, budget)?
+            }
             (Value::String(_), Value::String(more)) => text.push_str(more),
             (Value::Array(items), Value::Array(more)) => items.extend_from_slice(more),
             (Value::Object(_), Value::Object(more)) => fields.extend(more.clone()),
@@ -77,18 +90,33 @@ pub fn value(result: Option<Decimal>) -> Flow<Value> {
     Ok(Value::Number(result.ok_or(TOO_MANY_DIGITS)?.to_number()))
 }
 
-fn calculate(left_number: &Number, operator: Math, right_number: &Number, budget: &Budget) -> Flow<Value> {
-    let (left, right) = (decimal(left_number, budget)?, decimal(right_number, budget)?);
+fn calculate(
+    left_number: &Number,
+    operator: Math,
+    right_number: &Number,
+    budget: &Budget,
+) -> Flow<Value> {
+    let (left, right) = (
+        decimal(left_number, budget)?,
+        decimal(right_number, budget)?,
+    );
     value(match operator {
         Math::Add => left.plus(right),
         Math::Sub => left.plus(right.negated()),
         Math::Mul => left.times(right),
         Math::Div if right_number.to_f64() == 0.0 => return Err(DIVISION_BY_ZERO.into()),
         // A quotient that never ends is rounded as jq rounds it.
-        Math::Div => left
-            .divided_by(right)
-            .or_else(|| Decimal::of(&Number::from_f64(left_number.to_f64() / right_number.to_f64())?)),
-        Math::Rem => Decimal::new(left.truncate().checked_rem(right.truncate()).ok_or(DIVISION_BY_ZERO)?, 0),
+        Math::Div => left.divided_by(right).or_else(|| {
+            Decimal::of(&Number::from_f64(
+                left_number.to_f64() / right_number.to_f64(),
+            )?)
+        }),
+        Math::Rem => Decimal::new(
+            left.truncate()
+                .checked_rem(right.truncate())
+                .ok_or(DIVISION_BY_ZERO)?,
+            0,
+        ),
     })
 }
 
@@ -98,7 +126,9 @@ fn merge(left: &Object, right: &Object, budget: &Budget) -> Flow<Value> {
         budget.spend(left.len())?;
         let merged = match (left.get(name), new) {
             (Some(Value::Object(old)), Value::Object(new)) => merge(old, new, budget)?,
-            (Some(old), _) if [old, new].map(Value::type_) == [Type::Object; 2] => return Err(Stop::Hidden),
+            (Some(old), _) if [old, new].map(Value::type_) == [Type::Object; 2] => {
+                return Err(Stop::Hidden);
+            }
             _ => new.clone(),
         };
         fields.push((name.into(), merged));

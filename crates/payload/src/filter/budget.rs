@@ -5,13 +5,15 @@ use super::eval::Flow;
 use crate::{MAX_DEPTH, MAX_TEXT_BYTES, Value};
 use std::cell::Cell;
 
-/// Only an expression that compares every item with every other one can take more steps than a message's size allows.
+/// Only an expression that compares every item with every other one can take more steps than a
+/// message's size allows.
 const BASE_STEPS: usize = 100_000;
 const STEPS_PER_BYTE: usize = 64;
 const MAX_STEPS: usize = 20_000_000;
 /// Scanning this many bytes of text, or this many field names, counts as one step.
 pub const UNITS_PER_STEP: usize = 16;
-/// Rules such as `.items[].copy = .` multiply a message, so what they write in total is limited by its size.
+/// Rules such as `.items[].copy = .` multiply a message, so what they write in total is limited by
+/// its size.
 const BASE_WRITTEN_BYTES: usize = 4 << 20;
 const WRITTEN_BYTES_PER_BYTE: usize = 32;
 /// What a field or item counts as, besides its text.
@@ -30,14 +32,20 @@ impl Budget {
     pub fn new(size: usize) -> Self {
         Self {
             steps: MAX_STEPS.min(BASE_STEPS + STEPS_PER_BYTE * size).into(),
-            written_bytes: MAX_TEXT_BYTES.min(BASE_WRITTEN_BYTES + WRITTEN_BYTES_PER_BYTE * size).into(),
+            written_bytes: MAX_TEXT_BYTES
+                .min(BASE_WRITTEN_BYTES + WRITTEN_BYTES_PER_BYTE * size)
+                .into(),
             rescanned_bytes: MAX_RESCANNED_BYTES.into(),
         }
     }
 
     /// Spends one step, and more for scanning `units` bytes or names.
     pub fn spend(&self, units: usize) -> Flow {
-        take(&self.steps, 1 + units / UNITS_PER_STEP, EvalError::TooManySteps)
+        take(
+            &self.steps,
+            1 + units / UNITS_PER_STEP,
+            EvalError::TooManySteps,
+        )
     }
 
     pub fn write(&self, bytes: usize) -> Flow {
@@ -57,7 +65,9 @@ impl Budget {
             Value::Number(number) => self.write(number.as_str().len()),
             Value::String(text) => self.write(text.len()),
             _ if depth >= MAX_DEPTH => Err(EvalError::TooLarge.into()),
-            Value::Array(items) => items.iter().try_for_each(|item| self.store(item, depth + 1)),
+            Value::Array(items) => items
+                .iter()
+                .try_for_each(|item| self.store(item, depth + 1)),
             Value::Object(object) => object.iter().try_for_each(|(name, value)| {
                 self.write(name.len())?;
                 self.store(value, depth + 1)
@@ -69,7 +79,8 @@ impl Budget {
         self.store(value, depth).map(|()| value.clone())
     }
 
-    /// Charges for a computed value. One that is neither text nor a container is paid for by its step.
+    /// Charges for a computed value. One that is neither text nor a container is paid for by its
+    /// step.
     pub fn built(&self, value: Value) -> Flow<Value> {
         match &value {
             Value::Null | Value::Bool(_) | Value::Number(_) => {}

@@ -22,33 +22,54 @@ impl Column {
         with_suggestion(text, Self::compile)
     }
 
-    /// Parses expressions that are separated by commas, such as `.id, .items[].sku, .items | length`.
+    /// Parses expressions that are separated by commas, such as
+    /// `.id, .items[].sku, .items | length`.
     pub fn parse_list(text: &str) -> Result<Vec<Self>, FilterError> {
         let items = split(text);
         if items.len() > MAX_COLUMNS {
-            return Err(FilterError::new(format!("there are more than {MAX_COLUMNS} columns"), "choose fewer"));
+            return Err(FilterError::new(
+                format!("there are more than {MAX_COLUMNS} columns"),
+                "choose fewer",
+            ));
         }
         let corrected = |item: &&str| match Self::parse(item) {
             Ok(_) => Some((*item).to_owned()),
             Err(error) => error.suggestion,
         };
-        items.iter().map(|item| Self::parse(item)).collect::<Result<_, _>>().map_err(|mut error| {
-            error.suggestion = items.iter().map(corrected).collect::<Option<Vec<_>>>().map(|items| items.join(","));
-            error
-        })
+        items
+            .iter()
+            .map(|item| Self::parse(item))
+            .collect::<Result<_, _>>()
+            .map_err(|mut error| {
+                error.suggestion = items
+                    .iter()
+                    .map(corrected)
+                    .collect::<Option<Vec<_>>>()
+                    .map(|items| items.join(","));
+                error
+            })
     }
 
     /// The fields that the filters read, apart from what a list shows anyway.
     pub fn for_filters(filters: &[Filter]) -> Vec<Self> {
-        let is_informative = |path: &&Path| !path.steps.is_empty() || matches!(path.root, Root::SchemaId | Root::Size);
+        let is_informative = |path: &&Path| {
+            !path.steps.is_empty() || matches!(path.root, Root::SchemaId | Root::Size)
+        };
         let mut paths = Vec::new();
-        for path in filters.iter().flat_map(Filter::paths).filter(is_informative) {
+        for path in filters
+            .iter()
+            .flat_map(Filter::paths)
+            .filter(is_informative)
+        {
             if paths.len() < MAX_DEFAULT_COLUMNS && !paths.contains(&path) {
                 paths.push(path);
             }
         }
         // Only a path whose quoted form exceeds the length limit fails to compile.
-        paths.into_iter().filter_map(|path| Self::compile(&path.to_string()).ok()).collect()
+        paths
+            .into_iter()
+            .filter_map(|path| Self::compile(&path.to_string()).ok())
+            .collect()
     }
 
     fn compile(text: &str) -> Result<Self, FilterError> {
@@ -67,9 +88,14 @@ impl Column {
         let mut collect = |value: &Value| {
             values.push(value.clone());
             copied_bytes += value.to_json().len();
-            if values.len() < MAX_VALUES && copied_bytes < max_bytes { Ok(()) } else { Err(Stop::Done) }
+            if values.len() < MAX_VALUES && copied_bytes < max_bytes {
+                Ok(())
+            } else {
+                Err(Stop::Done)
+            }
         };
-        // A cell shows what there is before an error. An empty one must not pass a hidden value off as missing.
+        // A cell shows what there is before an error. An empty one must not pass a hidden value off
+        // as missing.
         if eval::run(&self.0.expr, message, &mut collect) == Err(Stop::Hidden) {
             values.push(Hidden::unknown(Type::String));
         }
@@ -105,5 +131,9 @@ fn split(text: &str) -> Vec<&str> {
         }
         false
     };
-    text.trim_end().trim_end_matches(',').split(is_separator).map(str::trim).collect()
+    text.trim_end()
+        .trim_end_matches(',')
+        .split(is_separator)
+        .map(str::trim)
+        .collect()
 }

@@ -1,5 +1,5 @@
-//! Finds comparisons whose result says nothing about the messages. jq orders values of different types without an error, and times
-//! as text.
+//! Finds comparisons whose result says nothing about the messages. jq orders values of different
+//! types without an error, and times as text.
 
 use super::expr::{Access, Expr};
 use super::{Filter, Path, Root, eval};
@@ -36,8 +36,12 @@ enum Problem {
 impl Comparisons {
     pub fn new(filters: &[Filter]) -> Self {
         let compared = filters.iter().flat_map(|filter| &filter.0.usage.compared);
-        let scalars =
-            compared.filter(|(.., constant)| matches!(constant, Value::Bool(_) | Value::Number(_) | Value::String(_)));
+        let scalars = compared.filter(|(.., constant)| {
+            matches!(
+                constant,
+                Value::Bool(_) | Value::Number(_) | Value::String(_)
+            )
+        });
         Self(
             scalars
                 .take(MAX_COMPARISONS)
@@ -64,8 +68,15 @@ impl Comparisons {
 
 impl Comparison {
     fn new(path: &Path, operator: Cmp, constant: &Value) -> Self {
-        let base = if path.root == Root::Value { Expr::Identity } else { Expr::Variable(path.root) };
-        let steps = path.steps.iter().map(|step| Access { step: step.clone(), is_optional: true });
+        let base = if path.root == Root::Value {
+            Expr::Identity
+        } else {
+            Expr::Variable(path.root)
+        };
+        let steps = path.steps.iter().map(|step| Access {
+            step: step.clone(),
+            is_optional: true,
+        });
         Self {
             path: path.clone(),
             expr: Expr::Path(base.into(), steps.collect()),
@@ -88,8 +99,11 @@ impl Comparison {
                 return Ok(());
             }
             self.has_same_type = true;
-            if let Some((constant, found)) = self.time.and_then(|constant| Some((constant, time(value)?)))
-                && self.operator.run(&found, &constant) != self.operator.run(&value.as_str(), &self.constant.as_str())
+            if let Some((constant, found)) = self
+                .time
+                .and_then(|constant| Some((constant, time(value)?)))
+                && self.operator.run(&found, &constant)
+                    != self.operator.run(&value.as_str(), &self.constant.as_str())
             {
                 self.problem = Some(Problem::OtherZone);
             }
@@ -100,24 +114,35 @@ impl Comparison {
     }
 
     fn caution(&self) -> Option<String> {
-        let problem = self.problem.filter(|problem| *problem == Problem::OtherZone || !self.has_same_type)?;
+        let problem = self
+            .problem
+            .filter(|problem| *problem == Problem::OtherZone || !self.has_same_type)?;
         let path = self.path.redacted();
         let (found, remedy) = match problem {
             Problem::OtherZone => {
                 return Some(format!(
-                    "{path} has times in another zone or precision, which compare wrongly as text. Pass both sides to \
-                     fromdateiso8601, as in ({path} | fromdateiso8601)"
+                    "{path} has times in another zone or precision, which compare wrongly as \
+                     text. Pass both sides to fromdateiso8601, as in ({path} | fromdateiso8601)"
                 ));
             }
-            Problem::IsTime => ("a time", format!("Compare ({path} | fromdateiso8601) with seconds since 1970")),
-            Problem::IsText => {
-                ("text", format!("Write text or an enum's name in double quotes, or compare ({path} | tonumber)"))
-            }
+            Problem::IsTime => (
+                "a time",
+                format!("Compare ({path} | fromdateiso8601) with seconds since 1970"),
+            ),
+            Problem::IsText => (
+                "text",
+                format!(
+                    "Write text or an enum's name in double quotes, or compare ({path} | tonumber)"
+                ),
+            ),
             Problem::IsNumber => ("a number", "Write a number without quotes".into()),
             Problem::IsBoolean => ("a boolean", "Write true or false without quotes".into()),
         };
         let constant = self.constant.type_with_article();
-        Some(format!("{path} is {found} but is compared with {constant}, so its value makes no difference. {remedy}"))
+        Some(format!(
+            "{path} is {found} but is compared with {constant}, so its value makes no difference. \
+             {remedy}"
+        ))
     }
 }
 

@@ -1,12 +1,13 @@
-//! Finds the paths of filters that no scanned message has, and the nearest that exist. jq reads a mistyped field as null, so
-//! without this check `.ibna == null` would silently match everything.
+//! Finds the paths of filters that no scanned message has, and the nearest that exist. jq reads a
+//! mistyped field as null, so without this check `.ibna == null` would silently match everything.
 
 use super::path::{Path, Root, Step, is_identifier};
 use super::{Filter, eval};
 use crate::{DecodedMessage, Value};
 
 const MAX_PATHS: usize = 32;
-/// Every one of the first messages is searched for similar paths, and later only one in `SEARCH_INTERVAL`.
+/// Every one of the first messages is searched for similar paths, and later only one in
+/// `SEARCH_INTERVAL`.
 const ALWAYS_SEARCHED: u64 = 200;
 const SEARCH_INTERVAL: u64 = 200;
 const MAX_SEARCHED_NODES: usize = 2000;
@@ -40,7 +41,12 @@ impl Coverage {
         let mut unseen: Vec<MissingPath> = Vec::new();
         for path in paths.filter(|path| !path.steps.is_empty()) {
             if unseen.len() < MAX_PATHS && unseen.iter().all(|other| other.path != *path) {
-                unseen.push(MissingPath { path: path.clone(), messages: 0, nearest: None, existing_steps: 0 });
+                unseen.push(MissingPath {
+                    path: path.clone(),
+                    messages: 0,
+                    nearest: None,
+                    existing_steps: 0,
+                });
             }
         }
         Self { unseen }
@@ -48,10 +54,11 @@ impl Coverage {
 
     /// Costs nothing once every path has been seen.
     pub fn observe(&mut self, message: &DecodedMessage<'_>) {
-        self.unseen.retain_mut(|missing| match eval::root(missing.path.root, message) {
-            Ok(root) => !missing.is_in(&root),
-            Err(_) => true,
-        });
+        self.unseen
+            .retain_mut(|missing| match eval::root(missing.path.root, message) {
+                Ok(root) => !missing.is_in(&root),
+                Err(_) => true,
+            });
     }
 
     /// The paths that no observed message has.
@@ -66,29 +73,46 @@ impl MissingPath {
         self.messages > 0
     }
 
-    /// The most similar path that exists. Its field names can be payload data, as in an object keyed by customer.
+    /// The most similar path that exists. Its field names can be payload data, as in an object
+    /// keyed by customer.
     pub fn nearest(&self) -> Option<Path> {
-        self.nearest.as_ref().map(|(_, path)| path.clone()).or_else(|| self.existing_prefix())
+        self.nearest
+            .as_ref()
+            .map(|(_, path)| path.clone())
+            .or_else(|| self.existing_prefix())
     }
 
-    /// Like [`Self::nearest`], but reveals no more than the right spelling of the path, or how much of it exists.
+    /// Like [`Self::nearest`], but reveals no more than the right spelling of the path, or how much
+    /// of it exists.
     pub fn public_nearest(&self) -> Option<Path> {
-        self.respelling().cloned().or_else(|| self.existing_prefix())
+        self.respelling()
+            .cloned()
+            .or_else(|| self.existing_prefix())
     }
 
     pub(crate) fn respelling(&self) -> Option<&Path> {
         let (_, nearest) = self.nearest.as_ref()?;
         let is_respelled = |(typed, found): (&str, &str)| {
-            typed == found || (is_identifier(found) && digits(typed).eq(digits(found)) && is_typo(typed, found))
+            typed == found
+                || (is_identifier(found)
+                    && digits(typed).eq(digits(found))
+                    && is_typo(typed, found))
         };
         let has_same_fields = names(&self.path.steps).count() == names(&nearest.steps).count();
-        (has_same_fields && names(&self.path.steps).zip(names(&nearest.steps)).all(is_respelled)).then_some(nearest)
+        (has_same_fields
+            && names(&self.path.steps)
+                .zip(names(&nearest.steps))
+                .all(is_respelled))
+        .then_some(nearest)
     }
 
     /// The part of the path that some message has.
     fn existing_prefix(&self) -> Option<Path> {
         let steps = self.path.steps[..self.existing_steps].to_vec();
-        (!steps.is_empty()).then_some(Path { root: self.path.root, steps })
+        (!steps.is_empty()).then_some(Path {
+            root: self.path.root,
+            steps,
+        })
     }
 
     fn is_in(&mut self, root: &Value) -> bool {
@@ -108,15 +132,26 @@ impl MissingPath {
     fn search(&mut self, value: &Value, steps: &mut Vec<Step>, nodes_left: &mut usize) {
         let children: Vec<_> = match value {
             _ if steps.len() == MAX_SEARCHED_DEPTH => return,
-            Value::Array(items) => items.iter().take(MAX_SEARCHED_ITEMS).map(|item| (Step::Each, item)).collect(),
+            Value::Array(items) => items
+                .iter()
+                .take(MAX_SEARCHED_ITEMS)
+                .map(|item| (Step::Each, item))
+                .collect(),
             Value::Object(object) => {
-                let fields = object.iter().take(*nodes_left).filter(|(name, _)| name.len() <= MAX_NAME_BYTES);
-                fields.map(|(name, value)| (Step::Field(name.to_owned()), value)).collect()
+                let fields = object
+                    .iter()
+                    .take(*nodes_left)
+                    .filter(|(name, _)| name.len() <= MAX_NAME_BYTES);
+                fields
+                    .map(|(name, value)| (Step::Field(name.to_owned()), value))
+                    .collect()
             }
             _ => return,
         };
         for (step, child) in children {
-            let Some(left) = nodes_left.checked_sub(1) else { return };
+            let Some(left) = nodes_left.checked_sub(1) else {
+                return;
+            };
             *nodes_left = left;
             steps.push(step);
             self.consider(steps);
@@ -126,48 +161,82 @@ impl MissingPath {
     }
 
     fn consider(&mut self, steps: &[Step]) {
-        let (Some(Step::Field(found)), Some(typed)) = (steps.last(), names(&self.path.steps).last()) else { return };
-        let candidate = || Path { root: self.path.root, steps: steps.to_vec() };
+        let (Some(Step::Field(found)), Some(typed)) =
+            (steps.last(), names(&self.path.steps).last())
+        else {
+            return;
+        };
+        let candidate = || Path {
+            root: self.path.root,
+            steps: steps.to_vec(),
+        };
         if !is_typo(typed, found) && !is_abbreviation(typed, found) {
             return;
         }
         let spelling = |steps| normalize(&names(steps).collect::<Vec<_>>().join("."));
         let distance = strsim::osa_distance(&spelling(&self.path.steps), &spelling(steps));
         let ranked = (distance, candidate());
-        if self.nearest.as_ref().is_none_or(|nearest| ranked < *nearest) {
+        if self
+            .nearest
+            .as_ref()
+            .is_none_or(|nearest| ranked < *nearest)
+        {
             self.nearest = Some(ranked);
         }
     }
 }
 
 impl Path {
-    /// The path for a status or a log, without the names that look like data, such as `.accounts["CH93 0076"]`.
+    /// The path for a status or a log, without the names that look like data, such as
+    /// `.accounts["CH93 0076"]`.
     pub fn redacted(&self) -> String {
-        let looks_like_data =
-            |name: &str| digits(name).count() > 2 || !name.chars().all(|c| c.is_alphanumeric() || "_-".contains(c));
+        let looks_like_data = |name: &str| {
+            digits(name).count() > 2
+                || !name
+                    .chars()
+                    .all(|c| c.is_alphanumeric() || "_-".contains(c))
+        };
         let redact = |step: &Step| match step {
-            Step::Field(name) if self.root != Root::Headers && looks_like_data(name) => Step::Field("…".into()),
+            Step::Field(name) if self.root != Root::Headers && looks_like_data(name) => {
+                Step::Field("…".into())
+            }
             step => step.clone(),
         };
-        Self { root: self.root, steps: self.steps.iter().map(redact).collect() }.to_string()
+        Self {
+            root: self.root,
+            steps: self.steps.iter().map(redact).collect(),
+        }
+        .to_string()
     }
 }
 
 fn existing_steps(value: &Value, steps: &[Step]) -> usize {
-    let Some((step, rest)) = steps.split_first() else { return 0 };
+    let Some((step, rest)) = steps.split_first() else {
+        return 0;
+    };
     let through = |child| 1 + existing_steps(child, rest);
     match (step, value) {
         (Step::Field(name), Value::Object(object)) => object.get(name).map_or(0, through),
         (Step::Index(index), Value::Array(items)) => eval::item(items, *index).map_or(0, through),
         (Step::Each, Value::Array(items)) => items.iter().map(through).max().unwrap_or(1),
-        (Step::Each, Value::Object(object)) => object.iter().map(|(_, child)| through(child)).max().unwrap_or(1),
+        (Step::Each, Value::Object(object)) => object
+            .iter()
+            .map(|(_, child)| through(child))
+            .max()
+            .unwrap_or(1),
         _ if value.hides_members() => steps.len(),
         _ => 0,
     }
 }
 
 fn names(steps: &[Step]) -> impl Iterator<Item = &str> {
-    steps.iter().filter_map(|step| if let Step::Field(name) = step { Some(name.as_str()) } else { None })
+    steps.iter().filter_map(|step| {
+        if let Step::Field(name) = step {
+            Some(name.as_str())
+        } else {
+            None
+        }
+    })
 }
 
 fn digits(name: &str) -> impl Iterator<Item = char> {
@@ -182,7 +251,8 @@ fn normalize(name: &str) -> String {
 fn is_typo(typed: &str, found: &str) -> bool {
     let (typed, found) = (normalize(typed), normalize(found));
     let max_edits = (typed.len().max(found.len()) / 3).min(2);
-    typed.len().abs_diff(found.len()) <= max_edits && strsim::osa_distance(&typed, &found) <= max_edits
+    typed.len().abs_diff(found.len()) <= max_edits
+        && strsim::osa_distance(&typed, &found) <= max_edits
 }
 
 /// Such as `currency` for `currencyCode`.

@@ -3,7 +3,8 @@
 use std::fmt;
 use std::ops::Range;
 
-/// An expression that is not valid jq, is outside the subset, or cannot mean what its author intended.
+/// An expression that is not valid jq, is outside the subset, or cannot mean what its author
+/// intended.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct FilterError {
     cause: String,
@@ -22,7 +23,12 @@ pub(super) struct Fix {
 impl FilterError {
     /// Neither text may quote a literal or a field name, because those can be payload data.
     pub(crate) fn new(cause: impl Into<String>, remedy: impl Into<String>) -> Self {
-        Self { cause: cause.into(), remedy: remedy.into(), fix: None, suggestion: None }
+        Self {
+            cause: cause.into(),
+            remedy: remedy.into(),
+            fix: None,
+            suggestion: None,
+        }
     }
 
     pub(crate) fn unsupported(construct: &str, remedy: &str) -> Self {
@@ -30,7 +36,13 @@ impl FilterError {
     }
 
     pub(crate) fn with_fix(self, range: Range<usize>, replacement: impl Into<String>) -> Self {
-        Self { fix: Some(Fix { range, replacement: replacement.into() }), ..self }
+        Self {
+            fix: Some(Fix {
+                range,
+                replacement: replacement.into(),
+            }),
+            ..self
+        }
     }
 
     /// The whole expression with its mistakes corrected, if that is obvious.
@@ -38,9 +50,14 @@ impl FilterError {
         self.suggestion.as_deref()
     }
 
-    /// Drops the suggestion, which repeats the expression's literals and so does not belong in a status or an Event.
+    /// Drops the suggestion, which repeats the expression's literals and so does not belong in a
+    /// status or an Event.
     pub fn redacted(self) -> Self {
-        Self { fix: None, suggestion: None, ..self }
+        Self {
+            fix: None,
+            suggestion: None,
+            ..self
+        }
     }
 }
 
@@ -58,7 +75,10 @@ impl fmt::Display for FilterError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EvalError {
     #[error("{operation} cannot be applied to {found}")]
-    WrongType { operation: &'static str, found: &'static str },
+    WrongType {
+        operation: &'static str,
+        found: &'static str,
+    },
     #[error("it compares too many pairs of items")]
     TooManySteps,
     #[error("tonumber cannot be applied to text that is not a number")]
@@ -76,8 +96,12 @@ pub enum EvalError {
 }
 
 impl EvalError {
-    /// `?` and `try` hide only the errors that jq has too. Otherwise the result would silently differ from jq's.
+    /// `?` and `try` hide only the errors that jq has too. Otherwise the result would silently
+    /// differ from jq's.
     pub(crate) fn can_be_caught(self) -> bool {
-        matches!(self, Self::WrongType { .. } | Self::NotANumber | Self::Invalid(_))
+        matches!(
+            self,
+            Self::WrongType { .. } | Self::NotANumber | Self::Invalid(_)
+        )
     }
 }

@@ -77,7 +77,13 @@ pub(crate) enum Hop {
 impl Expr {
     /// `.` with one step.
     pub fn step(step: Step) -> Self {
-        Self::Path(Self::Identity.into(), vec![Access { step, is_optional: false }])
+        Self::Path(
+            Self::Identity.into(),
+            vec![Access {
+                step,
+                is_optional: false,
+            }],
+        )
     }
 
     pub fn then(self, next: Self) -> Self {
@@ -111,10 +117,15 @@ impl Expr {
         }
     }
 
-    /// Whether `not` is applied to a whole condition on `[]`. That negates the result of each item, and not their summary.
+    /// Whether `not` is applied to a whole condition on `[]`. That negates the result of each item,
+    /// and not their summary.
     pub fn negates_items(&self) -> bool {
         match self {
-            Self::Pipe(left, right) if left.is_boolean() && left.iterates() && right.first_stage().calls("not") => true,
+            Self::Pipe(left, right)
+                if left.is_boolean() && left.iterates() && right.first_stage().calls("not") =>
+            {
+                true
+            }
             Self::Any(_) | Self::Array(_) => false,
             _ => self.operands().into_iter().any(Self::negates_items),
         }
@@ -133,8 +144,16 @@ impl Expr {
 
     /// The number of paths that it assigns or deletes.
     pub fn change_count(&self) -> usize {
-        let own = if let Self::Update(targets, _) | Self::Delete(targets) = self { targets.len() } else { 0 };
-        own + self.operands().into_iter().map(Self::change_count).sum::<usize>()
+        let own = if let Self::Update(targets, _) | Self::Delete(targets) = self {
+            targets.len()
+        } else {
+            0
+        };
+        own + self
+            .operands()
+            .into_iter()
+            .map(Self::change_count)
+            .sum::<usize>()
     }
 
     /// Leaves out the conditions in targets.
@@ -154,7 +173,11 @@ impl Expr {
             | Self::Limit(_, inner)
             | Self::Walk(inner)
             | Self::Update(_, inner) => vec![inner],
-            Self::Index { base: left, key: right, .. }
+            Self::Index {
+                base: left,
+                key: right,
+                ..
+            }
             | Self::Pipe(left, right)
             | Self::Bind(left, right)
             | Self::Compare(left, _, right)
@@ -162,10 +185,21 @@ impl Expr {
             | Self::And(left, right)
             | Self::Or(left, right)
             | Self::Alternative(left, right) => vec![left, right],
-            Self::Reduce { source, start, update } => vec![source, start, update],
-            Self::If { condition, then, otherwise } => vec![condition, then, otherwise],
+            Self::Reduce {
+                source,
+                start,
+                update,
+            } => vec![source, start, update],
+            Self::If {
+                condition,
+                then,
+                otherwise,
+            } => vec![condition, then, otherwise],
             Self::List(items) => items.iter().collect(),
-            Self::Object(fields) => fields.iter().flat_map(|(name, value)| [name, value]).collect(),
+            Self::Object(fields) => fields
+                .iter()
+                .flat_map(|(name, value)| [name, value])
+                .collect(),
             Self::Call(_, argument) => argument.as_deref().into_iter().collect(),
         }
     }

@@ -1,4 +1,5 @@
-//! The functions that compute a value from their input and at most one argument. Filters, columns and rules share them.
+//! The functions that compute a value from their input and at most one argument. Filters, columns
+//! and rules share them.
 
 mod collections;
 pub mod pattern;
@@ -44,22 +45,38 @@ const fn builtin(name: &'static str, gives: Gives, run: fn(&Call<'_>) -> Flow<Va
 }
 
 static WITHOUT_ARGUMENT: &[Builtin] = &[
-    builtin("not", Boolean, |call| Ok(truth_value(truth(call.input).map(|is_true| !is_true)))),
+    builtin("not", Boolean, |call| {
+        Ok(truth_value(truth(call.input).map(|is_true| !is_true)))
+    }),
     builtin("type", Truthy, |call| Ok(call.input.type_name().into())),
     builtin("length", Truthy, length),
-    builtin("-", Truthy, |call| arithmetic::value(Some(call.decimal()?.negated()))),
+    builtin("-", Truthy, |call| {
+        arithmetic::value(Some(call.decimal()?.negated()))
+    }),
     builtin("abs", Truthy, |call| call.number().map(absolute)),
     builtin("fabs", Truthy, |call| call.number().map(absolute)),
-    builtin("floor", Truthy, |call| arithmetic::value(Decimal::new(call.decimal()?.floor(), 0))),
-    builtin("ceil", Truthy, |call| arithmetic::value(Decimal::new(call.decimal()?.ceil(), 0))),
-    builtin("round", Truthy, |call| arithmetic::value(Decimal::new(call.decimal()?.round(), 0))),
+    builtin("floor", Truthy, |call| {
+        arithmetic::value(Decimal::new(call.decimal()?.floor(), 0))
+    }),
+    builtin("ceil", Truthy, |call| {
+        arithmetic::value(Decimal::new(call.decimal()?.ceil(), 0))
+    }),
+    builtin("round", Truthy, |call| {
+        arithmetic::value(Decimal::new(call.decimal()?.round(), 0))
+    }),
     builtin("tonumber", Truthy, text::to_number),
     builtin("tostring", Truthy, text::to_string),
     builtin("tojson", Truthy, text::to_json),
     builtin("fromjson", Anything, text::from_json),
-    builtin("utf8bytelength", Truthy, |call| Ok(call.text()?.len().into())),
-    builtin("ascii_upcase", Truthy, |call| Ok(call.text()?.to_ascii_uppercase().into())),
-    builtin("ascii_downcase", Truthy, |call| Ok(call.text()?.to_ascii_lowercase().into())),
+    builtin("utf8bytelength", Truthy, |call| {
+        Ok(call.text()?.len().into())
+    }),
+    builtin("ascii_upcase", Truthy, |call| {
+        Ok(call.text()?.to_ascii_uppercase().into())
+    }),
+    builtin("ascii_downcase", Truthy, |call| {
+        Ok(call.text()?.to_ascii_lowercase().into())
+    }),
     builtin("trim", Truthy, |call| Ok(call.text()?.trim().into())),
     builtin("ltrim", Truthy, |call| Ok(call.text()?.trim_start().into())),
     builtin("rtrim", Truthy, |call| Ok(call.text()?.trim_end().into())),
@@ -72,14 +89,20 @@ static WITHOUT_ARGUMENT: &[Builtin] = &[
     builtin("@json", Truthy, text::to_json),
     builtin("@text", Truthy, text::to_string),
     builtin("keys", Truthy, |call| collections::keys(call, true)),
-    builtin("keys_unsorted", Truthy, |call| collections::keys(call, false)),
+    builtin("keys_unsorted", Truthy, |call| {
+        collections::keys(call, false)
+    }),
     builtin("to_entries", Truthy, collections::to_entries),
     builtin("from_entries", Truthy, collections::from_entries),
-    builtin("add", Anything, |call| arithmetic::sum(&call.members()?, call.budget)),
+    builtin("add", Anything, |call| {
+        arithmetic::sum(&call.members()?, call.budget)
+    }),
     builtin("flatten", Truthy, collections::flatten),
     builtin("reverse", Truthy, collections::reverse),
     builtin("sort", Truthy, |call| collections::sort(&call.by_itself())),
-    builtin("unique", Truthy, |call| collections::unique(&call.by_itself())),
+    builtin("unique", Truthy, |call| {
+        collections::unique(&call.by_itself())
+    }),
     builtin("min", Anything, |call| collections::min(&call.by_itself())),
     builtin("max", Anything, |call| collections::max(&call.by_itself())),
 ];
@@ -90,11 +113,21 @@ static WITH_ARGUMENT: &[Builtin] = &[
     builtin("in", Boolean, |call| collections::has(&call.swapped())),
     builtin("contains", Boolean, contains),
     builtin("inside", Boolean, |call| contains(&call.swapped())),
-    builtin("startswith", Boolean, |call| Ok(call.text()?.starts_with(call.swapped().text()?).into())),
-    builtin("endswith", Boolean, |call| Ok(call.text()?.ends_with(call.swapped().text()?).into())),
-    builtin("ltrimstr", Truthy, |call| text::strip(call, |text, part| text.strip_prefix(part))),
-    builtin("rtrimstr", Truthy, |call| text::strip(call, |text, part| text.strip_suffix(part))),
-    builtin("split", Truthy, |call| split(call.text()?, call.swapped().text()?, call.budget)),
+    builtin("startswith", Boolean, |call| {
+        Ok(call.text()?.starts_with(call.swapped().text()?).into())
+    }),
+    builtin("endswith", Boolean, |call| {
+        Ok(call.text()?.ends_with(call.swapped().text()?).into())
+    }),
+    builtin("ltrimstr", Truthy, |call| {
+        text::strip(call, |text, part| text.strip_prefix(part))
+    }),
+    builtin("rtrimstr", Truthy, |call| {
+        text::strip(call, |text, part| text.strip_suffix(part))
+    }),
+    builtin("split", Truthy, |call| {
+        split(call.text()?, call.swapped().text()?, call.budget)
+    }),
     builtin("join", Truthy, text::join),
     builtin("index", Anything, collections::index_of),
     builtin("sort_by", Truthy, collections::sort),
@@ -106,8 +139,15 @@ static WITH_ARGUMENT: &[Builtin] = &[
 
 impl Function {
     pub fn find(name: &str, has_argument: bool) -> Option<Self> {
-        let table = if has_argument { WITH_ARGUMENT } else { WITHOUT_ARGUMENT };
-        table.iter().find(|builtin| builtin.name == name).map(Self::Builtin)
+        let table = if has_argument {
+            WITH_ARGUMENT
+        } else {
+            WITHOUT_ARGUMENT
+        };
+        table
+            .iter()
+            .find(|builtin| builtin.name == name)
+            .map(Self::Builtin)
     }
 
     pub fn name(&self) -> &'static str {
@@ -138,7 +178,8 @@ impl Function {
         };
         budget.spend(units(input) + units(argument))?;
         if input.is_hidden() || argument.is_hidden() {
-            let [has_text, has_text_argument] = [input, argument].map(|value| value.type_() == Type::String);
+            let [has_text, has_text_argument] =
+                [input, argument].map(|value| value.type_() == Type::String);
             match self.name() {
                 "type" | "not" | "fromjson" => {}
                 // These cannot fail on text, so the rest of a condition may still decide.
@@ -150,7 +191,12 @@ impl Function {
             }
         }
 
-        let call = Call { name: self.name(), input, argument, budget };
+        let call = Call {
+            name: self.name(),
+            input,
+            argument,
+            budget,
+        };
         let result = match self {
             Self::Builtin(builtin) => Some((builtin.run)(&call)?),
             Self::Test(pattern) => Some(pattern.is_match(call.text()?).into()),
@@ -171,11 +217,18 @@ struct Call<'a> {
 
 impl<'a> Call<'a> {
     fn swapped(&self) -> Self {
-        Self { input: self.argument, argument: self.input, ..*self }
+        Self {
+            input: self.argument,
+            argument: self.input,
+            ..*self
+        }
     }
 
     fn by_itself(&self) -> Self {
-        Self { argument: self.input, ..*self }
+        Self {
+            argument: self.input,
+            ..*self
+        }
     }
 
     fn wrong_type(&self) -> Stop {
@@ -187,7 +240,11 @@ impl<'a> Call<'a> {
     }
 
     fn number(&self) -> Flow<&'a Number> {
-        if let Value::Number(number) = self.input { Ok(number) } else { Err(self.wrong_type()) }
+        if let Value::Number(number) = self.input {
+            Ok(number)
+        } else {
+            Err(self.wrong_type())
+        }
     }
 
     fn decimal(&self) -> Flow<Decimal> {
@@ -195,14 +252,22 @@ impl<'a> Call<'a> {
     }
 
     fn items(&self) -> Flow<&'a [Value]> {
-        let Value::Array(items) = self.input else { return Err(self.wrong_type()) };
-        self.budget.spend(items.len() * UNITS_PER_STEP).map(|()| items.as_slice())
+        let Value::Array(items) = self.input else {
+            return Err(self.wrong_type());
+        };
+        self.budget
+            .spend(items.len() * UNITS_PER_STEP)
+            .map(|()| items.as_slice())
     }
 
     /// The items of an array, or the values of an object.
     fn members(&self) -> Flow<Vec<&'a Value>> {
         match self.input {
-            Value::Object(object) => Ok(object.distinct().into_iter().map(|(_, value)| value).collect()),
+            Value::Object(object) => Ok(object
+                .distinct()
+                .into_iter()
+                .map(|(_, value)| value)
+                .collect()),
             _ => Ok(self.items()?.iter().collect()),
         }
     }
@@ -220,7 +285,9 @@ fn length(call: &Call<'_>) -> Flow<Value> {
 }
 
 fn absolute(number: &Number) -> Value {
-    Number::parse(number.as_str().trim_start_matches('-')).expect("a number without its sign is one").into()
+    Number::parse(number.as_str().trim_start_matches('-'))
+        .expect("a number without its sign is one")
+        .into()
 }
 
 fn contains(call: &Call<'_>) -> Flow<Value> {

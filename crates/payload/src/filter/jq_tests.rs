@@ -32,7 +32,20 @@ const SCALARS: [&str; 16] = [
     r#""ü😀""#,
     r#""1""#,
 ];
-const STEPS: [&str; 12] = [".a", ".a", ".b", ".b", r#"."c d""#, "[]", "[]", "[0]", "[-1]", "[]?", ".a?", r#"["b"]"#];
+const STEPS: [&str; 12] = [
+    ".a",
+    ".a",
+    ".b",
+    ".b",
+    r#"."c d""#,
+    "[]",
+    "[]",
+    "[0]",
+    "[-1]",
+    "[]?",
+    ".a?",
+    r#"["b"]"#,
+];
 const CALLS: [&str; 12] = [
     "not",
     "length",
@@ -48,22 +61,34 @@ const CALLS: [&str; 12] = [
     r#"contains("b")"#,
 ];
 
-pub(crate) fn container(item: impl Strategy<Value = String> + Clone + 'static) -> BoxedStrategy<String> {
-    let field = (select(&["a", "b", "c d"][..]), item.clone()).prop_map(|(name, value)| format!(r#""{name}":{value}"#));
-    let object = prop::collection::vec(field, 0..5).prop_map(|fields| format!("{{{}}}", fields.join(",")));
-    let array = prop::collection::vec(item, 0..4).prop_map(|items| format!("[{}]", items.join(",")));
+pub(crate) fn container(
+    item: impl Strategy<Value = String> + Clone + 'static,
+) -> BoxedStrategy<String> {
+    let field = (select(&["a", "b", "c d"][..]), item.clone())
+        .prop_map(|(name, value)| format!(r#""{name}":{value}"#));
+    let object =
+        prop::collection::vec(field, 0..5).prop_map(|fields| format!("{{{}}}", fields.join(",")));
+    let array =
+        prop::collection::vec(item, 0..4).prop_map(|items| format!("[{}]", items.join(",")));
     prop_oneof![2 => object, 1 => array].boxed()
 }
 
 pub(crate) fn json(depth: u32) -> BoxedStrategy<String> {
-    select(&SCALARS[..]).prop_map(String::from).prop_recursive(depth, 12, 3, container).boxed()
+    select(&SCALARS[..])
+        .prop_map(String::from)
+        .prop_recursive(depth, 12, 3, container)
+        .boxed()
 }
 
 fn expression() -> impl Strategy<Value = String> {
     let root = select(&["", "", "", "", "", "$key"][..]);
     let path = (root, prop::collection::vec(select(&STEPS[..]), 0..3)).prop_map(|(root, steps)| {
         let path = format!("{root}{}", steps.concat());
-        if path.starts_with(['.', '$']) { path } else { format!(".{path}") }
+        if path.starts_with(['.', '$']) {
+            path
+        } else {
+            format!(".{path}")
+        }
     });
     let call = prop_oneof![
         3 => select(&CALLS[..]).prop_map(String::from),
@@ -72,7 +97,11 @@ fn expression() -> impl Strategy<Value = String> {
     let comparison = || select(&["==", "==", "!=", "<", "<=", ">", ">="][..]);
     let piped = (path.clone(), call).prop_map(|(path, call)| format!("({path} | {call})"));
     let operand = prop_oneof![3 => path, 2 => piped];
-    let compared = (operand.clone(), comparison(), prop_oneof![2 => json(1), 1 => operand.clone()])
+    let compared = (
+        operand.clone(),
+        comparison(),
+        prop_oneof![2 => json(1), 1 => operand.clone()],
+    )
         .prop_map(|(left, comparison, right)| format!("{left} {comparison} {right}"));
     prop_oneof![operand, compared].prop_recursive(3, 6, 2, move |inner| {
         let operator = prop_oneof![4 => select(&["and", "or", "|"][..]), 1 => comparison()];
@@ -87,24 +116,40 @@ fn expression() -> impl Strategy<Value = String> {
 /// `make jq` puts jq in the cache. Otherwise it must be on the PATH.
 fn jq_program() -> PathBuf {
     let default_cache = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../.cache");
-    let cached = std::env::var_os("REDRIVE_CACHE").map_or(default_cache, PathBuf::from).join("tools/bin/jq");
+    let cached = std::env::var_os("REDRIVE_CACHE")
+        .map_or(default_cache, PathBuf::from)
+        .join("tools/bin/jq");
     if cached.exists() { cached } else { "jq".into() }
 }
 
-/// Returns, for each filter and value, jq's results up to and including the first error. Each value is also its own key.
+/// Returns, for each filter and value, jq's results up to and including the first error. Each value
+/// is also its own key.
 fn run_jq(filters: &[Filter], values: &[String]) -> Vec<Vec<Vec<Option<bool>>>> {
-    let case = |filter| format!("[$values[] | . as $key | [try (({filter}) | not | not) catch null]]");
+    let case =
+        |filter| format!("[$values[] | . as $key | [try (({filter}) | not | not) catch null]]");
     jq(filters.iter().map(case), values)
 }
 
 /// Returns the result of each program, which finds the values in `$values`.
-pub(crate) fn jq<T: serde::de::DeserializeOwned>(programs: impl Iterator<Item = String>, values: &[String]) -> Vec<T> {
+pub(crate) fn jq<T: serde::de::DeserializeOwned>(
+    programs: impl Iterator<Item = String>,
+    values: &[String],
+) -> Vec<T> {
     let program = programs.collect::<Vec<_>>().join(",");
     let values = format!("[{}]", values.join(","));
-    let output = Command::new(jq_program()).args(["-nc", "--argjson", "values", &values, &program]).output();
+    let output = Command::new(jq_program())
+        .args(["-nc", "--argjson", "values", &values, &program])
+        .output();
     let output = output.expect("jq is missing: run `make jq`");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    serde_json::Deserializer::from_slice(&output.stdout).into_iter().map(|row| row.expect("JSON from jq")).collect()
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    serde_json::Deserializer::from_slice(&output.stdout)
+        .into_iter()
+        .map(|row| row.expect("JSON from jq"))
+        .collect()
 }
 
 #[test]
@@ -114,10 +159,19 @@ fn filters_agree_with_jq() {
     let (expression, value) = (expression(), container(json(2)));
     let mut outcomes = [0; 3];
     for _ in 0..BATCHES {
-        let texts = std::iter::repeat_with(|| expression.new_tree(&mut runner).expect("an expression").current());
-        let filters: Vec<_> = texts.filter_map(|text| Filter::parse(&text).ok()).take(EXPRESSIONS_PER_BATCH).collect();
-        let values: Vec<_> =
-            (0..VALUES_PER_BATCH).map(|_| value.new_tree(&mut runner).expect("a value").current()).collect();
+        let texts = std::iter::repeat_with(|| {
+            expression
+                .new_tree(&mut runner)
+                .expect("an expression")
+                .current()
+        });
+        let filters: Vec<_> = texts
+            .filter_map(|text| Filter::parse(&text).ok())
+            .take(EXPRESSIONS_PER_BATCH)
+            .collect();
+        let values: Vec<_> = (0..VALUES_PER_BATCH)
+            .map(|_| value.new_tree(&mut runner).expect("a value").current())
+            .collect();
         let messages: Vec<_> = values
             .iter()
             .map(|value| DecodedMessage::new(Some(value.as_bytes()), Some(value.as_bytes()), []))
@@ -126,7 +180,10 @@ fn filters_agree_with_jq() {
         assert_eq!(rows.len(), filters.len());
         for (filter, row) in filters.iter().zip(rows) {
             for ((message, value), results) in messages.iter().zip(&values).zip(row) {
-                let expected = results.into_iter().find(|result| *result != Some(false)).unwrap_or(Some(false));
+                let expected = results
+                    .into_iter()
+                    .find(|result| *result != Some(false))
+                    .unwrap_or(Some(false));
                 let actual = match filter.evaluate(message) {
                     Outcome::Match => Some(true),
                     Outcome::NoMatch => Some(false),
@@ -139,10 +196,14 @@ fn filters_agree_with_jq() {
         }
     }
     let min_count = BATCHES * EXPRESSIONS_PER_BATCH * VALUES_PER_BATCH / 10;
-    assert!(outcomes.iter().all(|count| *count > min_count), "the cases are too one-sided: {outcomes:?}");
+    assert!(
+        outcomes.iter().all(|count| *count > min_count),
+        "the cases are too one-sided: {outcomes:?}"
+    );
 }
 
-/// Each is applied to the result of the one before. None shows how a number is written, which jq does not always keep.
+/// Each is applied to the result of the one before. None shows how a number is written, which jq
+/// does not always keep.
 const STAGES: &str = r#".a; .b?; .[]?; .[0]; .[1:]; .[:-1]; .[.a]?; ..; $key; [.[]]; [.a, .b]; {a, x: .b}; {(.a): 1}; select(.a); select(. != 1)
     map(.a?); map(select(. != null)); . + {} | map_values([.]); add; any; all; any(.[]; . == 1); all(. != null); IN(1, "a"); IN(.[]; 1, 2)
     index("a"); index(1); keys; keys_unsorted; to_entries; with_entries(select(.value)); flatten; reverse; sort; unique; min; max
@@ -161,43 +222,81 @@ fn computed_values_agree_with_jq() {
         depth += i32::from(character == '(') - i32::from(character == ')');
         depth == 0 && matches!(character, ';' | '\n')
     };
-    let stages: Vec<_> = STAGES.split(ends_stage).map(|stage| format!("({})", stage.trim())).collect();
+    let stages: Vec<_> = STAGES
+        .split(ends_stage)
+        .map(|stage| format!("({})", stage.trim()))
+        .collect();
     for stage in &stages {
         Column::parse(&format!(".a | {stage}")).expect(stage);
     }
-    let expression = prop::collection::vec(select(stages), 1..4).prop_map(|stages| stages.join(" | "));
+    let expression =
+        prop::collection::vec(select(stages), 1..4).prop_map(|stages| stages.join(" | "));
     let mut runner = TestRunner::deterministic();
     let mut compared = 0;
     for _ in 0..BATCHES {
-        let texts = std::iter::repeat_with(|| expression.new_tree(&mut runner).expect("an expression").current());
-        let columns: Vec<_> = texts.filter_map(|text| Column::parse(&text).ok()).take(EXPRESSIONS_PER_BATCH).collect();
-        let values: Vec<_> =
-            (0..VALUES_PER_BATCH).map(|_| json(3).new_tree(&mut runner).expect("a value").current()).collect();
+        let texts = std::iter::repeat_with(|| {
+            expression
+                .new_tree(&mut runner)
+                .expect("an expression")
+                .current()
+        });
+        let columns: Vec<_> = texts
+            .filter_map(|text| Column::parse(&text).ok())
+            .take(EXPRESSIONS_PER_BATCH)
+            .collect();
+        let values: Vec<_> = (0..VALUES_PER_BATCH)
+            .map(|_| json(3).new_tree(&mut runner).expect("a value").current())
+            .collect();
         // A result is wrapped in an array, and an error is null.
-        let case = |column: &Column| format!("[$values[] | . as $key | [try ({} | [.]) catch null]]", column.as_str());
-        for (column, row) in columns.iter().zip(jq::<Vec<Vec<serde_json::Value>>>(columns.iter().map(case), &values)) {
+        let case = |column: &Column| {
+            format!(
+                "[$values[] | . as $key | [try ({} | [.]) catch null]]",
+                column.as_str()
+            )
+        };
+        for (column, row) in columns.iter().zip(jq::<Vec<Vec<serde_json::Value>>>(
+            columns.iter().map(case),
+            &values,
+        )) {
             for (value, expected) in values.iter().zip(row) {
                 // A key that is no array or object would be text.
                 if column.reads().key && !value.starts_with(['[', '{']) {
                     continue;
                 }
-                let message = DecodedMessage::new(Some(value.as_bytes()), Some(value.as_bytes()), []);
+                let message =
+                    DecodedMessage::new(Some(value.as_bytes()), Some(value.as_bytes()), []);
                 let mut actual = Vec::new();
                 let mut collect = |result: &Value| {
-                    actual.push(serde_json::from_str(&format!("[{}]", result.to_json())).expect("JSON"));
+                    actual.push(
+                        serde_json::from_str(&format!("[{}]", result.to_json())).expect("JSON"),
+                    );
                     Ok(())
                 };
-                match eval::run(&compile::compile(column.as_str()).expect("it parsed"), &message, &mut collect) {
+                match eval::run(
+                    &compile::compile(column.as_str()).expect("it parsed"),
+                    &message,
+                    &mut collect,
+                ) {
                     Ok(()) => {}
-                    Err(eval::Stop::Error(error)) if error.can_be_caught() => actual.push(serde_json::Value::Null),
+                    Err(eval::Stop::Error(error)) if error.can_be_caught() => {
+                        actual.push(serde_json::Value::Null)
+                    }
                     Err(_) => continue,
                 }
                 compared += usize::from(actual.iter().any(|result| !result.is_null()));
-                assert_eq!(as_floats(actual.into()), as_floats(expected.into()), "{} on {value}", column.as_str());
+                assert_eq!(
+                    as_floats(actual.into()),
+                    as_floats(expected.into()),
+                    "{} on {value}",
+                    column.as_str()
+                );
             }
         }
     }
-    assert!(compared > BATCHES * EXPRESSIONS_PER_BATCH * VALUES_PER_BATCH / 10, "too few results: {compared}");
+    assert!(
+        compared > BATCHES * EXPRESSIONS_PER_BATCH * VALUES_PER_BATCH / 10,
+        "too few results: {compared}"
+    );
 }
 
 /// Makes `1.0` equal to `1`.
@@ -205,7 +304,10 @@ pub(crate) fn as_floats(json: serde_json::Value) -> serde_json::Value {
     match json {
         serde_json::Value::Number(number) => number.as_f64().into(),
         serde_json::Value::Array(items) => items.into_iter().map(as_floats).collect(),
-        serde_json::Value::Object(fields) => fields.into_iter().map(|(name, value)| (name, as_floats(value))).collect(),
+        serde_json::Value::Object(fields) => fields
+            .into_iter()
+            .map(|(name, value)| (name, as_floats(value)))
+            .collect(),
         other => other,
     }
 }

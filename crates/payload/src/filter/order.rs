@@ -29,16 +29,23 @@ pub(super) fn compare(left: &Value, right: &Value, budget: &Budget) -> Flow<Orde
             let (left_names, left_values) = sorted(left, budget)?;
             let (right_names, right_values) = sorted(right, budget)?;
             match left_names.cmp(&right_names) {
-                Ordering::Equal => first_difference(left_values.into_iter().zip(right_values), budget)?,
+                Ordering::Equal => {
+                    first_difference(left_values.into_iter().zip(right_values), budget)?
+                }
                 different => different,
             }
         }
-        (Value::Hidden(_), _) | (_, Value::Hidden(_)) if left.type_() == right.type_() => return Err(Stop::Hidden),
+        (Value::Hidden(_), _) | (_, Value::Hidden(_)) if left.type_() == right.type_() => {
+            return Err(Stop::Hidden);
+        }
         _ => rank(left).cmp(&rank(right)),
     })
 }
 
-fn first_difference<'a>(pairs: impl Iterator<Item = (&'a Value, &'a Value)>, budget: &Budget) -> Flow<Ordering> {
+fn first_difference<'a>(
+    pairs: impl Iterator<Item = (&'a Value, &'a Value)>,
+    budget: &Budget,
+) -> Flow<Ordering> {
     for (left, right) in pairs {
         let ordering = compare(left, right, budget)?;
         if ordering.is_ne() {
@@ -49,19 +56,22 @@ fn first_difference<'a>(pairs: impl Iterator<Item = (&'a Value, &'a Value)>, bud
 }
 
 fn sorted<'a>(object: &'a Object, budget: &Budget) -> Flow<(Vec<&'a str>, Vec<&'a Value>)> {
-    object.iter().try_for_each(|(name, _)| budget.spend(name.len()))?;
+    object
+        .iter()
+        .try_for_each(|(name, _)| budget.spend(name.len()))?;
     let mut fields = object.distinct();
     fields.sort_unstable_by_key(|(name, _)| *name);
     Ok(fields.into_iter().unzip())
 }
 
-/// A string contains its substrings, an array contains parts of any of its items, and an object parts of its fields.
+/// A string contains its substrings, an array contains parts of any of its items, and an object
+/// parts of its fields.
 pub(super) fn contains(whole: &Value, part: &Value, budget: &Budget) -> Flow<bool> {
     budget.spend(0)?;
     match (whole, part) {
-        (Value::String(whole), Value::String(part)) => {
-            budget.spend(whole.len()).map(|()| whole.contains(part.as_str()))
-        }
+        (Value::String(whole), Value::String(part)) => budget
+            .spend(whole.len())
+            .map(|()| whole.contains(part.as_str())),
         (Value::Array(items), Value::Array(parts)) => {
             'parts: for part in parts {
                 for item in items {
@@ -76,7 +86,9 @@ pub(super) fn contains(whole: &Value, part: &Value, budget: &Budget) -> Flow<boo
         (Value::Object(object), Value::Object(parts)) => {
             for (name, part) in parts.distinct() {
                 budget.spend(object.len())?;
-                let Some(field) = object.get(name) else { return Ok(false) };
+                let Some(field) = object.get(name) else {
+                    return Ok(false);
+                };
                 if !contains(field, part, budget)? {
                     return Ok(false);
                 }
@@ -90,12 +102,18 @@ pub(super) fn contains(whole: &Value, part: &Value, budget: &Budget) -> Flow<boo
 /// Returns the indexes of the keys in their order. Equal keys keep theirs.
 pub(super) fn sort(keys: &[Value], budget: &Budget) -> Flow<Vec<usize>> {
     // The standard library's sort cannot stop when the budget is used up.
-    fn merge_sort(range: std::ops::Range<usize>, keys: &[Value], budget: &Budget) -> Flow<Vec<usize>> {
+    fn merge_sort(
+        range: std::ops::Range<usize>,
+        keys: &[Value],
+        budget: &Budget,
+    ) -> Flow<Vec<usize>> {
         if range.len() < 2 {
             return Ok(range.collect());
         }
         let middle = range.start + range.len() / 2;
-        let mut right = merge_sort(middle..range.end, keys, budget)?.into_iter().peekable();
+        let mut right = merge_sort(middle..range.end, keys, budget)?
+            .into_iter()
+            .peekable();
         let mut merged = Vec::with_capacity(range.len());
         for left in merge_sort(range.start..middle, keys, budget)? {
             while let Some(next) = right.peek()

@@ -31,7 +31,13 @@ pub enum Step {
 }
 
 impl Root {
-    pub(crate) const VARIABLES: [Self; 5] = [Self::Key, Self::Headers, Self::SchemaId, Self::Size, Self::Malformed];
+    pub(crate) const VARIABLES: [Self; 5] = [
+        Self::Key,
+        Self::Headers,
+        Self::SchemaId,
+        Self::Size,
+        Self::Malformed,
+    ];
 
     pub(crate) fn name(self) -> &'static str {
         match self {
@@ -54,13 +60,17 @@ impl Path {
 
 impl From<Root> for Path {
     fn from(root: Root) -> Self {
-        Self { root, steps: Vec::new() }
+        Self {
+            root,
+            steps: Vec::new(),
+        }
     }
 }
 
 impl fmt::Display for Path {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let starts_with_dot = matches!(self.steps.first(), Some(Step::Field(name)) if is_identifier(name));
+        let starts_with_dot =
+            matches!(self.steps.first(), Some(Step::Field(name)) if is_identifier(name));
         if self.root != Root::Value || !starts_with_dot {
             formatter.write_str(self.root.name())?;
         }
@@ -75,5 +85,6 @@ impl fmt::Display for Path {
 
 /// Whether jq accepts the field name without quotes.
 pub(super) fn is_identifier(name: &str) -> bool {
-    name.starts_with(|c: char| !c.is_ascii_digit()) && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+    name.starts_with(|c: char| !c.is_ascii_digit())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
 }

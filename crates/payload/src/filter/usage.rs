@@ -8,7 +8,8 @@ use jaq_core::ops::Cmp;
 /// Bounds what lists on both sides of a pipe multiply to.
 const MAX_ALTERNATIVES: usize = 16;
 
-/// Each list is in order and without duplicates. A path that an earlier change wrote is not the message's, so it is left out.
+/// Each list is in order and without duplicates. A path that an earlier change wrote is not the
+/// message's, so it is left out.
 #[derive(Clone, Default)]
 pub(crate) struct Usage {
     pub read: Vec<Path>,
@@ -32,7 +33,9 @@ impl Usage {
 
     pub fn of_rules(rules: &[Expr]) -> Self {
         let mut usage = Self::default();
-        rules.iter().fold(vec![Root::Value.into()], |input, rule| usage.follow(rule, &input));
+        rules.iter().fold(vec![Root::Value.into()], |input, rule| {
+            usage.follow(rule, &input)
+        });
         usage
     }
 
@@ -43,9 +46,15 @@ impl Usage {
 
     fn read_shape(&mut self, paths: &[Path]) {
         let is_written = |path: &Path| {
-            self.written.iter().any(|other| path.root == other.root && path.steps.starts_with(&other.steps))
+            self.written
+                .iter()
+                .any(|other| path.root == other.root && path.steps.starts_with(&other.steps))
         };
-        let paths: Vec<_> = paths.iter().filter(|path| path.steps.is_empty() || !is_written(path)).cloned().collect();
+        let paths: Vec<_> = paths
+            .iter()
+            .filter(|path| path.steps.is_empty() || !is_written(path))
+            .cloned()
+            .collect();
         add(&mut self.read, paths);
     }
 
@@ -66,7 +75,10 @@ impl Usage {
             Expr::Identity => input.to_vec(),
             Expr::Variable(root) => vec![(*root).into()],
             Expr::Local(distance) => self.locals[self.locals.len() - 1 - distance].clone(),
-            Expr::Path(base, steps) => join(&self.follow(base, input), steps.iter().map(|access| &access.step)),
+            Expr::Path(base, steps) => join(
+                &self.follow(base, input),
+                steps.iter().map(|access| &access.step),
+            ),
             Expr::Pipe(left, right) => {
                 let between = self.follow(left, input);
                 let output = self.follow(right, &between);
@@ -78,7 +90,11 @@ impl Usage {
                 self.consume(condition, input);
                 input.to_vec()
             }
-            Expr::If { condition, then, otherwise } => {
+            Expr::If {
+                condition,
+                then,
+                otherwise,
+            } => {
                 self.consume(condition, input);
                 [self.follow(then, input), self.follow(otherwise, input)].concat()
             }
@@ -87,7 +103,10 @@ impl Usage {
                 self.follow(right, input)
             }
             Expr::Try(inner, _) | Expr::Limit(_, inner) => self.follow(inner, input),
-            Expr::List(items) => items.iter().flat_map(|item| self.follow(item, input)).collect(),
+            Expr::List(items) => items
+                .iter()
+                .flat_map(|item| self.follow(item, input))
+                .collect(),
             Expr::Update(..) | Expr::Delete(_) => {
                 self.change(expr, input);
                 input.to_vec()
@@ -104,7 +123,11 @@ impl Usage {
 
     fn compute(&mut self, expr: &Expr, input: &[Path]) {
         match expr {
-            Expr::Reduce { source, start, update } => {
+            Expr::Reduce {
+                source,
+                start,
+                update,
+            } => {
                 self.consume(start, input);
                 self.bind(source, input, |usage| usage.consume(update, &[]));
             }
@@ -124,14 +147,24 @@ impl Usage {
             Expr::Compare(left, comparison, right) => {
                 let paths = [self.consume(left, input), self.consume(right, input)];
                 for (paths, other) in paths.into_iter().zip([right, left]) {
-                    let constants =
-                        if let Expr::List(items) = &**other { &items[..] } else { std::slice::from_ref(&**other) };
+                    let constants = if let Expr::List(items) = &**other {
+                        &items[..]
+                    } else {
+                        std::slice::from_ref(&**other)
+                    };
                     if let Some(Expr::Literal(constant)) = constants.first() {
-                        add(&mut self.compared, paths.into_iter().map(|path| (path, *comparison, constant.clone())));
+                        add(
+                            &mut self.compared,
+                            paths
+                                .into_iter()
+                                .map(|path| (path, *comparison, constant.clone())),
+                        );
                     }
                 }
             }
-            Expr::Call(_, Some(argument)) if expr.calls("has") && matches!(**argument, Expr::Literal(_)) => {
+            Expr::Call(_, Some(argument))
+                if expr.calls("has") && matches!(**argument, Expr::Literal(_)) =>
+            {
                 let step = match &**argument {
                     Expr::Literal(Value::String(name)) => Some(Step::Field(name.to_string())),
                     Expr::Literal(Value::Number(index)) => index.to_i64().map(Step::Index),
@@ -143,7 +176,11 @@ impl Usage {
                 if matches!(expr, Expr::Recurse | Expr::Walk(_) | Expr::Call(..)) {
                     self.read(input);
                 }
-                let input = if matches!(expr, Expr::Walk(_)) { &[] } else { input };
+                let input = if matches!(expr, Expr::Walk(_)) {
+                    &[]
+                } else {
+                    input
+                };
                 for operand in expr.operands() {
                     self.consume(operand, input);
                 }
@@ -154,12 +191,21 @@ impl Usage {
     fn change(&mut self, expr: &Expr, input: &[Path]) {
         match expr {
             Expr::Update(targets, change) => {
-                let paths: Vec<_> = targets.iter().flat_map(|target| self.reach(target, input)).collect();
+                let paths: Vec<_> = targets
+                    .iter()
+                    .flat_map(|target| self.reach(target, input))
+                    .collect();
                 let output = self.follow(change, &paths);
-                let sources: Vec<_> = output.into_iter().filter(|path| !paths.contains(path)).collect();
+                let sources: Vec<_> = output
+                    .into_iter()
+                    .filter(|path| !paths.contains(path))
+                    .collect();
                 self.read(&sources);
                 add(&mut self.copied, sources);
-                add(&mut self.written, paths.into_iter().filter(|path| !path.steps.is_empty()));
+                add(
+                    &mut self.written,
+                    paths.into_iter().filter(|path| !path.steps.is_empty()),
+                );
             }
             Expr::Delete(targets) => {
                 for target in targets {
@@ -181,7 +227,12 @@ impl Usage {
         })
     }
 
-    fn bind(&mut self, source: &Expr, input: &[Path], body: impl FnOnce(&mut Self) -> Vec<Path>) -> Vec<Path> {
+    fn bind(
+        &mut self,
+        source: &Expr,
+        input: &[Path],
+        body: impl FnOnce(&mut Self) -> Vec<Path>,
+    ) -> Vec<Path> {
         let paths = self.follow(source, input);
         self.locals.push(paths.clone());
         let output = body(self);
@@ -190,15 +241,24 @@ impl Usage {
         output
     }
 
-    /// These paths are evaluated even if what follows ignores them, so their part of the message must be read.
+    /// These paths are evaluated even if what follows ignores them, so their part of the message
+    /// must be read.
     fn keep_roots(&mut self, mut paths: Vec<Path>, output: &[Path]) {
-        paths.retain(|path| self.read.iter().chain(output).all(|other| other.root != path.root));
+        paths.retain(|path| {
+            self.read
+                .iter()
+                .chain(output)
+                .all(|other| other.root != path.root)
+        });
         add(&mut self.read, paths);
     }
 }
 
 fn join<'s>(paths: &[Path], steps: impl Iterator<Item = &'s Step> + Clone) -> Vec<Path> {
-    paths.iter().map(|path| path.clone().join(steps.clone().cloned())).collect()
+    paths
+        .iter()
+        .map(|path| path.clone().join(steps.clone().cloned()))
+        .collect()
 }
 
 fn add<T: PartialEq>(list: &mut Vec<T>, items: impl IntoIterator<Item = T>) {

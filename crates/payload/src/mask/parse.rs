@@ -1,10 +1,13 @@
-//! Parses the path of a mask. Unlike a filter, it is never an expression, so a name needs no quotes for its dashes.
+//! Parses the path of a mask. Unlike a filter, it is never an expression, so a name needs no quotes
+//! for its dashes.
 
 use crate::filter::{Path, Root, Step};
 
 pub fn path(text: &str) -> Option<Path> {
     let variable = |root: Root| Some((root, text.strip_prefix(root.name())?));
-    let (root, mut rest) = variable(Root::Key).or_else(|| variable(Root::Headers)).unwrap_or((Root::Value, text));
+    let (root, mut rest) = variable(Root::Key)
+        .or_else(|| variable(Root::Headers))
+        .unwrap_or((Root::Value, text));
     if root == Root::Value && !rest.starts_with('.') {
         return None;
     }
@@ -29,7 +32,10 @@ fn step(text: &str) -> Option<(Step, &str)> {
         Some(quoted) => quoted.split_once("\"]")?,
         None => {
             let text = text.strip_prefix('.')?;
-            text.split_at(text.find(|c: char| ".[]\"|".contains(c) || c.is_whitespace()).unwrap_or(text.len()))
+            text.split_at(
+                text.find(|c: char| ".[]\"|".contains(c) || c.is_whitespace())
+                    .unwrap_or(text.len()),
+            )
         }
     };
     (!name.is_empty()).then(|| (Step::Field(name.to_lowercase()), rest))

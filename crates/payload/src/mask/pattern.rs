@@ -5,12 +5,14 @@ use std::ops::{Range, RangeInclusive};
 use std::sync::LazyLock;
 
 const CARD_DIGITS: RangeInclusive<usize> = 13..=19;
-/// Only the last group of a card number may be shorter. That rules out dates and lists of small numbers.
+/// Only the last group of a card number may be shorter. That rules out dates and lists of small
+/// numbers.
 const MIN_GROUP_DIGITS: usize = 4;
 const GROUP_SEPARATORS: [char; 3] = [' ', '-', '\u{a0}'];
 
-static EMAIL: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"\w[\w.%+'-]*@([\w-]+\.)+\p{Alphabetic}{2,}").expect("the pattern is valid"));
+static EMAIL: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"\w[\w.%+'-]*@([\w-]+\.)+\p{Alphabetic}{2,}").expect("the pattern is valid")
+});
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pattern {
@@ -23,20 +25,25 @@ impl Pattern {
     pub(super) fn find(self, text: &str, found: impl FnMut(Range<usize>)) {
         match self {
             Self::CardNumber if may_have_card(text) => cards(text).for_each(found),
-            Self::Email if text.contains('@') => EMAIL.find_iter(text).map(|email| email.range()).for_each(found),
+            Self::Email if text.contains('@') => EMAIL
+                .find_iter(text)
+                .map(|email| email.range())
+                .for_each(found),
             _ => {}
         }
     }
 }
 
 fn may_have_card(text: &str) -> bool {
-    text.len() >= *CARD_DIGITS.start() && text.bytes().filter(u8::is_ascii_digit).count() >= *CARD_DIGITS.start()
+    text.len() >= *CARD_DIGITS.start()
+        && text.bytes().filter(u8::is_ascii_digit).count() >= *CARD_DIGITS.start()
 }
 
 /// A card number starts and ends with a whole run of digits.
 fn cards(text: &str) -> impl Iterator<Item = Range<usize>> {
     let is_digit = |index: usize| text.as_bytes()[index].is_ascii_digit();
-    let starts = (0..text.len()).filter(move |&index| is_digit(index) && (index == 0 || !is_digit(index - 1)));
+    let starts = (0..text.len())
+        .filter(move |&index| is_digit(index) && (index == 0 || !is_digit(index - 1)));
     starts.filter_map(|start| Some(start..start + card_length(&text[start..])?))
 }
 
@@ -61,9 +68,13 @@ fn card_length(text: &str) -> Option<usize> {
     }
 }
 
-/// Whether some network issues numbers with this prefix and length. None here starts with 1 or 20, as timestamps do.
+/// Whether some network issues numbers with this prefix and length. None here starts with 1 or 20,
+/// as timestamps do.
 fn has_issuer(digits: &[u32]) -> bool {
-    let prefix = digits.iter().take(4).fold(0, |prefix, digit| 10 * prefix + digit);
+    let prefix = digits
+        .iter()
+        .take(4)
+        .fold(0, |prefix, digit| 10 * prefix + digit);
     matches!(
         (prefix, digits.len()),
         // Visa
@@ -82,6 +93,14 @@ fn has_issuer(digits: &[u32]) -> bool {
 }
 
 fn passes_luhn(digits: &[u32]) -> bool {
-    let weighted = digits.iter().rev().zip([1, 2].iter().cycle()).map(|(digit, weight)| digit * weight);
-    weighted.map(|product| product / 10 + product % 10).sum::<u32>() % 10 == 0
+    let weighted = digits
+        .iter()
+        .rev()
+        .zip([1, 2].iter().cycle())
+        .map(|(digit, weight)| digit * weight);
+    weighted
+        .map(|product| product / 10 + product % 10)
+        .sum::<u32>()
+        % 10
+        == 0
 }

@@ -23,8 +23,15 @@ impl Placeholder {
     /// Appends the end of the text, unless that is more than half of it.
     pub fn keeping(self, keep_last: usize, text: &str) -> String {
         let starts = || text.char_indices().rev().map(|(start, _)| start);
-        let kept = keep_last.checked_sub(1).filter(|_| starts().nth(2 * keep_last - 1).is_some());
-        [self.as_str(), kept.and_then(|index| starts().nth(index)).map_or("", |start| &text[start..])].concat()
+        let kept = keep_last
+            .checked_sub(1)
+            .filter(|_| starts().nth(2 * keep_last - 1).is_some());
+        [
+            self.as_str(),
+            kept.and_then(|index| starts().nth(index))
+                .map_or("", |start| &text[start..]),
+        ]
+        .concat()
     }
 
     /// A value that is not text also shows its type, so that a wrong type stays visible.
@@ -37,6 +44,10 @@ impl Placeholder {
 
     /// Returns a value that cannot be checked, and so shows nothing.
     pub fn blank(self, type_: Type) -> Value {
-        if type_ == Type::Null { Value::Null } else { Hidden::value(type_, Shown::Text(self.as_str().into()), None) }
+        if type_ == Type::Null {
+            Value::Null
+        } else {
+            Hidden::value(type_, Shown::Text(self.as_str().into()), None)
+        }
     }
 }

@@ -4,18 +4,21 @@ use std::cell::Cell;
 
 use super::scrub::Span;
 
-/// A shorter value occurs inside other text by chance, and the gap that it left there would give it away. So it is found only where it
-/// is the whole text.
+/// A shorter value occurs inside other text by chance, and the gap that it left there would give it
+/// away. So it is found only where it is the whole text.
 const MIN_PART_BYTES: usize = 6;
-/// Bounds the comparisons for one message. Beyond it, every text that starts like a masked value is hidden from there on.
+/// Bounds the comparisons for one message. Beyond it, every text that starts like a masked value is
+/// hidden from there on.
 const MAX_STEPS: usize = 1 << 20;
 const BYTES_PER_STEP: usize = 64;
 
 #[derive(Default)]
 pub struct Secrets {
-    /// The normalized text of each masked value, and what is shown of it. It is sorted by [`Self::finish`].
+    /// The normalized text of each masked value, and what is shown of it. It is sorted by
+    /// [`Self::finish`].
     values: Vec<(Vec<u8>, String)>,
-    /// A bit for a hash of the first bytes of each value, which spares the search at most positions.
+    /// A bit for a hash of the first bytes of each value, which spares the search at most
+    /// positions.
     starts: [u64; 4],
     steps: Cell<usize>,
 }
@@ -44,11 +47,15 @@ impl Secrets {
     /// Returns what to show for a text that is a masked value as a whole.
     pub fn whole(&self, text: &str) -> Option<&str> {
         let normalized = || significant(text).map(|(_, byte)| byte);
-        let index = self.values.binary_search_by(|(value, _)| value.iter().copied().cmp(normalized())).ok()?;
+        let index = self
+            .values
+            .binary_search_by(|(value, _)| value.iter().copied().cmp(normalized()))
+            .ok()?;
         Some(&self.values[index].1)
     }
 
-    /// Returns the masked values that are part of the text. `placeholder` is shown for those that overlap.
+    /// Returns the masked values that are part of the text. `placeholder` is shown for those that
+    /// overlap.
     pub fn find(&self, text: &str, placeholder: &str, buffer: &mut Vec<u8>) -> Vec<Span> {
         if text.len() < MIN_PART_BYTES || self.is_empty() {
             return Vec::new();
@@ -61,10 +68,14 @@ impl Secrets {
             if self.starts[bit / 64] & (1 << (bit % 64)) == 0 {
                 continue;
             }
-            let Some((length, shown)) = self.longest_at(&buffer[start..], placeholder) else { continue };
+            let Some((length, shown)) = self.longest_at(&buffer[start..], placeholder) else {
+                continue;
+            };
             match found.last_mut() {
                 Some((_, end, _)) if start + length <= *end => {}
-                Some((_, end, last)) if start < *end => (*end, *last) = (start + length, placeholder),
+                Some((_, end, last)) if start < *end => {
+                    (*end, *last) = (start + length, placeholder)
+                }
                 _ => found.push((start, start + length, shown)),
             }
         }
@@ -80,13 +91,20 @@ impl Secrets {
         spans.collect()
     }
 
-    /// Returns the length of the longest masked value that the text starts with, and what to show for it.
+    /// Returns the length of the longest masked value that the text starts with, and what to show
+    /// for it.
     fn longest_at<'s>(&'s self, text: &[u8], placeholder: &'s str) -> Option<(usize, &'s str)> {
         let start = &text[..MIN_PART_BYTES];
-        let first = self.values.partition_point(|(value, _)| value.as_slice() < start);
+        let first = self
+            .values
+            .partition_point(|(value, _)| value.as_slice() < start);
         let mut longest = None;
-        for (value, shown) in self.values[first..].iter().take_while(|(value, _)| value.starts_with(start)) {
-            self.steps.set(self.steps.get() + 1 + value.len().min(text.len()) / BYTES_PER_STEP);
+        for (value, shown) in self.values[first..]
+            .iter()
+            .take_while(|(value, _)| value.starts_with(start))
+        {
+            self.steps
+                .set(self.steps.get() + 1 + value.len().min(text.len()) / BYTES_PER_STEP);
             if self.steps.get() > MAX_STEPS {
                 return Some((text.len(), placeholder));
             }
@@ -98,11 +116,19 @@ impl Secrets {
     }
 }
 
-/// Yields the bytes that count and their positions, so that `4111 1111` and `4111-1111` are both found as `41111111`.
+/// Yields the bytes that count and their positions, so that `4111 1111` and `4111-1111` are both
+/// found as `41111111`.
 fn significant(text: &str) -> impl Iterator<Item = (usize, u8)> {
-    text.bytes().map(|byte| byte.to_ascii_lowercase()).enumerate().filter(|(_, byte)| !matches!(byte, b' ' | b'-'))
+    text.bytes()
+        .map(|byte| byte.to_ascii_lowercase())
+        .enumerate()
+        .filter(|(_, byte)| !matches!(byte, b' ' | b'-'))
 }
 
 fn hash(start: &[u8]) -> usize {
-    usize::from(start[0].wrapping_mul(7) ^ start[2].wrapping_mul(31) ^ start[MIN_PART_BYTES - 1].wrapping_mul(101))
+    usize::from(
+        start[0].wrapping_mul(7)
+            ^ start[2].wrapping_mul(31)
+            ^ start[MIN_PART_BYTES - 1].wrapping_mul(101),
+    )
 }

@@ -13,37 +13,73 @@ const PAN: &str = "4111111111111111";
 
 fn masks() -> Masks {
     let path = |path, keep_last| Mask::path(path, keep_last).unwrap();
-    Masks::new(vec![path(".payment.card.pan", 4), Mask::field("Email", 0), path("$headers.X-Token", 0)])
+    Masks::new(vec![
+        path(".payment.card.pan", 4),
+        Mask::field("Email", 0),
+        path("$headers.X-Token", 0),
+    ])
 }
 
 /// Returns the key, the value and the headers as they are shown.
 fn shown(key: &str, value: &str, headers: &[(&str, &[u8])]) -> [String; 3] {
-    let headers = headers.iter().map(|(name, value)| (name.as_bytes(), Some(*value)));
-    masks().read(&DecodedMessage::new(Some(key.as_bytes()), Some(value.as_bytes()), headers), |shown| {
-        let text = |bytes: Option<&[u8]>| String::from_utf8(bytes.unwrap().into()).unwrap();
-        [text(shown.raw_key()), text(shown.raw_value()), shown.headers().to_json()]
-    })
+    let headers = headers
+        .iter()
+        .map(|(name, value)| (name.as_bytes(), Some(*value)));
+    masks().read(
+        &DecodedMessage::new(Some(key.as_bytes()), Some(value.as_bytes()), headers),
+        |shown| {
+            let text = |bytes: Option<&[u8]>| String::from_utf8(bytes.unwrap().into()).unwrap();
+            [
+                text(shown.raw_key()),
+                text(shown.raw_value()),
+                shown.headers().to_json(),
+            ]
+        },
+    )
 }
 
 fn edited(rule: &str, value: &str) -> Outcome {
     let real = DecodedMessage::new(None, Some(value.as_bytes()), []);
-    masks().read(&real, |shown| Edit::parse(&[rule]).unwrap().apply_masked(shown, &real))
+    masks().read(&real, |shown| {
+        Edit::parse(&[rule]).unwrap().apply_masked(shown, &real)
+    })
 }
 
 #[test]
 fn values_are_hidden_whatever_their_shape() {
     for (value, expected) in [
-        (r#"{"payment":{"card":{"PAN":"4111111111111111"}}}"#, r#"{"payment":{"card":{"PAN":"****1111"}}}"#),
-        (r#"{"payment":{"card":{"pan":4111111111111111}}}"#, r#"{"payment":{"card":{"pan":"****1111 (number)"}}}"#),
-        (r#"{"payment":{"card":{"pan":"4111111"}}}"#, r#"{"payment":{"card":{"pan":"****"}}}"#),
-        (r#"{"payment":{"card":{"pan":null}}}"#, r#"{"payment":{"card":{"pan":null}}}"#),
-        (r#"{"payment":[{"card":{"pan":"x"}}]}"#, r#"{"payment":[{"card":{"pan":"****"}}]}"#),
-        (r#"{"payment":{"card":"4111111111111111"}}"#, r#"{"payment":{"card":"****"}}"#),
+        (
+            r#"{"payment":{"card":{"PAN":"4111111111111111"}}}"#,
+            r#"{"payment":{"card":{"PAN":"****1111"}}}"#,
+        ),
+        (
+            r#"{"payment":{"card":{"pan":4111111111111111}}}"#,
+            r#"{"payment":{"card":{"pan":"****1111 (number)"}}}"#,
+        ),
+        (
+            r#"{"payment":{"card":{"pan":"4111111"}}}"#,
+            r#"{"payment":{"card":{"pan":"****"}}}"#,
+        ),
+        (
+            r#"{"payment":{"card":{"pan":null}}}"#,
+            r#"{"payment":{"card":{"pan":null}}}"#,
+        ),
+        (
+            r#"{"payment":[{"card":{"pan":"x"}}]}"#,
+            r#"{"payment":[{"card":{"pan":"****"}}]}"#,
+        ),
+        (
+            r#"{"payment":{"card":"4111111111111111"}}"#,
+            r#"{"payment":{"card":"****"}}"#,
+        ),
         (
             r#"{"a":[{"EMAIL":{"to":"x"}}],"email":"a","email":"b"}"#,
             r#"{"a":[{"EMAIL":"**** (object)"}],"email":"****","email":"****"}"#,
         ),
-        (r#"{"body":"{\"email\": \"a@example.org\"}"}"#, r#"{"body":"{\"email\":\"****\"}"}"#),
+        (
+            r#"{"body":"{\"email\": \"a@example.org\"}"}"#,
+            r#"{"body":"{\"email\":\"****\"}"}"#,
+        ),
         (r#"{"body":"{\"email\": \"a@exam"}"#, r#"{"body":"****"}"#),
     ] {
         assert_eq!(shown("k", value, &[])[1], expected);
@@ -55,8 +91,12 @@ fn copies_are_removed() {
     let value = format!(
         r#"{{"payment":{{"card":{{"pan":"{PAN}"}}}},"email":"Al@x.ch","note":"é 4111 1111-1111 1111, al@X.ch.","n":{PAN},"{PAN}":1}}"#
     );
-    let headers: [(_, &[u8]); 4] =
-        [("x-token", b"abc"), ("echo", b"abc"), ("id", b"\0\x01"), ("kafka_dlt-exception-message", b"bad name Al")];
+    let headers: [(_, &[u8]); 4] = [
+        ("x-token", b"abc"),
+        ("echo", b"abc"),
+        ("id", b"\0\x01"),
+        ("kafka_dlt-exception-message", b"bad name Al"),
+    ];
     assert_eq!(
         shown(&format!("card-{PAN}"), &value, &headers),
         [
@@ -69,19 +109,33 @@ fn copies_are_removed() {
 
 #[test]
 fn what_cannot_be_checked_is_hidden() {
-    for value in [format!(r#"{{"payment":{{"card":{{"pan":"{PAN}"#), format!("<pan>{PAN}</pan>"), PAN.into()] {
-        assert_eq!(shown(PAN, &value, &[("ref", PAN.as_bytes())]), ["****", "****", r#"{"ref":"****"}"#]);
+    for value in [
+        format!(r#"{{"payment":{{"card":{{"pan":"{PAN}"#),
+        format!("<pan>{PAN}</pan>"),
+        PAN.into(),
+    ] {
+        assert_eq!(
+            shown(PAN, &value, &[("ref", PAN.as_bytes())]),
+            ["****", "****", r#"{"ref":"****"}"#]
+        );
     }
     masks().read(&DecodedMessage::new(None, Some(b"{\"a\":"), []), |shown| {
         assert_eq!((shown.size(), shown.is_malformed()), (5, true));
-        assert_eq!(shown.value().value.as_ref().unwrap_err().to_string(), "JSON ends early");
+        assert_eq!(
+            shown.value().value.as_ref().unwrap_err().to_string(),
+            "JSON ends early"
+        );
     });
 }
 
 #[test]
 fn many_similar_values_stay_quick() {
-    let list = |name: &str| Vec::from_iter((0..20_000).map(|n| format!(r#"{{"{name}":"411111{n:010}"}}"#))).join(",");
-    assert!(!shown("k", &format!("[{},{}]", list("email"), list("copy")), &[])[1].contains("411111"));
+    let list = |name: &str| {
+        Vec::from_iter((0..20_000).map(|n| format!(r#"{{"{name}":"411111{n:010}"}}"#))).join(",")
+    };
+    assert!(
+        !shown("k", &format!("[{},{}]", list("email"), list("copy")), &[])[1].contains("411111")
+    );
 }
 
 #[test]
@@ -95,14 +149,38 @@ fn only_the_shape_of_a_masked_value_may_be_tested() {
     ] {
         assert!(is_refused(text), "{text}");
     }
-    let message = DecodedMessage::new(None, Some(br#"{"email":7,"payment":{"card":{"pan":null}}}"#), []);
-    for text in [".payment.card.pan == null", r#"(.email | type) == "number""#, r#"has("email")"#, ".payment.card != 1"]
-    {
+    let message = DecodedMessage::new(
+        None,
+        Some(br#"{"email":7,"payment":{"card":{"pan":null}}}"#),
+        [],
+    );
+    for text in [
+        ".payment.card.pan == null",
+        r#"(.email | type) == "number""#,
+        r#"has("email")"#,
+        ".payment.card != 1",
+    ] {
         assert!(!is_refused(text), "{text}");
-        assert!(masks().read(&message, |shown| Filter::parse(text).unwrap().matches(shown)), "{text}");
+        assert!(
+            masks().read(&message, |shown| Filter::parse(text)
+                .unwrap()
+                .matches(shown)),
+            "{text}"
+        );
     }
-    for rule in [r#".email = "a""#, ".note = .email", "del(.payment.card.pan)", r#"if .email == "a" then .x = 1 end"#] {
-        assert!(Edit::parse(&[rule]).unwrap().masked_path(&masks()).is_some(), "{rule}");
+    for rule in [
+        r#".email = "a""#,
+        ".note = .email",
+        "del(.payment.card.pan)",
+        r#"if .email == "a" then .x = 1 end"#,
+    ] {
+        assert!(
+            Edit::parse(&[rule])
+                .unwrap()
+                .masked_path(&masks())
+                .is_some(),
+            "{rule}"
+        );
     }
 }
 
@@ -110,8 +188,12 @@ fn only_the_shape_of_a_masked_value_may_be_tested() {
 fn rules_change_the_true_bytes_outside_the_masks() {
     let value = r#"{"a": {"email": "a@example.org", "n": 1}, "b": {"email": "b@example.org", "n": 2}, "note": "to a@example.org",
         "list": [{"email": "c@example.org"}, {"email": "d@example.org"}]}"#;
-    let Outcome::Changed(result) = edited(".a.n += 4 | del(.list[0])", value) else { panic!() };
-    let expected = value.replace("1}", "5}").replace(r#"{"email": "c@example.org"}, "#, "");
+    let Outcome::Changed(result) = edited(".a.n += 4 | del(.list[0])", value) else {
+        panic!()
+    };
+    let expected = value
+        .replace("1}", "5}")
+        .replace(r#"{"email": "c@example.org"}, "#, "");
     assert_eq!(String::from_utf8(result.bytes).unwrap(), expected);
 
     for rule in [
@@ -122,7 +204,11 @@ fn rules_change_the_true_bytes_outside_the_masks() {
         "{a, note}",
         "with_entries(.) | .x = 1",
     ] {
-        let unmasked = Edit::parse(&[rule]).unwrap().apply(&DecodedMessage::new(None, Some(value.as_bytes()), []));
+        let unmasked = Edit::parse(&[rule]).unwrap().apply(&DecodedMessage::new(
+            None,
+            Some(value.as_bytes()),
+            [],
+        ));
         assert!(matches!(unmasked, Outcome::Changed(_)), "{rule}");
         assert_eq!(edited(rule, value), unmasked, "{rule}");
     }
@@ -130,7 +216,10 @@ fn rules_change_the_true_bytes_outside_the_masks() {
         (".short = .note[0:4]", Cause::Masked),
         (".n = (.note | length)", Cause::Masked),
         (r#".same = (.note == "x")"#, Cause::Masked),
-        (r#".c = (try (.note | ascii_upcase) catch "x")"#, Cause::Masked),
+        (
+            r#".c = (try (.note | ascii_upcase) catch "x")"#,
+            Cause::Masked,
+        ),
         (".c = (.a | tojson)", Cause::Masked),
         (".c = $size", Cause::Masked),
         (".a = .b", Cause::OverwritesMasked),
@@ -138,7 +227,9 @@ fn rules_change_the_true_bytes_outside_the_masks() {
         (r#".note = "to a@example.org""#, Cause::OverwritesMasked),
         (".c = .note", Cause::MovesMasked),
     ] {
-        let Outcome::Failed(failure) = edited(rule, value) else { panic!("{rule}") };
+        let Outcome::Failed(failure) = edited(rule, value) else {
+            panic!("{rule}")
+        };
         assert_eq!(failure.cause, cause, "{rule}");
     }
 }
@@ -159,22 +250,47 @@ fn condition_on_a_hidden_value_selects_nothing() {
         ("(.body | fromjson | .n) == 2", Match),
         ("$key != null", Match),
     ] {
-        assert_eq!(masks().read(&real, |shown| Filter::parse(filter).unwrap().evaluate(shown)), expected, "{filter}");
+        assert_eq!(
+            masks().read(&real, |shown| Filter::parse(filter)
+                .unwrap()
+                .evaluate(shown)),
+            expected,
+            "{filter}"
+        );
     }
 }
 
 #[test]
 fn asterisks_in_a_message_are_ordinary_text() {
-    let Outcome::Changed(result) = edited(".b = .a[1:]", r#"{"email":"a@example.com","a":"*****"}"#) else { panic!() };
-    assert_eq!(result.bytes, br#"{"email":"a@example.com","a":"*****","b":"****"}"#);
+    let Outcome::Changed(result) =
+        edited(".b = .a[1:]", r#"{"email":"a@example.com","a":"*****"}"#)
+    else {
+        panic!()
+    };
+    assert_eq!(
+        result.bytes,
+        br#"{"email":"a@example.com","a":"*****","b":"****"}"#
+    );
 }
 
 #[test]
 fn paths_are_parsed_or_refused() {
-    for path in [".", ".a", ".a-b[].c", ".[].a", r#".["a b"].c"#, "$key", "$key.id", "$headers", r#"$headers["a.b"]"#] {
+    for path in [
+        ".",
+        ".a",
+        ".a-b[].c",
+        ".[].a",
+        r#".["a b"].c"#,
+        "$key",
+        "$key.id",
+        "$headers",
+        r#"$headers["a.b"]"#,
+    ] {
         assert!(Mask::path(path, 0).is_some(), "{path}");
     }
-    for path in ["", "a", ".a.", "..a", ".a[0]", ".a | .b", "$.a", "$keys", r#".["a"#, r#".[""]"#] {
+    for path in [
+        "", "a", ".a.", "..a", ".a[0]", ".a | .b", "$.a", "$keys", r#".["a"#, r#".[""]"#,
+    ] {
         assert!(Mask::path(path, 0).is_none(), "{path}");
     }
 }
@@ -185,20 +301,46 @@ fn observe(pan: &str, email: &str, token: &str, guesses: &[&str; 3]) -> Vec<Stri
         r#"{{"id":7,"payment":{{"card":{{"pan":"{pan}"}}}},"to":[{{"email":"{email}","n":0}}],"note":"for {email} on {pan}"}}"#
     );
     let key = format!("c:{email}");
-    let headers: [Header<'_>; 2] = [(b"x-token", Some(token.as_bytes())), (b"card", Some(pan.as_bytes()))];
+    let headers: [Header<'_>; 2] = [
+        (b"x-token", Some(token.as_bytes())),
+        (b"card", Some(pan.as_bytes())),
+    ];
     let real = DecodedMessage::new(Some(key.as_bytes()), Some(value.as_bytes()), headers);
     masks().read(&real, |shown| {
         let mut seen = vec![format!(
             "{:?}",
-            (shown.raw_key(), shown.raw_value(), shown.raw_headers(), shown.key(), shown.value())
+            (
+                shown.raw_key(),
+                shown.raw_value(),
+                shown.raw_headers(),
+                shown.key(),
+                shown.value()
+            )
         )];
-        for column in [".", "$key", "$headers", "$size", "tojson | length", "[.. | strings | length]"] {
-            seen.push(format!("{:?}", Column::parse(column).unwrap().values(shown)));
+        for column in [
+            ".",
+            "$key",
+            "$headers",
+            "$size",
+            "tojson | length",
+            "[.. | strings | length]",
+        ] {
+            seen.push(format!(
+                "{:?}",
+                Column::parse(column).unwrap().values(shown)
+            ));
         }
         for guess in guesses {
             let search = Search::new(guess).unwrap();
-            seen.push(format!("{} {:?}", search.is_match(shown), search.find(shown).map(|found| found.to_string())));
-            let filter = Filter::parse(&format!(r#"[.., $key, $headers] | tojson | contains("{guess}")"#)).unwrap();
+            seen.push(format!(
+                "{} {:?}",
+                search.is_match(shown),
+                search.find(shown).map(|found| found.to_string())
+            ));
+            let filter = Filter::parse(&format!(
+                r#"[.., $key, $headers] | tojson | contains("{guess}")"#
+            ))
+            .unwrap();
             seen.push(format!("{:?}", filter.evaluate(shown)));
             for rule in [
                 format!(r#".x = "{guess}""#),
@@ -212,7 +354,10 @@ fn observe(pan: &str, email: &str, token: &str, guesses: &[&str; 3]) -> Vec<Stri
                 seen.push(match edit.apply_masked(shown, &real) {
                     Outcome::Changed(_) => {
                         let before = shown.value().value.as_ref().unwrap();
-                        format!("{:?}", diff(before, &edit.result(shown).unwrap(), DiffLimits::WHOLE))
+                        format!(
+                            "{:?}",
+                            diff(before, &edit.result(shown).unwrap(), DiffLimits::WHOLE)
+                        )
                     }
                     Outcome::Failed(failure) => failure.detail(),
                     Outcome::Unchanged => String::new(),
@@ -241,10 +386,18 @@ proptest! {
 fn flattened_names_and_tombstones_hide_the_value_too() {
     let flattened = br#"{"payment.card.pan":"4111111111111111","user.email":"a@example.com"}"#;
     for value in [Some(&flattened[..]), None] {
-        masks().read(&DecodedMessage::new(Some(b"k-4111111111111111"), value, []), |shown| {
-            let shown = [shown.raw_key(), shown.raw_value()].map(Option::unwrap_or_default).concat();
-            let shown = String::from_utf8(shown).unwrap();
-            assert!(!shown.contains("41111") && !shown.contains("example"), "{shown}");
-        });
+        masks().read(
+            &DecodedMessage::new(Some(b"k-4111111111111111"), value, []),
+            |shown| {
+                let shown = [shown.raw_key(), shown.raw_value()]
+                    .map(Option::unwrap_or_default)
+                    .concat();
+                let shown = String::from_utf8(shown).unwrap();
+                assert!(
+                    !shown.contains("41111") && !shown.contains("example"),
+                    "{shown}"
+                );
+            },
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! Compiles an Avro schema into a table of types.
 //!
-//! Only what affects the binary encoding is checked. Registries hold schemas with invalid defaults and names, and
-//! records written with them must still be readable.
+//! Only what affects the binary encoding is checked. Registries hold schemas with invalid defaults
+//! and names, and records written with them must still be readable.
 
 use std::collections::HashMap;
 
@@ -101,18 +101,34 @@ impl AvroSchema {
     }
 
     pub fn record_name(&self, id: TypeId) -> Option<&Text> {
-        self.names.get(if let Type::Reference(target) = &self.types[id] { target } else { &id })
+        self.names
+            .get(if let Type::Reference(target) = &self.types[id] {
+                target
+            } else {
+                &id
+            })
     }
 
-    /// Returns the name of a union's branch if it is one of several records, whose fields may not tell them apart.
+    /// Returns the name of a union's branch if it is one of several records, whose fields may not
+    /// tell them apart.
     pub fn branch_name(&self, branches: &[TypeId], branch: TypeId) -> Option<&Text> {
         let name = self.record_name(branch)?;
-        branches.iter().any(|other| *other != branch && self.record_name(*other).is_some()).then_some(name)
+        branches
+            .iter()
+            .any(|other| *other != branch && self.record_name(*other).is_some())
+            .then_some(name)
     }
 
-    /// Whether the whole schema is `bytes`. Registry serializers write such a payload as it is, without a length.
+    /// Whether the whole schema is `bytes`. Registry serializers write such a payload as it is,
+    /// without a length.
     pub fn is_raw_bytes(&self) -> bool {
-        matches!(self.types[self.root], Type::Bytes { size: None, meaning: BytesMeaning::Raw })
+        matches!(
+            self.types[self.root],
+            Type::Bytes {
+                size: None,
+                meaning: BytesMeaning::Raw
+            }
+        )
     }
 }
 
@@ -123,8 +139,14 @@ pub fn parse_json(text: &str) -> Result<Value, DecodeError> {
 }
 
 fn syntax_error(text: &str, error: DecodeError) -> SchemaError {
-    let DecodeError::Malformed { defect, position, .. } = error else { return SchemaError::new(error) };
-    let (line, column) = crate::decode::line_and_column(text.trim_start_matches('\u{feff}'), position);
+    let DecodeError::Malformed {
+        defect, position, ..
+    } = error
+    else {
+        return SchemaError::new(error);
+    };
+    let (line, column) =
+        crate::decode::line_and_column(text.trim_start_matches('\u{feff}'), position);
     SchemaError::new(format!("JSON {defect}, at line {line}, column {column}"))
 }
 
@@ -137,7 +159,9 @@ fn blank_comments(text: &str) -> String {
     while let Some(c) = rest.chars().next() {
         let comment_length = match rest.as_bytes() {
             [b'/', b'/', ..] if !is_in_string => Some(rest.find('\n').unwrap_or(rest.len())),
-            [b'/', b'*', ..] if !is_in_string => Some(rest[2..].find("*/").map_or(rest.len(), |end| end + 4)),
+            [b'/', b'*', ..] if !is_in_string => {
+                Some(rest[2..].find("*/").map_or(rest.len(), |end| end + 4))
+            }
             _ => None,
         };
         if let Some(length) = comment_length {
@@ -170,17 +194,33 @@ struct Unresolved {
 
 impl Compiler {
     fn add_text(&mut self, text: &str) -> Result<TypeId, SchemaError> {
-        self.add(&parse_json(text).map_err(|error| syntax_error(text, error))?, &Text::default())
+        self.add(
+            &parse_json(text).map_err(|error| syntax_error(text, error))?,
+            &Text::default(),
+        )
     }
 
     fn finish(mut self, root: TypeId) -> Result<AvroSchema, SchemaError> {
-        for Unresolved { id, name, namespace } in self.unresolved {
+        for Unresolved {
+            id,
+            name,
+            namespace,
+        } in self.unresolved
+        {
             // Like Avro's Java library, fall back to a type that has no namespace.
-            let target = self.names.get(&full_name(&name, &namespace)).or_else(|| self.names.get(name.as_str()));
-            let target = target.ok_or_else(|| SchemaError::new(format!("type {name} is not defined")))?;
+            let target = self
+                .names
+                .get(&full_name(&name, &namespace))
+                .or_else(|| self.names.get(name.as_str()));
+            let target =
+                target.ok_or_else(|| SchemaError::new(format!("type {name} is not defined")))?;
             self.types[id] = Type::Reference(*target);
         }
-        Ok(AvroSchema { types: self.types, root, names: self.record_names })
+        Ok(AvroSchema {
+            types: self.types,
+            root,
+            names: self.record_names,
+        })
     }
 
     fn push(&mut self, avro_type: Type) -> TypeId {
@@ -208,7 +248,11 @@ impl Compiler {
                 Some(primitive) => primitive,
                 None => {
                     let id = self.push(Type::Null);
-                    self.unresolved.push(Unresolved { id, name: type_name.clone(), namespace: namespace.clone() });
+                    self.unresolved.push(Unresolved {
+                        id,
+                        name: type_name.clone(),
+                        namespace: namespace.clone(),
+                    });
                     return Ok(id);
                 }
             },
@@ -217,19 +261,36 @@ impl Compiler {
     }
 
     fn add_union(&mut self, branches: &[Value], namespace: &Text) -> Result<TypeId, SchemaError> {
-        let branches = branches.iter().map(|branch| self.add(branch, namespace)).collect::<Result<Vec<_>, _>>()?;
-        // The reader does not count a union as a level of nesting, so it relies on this rule to bound its stack.
-        if branches.iter().any(|branch| matches!(self.types[*branch], Type::Union(_))) {
+        let branches = branches
+            .iter()
+            .map(|branch| self.add(branch, namespace))
+            .collect::<Result<Vec<_>, _>>()?;
+        // The reader does not count a union as a level of nesting, so it relies on this rule to
+        // bound its stack.
+        if branches
+            .iter()
+            .any(|branch| matches!(self.types[*branch], Type::Union(_)))
+        {
             return Err(SchemaError::new("a union contains another union"));
         }
         Ok(self.push(Type::Union(branches)))
     }
 
-    fn add_named(&mut self, kind: &str, json: &Value, enclosing_namespace: &str) -> Result<TypeId, SchemaError> {
-        let namespace = json.get("namespace").and_then(Value::as_str).unwrap_or(enclosing_namespace);
+    fn add_named(
+        &mut self,
+        kind: &str,
+        json: &Value,
+        enclosing_namespace: &str,
+    ) -> Result<TypeId, SchemaError> {
+        let namespace = json
+            .get("namespace")
+            .and_then(Value::as_str)
+            .unwrap_or(enclosing_namespace);
         let name = full_name(to_text(required(json, "name")?)?, namespace);
         if name.len() > MAX_NAME_BYTES {
-            return Err(SchemaError::new(format!("a type's name is longer than {MAX_NAME_BYTES} bytes")));
+            return Err(SchemaError::new(format!(
+                "a type's name is longer than {MAX_NAME_BYTES} bytes"
+            )));
         }
         let namespace = Text::from(name.rsplit_once('.').map_or("", |(namespace, _)| namespace));
         let id = self.push(Type::Null);
@@ -240,12 +301,18 @@ impl Compiler {
         self.names.entry(name).or_insert(id);
         self.types[id] = match kind {
             "enum" => {
-                let symbols = required_list(json, "symbols")?.iter().map(|symbol| to_text(symbol).cloned());
+                let symbols = required_list(json, "symbols")?
+                    .iter()
+                    .map(|symbol| to_text(symbol).cloned());
                 Type::Enum(symbols.collect::<Result<_, _>>()?)
             }
             "fixed" => {
-                let size = to_integer(required(json, "size")?).and_then(|size| u64::try_from(size).ok());
-                bytes_type(json, Some(size.ok_or_else(|| SchemaError::new("a fixed type has an invalid size"))?))
+                let size =
+                    to_integer(required(json, "size")?).and_then(|size| u64::try_from(size).ok());
+                bytes_type(
+                    json,
+                    Some(size.ok_or_else(|| SchemaError::new("a fixed type has an invalid size"))?),
+                )
             }
             _ => {
                 let mut fields = Vec::new();
@@ -289,7 +356,10 @@ fn primitive(name: &str, json: &Value) -> Option<Type> {
 fn bytes_type(json: &Value, size: Option<u64>) -> Type {
     let meaning = match (logical_type(json), size) {
         ("decimal", _) => match json.get("scale").map_or(Some(0), to_integer) {
-            Some(scale) => BytesMeaning::Decimal { scale, precision: json.get("precision").and_then(to_integer) },
+            Some(scale) => BytesMeaning::Decimal {
+                scale,
+                precision: json.get("precision").and_then(to_integer),
+            },
             None => BytesMeaning::Raw,
         },
         ("big-decimal", None) => BytesMeaning::BigDecimal,
@@ -301,7 +371,9 @@ fn bytes_type(json: &Value, size: Option<u64>) -> Type {
 }
 
 fn logical_type(json: &Value) -> &str {
-    json.get("logicalType").and_then(Value::as_str).unwrap_or_default()
+    json.get("logicalType")
+        .and_then(Value::as_str)
+        .unwrap_or_default()
 }
 
 fn full_name(name: &str, namespace: &str) -> String {
@@ -312,7 +384,8 @@ fn full_name(name: &str, namespace: &str) -> String {
 }
 
 fn required<'a>(json: &'a Value, attribute: &str) -> Result<&'a Value, SchemaError> {
-    json.get(attribute).ok_or_else(|| SchemaError::new(format!("a type or field has no \"{attribute}\"")))
+    json.get(attribute)
+        .ok_or_else(|| SchemaError::new(format!("a type or field has no \"{attribute}\"")))
 }
 
 fn required_list<'a>(json: &'a Value, attribute: &str) -> Result<&'a [Value], SchemaError> {

@@ -1,5 +1,5 @@
-//! Finds the fields that Confluent's `ENCRYPT` rule covers. Their values are ciphertext, which a consumer could not decrypt after an
-//! edit.
+//! Finds the fields that Confluent's `ENCRYPT` rule covers. Their values are ciphertext, which a
+//! consumer could not decrypt after an edit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
@@ -10,8 +10,9 @@ use super::avro::parse_json;
 use crate::Value;
 
 /// A field of a `.proto` file with its options.
-static PROTO_FIELD: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"(\w+)\s*=\s*\d+\s*\[([^;]*field_meta[^;]*);").expect("the pattern is valid"));
+static PROTO_FIELD: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"(\w+)\s*=\s*\d+\s*\[([^;]*field_meta[^;]*);").expect("the pattern is valid")
+});
 
 /// What a registry says about the encryption of a schema's fields.
 #[derive(Clone, Debug, Default)]
@@ -22,7 +23,8 @@ pub struct Encryption {
     pub tags: BTreeMap<String, Vec<String>>,
 }
 
-/// Fields go by their names alone, so a field that only has the name of an encrypted one cannot be edited either.
+/// Fields go by their names alone, so a field that only has the name of an encrypted one cannot be
+/// edited either.
 #[derive(Clone, Debug)]
 pub enum EncryptedFields {
     None,
@@ -35,21 +37,30 @@ impl Encryption {
         if self.rules.is_empty() {
             return EncryptedFields::None;
         }
-        let tagged = self.tags.iter().filter(|(_, tags)| tags.iter().any(|tag| self.covers(tag)));
-        let mut names: BTreeSet<_> =
-            tagged.filter_map(|(pattern, _)| pattern.rsplit('.').next()).map(str::to_owned).collect();
+        let tagged = self
+            .tags
+            .iter()
+            .filter(|(_, tags)| tags.iter().any(|tag| self.covers(tag)));
+        let mut names: BTreeSet<_> = tagged
+            .filter_map(|(pattern, _)| pattern.rsplit('.').next())
+            .map(str::to_owned)
+            .collect();
         for text in texts {
             match parse_json(text) {
                 Ok(json) => self.add_tagged(&json, "", &mut names),
                 Err(_) => {
                     let fields = PROTO_FIELD.captures_iter(text);
-                    let tagged = fields.filter(|field| field[2].split('"').any(|tag| self.covers(tag)));
+                    let tagged =
+                        fields.filter(|field| field[2].split('"').any(|tag| self.covers(tag)));
                     names.extend(tagged.map(|field| field[1].to_owned()));
                 }
             }
         }
         // The tags may be in a form that is not read here, such as a compiled descriptor.
-        if names.is_empty() || names.iter().any(|name| name.contains('*')) || self.rules.iter().any(Vec::is_empty) {
+        if names.is_empty()
+            || names.iter().any(|name| name.contains('*'))
+            || self.rules.iter().any(Vec::is_empty)
+        {
             return EncryptedFields::All;
         }
         EncryptedFields::Named(Arc::new(names.iter().map(|name| normalize(name)).collect()))
@@ -62,13 +73,25 @@ impl Encryption {
     /// Avro gives a field a `name`, and JSON Schema makes it the `key` of its definition.
     fn add_tagged(&self, json: &Value, key: &str, names: &mut BTreeSet<String>) {
         if let Some(Value::Array(tags)) = json.get("confluent:tags")
-            && tags.iter().filter_map(Value::as_str).any(|tag| self.covers(tag))
+            && tags
+                .iter()
+                .filter_map(Value::as_str)
+                .any(|tag| self.covers(tag))
         {
-            names.insert(json.get("name").and_then(Value::as_str).unwrap_or(key).into());
+            names.insert(
+                json.get("name")
+                    .and_then(Value::as_str)
+                    .unwrap_or(key)
+                    .into(),
+            );
         }
         match json {
-            Value::Array(items) => items.iter().for_each(|item| self.add_tagged(item, key, names)),
-            Value::Object(object) => object.iter().for_each(|(key, value)| self.add_tagged(value, key, names)),
+            Value::Array(items) => items
+                .iter()
+                .for_each(|item| self.add_tagged(item, key, names)),
+            Value::Object(object) => object
+                .iter()
+                .for_each(|(key, value)| self.add_tagged(value, key, names)),
             _ => {}
         }
     }
@@ -76,11 +99,16 @@ impl Encryption {
 
 impl EncryptedFields {
     /// Whether a new value below these field names is or contains an encrypted field.
-    pub fn cover<'a>(&self, mut names: impl Iterator<Item = &'a str>, value: impl FnOnce() -> Value) -> bool {
+    pub fn cover<'a>(
+        &self,
+        mut names: impl Iterator<Item = &'a str>,
+        value: impl FnOnce() -> Value,
+    ) -> bool {
         match self {
             Self::None => false,
             Self::Named(encrypted) => {
-                names.any(|name| encrypted.contains(&normalize(name))) || has_field(&value(), encrypted)
+                names.any(|name| encrypted.contains(&normalize(name)))
+                    || has_field(&value(), encrypted)
             }
             Self::All => true,
         }
@@ -90,9 +118,9 @@ impl EncryptedFields {
 fn has_field(value: &Value, names: &BTreeSet<String>) -> bool {
     match value {
         Value::Array(items) => items.iter().any(|item| has_field(item, names)),
-        Value::Object(object) => {
-            object.iter().any(|(name, value)| names.contains(&normalize(name)) || has_field(value, names))
-        }
+        Value::Object(object) => object
+            .iter()
+            .any(|(name, value)| names.contains(&normalize(name)) || has_field(value, names)),
         _ => false,
     }
 }

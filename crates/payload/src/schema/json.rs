@@ -23,7 +23,8 @@ pub struct JsonSchema {
 }
 
 struct Validators {
-    /// Serializers differ in whether they check formats, so only a violation of this one fails an edit.
+    /// Serializers differ in whether they check formats, so only a violation of this one fails an
+    /// edit.
     without_formats: Validator,
     with_formats: Validator,
     /// The references that the registry did not supply.
@@ -32,24 +33,39 @@ struct Validators {
 
 impl JsonSchema {
     pub fn new(text: &str, references: &[SchemaFile]) -> Self {
-        Self { text: text.into(), references: references.into(), validators: OnceLock::new() }
+        Self {
+            text: text.into(),
+            references: references.into(),
+            validators: OnceLock::new(),
+        }
     }
 
-    /// Fails if the edit breaks the schema. Otherwise returns the warnings, which hold no payload data.
+    /// Fails if the edit breaks the schema. Otherwise returns the warnings, which hold no payload
+    /// data.
     pub fn check_edit(&self, old: Option<&Value>, new: &Value) -> Result<Vec<String>, Failure> {
-        let validators = self.validators.get_or_init(|| self.compile()).as_ref().ok_or(Cause::InvalidSchema)?;
+        let validators = self
+            .validators
+            .get_or_init(|| self.compile())
+            .as_ref()
+            .ok_or(Cause::InvalidSchema)?;
         let new = to_json(new);
         if let Some(failure) = new_violation(&validators.without_formats, old, &new) {
             return Err(failure);
         }
 
         let mismatch = new_violation(&validators.with_formats, old, &new).map(|failure| {
-            let path = failure.path.map_or("the value".into(), |path| path.redacted());
-            format!("after the edit, {path} does not have the format that its schema asks for. A consumer that checks formats would reject it")
+            let path = failure
+                .path
+                .map_or("the value".into(), |path| path.redacted());
+            format!(
+                "after the edit, {path} does not have the format that its schema asks for. A \
+                 consumer that checks formats would reject it"
+            )
         });
         let unchecked = validators.unresolved.iter().map(|name| {
             format!(
-                "the edit was not checked against {name}, which the schema refers to and the registry does not have"
+                "the edit was not checked against {name}, which the schema refers to and the \
+                 registry does not have"
             )
         });
         Ok(mismatch.into_iter().chain(unchecked).collect())
@@ -64,7 +80,10 @@ impl JsonSchema {
             if schema.get("$schema").is_none() {
                 options = options.with_draft(Draft::Draft7);
             }
-            let references = References { files: self.references.clone(), unresolved: sender.clone() };
+            let references = References {
+                files: self.references.clone(),
+                unresolved: sender.clone(),
+            };
             options.with_retriever(references).build(&schema).ok()
         };
         Some(Validators {
@@ -75,15 +94,22 @@ impl JsonSchema {
     }
 }
 
-/// Ignores a violation that the old value had with the same data. The consumer may tolerate that, and the edit did not cause it.
+/// Ignores a violation that the old value had with the same data. The consumer may tolerate that,
+/// and the edit did not cause it.
 fn new_violation(validator: &Validator, old: Option<&Value>, new: &Json) -> Option<Failure> {
     if validator.is_valid(new) {
         return None;
     }
     let old = old.map(to_json);
-    let earlier: HashSet<_> =
-        old.iter().flat_map(|old| validator.iter_errors(old)).map(|error| identity(&error)).collect();
-    validator.iter_errors(new).find(|error| !earlier.contains(&identity(error))).map(|error| describe(&error))
+    let earlier: HashSet<_> = old
+        .iter()
+        .flat_map(|old| validator.iter_errors(old))
+        .map(|error| identity(&error))
+        .collect();
+    validator
+        .iter_errors(new)
+        .find(|error| !earlier.contains(&identity(error)))
+        .map(|error| describe(&error))
 }
 
 impl fmt::Debug for JsonSchema {
@@ -102,19 +128,28 @@ impl Retrieve for References {
     fn retrieve(&self, uri: &Uri<String>) -> Result<Json, Box<dyn Error + Send + Sync>> {
         let is_named = |file: &&SchemaFile| {
             let name = file.name.trim_start_matches(['.', '/']);
-            uri.as_str().strip_suffix(name).is_some_and(|base| base.is_empty() || base.ends_with('/'))
+            uri.as_str()
+                .strip_suffix(name)
+                .is_some_and(|base| base.is_empty() || base.ends_with('/'))
         };
-        match self.files.iter().filter(is_named).max_by_key(|file| file.name.len()) {
+        match self
+            .files
+            .iter()
+            .filter(is_named)
+            .max_by_key(|file| file.name.len())
+        {
             Some(file) => Ok(serde_json::from_str(&file.text)?),
             None => {
-                self.unresolved.send(uri.as_str().trim_start_matches("json-schema:///").into())?;
+                self.unresolved
+                    .send(uri.as_str().trim_start_matches("json-schema:///").into())?;
                 Ok(Json::Bool(true))
             }
         }
     }
 }
 
-/// Leaves out the position, which changes when an earlier item is removed. A container may change in other places.
+/// Leaves out the position, which changes when an earlier item is removed. A container may change
+/// in other places.
 fn identity(error: &ValidationError<'_>) -> (String, String) {
     let data = if error.instance().is_object() || error.instance().is_array() {
         error.masked().to_string()
@@ -130,18 +165,30 @@ fn describe(error: &ValidationError<'_>) -> Failure {
         LocationSegment::Index(index) => Step::Index(index as i64),
     };
     let steps: Vec<_> = error.instance_path().iter().map(step).collect();
-    let path = (!steps.is_empty()).then_some(Path { root: Root::Value, steps });
-    Failure { cause: Cause::BreaksSchema(error.kind().keyword().into()), path }
+    let path = (!steps.is_empty()).then_some(Path {
+        root: Root::Value,
+        steps,
+    });
+    Failure {
+        cause: Cause::BreaksSchema(error.kind().keyword().into()),
+        path,
+    }
 }
 
 fn to_json(value: &Value) -> Json {
     match value {
         Value::Null => Json::Null,
         Value::Bool(value) => (*value).into(),
-        Value::Number(number) => number.as_str().parse().unwrap_or_else(|_| f64::MAX.copysign(number.to_f64()).into()),
+        Value::Number(number) => number
+            .as_str()
+            .parse()
+            .unwrap_or_else(|_| f64::MAX.copysign(number.to_f64()).into()),
         Value::String(text) => text.as_str().into(),
         Value::Hidden(_) => unreachable!("only a real message is encoded"),
         Value::Array(items) => items.iter().map(to_json).collect(),
-        Value::Object(object) => object.iter().map(|(name, value)| (name, to_json(value))).collect(),
+        Value::Object(object) => object
+            .iter()
+            .map(|(name, value)| (name, to_json(value)))
+            .collect(),
     }
 }

@@ -12,7 +12,8 @@ use prost_reflect::{Cardinality, DescriptorPool, Kind, MessageDescriptor, Syntax
 use super::{SchemaError, SchemaFile, check_file_count};
 use crate::Text;
 
-/// The name given to a registry's schema, which has none. No import can collide with it by accident.
+/// The name given to a registry's schema, which has none. No import can collide with it by
+/// accident.
 const ROOT_FILE: &str = "(schema)";
 
 /// An index into [`ProtobufSchema::messages`].
@@ -49,7 +50,10 @@ pub struct Message {
 
 impl Message {
     pub fn field(&self, number: u32) -> Option<&Field> {
-        let index = self.fields.binary_search_by_key(&number, |field| field.number).ok()?;
+        let index = self
+            .fields
+            .binary_search_by_key(&number, |field| field.number)
+            .ok()?;
         Some(&self.fields[index])
     }
 }
@@ -107,60 +111,112 @@ impl ProtobufSchema {
             files.push(files::parse(&reference.name, &reference.text)?);
         }
         let pool = files::link(files)?;
-        let root = pool.get_file_by_name(ROOT_FILE).expect("the root file was linked");
+        let root = pool
+            .get_file_by_name(ROOT_FILE)
+            .expect("the root file was linked");
         let mut schema = Self::from_pool(&pool);
-        schema.top_level = root.messages().map(|message| schema.by_name[message.full_name()]).collect();
-        schema.default_message = *schema.top_level.first().ok_or_else(|| SchemaError::new("it defines no message"))?;
+        schema.top_level = root
+            .messages()
+            .map(|message| schema.by_name[message.full_name()])
+            .collect();
+        schema.default_message = *schema
+            .top_level
+            .first()
+            .ok_or_else(|| SchemaError::new("it defines no message"))?;
         schema.is_from_descriptor = files::decode_base64(text).is_some();
-        for (id, message) in pool.all_messages().enumerate().filter(|(_, message)| message.parent_file() == root) {
+        for (id, message) in pool
+            .all_messages()
+            .enumerate()
+            .filter(|(_, message)| message.parent_file() == root)
+        {
             let name = message.full_name()[root.package_name().len()..].trim_start_matches('.');
             schema.own_messages.push((name.into(), id));
         }
         Ok(schema)
     }
 
-    pub fn from_files(files: &[SchemaFile], message_type: Option<&str>) -> Result<Self, SchemaError> {
-        let files = files.iter().map(|file| files::parse(&file.name, &file.text)).collect::<Result<_, _>>()?;
+    pub fn from_files(
+        files: &[SchemaFile],
+        message_type: Option<&str>,
+    ) -> Result<Self, SchemaError> {
+        let files = files
+            .iter()
+            .map(|file| files::parse(&file.name, &file.text))
+            .collect::<Result<_, _>>()?;
         Self::with_fixed_type(files, message_type)
     }
 
-    pub fn from_descriptor_set(bytes: &[u8], message_type: Option<&str>) -> Result<Self, SchemaError> {
+    pub fn from_descriptor_set(
+        bytes: &[u8],
+        message_type: Option<&str>,
+    ) -> Result<Self, SchemaError> {
         // A set that was encoded for `binaryData` but pasted under `data` arrives as base64.
         let unwrapped = str::from_utf8(bytes).ok().and_then(files::decode_base64);
         let set = FileDescriptorSet::decode(unwrapped.as_deref().unwrap_or(bytes));
-        let files = set.map_err(|_| SchemaError::new("the file is not a FileDescriptorSet"))?.file;
+        let files = set
+            .map_err(|_| SchemaError::new("the file is not a FileDescriptorSet"))?
+            .file;
         check_file_count(files.len())?;
         Self::with_fixed_type(files, message_type)
     }
 
-    fn with_fixed_type(files: Vec<FileDescriptorProto>, message_type: Option<&str>) -> Result<Self, SchemaError> {
+    fn with_fixed_type(
+        files: Vec<FileDescriptorProto>,
+        message_type: Option<&str>,
+    ) -> Result<Self, SchemaError> {
         let pool = files::link(files)?;
-        let is_own =
-            |message: &MessageDescriptor| !message.is_map_entry() && !builtin::has(message.parent_file().name());
-        let own: Vec<_> = pool.all_messages().enumerate().filter(|(_, message)| is_own(message)).collect();
-        let is_candidate = |message: &MessageDescriptor| message_type.is_some() || message.parent_message().is_none();
+        let is_own = |message: &MessageDescriptor| {
+            !message.is_map_entry() && !builtin::has(message.parent_file().name())
+        };
+        let own: Vec<_> = pool
+            .all_messages()
+            .enumerate()
+            .filter(|(_, message)| is_own(message))
+            .collect();
+        let is_candidate = |message: &MessageDescriptor| {
+            message_type.is_some() || message.parent_message().is_none()
+        };
         let candidates = own.iter().filter(|(_, message)| is_candidate(message));
-        let candidates: Vec<_> = candidates.map(|(id, message)| (message.full_name(), *id)).collect();
+        let candidates: Vec<_> = candidates
+            .map(|(id, message)| (message.full_name(), *id))
+            .collect();
         let default_message = match (message_type, &candidates[..]) {
             (Some(name), _) => find_type(name, &candidates)?,
             (None, [(_, only)]) => *only,
             (None, _) => return Err(message_type_required(&candidates)),
         };
-        Ok(Self { default_message, has_fixed_type: true, ..Self::from_pool(&pool) })
+        Ok(Self {
+            default_message,
+            has_fixed_type: true,
+            ..Self::from_pool(&pool)
+        })
     }
 
     fn from_pool(pool: &DescriptorPool) -> Self {
         let ids = TypeIds {
-            messages: pool.all_messages().enumerate().map(|(id, message)| (message.full_name().into(), id)).collect(),
-            enums: pool.all_enums().enumerate().map(|(id, enum_type)| (enum_type.full_name().into(), id)).collect(),
+            messages: pool
+                .all_messages()
+                .enumerate()
+                .map(|(id, message)| (message.full_name().into(), id))
+                .collect(),
+            enums: pool
+                .all_enums()
+                .enumerate()
+                .map(|(id, enum_type)| (enum_type.full_name().into(), id))
+                .collect(),
         };
         let enums = pool.all_enums().map(|enum_type| {
             // The first of several aliases wins.
             let values = enum_type.enum_descriptor_proto().value.iter().rev();
-            values.map(|value| (value.number(), value.name().into())).collect()
+            values
+                .map(|value| (value.number(), value.name().into()))
+                .collect()
         });
         Self {
-            messages: pool.all_messages().map(|message| ids.message(&message)).collect(),
+            messages: pool
+                .all_messages()
+                .map(|message| ids.message(&message))
+                .collect(),
             enums: enums.collect(),
             default_message: 0,
             has_fixed_type: false,
@@ -175,24 +231,30 @@ impl ProtobufSchema {
         self.by_name.get(name).copied()
     }
 
-    /// Finds a message by the name that Apicurio writes: its simple name, or a Java class such as `a.Outer$Order`.
+    /// Finds a message by the name that Apicurio writes: its simple name, or a Java class such as
+    /// `a.Outer$Order`.
     pub fn by_apicurio_name(&self, name: &[u8]) -> Option<MessageId> {
         let name = str::from_utf8(name).ok()?.replace('$', ".");
         let own = || self.own_messages.iter();
-        let qualified = own().filter(|(own, _)| has_name_suffix(&name, own)).max_by_key(|(own, _)| own.len());
+        let qualified = own()
+            .filter(|(own, _)| has_name_suffix(&name, own))
+            .max_by_key(|(own, _)| own.len());
         let found = qualified.or_else(|| own().find(|(own, _)| has_name_suffix(own, &name)));
         found.map(|(_, id)| *id)
     }
 
-    /// Returns the messages that Confluent's indexes may lead to, the likelier one first. A serializer that works on
-    /// descriptors counts the hidden entry types of map fields, and one that works on `.proto` text does not.
+    /// Returns the messages that Confluent's indexes may lead to, the likelier one first. A
+    /// serializer that works on descriptors counts the hidden entry types of map fields, and one
+    /// that works on `.proto` text does not.
     pub fn by_indexes(&self, indexes: &[usize]) -> [Option<MessageId>; 2] {
         [self.is_from_descriptor, !self.is_from_descriptor].map(|counts_map_entries| {
             let (first, rest) = indexes.split_first()?;
             let mut id = *self.top_level.get(*first)?;
             for index in rest {
                 let nested = self.messages[id].nested.iter().copied();
-                id = nested.filter(|id| counts_map_entries || !self.messages[*id].is_map_entry).nth(*index)?;
+                id = nested
+                    .filter(|id| counts_map_entries || !self.messages[*id].is_map_entry)
+                    .nth(*index)?;
             }
             (!self.messages[id].is_map_entry).then_some(id)
         })
@@ -205,27 +267,45 @@ fn find_type(name: &str, types: &[(&str, MessageId)]) -> Result<MessageId, Schem
     if let Some((_, found)) = types.iter().find(|(full_name, _)| *full_name == name) {
         return Ok(*found);
     }
-    let matches: Vec<_> = types.iter().copied().filter(|(full_name, _)| has_name_suffix(full_name, name)).collect();
+    let matches: Vec<_> = types
+        .iter()
+        .copied()
+        .filter(|(full_name, _)| has_name_suffix(full_name, name))
+        .collect();
     match matches[..] {
         [(_, found)] => Ok(found),
-        [] => Err(SchemaError::new(format!("message type {name} is not defined; choose from {}", list_types(types)))),
-        _ => Err(SchemaError::new(format!("message type {name} is ambiguous; choose from {}", list_types(&matches)))),
+        [] => Err(SchemaError::new(format!(
+            "message type {name} is not defined; choose from {}",
+            list_types(types)
+        ))),
+        _ => Err(SchemaError::new(format!(
+            "message type {name} is ambiguous; choose from {}",
+            list_types(&matches)
+        ))),
     }
 }
 
 /// Whether `suffix` is the whole dotted name or its last components.
 fn has_name_suffix(name: &str, suffix: &str) -> bool {
-    name.strip_suffix(suffix).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+    name.strip_suffix(suffix)
+        .is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
 }
 
 fn message_type_required(types: &[(&str, MessageId)]) -> SchemaError {
-    SchemaError::new(format!("the message type is required; choose from {}", list_types(types)))
+    SchemaError::new(format!(
+        "the message type is required; choose from {}",
+        list_types(types)
+    ))
 }
 
 fn list_types(types: &[(&str, MessageId)]) -> String {
     let mut names: Vec<_> = types.iter().map(|(name, _)| *name).collect();
     names.sort_unstable();
-    if names.is_empty() { "(none)".into() } else { names.join(", ") }
+    if names.is_empty() {
+        "(none)".into()
+    } else {
+        names.join(", ")
+    }
 }
 
 struct TypeIds {
@@ -245,7 +325,10 @@ impl TypeIds {
                 is_packed: field.is_packed(),
                 oneof: field.field_descriptor_proto().oneof_index,
             };
-            (compiled, !field.supports_presence() || message.is_map_entry())
+            (
+                compiled,
+                !field.supports_presence() || message.is_map_entry(),
+            )
         });
         let extensions = message.extensions().map(|extension| {
             let compiled = Field {
@@ -261,14 +344,20 @@ impl TypeIds {
         });
         let mut fields: Vec<_> = declared.chain(extensions).collect();
         fields.sort_by_key(|(field, _)| field.number);
-        let defaulted = fields.iter().enumerate().filter(|(_, (_, is_defaulted))| *is_defaulted);
+        let defaulted = fields
+            .iter()
+            .enumerate()
+            .filter(|(_, (_, is_defaulted))| *is_defaulted);
         Message {
             defaulted: defaulted.map(|(index, _)| index).collect(),
             fields: fields.into_iter().map(|(field, _)| field).collect(),
             well_known: well_known(message.full_name()),
             requires_utf8: message.parent_file().syntax() == Syntax::Proto3,
             is_map_entry: message.is_map_entry(),
-            nested: message.child_messages().map(|nested| self.messages[nested.full_name()]).collect(),
+            nested: message
+                .child_messages()
+                .map(|nested| self.messages[nested.full_name()])
+                .collect(),
         }
     }
 
@@ -290,7 +379,9 @@ impl TypeIds {
             Kind::String => FieldType::String,
             Kind::Bytes => FieldType::Bytes,
             Kind::Enum(enum_type) => FieldType::Enum(self.enums[enum_type.full_name()]),
-            Kind::Message(message) if is_group => FieldType::Group(self.messages[message.full_name()]),
+            Kind::Message(message) if is_group => {
+                FieldType::Group(self.messages[message.full_name()])
+            }
             Kind::Message(message) => FieldType::Message(self.messages[message.full_name()]),
         }
     }
@@ -305,8 +396,10 @@ fn well_known(full_name: &str) -> Option<WellKnown> {
         "Timestamp" => Some(WellKnown::Timestamp),
         "Duration" => Some(WellKnown::Duration),
         "Value" => Some(WellKnown::Value),
-        "Struct" | "ListValue" | "DoubleValue" | "FloatValue" | "Int64Value" | "UInt64Value" | "Int32Value"
-        | "UInt32Value" | "BoolValue" | "StringValue" | "BytesValue" => Some(WellKnown::Wrapper),
+        "Struct" | "ListValue" | "DoubleValue" | "FloatValue" | "Int64Value" | "UInt64Value"
+        | "Int32Value" | "UInt32Value" | "BoolValue" | "StringValue" | "BytesValue" => {
+            Some(WellKnown::Wrapper)
+        }
         _ => None,
     }
 }

@@ -23,9 +23,17 @@ impl Exact {
                 exact.binary.extend(parse_hex(text));
             }
             // Java's serializers for Long and Integer write big-endian bytes.
-            if let Some(number) = text.parse::<i64>().ok().filter(|number| number.to_string() == text) {
+            if let Some(number) = text
+                .parse::<i64>()
+                .ok()
+                .filter(|number| number.to_string() == text)
+            {
                 exact.binary.insert(number.to_be_bytes().into());
-                exact.binary.extend(i32::try_from(number).ok().map(|number| number.to_be_bytes().into()));
+                exact.binary.extend(
+                    i32::try_from(number)
+                        .ok()
+                        .map(|number| number.to_be_bytes().into()),
+                );
             }
             match Value::parse_json(text) {
                 // Text with something invisible in it is displayed in quotes.
@@ -41,7 +49,8 @@ impl Exact {
         exact
     }
 
-    /// Hex stands only for bytes that are displayed that way, because a key such as an Ethereum address is text.
+    /// Hex stands only for bytes that are displayed that way, because a key such as an Ethereum
+    /// address is text.
     pub fn matches_bytes(&self, bytes: &[u8]) -> bool {
         self.texts.contains(bytes) || (self.binary.contains(bytes) && !is_printable(bytes))
     }
@@ -49,7 +58,9 @@ impl Exact {
     pub fn matches_decoded(&self, decoded: &Decoded) -> bool {
         match &decoded.value {
             Ok(Value::String(text)) => self.texts.contains(text.as_bytes()),
-            Ok(value @ (Value::Object(_) | Value::Array(_))) => self.json.contains(&value.to_json()),
+            Ok(value @ (Value::Object(_) | Value::Array(_))) => {
+                self.json.contains(&value.to_json())
+            }
             Ok(Value::Null | Value::Hidden(_)) | Err(_) => false,
             Ok(scalar) => self.texts.contains(scalar.to_json().as_bytes()),
         }
@@ -59,7 +70,11 @@ impl Exact {
     pub fn matches_header(&self, value: &[u8]) -> bool {
         let matches_as_text = || {
             let message = DecodedMessage::new(None, None, [(&b""[..], Some(value))]);
-            message.headers().get("").and_then(Value::as_str).is_some_and(|text| self.texts.contains(text.as_bytes()))
+            message
+                .headers()
+                .get("")
+                .and_then(Value::as_str)
+                .is_some_and(|text| self.texts.contains(text.as_bytes()))
         };
         self.matches_bytes(value) || (!is_printable(value) && matches_as_text())
     }
@@ -95,7 +110,11 @@ mod tests {
         ];
         for (text, key, expected) in rows {
             let (exact, message) = (Exact::new([text]), DecodedMessage::new(Some(key), None, []));
-            assert_eq!(exact.matches_bytes(key) || exact.matches_decoded(message.key()), expected, "{text} {key:?}");
+            assert_eq!(
+                exact.matches_bytes(key) || exact.matches_decoded(message.key()),
+                expected,
+                "{text} {key:?}"
+            );
         }
     }
 

@@ -1,4 +1,5 @@
-//! Case-insensitive text search in bytes that also matches the ways in which serializers escape or encode text.
+//! Case-insensitive text search in bytes that also matches the ways in which serializers escape or
+//! encode text.
 
 use base64::Engine;
 use base64::prelude::{BASE64_STANDARD_NO_PAD, BASE64_URL_SAFE_NO_PAD};
@@ -11,15 +12,21 @@ const MIN_BASE64_TEXT_BYTES: usize = 6;
 #[derive(Clone, Debug)]
 pub struct RawSearch {
     in_text: Regex,
-    /// Matches wherever `in_text` does without an escape. It starts with literals, which makes it several times faster.
+    /// Matches wherever `in_text` does without an escape. It starts with literals, which makes it
+    /// several times faster.
     prefilter: Regex,
-    /// Matches Latin-1 and UTF-16. Their bytes mean other characters in UTF-8, so valid UTF-8 text is not searched with it.
+    /// Matches Latin-1 and UTF-16. Their bytes mean other characters in UTF-8, so valid UTF-8 text
+    /// is not searched with it.
     in_binary: Regex,
 }
 
 impl RawSearch {
     pub fn new(text: &str) -> Result<Self, regex::Error> {
-        let any_of = |patterns: &[String]| RegexBuilder::new(&patterns.join("|")).unicode(false).build();
+        let any_of = |patterns: &[String]| {
+            RegexBuilder::new(&patterns.join("|"))
+                .unicode(false)
+                .build()
+        };
         let mut exact = vec![pattern(text, escaped)];
         let mut approximate = vec![pattern(text, unescaped)];
         for digits in in_base64(text) {
@@ -28,43 +35,88 @@ impl RawSearch {
         }
 
         let utf16 = |order: fn(u16) -> [u8; 2]| {
-            pattern(text, |character| vec![literal(utf16_units(character).flat_map(order))])
+            pattern(text, |character| {
+                vec![literal(utf16_units(character).flat_map(order))]
+            })
         };
-        let in_binary = any_of(&[pattern(text, latin1), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)])?;
-        Ok(Self { in_text: any_of(&exact)?, prefilter: any_of(&approximate)?, in_binary })
+        let in_binary = any_of(&[
+            pattern(text, latin1),
+            utf16(u16::to_le_bytes),
+            utf16(u16::to_be_bytes),
+        ])?;
+        Ok(Self {
+            in_text: any_of(&exact)?,
+            prefilter: any_of(&approximate)?,
+            in_binary,
+        })
     }
 
     pub fn is_match(&self, bytes: &[u8]) -> bool {
-        let may_be_in_text = memchr::memchr3(b'\\', b'%', b'&', bytes).is_some() || self.prefilter.is_match(bytes);
-        let is_binary = || memchr::memchr(0, bytes).is_some() || (!bytes.is_ascii() && str::from_utf8(bytes).is_err());
-        (may_be_in_text && self.in_text.is_match(bytes)) || (is_binary() && self.in_binary.is_match(bytes))
+        let may_be_in_text =
+            memchr::memchr3(b'\\', b'%', b'&', bytes).is_some() || self.prefilter.is_match(bytes);
+        let is_binary = || {
+            memchr::memchr(0, bytes).is_some()
+                || (!bytes.is_ascii() && str::from_utf8(bytes).is_err())
+        };
+        (may_be_in_text && self.in_text.is_match(bytes))
+            || (is_binary() && self.in_binary.is_match(bytes))
     }
 }
 
 /// Builds a pattern in which each character may have any case and any of its `spellings`.
 fn pattern(text: &str, spellings: impl Fn(char) -> Vec<String>) -> String {
-    let alternatives = |character| cases(character).into_iter().flat_map(&spellings).collect::<Vec<_>>().join("|");
-    text.chars().map(|character| ["(?:", &alternatives(character), ")"].concat()).collect()
+    let alternatives = |character| {
+        cases(character)
+            .into_iter()
+            .flat_map(&spellings)
+            .collect::<Vec<_>>()
+            .join("|")
+    };
+    text.chars()
+        .map(|character| ["(?:", &alternatives(character), ")"].concat())
+        .collect()
 }
 
 fn cases(character: char) -> BTreeSet<char> {
-    let others = [character.to_lowercase().to_string(), character.to_uppercase().to_string()];
-    others.iter().filter_map(|other| other.parse().ok()).chain([character]).collect()
+    let others = [
+        character.to_lowercase().to_string(),
+        character.to_uppercase().to_string(),
+    ];
+    others
+        .iter()
+        .filter_map(|other| other.parse().ok())
+        .chain([character])
+        .collect()
 }
 
-/// The spellings of a character that start with none of `\`, `%` and `&`. A URL has `+` for a space.
+/// The spellings of a character that start with none of `\`, `%` and `&`. A URL has `+` for a
+/// space.
 fn unescaped(character: char) -> Vec<String> {
-    vec![if character == ' ' { "[ +]".into() } else { literal(character.to_string().bytes()) }]
+    vec![if character == ' ' {
+        "[ +]".into()
+    } else {
+        literal(character.to_string().bytes())
+    }]
 }
 
-/// The spellings of a character in UTF-8, JSON (including JSON nested in a JSON string), URLs and XML.
+/// The spellings of a character in UTF-8, JSON (including JSON nested in a JSON string), URLs and
+/// XML.
 fn escaped(character: char) -> Vec<String> {
     let plain = character.to_string();
-    let json = utf16_units(character).map(|unit| format!(r"\\+u(?i:{unit:04x})")).collect::<Vec<_>>().concat();
+    let json = utf16_units(character)
+        .map(|unit| format!(r"\\+u(?i:{unit:04x})"))
+        .collect::<Vec<_>>()
+        .concat();
     let mut spellings = unescaped(character);
     spellings.push(json);
     if !character.is_ascii_alphanumeric() {
-        spellings.push(plain.bytes().map(|byte| format!("%(?i:{byte:02x})")).collect::<Vec<_>>().concat());
+        spellings.push(
+            plain
+                .bytes()
+                .map(|byte| format!("%(?i:{byte:02x})"))
+                .collect::<Vec<_>>()
+                .concat(),
+        );
         spellings.push(format!("&#0*{0};|(?i:&#x0*{0:x};)", u32::from(character)));
         spellings.extend(short_escapes(character).map(str::to_owned));
     }
@@ -88,30 +140,44 @@ fn short_escapes(character: char) -> Option<&'static str> {
 }
 
 fn latin1(character: char) -> Vec<String> {
-    vec![u8::try_from(character).map_or_else(|_| literal(character.to_string().bytes()), |byte| literal([byte]))]
+    vec![u8::try_from(character).map_or_else(
+        |_| literal(character.to_string().bytes()),
+        |byte| literal([byte]),
+    )]
 }
 
-/// Patterns for the text as typed, in lowercase and in uppercase, at each of the three base64 alignments.
+/// Patterns for the text as typed, in lowercase and in uppercase, at each of the three base64
+/// alignments.
 fn in_base64(text: &str) -> Vec<Vec<String>> {
     let texts = [text.to_owned(), text.to_lowercase(), text.to_uppercase()];
-    let long = texts.iter().filter(|text| text.len() >= MIN_BASE64_TEXT_BYTES);
-    long.flat_map(|text| (0..3).map(|prefix_len| base64_after(prefix_len, text.as_bytes()))).collect()
+    let long = texts
+        .iter()
+        .filter(|text| text.len() >= MIN_BASE64_TEXT_BYTES);
+    long.flat_map(|text| (0..3).map(|prefix_len| base64_after(prefix_len, text.as_bytes())))
+        .collect()
 }
 
-/// A pattern for each digit of `text` after `prefix_len` bytes. The first and the last share bits with unknown bytes.
+/// A pattern for each digit of `text` after `prefix_len` bytes. The first and the last share bits
+/// with unknown bytes.
 fn base64_after(prefix_len: usize, text: &[u8]) -> Vec<String> {
     let text_digits = prefix_len * 8 / 6..((prefix_len + text.len()) * 8).div_ceil(6);
     let mut digits = vec![BTreeSet::new(); text_digits.len()];
     for neighbor in (0..16).map(|half| half * 0x11_u8) {
         let bytes = [&vec![neighbor; prefix_len], text, &[neighbor]].concat();
-        for encoded in [BASE64_STANDARD_NO_PAD.encode(&bytes), BASE64_URL_SAFE_NO_PAD.encode(&bytes)] {
+        for encoded in [
+            BASE64_STANDARD_NO_PAD.encode(&bytes),
+            BASE64_URL_SAFE_NO_PAD.encode(&bytes),
+        ] {
             digits
                 .iter_mut()
                 .zip(encoded[text_digits.clone()].bytes())
                 .for_each(|(choices, digit)| choices.extend([digit]));
         }
     }
-    digits.into_iter().map(|choices| ["[", &literal(choices), "]"].concat()).collect()
+    digits
+        .into_iter()
+        .map(|choices| ["[", &literal(choices), "]"].concat())
+        .collect()
 }
 
 fn utf16_units(character: char) -> impl Iterator<Item = u16> {
@@ -121,7 +187,11 @@ fn utf16_units(character: char) -> impl Iterator<Item = u16> {
 }
 
 fn literal(bytes: impl IntoIterator<Item = u8>) -> String {
-    bytes.into_iter().map(|byte| format!(r"\x{byte:02x}")).collect::<Vec<_>>().concat()
+    bytes
+        .into_iter()
+        .map(|byte| format!(r"\x{byte:02x}"))
+        .collect::<Vec<_>>()
+        .concat()
 }
 
 #[cfg(test)]
@@ -149,14 +219,22 @@ mod tests {
             ("cust-32", b"Y3VzdC0zMQ==", false),
         ];
         for (text, bytes, is_found) in rows {
-            assert_eq!(RawSearch::new(text).expect("a search").is_match(bytes), is_found, "{text} in {bytes:?}");
+            assert_eq!(
+                RawSearch::new(text).expect("a search").is_match(bytes),
+                is_found,
+                "{text} in {bytes:?}"
+            );
         }
     }
 
     #[test]
     fn longest_allowed_text_matches() {
         let text = "𐐀".repeat(256);
-        assert!(RawSearch::new(&text).expect("a search").is_match(text.to_lowercase().as_bytes()));
+        assert!(
+            RawSearch::new(&text)
+                .expect("a search")
+                .is_match(text.to_lowercase().as_bytes())
+        );
     }
 
     proptest! {

@@ -20,7 +20,10 @@ impl Decimal {
     }
 
     pub fn of(number: &Number) -> Option<Self> {
-        let (mantissa, exponent) = number.as_str().split_once(['e', 'E']).unwrap_or((number.as_str(), "0"));
+        let (mantissa, exponent) = number
+            .as_str()
+            .split_once(['e', 'E'])
+            .unwrap_or((number.as_str(), "0"));
         let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
         let fraction = fraction.trim_end_matches('0');
         let units: i128 = [whole, fraction].concat().parse().ok()?;
@@ -35,28 +38,44 @@ impl Decimal {
         let scale = self.scale as usize;
         let digits = format!("{:0>1$}", self.units.unsigned_abs(), scale + 1);
         let (whole, fraction) = digits.split_at(digits.len() - scale);
-        let (sign, point) = (if self.units < 0 { "-" } else { "" }, if scale > 0 { "." } else { "" });
-        Number::parse(&format!("{sign}{whole}{point}{fraction}")).expect("digits with a point are a number")
+        let (sign, point) = (
+            if self.units < 0 { "-" } else { "" },
+            if scale > 0 { "." } else { "" },
+        );
+        Number::parse(&format!("{sign}{whole}{point}{fraction}"))
+            .expect("digits with a point are a number")
     }
 
     pub fn negated(self) -> Self {
-        Self { units: -self.units, ..self }
+        Self {
+            units: -self.units,
+            ..self
+        }
     }
 
     pub fn plus(self, other: Self) -> Option<Self> {
         let scale = self.scale.max(other.scale);
-        Self::new(shift(self.units, scale - self.scale)?.checked_add(shift(other.units, scale - other.scale)?)?, scale)
+        Self::new(
+            shift(self.units, scale - self.scale)?
+                .checked_add(shift(other.units, scale - other.scale)?)?,
+            scale,
+        )
     }
 
     pub fn times(self, other: Self) -> Option<Self> {
-        Self::new(self.units.checked_mul(other.units)?, self.scale + other.scale)
+        Self::new(
+            self.units.checked_mul(other.units)?,
+            self.scale + other.scale,
+        )
     }
 
     /// Also returns `None` if the quotient never ends.
     pub fn divided_by(self, other: Self) -> Option<Self> {
         let dividend = shift(self.units, other.scale)?;
-        let mut attempts = (0..=MAX_SCALE).map_while(|digits| Some((shift(dividend, digits)?, digits)));
-        let (units, digits) = attempts.find(|(units, _)| units.checked_rem(other.units) == Some(0))?;
+        let mut attempts =
+            (0..=MAX_SCALE).map_while(|digits| Some((shift(dividend, digits)?, digits)));
+        let (units, digits) =
+            attempts.find(|(units, _)| units.checked_rem(other.units) == Some(0))?;
         Self::new(units / other.units, self.scale + digits)
     }
 
@@ -75,7 +94,12 @@ impl Decimal {
     /// Rounds a half away from zero.
     pub fn round(self) -> i128 {
         let rest = (self.units % self.one()).abs();
-        self.truncate() + if rest >= self.one() - rest { self.units.signum() } else { 0 }
+        self.truncate()
+            + if rest >= self.one() - rest {
+                self.units.signum()
+            } else {
+                0
+            }
     }
 
     fn one(self) -> i128 {

@@ -1,4 +1,5 @@
-//! A value that a mask has removed. It keeps its type and what may be shown, and nothing else of its content.
+//! A value that a mask has removed. It keeps its type and what may be shown, and nothing else of
+//! its content.
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -27,7 +28,8 @@ pub(crate) enum Shown {
 }
 
 impl Hidden {
-    /// `mask` is the index of the mask that finds the value by itself, unlike a copy or a value that cannot be checked.
+    /// `mask` is the index of the mask that finds the value by itself, unlike a copy or a value
+    /// that cannot be checked.
     pub(crate) fn value(type_: Type, shown: Shown, mask: Option<usize>) -> Value {
         Value::Hidden(Self(Arc::new(Parts { type_, shown, mask })))
     }
@@ -46,11 +48,19 @@ impl Hidden {
     }
 
     pub(crate) fn json(&self) -> Option<&Value> {
-        if let Shown::Json(value) = &self.0.shown { Some(value) } else { None }
+        if let Shown::Json(value) = &self.0.shown {
+            Some(value)
+        } else {
+            None
+        }
     }
 
     pub(crate) fn json_mut(&mut self) -> Option<&mut Value> {
-        if let Shown::Json(value) = &mut Arc::make_mut(&mut self.0).shown { Some(value) } else { None }
+        if let Shown::Json(value) = &mut Arc::make_mut(&mut self.0).shown {
+            Some(value)
+        } else {
+            None
+        }
     }
 
     /// Returns the string or the object that is displayed in its place.
@@ -95,14 +105,18 @@ impl Value {
         }
     }
 
-    /// Replaces each hidden part with what is displayed for it. The result must not be evaluated or sent.
+    /// Replaces each hidden part with what is displayed for it. The result must not be evaluated or
+    /// sent.
     pub fn displayed(&self) -> Self {
         match self {
             Self::Hidden(hidden) => hidden.shown().displayed(),
             Self::Array(items) => Self::Array(items.iter().map(Self::displayed).collect()),
-            Self::Object(object) => {
-                Self::Object(object.iter().map(|(name, value)| (name, value.displayed())).collect())
-            }
+            Self::Object(object) => Self::Object(
+                object
+                    .iter()
+                    .map(|(name, value)| (name, value.displayed()))
+                    .collect(),
+            ),
             _ => self.clone(),
         }
     }

@@ -6,7 +6,8 @@ use std::hash::{Hash, Hasher};
 
 use super::Text;
 
-/// A number, stored as its JSON text. Comparison is exact and by value: `1.10` equals `1.1`, and `1e3` equals `1000`.
+/// A number, stored as its JSON text. Comparison is exact and by value: `1.10` equals `1.1`, and
+/// `1e3` equals `1000`.
 #[derive(Clone)]
 pub struct Number(Text);
 
@@ -19,15 +20,24 @@ impl Number {
         }
     }
 
-    /// Parses the number that `text` starts with. The error is the position at which a digit is missing.
+    /// Parses the number that `text` starts with. The error is the position at which a digit is
+    /// missing.
     pub(crate) fn parse_prefix(text: &str) -> Result<Self, usize> {
         let bytes = text.as_bytes();
-        let skip_digits = |start: usize| match bytes[start..].iter().take_while(|byte| byte.is_ascii_digit()).count() {
+        let skip_digits = |start: usize| match bytes[start..]
+            .iter()
+            .take_while(|byte| byte.is_ascii_digit())
+            .count()
+        {
             0 => Err(start),
             count => Ok(start + count),
         };
         let start = usize::from(bytes.first() == Some(&b'-'));
-        let mut end = if bytes.get(start) == Some(&b'0') { start + 1 } else { skip_digits(start)? };
+        let mut end = if bytes.get(start) == Some(&b'0') {
+            start + 1
+        } else {
+            skip_digits(start)?
+        };
         if bytes.get(end) == Some(&b'.') {
             end = skip_digits(end + 1)?;
         }
@@ -40,12 +50,16 @@ impl Number {
 
     /// Returns the shortest text that reads back as `value`, or `None` for NaN and the infinities.
     pub fn from_f64(value: f64) -> Option<Self> {
-        value.is_finite().then(|| Self(zmij::Buffer::new().format_finite(value).into()))
+        value
+            .is_finite()
+            .then(|| Self(zmij::Buffer::new().format_finite(value).into()))
     }
 
     /// Like [`Self::from_f64`]. Widening the float first would turn 0.1 into 0.10000000149011612.
     pub fn from_f32(value: f32) -> Option<Self> {
-        value.is_finite().then(|| Self(zmij::Buffer::new().format_finite(value).into()))
+        value
+            .is_finite()
+            .then(|| Self(zmij::Buffer::new().format_finite(value).into()))
     }
 
     pub fn as_str(&self) -> &str {
@@ -77,9 +91,17 @@ impl<'a> Normalized<'a> {
         let unsigned = text.trim_start_matches('-');
         let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
         let Some(first) = mantissa.find(|c| !matches!(c, '0' | '.')) else {
-            return Self { sign: 0, exponent: 0, digits: "" };
+            return Self {
+                sign: 0,
+                exponent: 0,
+                digits: "",
+            };
         };
-        let saturated = if exponent.starts_with('-') { i64::MIN } else { i64::MAX };
+        let saturated = if exponent.starts_with('-') {
+            i64::MIN
+        } else {
+            i64::MAX
+        };
         let exponent = i128::from(exponent.parse().unwrap_or(saturated));
         let point = mantissa.find('.').unwrap_or(mantissa.len());
         let shift = point as i128 - first as i128 + i128::from(first > point);
@@ -102,8 +124,15 @@ impl Ord for Number {
         }
         let left = Normalized::new(self);
         let right = Normalized::new(other);
-        let magnitude = left.exponent.cmp(&right.exponent).then_with(|| left.digits().cmp(right.digits()));
-        left.sign.cmp(&right.sign).then(if left.sign < 0 { magnitude.reverse() } else { magnitude })
+        let magnitude = left
+            .exponent
+            .cmp(&right.exponent)
+            .then_with(|| left.digits().cmp(right.digits()));
+        left.sign.cmp(&right.sign).then(if left.sign < 0 {
+            magnitude.reverse()
+        } else {
+            magnitude
+        })
     }
 }
 
@@ -135,7 +164,8 @@ impl fmt::Display for Number {
     }
 }
 
-/// Hides the number, except in this crate's tests, so that payload data cannot reach a log by accident.
+/// Hides the number, except in this crate's tests, so that payload data cannot reach a log by
+/// accident.
 impl fmt::Debug for Number {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if cfg!(test) { &self.0 } else { "<number>" })

@@ -15,17 +15,24 @@ pub fn quote(text: &str) -> String {
     out
 }
 
-/// Returns the text as is, or as a JSON string if it has leading or trailing whitespace or an invisible character,
-/// such as a byte-order mark or a line break.
+/// Returns the text as is, or as a JSON string if it has leading or trailing whitespace or an
+/// invisible character, such as a byte-order mark or a line break.
 pub fn visible(text: &str) -> Cow<'_, str> {
-    if text.trim().len() < text.len() || text.contains(is_invisible) { quote(text).into() } else { text.into() }
+    if text.trim().len() < text.len() || text.contains(is_invisible) {
+        quote(text).into()
+    } else {
+        text.into()
+    }
 }
 
-/// Whether a character has no glyph, looks like a plain space or reorders text. The zero-width joiner and non-joiner
-/// don't count, because emoji and several scripts need them.
+/// Whether a character has no glyph, looks like a plain space or reorders text. The zero-width
+/// joiner and non-joiner don't count, because emoji and several scripts need them.
 fn is_invisible(c: char) -> bool {
     c.is_control()
-        || matches!(c, '\u{a0}' | '\u{ad}' | '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{feff}')
+        || matches!(
+            c,
+            '\u{a0}' | '\u{ad}' | '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{feff}'
+        )
         || matches!(c, '\u{2028}'..='\u{202f}' | '\u{2060}'..='\u{2069}')
 }
 
@@ -37,9 +44,19 @@ pub(super) fn write_value(value: &Value, depth: Option<usize>, out: &mut String)
         Value::Number(number) => out.push_str(number.as_str()),
         Value::String(text) => write_string(text, out),
         Value::Hidden(hidden) => write_value(&hidden.shown(), depth, out),
-        Value::Array(items) => write_members(['[', ']'], items.iter().map(|item| (None, item)), depth, out),
+        Value::Array(items) => write_members(
+            ['[', ']'],
+            items.iter().map(|item| (None, item)),
+            depth,
+            out,
+        ),
         Value::Object(object) => {
-            write_members(['{', '}'], object.iter().map(|(name, value)| (Some(name), value)), depth, out);
+            write_members(
+                ['{', '}'],
+                object.iter().map(|(name, value)| (Some(name), value)),
+                depth,
+                out,
+            );
         }
     }
 }
@@ -80,7 +97,10 @@ fn write_line_break(depth: Option<usize>, out: &mut String) {
 fn write_string(text: &str, out: &mut String) {
     out.push('"');
     let mut rest = text;
-    while let Some(position) = rest.bytes().position(|byte| matches!(byte, ..b' ' | b'"' | b'\\' | 0x7f..)) {
+    while let Some(position) = rest
+        .bytes()
+        .position(|byte| matches!(byte, ..b' ' | b'"' | b'\\' | 0x7f..))
+    {
         out.push_str(&rest[..position]);
         let mut chars = rest[position..].chars();
         match chars.next().expect("a character starts at the position") {
@@ -89,7 +109,9 @@ fn write_string(text: &str, out: &mut String) {
             '\n' => out.push_str("\\n"),
             '\r' => out.push_str("\\r"),
             '\t' => out.push_str("\\t"),
-            c if is_invisible(c) => write!(out, "\\u{:04x}", u32::from(c)).expect("writing to a string cannot fail"),
+            c if is_invisible(c) => {
+                write!(out, "\\u{:04x}", u32::from(c)).expect("writing to a string cannot fail")
+            }
             c => out.push(c),
         }
         rest = chars.as_str();

@@ -25,7 +25,13 @@ fn numbers_compare_exactly() {
         "1e400",
     ];
     assert!(ascending.map(number).is_sorted_by(|a, b| a < b));
-    for (a, b) in [("1.10", "1.1"), ("1e3", "1000"), ("-0", "0.0e7"), ("0.012", "12E-3"), ("100.0", "1e+2")] {
+    for (a, b) in [
+        ("1.10", "1.1"),
+        ("1e3", "1000"),
+        ("-0", "0.0e7"),
+        ("0.012", "12E-3"),
+        ("100.0", "1e+2"),
+    ] {
         assert_eq!(number(a), number(b));
     }
 }
@@ -42,16 +48,30 @@ fn rendering_keeps_numbers_order_and_duplicates() {
     let json = r#"{"z":12.50,"a":[1e3,{}],"z":123456789012345678901234}"#;
     let value = Value::parse_json(json).unwrap();
     assert_eq!(value.to_json(), json);
-    assert_eq!(value.get("z").unwrap().to_json(), "123456789012345678901234");
-    let Value::Object(object) = &value else { panic!("not an object") };
-    assert_eq!(object.distinct(), [("z", value.get("z").unwrap()), ("a", value.get("a").unwrap())]);
+    assert_eq!(
+        value.get("z").unwrap().to_json(),
+        "123456789012345678901234"
+    );
+    let Value::Object(object) = &value else {
+        panic!("not an object")
+    };
+    assert_eq!(
+        object.distinct(),
+        [
+            ("z", value.get("z").unwrap()),
+            ("a", value.get("a").unwrap())
+        ]
+    );
 }
 
 #[test]
 fn invisible_text_is_quoted() {
     assert_eq!(visible("Müller & Co 👩‍💻"), "Müller & Co 👩‍💻");
     assert_eq!(visible("a "), r#""a ""#);
-    assert_eq!(visible("\u{feff}a\u{a0}\u{202e}\u{9b}\n"), r#""\ufeffa\u00a0\u202e\u009b\n""#);
+    assert_eq!(
+        visible("\u{feff}a\u{a0}\u{202e}\u{9b}\n"),
+        r#""\ufeffa\u00a0\u202e\u009b\n""#
+    );
 }
 
 /// A number's text, and its value in units of 10^-12.
@@ -60,7 +80,11 @@ fn any_decimal() -> impl Strategy<Value = (String, i128)> {
         let point = if fraction.is_empty() { "" } else { "." };
         let digits: i128 = format!("{whole}{fraction}").parse().unwrap();
         let scaled = digits * 10_i128.pow((12 + exponent) as u32 - fraction.len() as u32);
-        let suffix = if exponent == 0 { String::new() } else { format!("e{exponent}") };
+        let suffix = if exponent == 0 {
+            String::new()
+        } else {
+            format!("e{exponent}")
+        };
         (format!("{whole}{point}{fraction}{suffix}"), scaled)
     })
 }

@@ -1,6 +1,8 @@
-//! Automatic replay: creates a DLQReplay when a queue's messages are due, as a CronJob creates Jobs.
+//! Automatic replay: creates a DLQReplay when a queue's messages are due, as a CronJob creates
+//! Jobs.
 //!
-//! This is the last stage of a reconcile before the status is written. This file observes and applies; `decision` is pure.
+//! This is the last stage of a reconcile before the status is written. This file observes and
+//! applies; `decision` is pure.
 
 mod counts;
 mod decision;
@@ -30,7 +32,8 @@ use std::time::Duration;
 
 /// The shortest interval at which a queue polls for failures.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// How often a queue's counts are updated while its automatic replay runs. The end of the run triggers a reconcile.
+/// How often a queue's counts are updated while its automatic replay runs. The end of the run
+/// triggers a reconcile.
 const RUNNING_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Whether the queue has automatic replay, or had it until now. Other queues skip this stage.
@@ -38,13 +41,19 @@ pub fn applies_to(object: &dyn QueueResource) -> bool {
     object.auto_replay().is_some() || previous_status(object).is_some()
 }
 
-/// Returns how often to check for new dead letters. A delay below the resync interval would otherwise have no effect.
+/// Returns how often to check for new dead letters. A delay below the resync interval would
+/// otherwise have no effect.
 pub fn resync_interval(object: &dyn QueueResource, resync: Duration) -> Duration {
-    let Some(policy) = &object.auto_replay() else { return resync };
-    Duration::from_millis(policy.delay.as_millis().unsigned_abs()).max(POLL_INTERVAL).min(resync)
+    let Some(policy) = &object.auto_replay() else {
+        return resync;
+    };
+    Duration::from_millis(policy.delay.as_millis().unsigned_abs())
+        .max(POLL_INTERVAL)
+        .min(resync)
 }
 
-/// Starts, cancels and deletes automatic replays. Returns the new `status.autoReplay`, and when to reconcile again.
+/// Starts, cancels and deletes automatic replays. Returns the new `status.autoReplay`, and when to
+/// reconcile again.
 pub async fn reconcile(
     context: &Context,
     object: &dyn QueueResource,
@@ -54,28 +63,49 @@ pub async fn reconcile(
     let api = context.namespaced::<DLQReplay>(object.queue_namespace());
     let kind = object.queue_kind();
     let has_work = decision::has_work(object, count);
-    let replays = match if has_work { read_replays(context, &api, object).await } else { Ok(Vec::new()) } {
+    let replays = match if has_work {
+        read_replays(context, &api, object).await
+    } else {
+        Ok(Vec::new())
+    } {
         Ok(replays) => replays,
         Err(error) => {
             log_error(context, kind, "read the last automatic replay", &error);
             return (StatusUpdate::Keep, Some(POLL_INTERVAL));
         }
     };
-    let has_consumer = if has_work && is_ready { has_consumer(context, object).await } else { None };
-    let decision = decision::decide(&Inputs { object, count, replays: &replays, is_ready, has_consumer, now: now() });
+    let has_consumer = if has_work && is_ready {
+        has_consumer(context, object).await
+    } else {
+        None
+    };
+    let decision = decision::decide(&Inputs {
+        object,
+        count,
+        replays: &replays,
+        is_ready,
+        has_consumer,
+        now: now(),
+    });
     if !context.leadership.is_held() {
         return (StatusUpdate::Keep, None);
     }
     let status = apply(context, kind, &api, decision).await;
     let requeue = status.as_ref().and_then(requeue_delay);
-    (status.map_or(StatusUpdate::Clear, |status| StatusUpdate::Set(Box::new(status))), requeue)
+    (
+        status.map_or(StatusUpdate::Clear, |status| {
+            StatusUpdate::Set(Box::new(status))
+        }),
+        requeue,
+    )
 }
 
 fn previous_status(object: &dyn QueueResource) -> Option<&AutoReplayStatus> {
     object.queue_status()?.auto_replay.as_deref()
 }
 
-/// Returns the queue's replays and dismissals. Only the API server can tell a deleted run from one that is not cached yet.
+/// Returns the queue's replays and dismissals. Only the API server can tell a deleted run from one
+/// that is not cached yet.
 async fn read_replays(
     context: &Context,
     api: &Api<DLQReplay>,
@@ -83,7 +113,9 @@ async fn read_replays(
 ) -> kube::Result<Vec<ReplaySummary>> {
     let queue = object.dlq_ref();
     let summarize = |replay: &DLQReplay| ReplaySummary::new(replay, object.approval());
-    let mut replays = context.replays.of_queue(object.queue_namespace(), &queue, summarize);
+    let mut replays = context
+        .replays
+        .of_queue(object.queue_namespace(), &queue, summarize);
     if let Some(run) = previous_status(object).and_then(runs::unfinished)
         && replays.iter().all(|replay| replay.name != run.name)
         && let Some(replay) = api.get_opt(&run.name).await?
@@ -97,19 +129,29 @@ async fn read_replays(
 
 /// Returns `None` if the group cannot be described.
 async fn has_consumer(context: &Context, object: &dyn QueueResource) -> Option<bool> {
-    let settings = context.connections.last_resolved(object.queue_namespace(), object.kafka())?;
+    let settings = context
+        .connections
+        .last_resolved(object.queue_namespace(), object.kafka())?;
     let admin = context.clusters.admin(&settings);
     let kind = object.queue_kind();
     let has_members = has_members(&admin, kind, object.group_id()).await;
-    has_members.inspect_err(|error| log_error(context, kind, "describe the group", error)).ok()
+    has_members
+        .inspect_err(|error| log_error(context, kind, "describe the group", error))
+        .ok()
 }
 
 async fn has_members(admin: &Admin, kind: QueueKind, id: &str) -> Result<bool, AdminError> {
     if kind == QueueKind::ShareGroupDLQ {
-        return Ok(admin.share_group(id).await?.is_some_and(|group| !group.members.is_empty()));
+        return Ok(admin
+            .share_group(id)
+            .await?
+            .is_some_and(|group| !group.members.is_empty()));
     }
-    let Some(group_kind) = admin.group_kind(id).await? else { return Ok(false) };
-    // The members of a streams group cannot be counted. Without any, the first step stops the replay.
+    let Some(group_kind) = admin.group_kind(id).await? else {
+        return Ok(false);
+    };
+    // The members of a streams group cannot be counted. Without any, the first step stops the
+    // replay.
     Ok(admin.group_size(id, group_kind).await? != Some(0))
 }
 
@@ -121,7 +163,10 @@ async fn apply(
     decision: Decision,
 ) -> Option<AutoReplayStatus> {
     let cancel = Patch::Merge(json!({"spec": {"cancel": true}}));
-    let params = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
+    let params = PatchParams {
+        field_manager: Some(FIELD_MANAGER.into()),
+        ..PatchParams::default()
+    };
     for name in &decision.cancel {
         if let Err(error) = api.patch(name, &params, &cancel).await {
             log_unless_gone(context, kind, "cancel an automatic replay", &error);
@@ -133,11 +178,17 @@ async fn apply(
         }
     }
     let status = decision.status?;
-    let Some(replay) = decision.create else { return Some(status) };
-    let params = PostParams { field_manager: Some(FIELD_MANAGER.into()), ..PostParams::default() };
+    let Some(replay) = decision.create else {
+        return Some(status);
+    };
+    let params = PostParams {
+        field_manager: Some(FIELD_MANAGER.into()),
+        ..PostParams::default()
+    };
     match api.create(&params, &replay).await {
         Ok(_) => Some(decision::after_creation(status, &replay, now())),
-        // An earlier reconcile created it. The numbered name keeps a stale cache from starting two runs.
+        // An earlier reconcile created it. The numbered name keeps a stale cache from starting two
+        // runs.
         Err(kube::Error::Api(response)) if response.code == 409 => {
             Some(decision::after_creation(status, &replay, now()))
         }
@@ -153,7 +204,9 @@ fn requeue_delay(status: &AutoReplayStatus) -> Option<Duration> {
         return Some(RUNNING_INTERVAL);
     }
     let millis_left = status.next_run_time.as_ref()?.0.as_millisecond() - now();
-    Some(Duration::from_millis(u64::try_from(millis_left).unwrap_or(0) + 1))
+    Some(Duration::from_millis(
+        u64::try_from(millis_left).unwrap_or(0) + 1,
+    ))
 }
 
 fn log_unless_gone(context: &Context, kind: QueueKind, action: &str, error: &kube::Error) {

@@ -34,7 +34,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-/// Counts the open messages of all queues, and checks what their replays may do. Clones share their state.
+/// Counts the open messages of all queues, and checks what their replays may do. Clones share their
+/// state.
 #[derive(Clone)]
 pub struct CountService {
     pub ledgers: LedgerCache,
@@ -61,10 +62,15 @@ impl CountService {
 
     /// Notices new dead letters and ledger entries between resyncs. Runs until it is dropped.
     pub async fn poll(&self, context: &Context) {
-        tokio::join!(self.arrivals.poll(context), self.poll_ledgers(context), self.poll_groups(context));
+        tokio::join!(
+            self.arrivals.poll(context),
+            self.poll_ledgers(context),
+            self.poll_groups(context)
+        );
     }
 
-    /// Returns `None` if the topic is missing or the ledger is unreadable. The status then only omits the open count.
+    /// Returns `None` if the topic is missing or the ledger is unreadable. The status then only
+    /// omits the open count.
     pub async fn ledger_view(
         &self,
         context: &Context,
@@ -76,11 +82,18 @@ impl CountService {
             self.forget(object);
             return None;
         };
-        let sources = object.queue_status().map_or(&[][..], |status| &status.sources);
-        let view = self.ledgers.view(context, settings, topic.id, sources).await;
+        let sources = object
+            .queue_status()
+            .map_or(&[][..], |status| &status.sources);
+        let view = self
+            .ledgers
+            .view(context, settings, topic.id, sources)
+            .await;
         if let Err(error) = &view {
             tracing::warn!(topic = topic.name, %error, "cannot count the open dead letters");
-            context.metrics.failed(object.queue_kind().singular(), "ReadLedger");
+            context
+                .metrics
+                .failed(object.queue_kind().singular(), "ReadLedger");
         }
         view.ok()
     }
@@ -93,54 +106,82 @@ impl CountService {
         kafka: &QueueState<'_>,
         view: &LedgerView,
     ) -> OpenCount {
-        let (Some(stats), Some(topic)) = (kafka.backlog, kafka.topic.found()) else { return OpenCount::Unknown };
+        let (Some(stats), Some(topic)) = (kafka.backlog, kafka.topic.found()) else {
+            return OpenCount::Unknown;
+        };
         let name = QueueName {
             kind: object.queue_kind(),
             namespace: object.queue_namespace().into(),
             name: object.queue_name().into(),
             group: object.group_id().into(),
         };
-        self.arrivals.record(name.clone(), &settings, &topic.name, &stats.spans);
+        self.arrivals
+            .record(name.clone(), &settings, &topic.name, &stats.spans);
         if let Some(entry) = &view.unreadable {
             return unreadable::observe(context, object, &settings, (topic.id, stats), entry).await;
         }
         if let Some(count) = lost_entries::observe(context, object, &settings, topic, view).await {
             return count;
         }
-        if !self.ledger_losses.record(context, object, &settings, kafka).await {
+        if !self
+            .ledger_losses
+            .record(context, object, &settings, kafka)
+            .await
+        {
             return OpenCount::Unknown;
         }
         let last_count = LastCount::of(object);
         if stats.messages == 0 && !last_count.has_open_messages() {
             self.forget(object);
-            return OpenCount::Counted { summary: OpenSummary::default(), is_provisional: false };
+            return OpenCount::Counted {
+                summary: OpenSummary::default(),
+                is_provisional: false,
+            };
         }
         let count = async {
-            let Some(mut queue) = Queue::resolve(object, topic.name.clone(), settings, context.services()) else {
+            let Some(mut queue) =
+                Queue::resolve(object, topic.name.clone(), settings, context.services())
+            else {
                 return OpenCount::Counting;
             };
             queue.cluster_id = kafka.cluster_id.into();
             let tracker = context.backlogs.tracker(&queue, topic.id);
             tracker.set_sources(kafka.source_ids.keys().cloned().collect());
             let inputs = count_inputs(context, object, &queue, kafka, view);
-            let mut count =
-                self.open_counts.get(context, name.clone(), queue.clone(), topic.id, inputs, last_count).await;
+            let mut count = self
+                .open_counts
+                .get(
+                    context,
+                    name.clone(),
+                    queue.clone(),
+                    topic.id,
+                    inputs,
+                    last_count,
+                )
+                .await;
             if let OpenCount::Counted { summary, .. } = &mut count {
                 summary.traffic = tracker.traffic.measure(&queue);
             }
-            let has_open = !matches!(&count, OpenCount::Counted { summary, .. } if summary.count == 0);
-            self.open_counts.set_sampled(&name, topic.id, has_open.then(|| Arc::new(queue)));
+            let has_open =
+                !matches!(&count, OpenCount::Counted { summary, .. } if summary.count == 0);
+            self.open_counts
+                .set_sampled(&name, topic.id, has_open.then(|| Arc::new(queue)));
             count
         };
         let mut count = Box::pin(count).await;
         if let OpenCount::Counted { summary, .. } = &mut count {
-            self.queues.remove_declared(&mut summary.other_owners, kafka);
+            self.queues
+                .remove_declared(&mut summary.other_owners, kafka);
         }
         count
     }
 
     pub fn forget(&self, object: &dyn QueueResource) {
-        self.open_counts.forget(object.queue_kind(), object.queue_namespace(), object.queue_name());
+        self.open_counts.forget(
+            object.queue_kind(),
+            object.queue_namespace(),
+            object.queue_name(),
+        );
     }
 }
 
@@ -152,7 +193,10 @@ fn count_inputs(
     view: &LedgerView,
 ) -> CountInputs {
     CountInputs {
-        spans: kafka.backlog.map(|stats| stats.spans.clone()).unwrap_or_default(),
+        spans: kafka
+            .backlog
+            .map(|stats| stats.spans.clone())
+            .unwrap_or_default(),
         ledger_id: view.ledger_id,
         ledger_revision: view.revision,
         auto_replay: queue.auto_replay_selection(),
@@ -165,7 +209,8 @@ fn count_inputs(
     }
 }
 
-/// Returns the size and the newest time of each other topic to which the application writes dead letters.
+/// Returns the size and the newest time of each other topic to which the application writes dead
+/// letters.
 fn other_queues(context: &Context, object: &dyn QueueResource) -> Vec<(i64, Option<Time>)> {
     if object.application().is_none() {
         return Vec::new();
@@ -175,17 +220,32 @@ fn other_queues(context: &Context, object: &dyn QueueResource) -> Vec<(i64, Opti
             && other.queue_namespace() == object.queue_namespace()
             && other.dlq_ref() != object.dlq_ref()
     });
-    let backlogs = others.iter().filter_map(|other| other.queue_status()?.backlog.as_ref());
-    backlogs.map(|backlog| (backlog.messages, backlog.newest_time.clone())).collect()
+    let backlogs = others
+        .iter()
+        .filter_map(|other| other.queue_status()?.backlog.as_ref());
+    backlogs
+        .map(|backlog| (backlog.messages, backlog.newest_time.clone()))
+        .collect()
 }
 
 pub async fn schema_health(context: &Context, object: &dyn QueueResource) -> SchemaHealth {
     let stricter_queue = stricter_queue(context, object);
-    let Some(spec) = object.payload() else { return SchemaHealth { stricter_queue, ..SchemaHealth::default() } };
+    let Some(spec) = object.payload() else {
+        return SchemaHealth {
+            stricter_queue,
+            ..SchemaHealth::default()
+        };
+    };
     let check = async {
-        let (health, unused_masks) =
-            tokio::join!(context.schemas.health(object.queue_namespace(), spec), unused_masks(context, object));
-        SchemaHealth { unused_masks: unused_masks.unwrap_or_default(), stricter_queue, ..health }
+        let (health, unused_masks) = tokio::join!(
+            context.schemas.health(object.queue_namespace(), spec),
+            unused_masks(context, object)
+        );
+        SchemaHealth {
+            unused_masks: unused_masks.unwrap_or_default(),
+            stricter_queue,
+            ..health
+        }
     };
     Box::pin(check).await
 }
@@ -193,14 +253,27 @@ pub async fn schema_health(context: &Context, object: &dyn QueueResource) -> Sch
 fn stricter_queue(context: &Context, object: &dyn QueueResource) -> Option<String> {
     object.queue_status()?.sources.first()?;
     let is_other = |other: &dyn QueueResource| other.object_meta().uid != object.object_meta().uid;
-    let stricter = context.queues.filter(|other| is_other(other) && masks::is_stricter(other, object));
-    stricter.first().map(|other| format!("{} {}/{}", other.queue_kind(), other.queue_namespace(), other.queue_name()))
+    let stricter = context
+        .queues
+        .filter(|other| is_other(other) && masks::is_stricter(other, object));
+    stricter.first().map(|other| {
+        format!(
+            "{} {}/{}",
+            other.queue_kind(),
+            other.queue_namespace(),
+            other.queue_name()
+        )
+    })
 }
 
 async fn unused_masks(context: &Context, object: &dyn QueueResource) -> Option<Vec<String>> {
     object.masks().first()?;
     let topic = object.queue_status()?.topic.as_ref()?.name.clone();
-    let settings = context.connections.resolve(&context.client, object.queue_namespace(), object.kafka()).await.ok()?;
+    let settings = context
+        .connections
+        .resolve(&context.client, object.queue_namespace(), object.kafka())
+        .await
+        .ok()?;
     let queue = Queue::resolve(object, topic, settings, context.services())?;
     Some(context.mask_checks.unused(object, &queue).await)
 }

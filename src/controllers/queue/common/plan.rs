@@ -33,5 +33,7 @@ impl<T: Clone> StatusUpdate<T> {
 
 /// Truncates to whole seconds, as Kubernetes does. A finer time would never equal the stored one.
 pub fn to_time(milliseconds: i64) -> Option<Time> {
-    jiff::Timestamp::from_second(milliseconds.div_euclid(1000)).ok().map(Time)
+    jiff::Timestamp::from_second(milliseconds.div_euclid(1000))
+        .ok()
+        .map(Time)
 }

@@ -32,7 +32,8 @@ pub struct Inputs {
     pub strimzi: Option<StrimziCluster>,
 }
 
-/// Adds any obstacles to `replayable`. Returns `status.replayTopics`, or `None` to keep it because Kafka could not be observed.
+/// Adds any obstacles to `replayable`. Returns `status.replayTopics`, or `None` to keep it because
+/// Kafka could not be observed.
 pub async fn reconcile(
     context: &Context,
     cache: &AccessCache,
@@ -45,17 +46,31 @@ pub async fn reconcile(
     }
     let inputs = inputs?;
     let names = plan::sources_by_topic(object, inputs).into_keys().collect();
-    let dead_letter_topics = context.queues.dead_letter_topics(&inputs.cluster_id, &inputs.dead_letter_topic, &names);
-    let reserved = ReservedTopics { dead_letter_topics: &dead_letter_topics, ledger: &context.config.ledger_topic };
+    let dead_letter_topics =
+        context
+            .queues
+            .dead_letter_topics(&inputs.cluster_id, &inputs.dead_letter_topic, &names);
+    let reserved = ReservedTopics {
+        dead_letter_topics: &dead_letter_topics,
+        ledger: &context.config.ledger_topic,
+    };
     match Box::pin(observe_and_create(context, cache, object, inputs, reserved)).await {
         Ok(topics) => {
             let obstacles = plan::obstacles(object, &topics, reserved);
             *replayable = replayable::with_obstacles(replayable, obstacles);
-            Some(topics.iter().map(|topic| plan::status(object, topic)).collect())
+            Some(
+                topics
+                    .iter()
+                    .map(|topic| plan::status(object, topic))
+                    .collect(),
+            )
         }
         Err(error) => {
             if replayable.is_true() {
-                *replayable = Check { status: ConditionStatus::Unknown, ..Check::kafka_error(&error) };
+                *replayable = Check {
+                    status: ConditionStatus::Unknown,
+                    ..Check::kafka_error(&error)
+                };
             }
             None
         }
@@ -69,16 +84,27 @@ async fn observe_and_create(
     inputs: &Inputs,
     reserved: ReservedTopics<'_>,
 ) -> Result<Vec<ReplayTopicState>, AdminError> {
-    let Some(settings) = context.connections.last_resolved(object.queue_namespace(), object.kafka()) else {
+    let Some(settings) = context
+        .connections
+        .last_resolved(object.queue_namespace(), object.kafka())
+    else {
         return Ok(Vec::new());
     };
     let admin = context.clusters.admin(&settings);
-    let mut topics = observe::observe(&admin, (cache, &settings), plan::sources_by_topic(object, inputs)).await?;
+    let mut topics = observe::observe(
+        &admin,
+        (cache, &settings),
+        plan::sources_by_topic(object, inputs),
+    )
+    .await?;
     for topic in &mut topics {
         if inputs.starts_at_latest {
-            topic.may_be_skipped = observe::lacks_start_offset(&admin, object.group_id(), &topic.lookup).await?;
+            topic.may_be_skipped =
+                observe::lacks_start_offset(&admin, object.group_id(), &topic.lookup).await?;
         }
-        let Some(new) = plan::new_topic(object, topic, reserved) else { continue };
+        let Some(new) = plan::new_topic(object, topic, reserved) else {
+            continue;
+        };
         if inputs.may_create && context.leadership.is_held() {
             topic.creation = Some(match &inputs.strimzi {
                 Some(cluster) => create_kafka_topic(context, object, cluster, new).await,
@@ -89,15 +115,26 @@ async fn observe_and_create(
     Ok(topics)
 }
 
-async fn create_topic(context: &Context, object: &dyn QueueResource, admin: &Admin, new: &NewTopic) -> Creation {
+async fn create_topic(
+    context: &Context,
+    object: &dyn QueueResource,
+    admin: &Admin,
+    new: &NewTopic,
+) -> Creation {
     if let Err(error) = admin.create_topic(new).await {
         return Creation::Pending(error.to_string());
     }
-    publish(context, object, "TopicCreated", format!("created the replay topic {}", new.name));
+    publish(
+        context,
+        object,
+        "TopicCreated",
+        format!("created the replay topic {}", new.name),
+    );
     Creation::Done
 }
 
-/// The KafkaTopic has no owner, because consumers stay subscribed to its topic after the queue is deleted.
+/// The KafkaTopic has no owner, because consumers stay subscribed to its topic after the queue is
+/// deleted.
 async fn create_kafka_topic(
     context: &Context,
     object: &dyn QueueResource,
@@ -106,9 +143,13 @@ async fn create_kafka_topic(
 ) -> Creation {
     let (namespace, name) = (object.queue_namespace(), name_for(&new.name));
     let owner = object.object_meta().uid.clone().unwrap_or_default();
-    let waiting =
-        Creation::Pending(format!("Strimzi's Topic Operator has not created it yet. Check KafkaTopic {name}"));
-    let version = match KafkaTopicClient::default().get(&context.client, namespace, &name, &owner).await {
+    let waiting = Creation::Pending(format!(
+        "Strimzi's Topic Operator has not created it yet. Check KafkaTopic {name}"
+    ));
+    let version = match KafkaTopicClient::default()
+        .get(&context.client, namespace, &name, &owner)
+        .await
+    {
         Ok(KafkaTopicLookup::Absent { version }) => version,
         Ok(KafkaTopicLookup::Found { .. }) => return waiting,
         Ok(KafkaTopicLookup::NotServed) => {
@@ -118,7 +159,10 @@ async fn create_kafka_topic(
         }
         Err(error) => return Creation::Pending(error.to_string()),
     };
-    let note = format!("created KafkaTopic {name} for the replay topic {}", new.name);
+    let note = format!(
+        "created KafkaTopic {name} for the replay topic {}",
+        new.name
+    );
     let desired = DesiredKafkaTopic {
         version,
         name,
@@ -143,5 +187,10 @@ async fn create_kafka_topic(
 
 fn publish(context: &Context, object: &dyn QueueResource, reason: &str, note: String) {
     tracing::info!(reason, "{note}");
-    context.events.normal(&object.object_reference(), reason, "CreateReplayTopic", note);
+    context.events.normal(
+        &object.object_reference(),
+        reason,
+        "CreateReplayTopic",
+        note,
+    );
 }

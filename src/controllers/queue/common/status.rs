@@ -14,14 +14,23 @@ use kube::{Resource, ResourceExt};
 use serde::de::DeserializeOwned;
 use std::fmt::Debug;
 
-/// `now` alone never changes the status, because a condition's transition time moves only with its status.
-pub fn set_conditions(status: &mut ShareGroupDLQStatus, checks: &Checks, generation: Option<i64>, now: &Time) {
+/// `now` alone never changes the status, because a condition's transition time moves only with its
+/// status.
+pub fn set_conditions(
+    status: &mut ShareGroupDLQStatus,
+    checks: &Checks,
+    generation: Option<i64>,
+    now: &Time,
+) {
     status.observed_generation = generation;
     let degraded = conditions::find(&status.conditions, conditions::DEGRADED);
     let has_known_degraded = degraded.is_some_and(|before| before.status != "Unknown");
     for planned in checks.conditions() {
         // Keep the last known warnings until Kafka is reachable again.
-        if has_known_degraded && planned.type_ == conditions::DEGRADED && planned.status == ConditionStatus::Unknown {
+        if has_known_degraded
+            && planned.type_ == conditions::DEGRADED
+            && planned.status == ConditionStatus::Unknown
+        {
             continue;
         }
         conditions::set(
@@ -35,11 +44,14 @@ pub fn set_conditions(status: &mut ShareGroupDLQStatus, checks: &Checks, generat
         );
     }
     if checks.schemas.is_none() {
-        status.conditions.retain(|condition| condition.type_ != conditions::SCHEMAS_READY);
+        status
+            .conditions
+            .retain(|condition| condition.type_ != conditions::SCHEMAS_READY);
     }
 }
 
-/// Publishes the changes from `current` to `status`. `is_retry` means that Kafka could not be observed.
+/// Publishes the changes from `current` to `status`. `is_retry` means that Kafka could not be
+/// observed.
 pub fn publish_events(
     context: &Context,
     object: &dyn QueueResource,
@@ -67,23 +79,40 @@ pub fn publish_events(
     if current != Some(status)
         && let Some(after) = &status.auto_replay
     {
-        auto_replay::events::publish(context, object, current.and_then(|status| status.auto_replay.as_deref()), after);
+        auto_replay::events::publish(
+            context,
+            object,
+            current.and_then(|status| status.auto_replay.as_deref()),
+            after,
+        );
     }
 }
 
 pub fn count_failure(context: &Context, checks: &Checks) {
     let ready = checks.ready();
     if !ready.is_true() && !is_pending(ready.reason) {
-        context.metrics.failed(checks.kind.singular(), &ready.reason.to_string());
+        context
+            .metrics
+            .failed(checks.kind.singular(), &ready.reason.to_string());
     }
 }
 
 /// Sets Ready to Unknown, until a reconcile succeeds again.
-pub async fn write_internal_error<K>(context: &Context, object: &impl ResourceExt) -> kube::Result<()>
+pub async fn write_internal_error<K>(
+    context: &Context,
+    object: &impl ResourceExt,
+) -> kube::Result<()>
 where
-    K: QueueResource + Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned,
+    K: QueueResource
+        + Resource<Scope = NamespaceResourceScope, DynamicType = ()>
+        + Clone
+        + Debug
+        + DeserializeOwned,
 {
-    let queue = context.namespaced::<K>(&object.namespace().unwrap_or_default()).get(&object.name_any()).await?;
+    let queue = context
+        .namespaced::<K>(&object.namespace().unwrap_or_default())
+        .get(&object.name_any())
+        .await?;
     let mut status = queue.queue_status().cloned().unwrap_or_default();
     conditions::set(
         &mut status.conditions,
@@ -94,5 +123,7 @@ where
         queue.meta().generation,
         &Time(jiff::Timestamp::now()),
     );
-    apply_status(&context.client, &queue, queue.resource_version(), &status).await.map(drop)
+    apply_status(&context.client, &queue, queue.resource_version(), &status)
+        .await
+        .map(drop)
 }

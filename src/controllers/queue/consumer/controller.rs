@@ -6,7 +6,9 @@ use crate::api::{ConsumerGroupDLQ, ConsumerGroupDLQStatus, Time};
 use crate::controllers::context::Context;
 use crate::controllers::error::ReconcileError;
 use crate::controllers::queue::common::observe::CountService;
-use crate::controllers::queue::common::status::{count_failure, publish_events, write_internal_error};
+use crate::controllers::queue::common::status::{
+    count_failure, publish_events, write_internal_error,
+};
 use crate::controllers::queue::common::{auto_replay, replay_topic, until_next_resync};
 use crate::controllers::runner::{CONFLICT_DELAY, Objects, Reconciler};
 use crate::controllers::supervisor::Supervised;
@@ -63,7 +65,11 @@ impl Reconciler for Controller {
 }
 
 impl Controller {
-    pub fn new(context: Arc<Context>, objects: Arc<Objects<Guarded>>, counts: CountService) -> Self {
+    pub fn new(
+        context: Arc<Context>,
+        objects: Arc<Objects<Guarded>>,
+        counts: CountService,
+    ) -> Self {
         Self {
             context,
             objects,
@@ -79,13 +85,23 @@ impl Controller {
         }
         let observed = observe(&self.context, &self.caches, object).await;
         let mut plan = plan::plan(object, &observed);
-        let (cache, inputs) = (&self.caches.counts.access, plan.replay_topic_inputs.as_deref());
-        plan.replay_topics =
-            replay_topic::reconcile(&self.context, cache, object, inputs, &mut plan.checks.replayable).await;
+        let (cache, inputs) = (
+            &self.caches.counts.access,
+            plan.replay_topic_inputs.as_deref(),
+        );
+        plan.replay_topics = replay_topic::reconcile(
+            &self.context,
+            cache,
+            object,
+            inputs,
+            &mut plan.checks.replayable,
+        )
+        .await;
         let mut next_run = None;
         if auto_replay::applies_to(object) {
             let is_ready = plan.checks.ready().is_true();
-            let stage = auto_replay::reconcile(&self.context, object, plan.count.as_deref(), is_ready);
+            let stage =
+                auto_replay::reconcile(&self.context, object, plan.count.as_deref(), is_ready);
             (plan.auto_replay, next_run) = Box::pin(stage).await;
         }
         let status = plan.status(object, &Time(jiff::Timestamp::now()));
@@ -94,20 +110,42 @@ impl Controller {
             return Ok(Action::requeue(CONFLICT_DELAY));
         }
         count_failure(&self.context, &plan.checks);
-        publish_events(&self.context, object, &plan.checks, object.status.as_ref(), &status, plan.is_retry);
+        publish_events(
+            &self.context,
+            object,
+            &plan.checks,
+            object.status.as_ref(),
+            &status,
+            plan.is_retry,
+        );
         if plan.is_retry {
-            self.context.metrics.reconciled(KIND.singular(), Outcome::Failed);
+            self.context
+                .metrics
+                .reconciled(KIND.singular(), Outcome::Failed);
             return Ok(Action::requeue(self.objects.backoff.next_delay(object)));
         }
         self.objects.backoff.reset(object);
-        let outcome = if has_changed { Outcome::Changed } else { Outcome::Unchanged };
+        let outcome = if has_changed {
+            Outcome::Changed
+        } else {
+            Outcome::Unchanged
+        };
         self.context.metrics.reconciled(KIND.singular(), outcome);
-        // Open messages are counted only once the stored status names the cluster, and writing it triggers no reconcile.
-        if status.broker.is_some() && object.status.as_ref().is_none_or(|stored| stored.broker.is_none()) {
+        // Open messages are counted only once the stored status names the cluster, and writing it
+        // triggers no reconcile.
+        if status.broker.is_some()
+            && object
+                .status
+                .as_ref()
+                .is_none_or(|stored| stored.broker.is_none())
+        {
             return Ok(Action::requeue(CONFLICT_DELAY));
         }
         let interval = auto_replay::resync_interval(object, self.context.config.resync());
-        Ok(Action::requeue(until_next_resync(interval, self.started_at.elapsed()).min(next_run.unwrap_or(interval))))
+        Ok(Action::requeue(
+            until_next_resync(interval, self.started_at.elapsed())
+                .min(next_run.unwrap_or(interval)),
+        ))
     }
 
     /// Returns false if the object has changed or is gone.
@@ -121,9 +159,20 @@ impl Controller {
         if !self.context.leadership.is_held() {
             return Err(ReconcileError::LeaseLost);
         }
-        match Box::pin(apply_status(&self.context.client, object, object.resource_version(), status)).await {
+        match Box::pin(apply_status(
+            &self.context.client,
+            object,
+            object.resource_version(),
+            status,
+        ))
+        .await
+        {
             Ok(_) => Ok(true),
-            Err(kube::Error::Api(response)) if response.is_not_found() || response.is_conflict() => Ok(false),
+            Err(kube::Error::Api(response))
+                if response.is_not_found() || response.is_conflict() =>
+            {
+                Ok(false)
+            }
             Err(error) => Err(ReconcileError::StatusWriteFailed(Box::new(error))),
         }
     }

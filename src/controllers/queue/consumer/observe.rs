@@ -22,8 +22,13 @@ use redrive_core::time::{Millis, now};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-const TOPIC_CONFIGS: [&str; 5] =
-    [config::CLEANUP, config::RETENTION, config::RETENTION_BYTES, config::MAX_MESSAGE, TIMESTAMP_TYPE];
+const TOPIC_CONFIGS: [&str; 5] = [
+    config::CLEANUP,
+    config::RETENTION,
+    config::RETENTION_BYTES,
+    config::MAX_MESSAGE,
+    TIMESTAMP_TYPE,
+];
 
 /// The caches that all objects share.
 pub struct Caches {
@@ -34,7 +39,11 @@ pub struct Caches {
 
 impl Caches {
     pub fn new(counts: CountService) -> Self {
-        Self { counts, clusters: Cache::default(), samples: SampleCache::default() }
+        Self {
+            counts,
+            clusters: Cache::default(),
+            samples: SampleCache::default(),
+        }
     }
 }
 
@@ -91,9 +100,14 @@ pub struct KafkaState {
 }
 
 impl KafkaState {
-    /// Whether the topic holds the group's input. A format without coordinates accepts any record as a dead letter.
+    /// Whether the topic holds the group's input. A format without coordinates accepts any record
+    /// as a dead letter.
     pub fn is_source_topic(&self) -> bool {
-        self.reads_topic && self.samples.as_ref().is_ok_and(Samples::all_lack_coordinates)
+        self.reads_topic
+            && self
+                .samples
+                .as_ref()
+                .is_ok_and(Samples::all_lack_coordinates)
     }
 
     pub fn state(&self) -> QueueState<'_> {
@@ -114,14 +128,28 @@ impl KafkaState {
     }
 }
 
-pub async fn observe(context: &Context, caches: &Caches, object: &ConsumerGroupDLQ) -> ConsumerQueueObservation {
+pub async fn observe(
+    context: &Context,
+    caches: &Caches,
+    object: &ConsumerGroupDLQ,
+) -> ConsumerQueueObservation {
     let last_observed_at = context.observations.last_unchanged_at(object);
     let started_at = now();
-    let (kafka, schemas) = tokio::join!(observe_kafka(context, caches, object), schema_health(context, object));
+    let (kafka, schemas) = tokio::join!(
+        observe_kafka(context, caches, object),
+        schema_health(context, object)
+    );
     if let Ok(kafka) = &kafka {
-        context.observations.record(object, &kafka.source_ids, started_at);
+        context
+            .observations
+            .record(object, &kafka.source_ids, started_at);
     }
-    ConsumerQueueObservation { kafka, schemas, last_observed_at, now: now() }
+    ConsumerQueueObservation {
+        kafka,
+        schemas,
+        last_observed_at,
+        now: now(),
+    }
 }
 
 async fn observe_kafka(
@@ -132,24 +160,61 @@ async fn observe_kafka(
     let spec = &object.spec;
     let ledger = &context.config.ledger_topic;
     let retry_topics = spec.retry_topics.iter().map(|retry| &retry.name);
-    if retry_topics.chain(&spec.source_topics).chain([&spec.topic.name]).any(|topic| topic == ledger) {
-        return Err(ObserveError::NamesLedger { ledger: ledger.clone() });
+    if retry_topics
+        .chain(&spec.source_topics)
+        .chain([&spec.topic.name])
+        .any(|topic| topic == ledger)
+    {
+        return Err(ObserveError::NamesLedger {
+            ledger: ledger.clone(),
+        });
     }
-    let settings = context.connections.resolve(&context.client, object.queue_namespace(), &spec.kafka).await;
+    let settings = context
+        .connections
+        .resolve(&context.client, object.queue_namespace(), &spec.kafka)
+        .await;
     let settings = settings.map_err(ObserveError::NotConnected)?;
     let admin = context.clusters.admin(&settings);
-    let cluster = caches.clusters.get_or_fetch(settings.clone(), read_cluster(&settings, &admin, ledger)).await;
+    let cluster = caches
+        .clusters
+        .get_or_fetch(settings.clone(), read_cluster(&settings, &admin, ledger))
+        .await;
     let cluster = cluster.map_err(ObserveError::Failed)?;
-    let mut kafka = Box::new(read_kafka_state(context, &admin, cluster, object).await.map_err(ObserveError::Failed)?);
-    kafka.prerequisites = caches.counts.access.get(context, object, &settings, &kafka.topic).await;
+    let mut kafka = Box::new(
+        read_kafka_state(context, &admin, cluster, object)
+            .await
+            .map_err(ObserveError::Failed)?,
+    );
+    kafka.prerequisites = caches
+        .counts
+        .access
+        .get(context, object, &settings, &kafka.topic)
+        .await;
     if let (Some(topic), Some(stats)) = (kafka.topic.found(), &kafka.backlog) {
-        kafka.samples = Box::pin(caches.samples.get(&settings, object, topic.id, &stats.spans)).await;
+        kafka.samples = Box::pin(
+            caches
+                .samples
+                .get(&settings, object, topic.id, &stats.spans),
+        )
+        .await;
     }
     // A mistyped name may lead to a large topic of ordinary records, which must not be scanned.
-    if kafka.is_source_topic() || !kafka.samples.as_ref().is_ok_and(|samples| samples.mismatch().is_none()) {
+    if kafka.is_source_topic()
+        || !kafka
+            .samples
+            .as_ref()
+            .is_ok_and(|samples| samples.mismatch().is_none())
+    {
         caches.counts.forget(object);
-    } else if let Some(view) = caches.counts.ledger_view(context, object, &settings, &kafka.state()).await {
-        let open = caches.counts.count(context, object, settings, &kafka.state(), &view).await;
+    } else if let Some(view) = caches
+        .counts
+        .ledger_view(context, object, &settings, &kafka.state())
+        .await
+    {
+        let open = caches
+            .counts
+            .count(context, object, settings, &kafka.state(), &view)
+            .await;
         if let Some(stats) = &mut kafka.backlog {
             stats.open = open;
         }
@@ -157,11 +222,19 @@ async fn observe_kafka(
     Ok(kafka)
 }
 
-async fn read_cluster(settings: &Settings, admin: &Admin, ledger: &str) -> Result<Arc<ClusterInfo>, AdminError> {
-    let (id, groups, lookup) = tokio::try_join!(admin.cluster_id(), admin.groups(), admin.topic(ledger))?;
+async fn read_cluster(
+    settings: &Settings,
+    admin: &Admin,
+    ledger: &str,
+) -> Result<Arc<ClusterInfo>, AdminError> {
+    let (id, groups, lookup) =
+        tokio::try_join!(admin.cluster_id(), admin.groups(), admin.topic(ledger))?;
     Ok(Arc::new(ClusterInfo {
         id,
-        groups: groups.into_iter().map(|group| (group.id, group.kind)).collect(),
+        groups: groups
+            .into_iter()
+            .map(|group| (group.id, group.kind))
+            .collect(),
         ledger: lookup.found().map(|topic| topic.id),
         hidden_ledger: (lookup == TopicLookup::NotAuthorized).then(|| ledger.to_owned()),
         cleartext_warning: settings.cleartext_warning(),
@@ -176,27 +249,41 @@ async fn read_kafka_state(
 ) -> Result<KafkaState, AdminError> {
     let spec = &object.spec;
     let topic_name = spec.topic.name.clone();
-    let (topic, committed) = tokio::join!(admin.topic(&topic_name), admin.batched_committed_offsets(&spec.group_id));
+    let (topic, committed) = tokio::join!(
+        admin.topic(&topic_name),
+        admin.batched_committed_offsets(&spec.group_id)
+    );
     let topic = topic?;
     let (committed, group_error) = match committed {
         Err(error) if error.is_not_authorized() => (BTreeMap::new(), Some(error)),
         committed => (committed?, None),
     };
-    let reads_topic = committed.keys().any(|partition| partition.topic == topic_name);
+    let reads_topic = committed
+        .keys()
+        .any(|partition| partition.topic == topic_name);
     let mut sources: BTreeSet<_> = spec.source_topics.iter().cloned().collect();
-    // An internal topic shows that the application commits as Kafka Streams does, so it counts even if it is not declared.
-    // So does a replay topic.
-    let read = committed.into_keys().map(|partition| partition.topic).filter(|topic| *topic != topic_name);
+    // An internal topic shows that the application commits as Kafka Streams does, so it counts even
+    // if it is not declared. So does a replay topic.
+    let read = committed
+        .into_keys()
+        .map(|partition| partition.topic)
+        .filter(|topic| *topic != topic_name);
     let is_implied = |topic: &String| {
         is_internal_topic(topic, Some(&spec.group_id))
-            || spec.replay_topic.as_ref().is_some_and(|replay_topic| replay_topic.matches(topic))
+            || spec
+                .replay_topic
+                .as_ref()
+                .is_some_and(|replay_topic| replay_topic.matches(topic))
     };
     sources.extend(read.filter(|topic| spec.source_topics.is_empty() || is_implied(topic)));
     let described = describe_sources(admin, &sources).await?;
     let (topic, topic_configs, backlog) = match topic {
         TopicLookup::Found(topic) => {
             let configs = admin.topic_config(&topic.name, ConfigNames::only(TOPIC_CONFIGS));
-            let (configs, backlog) = tokio::try_join!(configs, backlog::read(admin, &context.metrics, KIND, &topic))?;
+            let (configs, backlog) = tokio::try_join!(
+                configs,
+                backlog::read(admin, &context.metrics, KIND, &topic)
+            )?;
             match configs {
                 // The topic was deleted after the lookup.
                 Err(error) if error.is_unknown() => (TopicLookup::Missing, None, None),

@@ -1,4 +1,5 @@
-//! All of the controller's rules. They turn an object and the observed state into a status, without I/O or a clock.
+//! All of the controller's rules. They turn an object and the observed state into a status, without
+//! I/O or a clock.
 
 #[cfg(test)]
 mod tests;
@@ -7,13 +8,15 @@ mod warnings;
 use super::KIND;
 use super::observe::{ConsumerQueueObservation, KafkaState, ObserveError};
 use crate::api::{
-    AutoReplayStatus, Backlog, BrokerStatus, ConsumerGroupDLQ, ConsumerGroupDLQStatus, DlqReason as Reason,
-    ReplayTopicStatus, SourceStatus, StrimziCluster, Time, TopicStatus,
+    AutoReplayStatus, Backlog, BrokerStatus, ConsumerGroupDLQ, ConsumerGroupDLQStatus,
+    DlqReason as Reason, ReplayTopicStatus, SourceStatus, StrimziCluster, Time, TopicStatus,
 };
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::{Check, Checks};
 use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id};
-use crate::controllers::queue::common::plan::{StatusUpdate, backlog, replayable, schemas, source_ids};
+use crate::controllers::queue::common::plan::{
+    StatusUpdate, backlog, replayable, schemas, source_ids,
+};
 use crate::controllers::queue::common::replay_topic;
 use crate::controllers::queue::common::status::set_conditions;
 use crate::kafka::admin::{TopicLookup, required_acl};
@@ -32,7 +35,8 @@ pub struct Plan {
     backlog: StatusUpdate<Backlog>,
     /// `None` keeps the current value.
     sources: Option<Vec<SourceStatus>>,
-    /// The count behind `backlog`. It is set only for a queue with automatic replay, whose stage then fills in `auto_replay`.
+    /// The count behind `backlog`. It is set only for a queue with automatic replay, whose stage
+    /// then fills in `auto_replay`.
     pub count: Option<Box<OpenCount>>,
     pub auto_replay: StatusUpdate<Box<AutoReplayStatus>>,
     /// Set for a queue with a replay topic, whose stage then fills in `replay_topics`.
@@ -58,15 +62,23 @@ impl Plan {
 }
 
 pub fn plan(object: &ConsumerGroupDLQ, observed: &ConsumerQueueObservation) -> Plan {
-    let retry = |check| Plan { is_retry: true, ..unobserved(object, check) };
+    let retry = |check| Plan {
+        is_retry: true,
+        ..unobserved(object, check)
+    };
     let mut plan = match &observed.kafka {
         Ok(kafka) => plan_with_state(object, observed, kafka),
         Err(ObserveError::NotConnected(error)) => retry(Check::connect_error(error)),
         Err(ObserveError::Failed(error)) => retry(Check::kafka_error(error)),
         Err(ObserveError::NamesLedger { ledger }) => {
-            let message = format!("{ledger} is Redrive's ledger. Name only the application's own topics in the spec");
+            let message = format!(
+                "{ledger} is Redrive's ledger. Name only the application's own topics in the spec"
+            );
             // Without a topic in the status, no query or replay can use the queue.
-            Plan { topic: StatusUpdate::Clear, ..unobserved(object, Check::stalled(Reason::InvalidTopicName, message)) }
+            Plan {
+                topic: StatusUpdate::Clear,
+                ..unobserved(object, Check::stalled(Reason::InvalidTopicName, message))
+            }
         }
     };
     plan.checks.schemas = schemas::check(object, &observed.schemas);
@@ -89,16 +101,24 @@ fn unobserved(object: &ConsumerGroupDLQ, cause: Check) -> Plan {
     }
 }
 
-fn plan_with_state(object: &ConsumerGroupDLQ, observed: &ConsumerQueueObservation, kafka: &KafkaState) -> Plan {
+fn plan_with_state(
+    object: &ConsumerGroupDLQ,
+    observed: &ConsumerQueueObservation,
+    kafka: &KafkaState,
+) -> Plan {
     let state = kafka.state();
     if let Some(changed) = check_cluster_id(object, &state) {
         return unobserved(object, changed);
     }
     let topic = check_topic(object, kafka);
-    // Without a topic in the status, queries and replays report the cause instead of finding nothing.
+    // Without a topic in the status, queries and replays report the cause instead of finding
+    // nothing.
     let (topic_status, backlog) = match topic.reason {
         Reason::FormatMismatch | Reason::SameAsSource => (StatusUpdate::Clear, StatusUpdate::Clear),
-        _ => (topic_status(&kafka.topic), backlog_status(object, kafka, observed.now)),
+        _ => (
+            topic_status(&kafka.topic),
+            backlog_status(object, kafka, observed.now),
+        ),
     };
     let checks = Checks {
         kind: KIND,
@@ -110,7 +130,10 @@ fn plan_with_state(object: &ConsumerGroupDLQ, observed: &ConsumerQueueObservatio
         conflict: None,
         warnings: warnings::collect(object, observed, kafka, backlog::after(object, &backlog)),
         suspended: object.spec.suspend,
-        summary: format!("reading the dead letters of {} in {}", object.spec.group_id, kafka.topic_name),
+        summary: format!(
+            "reading the dead letters of {} in {}",
+            object.spec.group_id, kafka.topic_name
+        ),
     };
     let broker = BrokerStatus {
         cluster_id: Some(kafka.cluster.id.clone()),
@@ -122,7 +145,12 @@ fn plan_with_state(object: &ConsumerGroupDLQ, observed: &ConsumerQueueObservatio
         broker: StatusUpdate::Set(broker),
         topic: topic_status,
         backlog,
-        sources: Some(source_ids::status(object, &state, observed.last_observed_at, observed.now)),
+        sources: Some(source_ids::status(
+            object,
+            &state,
+            observed.last_observed_at,
+            observed.now,
+        )),
         count: backlog::count_for_auto_replay(object, &state),
         replay_topic_inputs: replayable::replay_topic_inputs(
             object,
@@ -139,7 +167,8 @@ fn plan_with_state(object: &ConsumerGroupDLQ, observed: &ConsumerQueueObservatio
 /// By default, a Topic Operator watches only the namespace of its cluster.
 fn local_strimzi(object: &ConsumerGroupDLQ) -> Option<&StrimziCluster> {
     let cluster = object.spec.kafka.strimzi_cluster.as_ref()?;
-    (cluster.namespace.is_none() || cluster.namespace == object.metadata.namespace).then_some(cluster)
+    (cluster.namespace.is_none() || cluster.namespace == object.metadata.namespace)
+        .then_some(cluster)
 }
 
 fn check_topic(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
@@ -148,8 +177,9 @@ fn check_topic(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
         TopicLookup::Found(_) if kafka.is_source_topic() => Check::stalled(
             Reason::SameAsSource,
             format!(
-                "group {} reads {name}, and its records have no dead-letter headers, so it is a source topic. Create a new \
-                 ConsumerGroupDLQ with the dead-letter topic in spec.topic.name",
+                "group {} reads {name}, and its records have no dead-letter headers, so it is a \
+                 source topic. Create a new ConsumerGroupDLQ with the dead-letter topic in \
+                 spec.topic.name",
                 object.spec.group_id
             ),
         ),
@@ -157,8 +187,8 @@ fn check_topic(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
         TopicLookup::Missing => Check::progressing(
             Reason::TopicMissing,
             format!(
-                "topic {name} does not exist. Create it, or wait until the application does. If spec.topic.name is mistyped, \
-                 create a new ConsumerGroupDLQ"
+                "topic {name} does not exist. Create it, or wait until the application does. If \
+                 spec.topic.name is mistyped, create a new ConsumerGroupDLQ"
             ),
         ),
         TopicLookup::NotAuthorized => Check::stalled(
@@ -170,7 +200,10 @@ fn check_topic(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
         ),
         TopicLookup::Invalid => Check::stalled(
             Reason::InvalidTopicName,
-            format!("Kafka rejects the topic name {name}. Create a new ConsumerGroupDLQ with another spec.topic.name"),
+            format!(
+                "Kafka rejects the topic name {name}. Create a new ConsumerGroupDLQ with another \
+                 spec.topic.name"
+            ),
         ),
     }
 }
@@ -183,7 +216,12 @@ fn check_format(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
         Err(error) if error.kind() == ErrorKind::Denied => {
             return Check::stalled(Reason::NotAuthorized, error.to_string());
         }
-        Err(error) => return Check::progressing(Reason::KafkaRefused, format!("{error}. Redrive will retry")),
+        Err(error) => {
+            return Check::progressing(
+                Reason::KafkaRefused,
+                format!("{error}. Redrive will retry"),
+            );
+        }
     };
     let Some((cause, writer)) = samples.mismatch() else {
         return Check::passed(Reason::Exists, format!("topic {name} exists"));
@@ -192,19 +230,31 @@ fn check_format(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
         Some(Writer::Application(found)) if object.spec.custom.is_some() => {
             format!("They have format {found}. Remove spec.custom, and set spec.format: {found}")
         }
-        Some(Writer::Application(found)) => format!("They have format {found}. Set spec.format: {found}"),
-        Some(Writer::Broker) => "Brokers wrote them for a share group. Use a ShareGroupDLQ instead".into(),
+        Some(Writer::Application(found)) => {
+            format!("They have format {found}. Set spec.format: {found}")
+        }
+        Some(Writer::Broker) => {
+            "Brokers wrote them for a share group. Use a ShareGroupDLQ instead".into()
+        }
         None => {
-            let fields =
-                if object.spec.custom.is_some() { "spec.custom and spec.topic.name" } else { "spec.topic.name" };
+            let fields = if object.spec.custom.is_some() {
+                "spec.custom and spec.topic.name"
+            } else {
+                "spec.topic.name"
+            };
             format!(
-                "They have no other known format either. Check {fields}. To infer a mapping for format: Custom, delete the queue and run kubectl redrive create with --dead-letter-topic"
+                "They have no other known format either. Check {fields}. To infer a mapping for \
+                 format: Custom, delete the queue and run kubectl redrive create with \
+                 --dead-letter-topic"
             )
         }
     };
     Check::stalled(
         Reason::FormatMismatch,
-        format!("the oldest and newest records in {name} do not have format {format} ({cause}). {remedy}"),
+        format!(
+            "the oldest and newest records in {name} do not have format {format} ({cause}). \
+             {remedy}"
+        ),
     )
 }
 
@@ -225,7 +275,11 @@ fn check_group(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
 fn topic_status(topic: &TopicLookup) -> StatusUpdate<TopicStatus> {
     match topic {
         TopicLookup::Found(topic) => {
-            let replicas = topic.partitions.iter().map(|partition| partition.replicas.len()).min();
+            let replicas = topic
+                .partitions
+                .iter()
+                .map(|partition| partition.replicas.len())
+                .min();
             StatusUpdate::Set(TopicStatus {
                 name: topic.name.clone(),
                 id: Some(topic_id_text(topic.id)),
@@ -239,10 +293,18 @@ fn topic_status(topic: &TopicLookup) -> StatusUpdate<TopicStatus> {
     }
 }
 
-/// If dead letters have the timestamps of their originals, nothing shows how many failed in the last hour.
-fn backlog_status(object: &ConsumerGroupDLQ, kafka: &KafkaState, now: i64) -> StatusUpdate<Backlog> {
+/// If dead letters have the timestamps of their originals, nothing shows how many failed in the
+/// last hour.
+fn backlog_status(
+    object: &ConsumerGroupDLQ,
+    kafka: &KafkaState,
+    now: i64,
+) -> StatusUpdate<Backlog> {
     let mut update = backlog::status(object, &kafka.state(), now);
-    let timestamp_type = kafka.topic_configs.as_ref().and_then(|configs| configs.value(TIMESTAMP_TYPE));
+    let timestamp_type = kafka
+        .topic_configs
+        .as_ref()
+        .and_then(|configs| configs.value(TIMESTAMP_TYPE));
     if let StatusUpdate::Set(backlog) = &mut update
         && Format::of_application(&object.spec).keeps_timestamp(timestamp_type)
     {

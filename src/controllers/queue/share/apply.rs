@@ -1,4 +1,5 @@
-//! Executes a plan's actions and stops at the first failure. Every action is idempotent, so the next pass can retry it.
+//! Executes a plan's actions and stops at the first failure. Every action is idempotent, so the
+//! next pass can retry it.
 
 pub mod error;
 
@@ -29,14 +30,29 @@ pub struct Applied {
     pub stopped: bool,
 }
 
-pub async fn apply(context: &Context, caches: &Caches, object: &ShareGroupDLQ, plan: &Plan) -> Applied {
+pub async fn apply(
+    context: &Context,
+    caches: &Caches,
+    object: &ShareGroupDLQ,
+    plan: &Plan,
+) -> Applied {
     let mut applied = Applied::default();
     let namespace = object.namespace().unwrap_or_default();
-    let Some(settings) = context.connections.last_resolved(&namespace, &object.spec.kafka) else { return applied };
+    let Some(settings) = context
+        .connections
+        .last_resolved(&namespace, &object.spec.kafka)
+    else {
+        return applied;
+    };
     let admin = context.clusters.admin(&settings);
     if let Some(loss) = &plan.loss {
         tracing::warn!("{}", loss.message);
-        context.events.warning(&object.object_ref(&()), loss.reason, "ConfigureTopic", loss.message.as_str());
+        context.events.warning(
+            &object.object_ref(&()),
+            loss.reason,
+            "ConfigureTopic",
+            loss.message.as_str(),
+        );
     }
     for action in &plan.actions {
         if !context.leadership.is_held() {
@@ -44,7 +60,8 @@ pub async fn apply(context: &Context, caches: &Caches, object: &ShareGroupDLQ, p
             break;
         }
         if let Action::RecordOwnership { topic, id, adopted } = action {
-            applied.ledger = record_ownership(context, caches, &settings, topic, *id, *adopted).await;
+            applied.ledger =
+                record_ownership(context, caches, &settings, topic, *id, *adopted).await;
             applied.completed += 1;
             continue;
         }
@@ -56,8 +73,10 @@ pub async fn apply(context: &Context, caches: &Caches, object: &ShareGroupDLQ, p
                     && let Some(id) = created
                     && plan.has_ledger
                 {
-                    // Record ownership right away. If the process died now, nothing would show that Redrive created the topic.
-                    applied.ledger = record_ownership(context, caches, &settings, &new.name, id, false).await;
+                    // Record ownership right away. If the process died now, nothing would show that
+                    // Redrive created the topic.
+                    applied.ledger =
+                        record_ownership(context, caches, &settings, &new.name, id, false).await;
                 }
             }
             Err(error) => {
@@ -72,8 +91,9 @@ pub async fn apply(context: &Context, caches: &Caches, object: &ShareGroupDLQ, p
     applied
 }
 
-/// Records in the ledger that Redrive owns the topic, and returns the ledger's ID. A failure is not fatal, because the status
-/// also records ownership. Only a later ShareGroupDLQ for the same group would fail to recognize the topic.
+/// Records in the ledger that Redrive owns the topic, and returns the ledger's ID. A failure is not
+/// fatal, because the status also records ownership. Only a later ShareGroupDLQ for the same group
+/// would fail to recognize the topic.
 async fn record_ownership(
     context: &Context,
     caches: &Caches,
@@ -82,9 +102,18 @@ async fn record_ownership(
     id: TopicId,
     adopted: bool,
 ) -> Option<TopicId> {
-    let owned = Owned { topic: topic.to_owned(), adopted, at: jiff::Timestamp::now().as_millisecond() };
+    let owned = Owned {
+        topic: topic.to_owned(),
+        adopted,
+        at: jiff::Timestamp::now().as_millisecond(),
+    };
     let admin = context.clusters.admin(settings);
-    match caches.counts.ledgers.record_ownership(settings, &admin, &context.config.ledger(), id, owned).await {
+    match caches
+        .counts
+        .ledgers
+        .record_ownership(settings, &admin, &context.config.ledger(), id, owned)
+        .await
+    {
         Ok(ledger) => {
             tracing::info!(topic, "recorded topic ownership in the ledger");
             caches.clusters.set_ledger(settings, ledger).await;
@@ -98,20 +127,31 @@ async fn record_ownership(
     }
 }
 
-/// Records drift that made brokers drop dead letters. Once it is reverted, a replay with messages in flight cannot detect it.
+/// Records drift that made brokers drop dead letters. Once it is reverted, a replay with messages
+/// in flight cannot detect it.
 fn record_correction(context: &Context, object: &ShareGroupDLQ, action: &Action) {
     let (resource, changes, keys) = match action {
         Action::AlterGroup { group, changes, .. } => (group, changes, &[config::TOPIC_NAME][..]),
-        // A spec cannot request compaction, so a change of the cleanup policy means that the topic was compacted.
-        Action::AlterTopic { topic, changes, .. } => (topic, changes, &[config::DLQ_ENABLED, config::CLEANUP][..]),
-        Action::ApplyKafkaTopic(desired) => {
-            (&desired.topic, &desired.config_changes, &[config::DLQ_ENABLED, config::CLEANUP][..])
+        // A spec cannot request compaction, so a change of the cleanup policy means that the topic
+        // was compacted.
+        Action::AlterTopic { topic, changes, .. } => {
+            (topic, changes, &[config::DLQ_ENABLED, config::CLEANUP][..])
         }
+        Action::ApplyKafkaTopic(desired) => (
+            &desired.topic,
+            &desired.config_changes,
+            &[config::DLQ_ENABLED, config::CLEANUP][..],
+        ),
         _ => return,
     };
-    let broker = object.status.as_ref().and_then(|status| status.broker.as_ref());
+    let broker = object
+        .status
+        .as_ref()
+        .and_then(|status| status.broker.as_ref());
     let cluster = broker.and_then(|broker| broker.cluster_id.as_ref());
-    let change = changes.iter().find(|change| keys.contains(&change.name.as_str()));
+    let change = changes
+        .iter()
+        .find(|change| keys.contains(&change.name.as_str()));
     if let Some((cluster, ConfigChange { name: key, .. })) = cluster.zip(change) {
         context.corrections.record(
             cluster,
@@ -128,9 +168,18 @@ async fn execute(
     action: &Action,
 ) -> Result<Option<TopicId>, ApplyError> {
     match action {
-        Action::ApplyKafkaTopic(desired) => Box::pin(client::apply(&context.client, namespace, desired)).await?,
+        Action::ApplyKafkaTopic(desired) => {
+            Box::pin(client::apply(&context.client, namespace, desired)).await?
+        }
         Action::DeleteKafkaTopic { version, name, uid } => {
-            Box::pin(client::delete(&context.client, namespace, version, name, uid)).await?;
+            Box::pin(client::delete(
+                &context.client,
+                namespace,
+                version,
+                name,
+                uid,
+            ))
+            .await?;
         }
         kafka_action => return Ok(execute_in_kafka(admin, kafka_action).await?),
     }
@@ -140,83 +189,184 @@ async fn execute(
 async fn execute_in_kafka(admin: &Admin, action: &Action) -> Result<Option<TopicId>, AdminError> {
     match action {
         Action::CreateTopic(new) => admin.create_topic(new).await.map(Some),
-        Action::GrowPartitions { topic, count } => Box::pin(admin.grow_partitions(topic, *count)).await.map(|()| None),
-        Action::AlterTopic { topic, changes, .. } => admin.alter_topic_config(topic, changes).await.map(|()| None),
-        Action::AlterGroup { group, changes, .. } => admin.alter_group_config(group, changes).await.map(|()| None),
+        Action::GrowPartitions { topic, count } => Box::pin(admin.grow_partitions(topic, *count))
+            .await
+            .map(|()| None),
+        Action::AlterTopic { topic, changes, .. } => admin
+            .alter_topic_config(topic, changes)
+            .await
+            .map(|()| None),
+        Action::AlterGroup { group, changes, .. } => admin
+            .alter_group_config(group, changes)
+            .await
+            .map(|()| None),
         Action::DeleteTopic { id, .. } => match Box::pin(admin.delete_topic_by_id(*id)).await {
             // The topic is already deleted.
             Err(error) if error.is_unknown() => Ok(None),
             result => result.map(|()| None),
         },
-        Action::ApplyKafkaTopic(_) | Action::DeleteKafkaTopic { .. } | Action::RecordOwnership { .. } => Ok(None),
+        Action::ApplyKafkaTopic(_)
+        | Action::DeleteKafkaTopic { .. }
+        | Action::RecordOwnership { .. } => Ok(None),
     }
 }
 
-/// Publishes an Event for a completed action. Topics and groups use different Event actions so that each gets its own series.
+/// Publishes an Event for a completed action. Topics and groups use different Event actions so that
+/// each gets its own series.
 fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action: &Action) {
-    let event_action = if action.concerns_topic() { "ConfigureTopic" } else { "ConfigureGroup" };
+    let event_action = if action.concerns_topic() {
+        "ConfigureTopic"
+    } else {
+        "ConfigureGroup"
+    };
     let (reason, note) = match action {
         Action::CreateTopic(new) => ("TopicCreated", format!("created topic {}", new.name)),
-        Action::GrowPartitions { topic, count } => {
-            ("PartitionsAdded", format!("topic {topic} now has {count} partitions"))
-        }
-        Action::AlterTopic { topic, changes, drift: false } => {
-            ("TopicChanged", format!("set on topic {topic}: {}", format_changes(changes)))
-        }
-        Action::AlterGroup { group, changes, drift: false } => {
-            ("GroupChanged", format!("set on group {group}: {}", format_changes(changes)))
-        }
+        Action::GrowPartitions { topic, count } => (
+            "PartitionsAdded",
+            format!("topic {topic} now has {count} partitions"),
+        ),
+        Action::AlterTopic {
+            topic,
+            changes,
+            drift: false,
+        } => (
+            "TopicChanged",
+            format!("set on topic {topic}: {}", format_changes(changes)),
+        ),
+        Action::AlterGroup {
+            group,
+            changes,
+            drift: false,
+        } => (
+            "GroupChanged",
+            format!("set on group {group}: {}", format_changes(changes)),
+        ),
         Action::DeleteTopic { topic, .. } => {
-            return publish_deletion(context, object, plan, "TopicDeleted", format!("deleted topic {topic}"));
+            return publish_deletion(
+                context,
+                object,
+                plan,
+                "TopicDeleted",
+                format!("deleted topic {topic}"),
+            );
         }
-        Action::ApplyKafkaTopic(desired) if desired.uid.is_none() => {
-            ("KafkaTopicCreated", format!("created KafkaTopic {} for topic {}", desired.name, desired.topic))
-        }
-        Action::ApplyKafkaTopic(desired) if !desired.drift => {
-            ("KafkaTopicChanged", format!("set in KafkaTopic {}: {}", desired.name, desired.changes))
-        }
+        Action::ApplyKafkaTopic(desired) if desired.uid.is_none() => (
+            "KafkaTopicCreated",
+            format!(
+                "created KafkaTopic {} for topic {}",
+                desired.name, desired.topic
+            ),
+        ),
+        Action::ApplyKafkaTopic(desired) if !desired.drift => (
+            "KafkaTopicChanged",
+            format!("set in KafkaTopic {}: {}", desired.name, desired.changes),
+        ),
         Action::ApplyKafkaTopic(desired) => {
-            return publish_drift(context, object, event_action, &desired.name, &desired.changes);
+            return publish_drift(
+                context,
+                object,
+                event_action,
+                &desired.name,
+                &desired.changes,
+            );
         }
         // This is internal bookkeeping that users do not need to see.
         Action::RecordOwnership { .. } => return,
         Action::DeleteKafkaTopic { name, .. } => {
-            return publish_deletion(context, object, plan, "KafkaTopicDeleted", format!("deleted KafkaTopic {name}"));
+            return publish_deletion(
+                context,
+                object,
+                plan,
+                "KafkaTopicDeleted",
+                format!("deleted KafkaTopic {name}"),
+            );
         }
-        Action::AlterTopic { topic: resource, changes, drift: true }
-        | Action::AlterGroup { group: resource, changes, drift: true } => {
-            return publish_drift(context, object, event_action, resource, &format_changes(changes));
+        Action::AlterTopic {
+            topic: resource,
+            changes,
+            drift: true,
+        }
+        | Action::AlterGroup {
+            group: resource,
+            changes,
+            drift: true,
+        } => {
+            return publish_drift(
+                context,
+                object,
+                event_action,
+                resource,
+                &format_changes(changes),
+            );
         }
     };
     tracing::info!(reason, "{note}");
-    context.events.normal(&object.object_ref(&()), reason, event_action, note);
+    context
+        .events
+        .normal(&object.object_ref(&()), reason, event_action, note);
 }
 
 /// Publishes a deletion Event, as a warning if the topic may have held open dead letters.
-fn publish_deletion(context: &Context, object: &ShareGroupDLQ, plan: &Plan, reason: &str, note: String) {
+fn publish_deletion(
+    context: &Context,
+    object: &ShareGroupDLQ,
+    plan: &Plan,
+    reason: &str,
+    note: String,
+) {
     let backlog = match &plan.backlog {
         StatusUpdate::Set(backlog) => Some(backlog),
-        StatusUpdate::Keep => object.status.as_ref().and_then(|status| status.backlog.as_ref()),
+        StatusUpdate::Keep => object
+            .status
+            .as_ref()
+            .and_then(|status| status.backlog.as_ref()),
         StatusUpdate::Clear => None,
     };
-    let lost = match backlog.map(|backlog| (backlog.messages, backlog.not_replayed.filter(|_| !backlog.provisional))) {
+    let lost = match backlog.map(|backlog| {
+        (
+            backlog.messages,
+            backlog.not_replayed.filter(|_| !backlog.provisional),
+        )
+    }) {
         None | Some((0, _) | (_, Some(0))) => None,
-        Some((_, Some(open))) => Some(format!("{open} dead letters that were neither replayed nor dismissed")),
-        Some((total, None)) => Some(format!("{total} dead letters, an unknown number of which were replayed")),
+        Some((_, Some(open))) => Some(format!(
+            "{open} dead letters that were neither replayed nor dismissed"
+        )),
+        Some((total, None)) => Some(format!(
+            "{total} dead letters, an unknown number of which were replayed"
+        )),
     };
     let reference = object.object_ref(&());
     match lost {
-        None => context.events.normal(&reference, reason, "ConfigureTopic", note),
+        None => context
+            .events
+            .normal(&reference, reason, "ConfigureTopic", note),
         Some(lost) => {
             tracing::warn!("{note}, with {lost}");
-            context.events.warning(&reference, reason, "ConfigureTopic", format!("{note}, with {lost}"));
+            context.events.warning(
+                &reference,
+                reason,
+                "ConfigureTopic",
+                format!("{note}, with {lost}"),
+            );
         }
     }
 }
 
 /// Drift is a warning because whatever changed the resource may do so again.
-fn publish_drift(context: &Context, object: &ShareGroupDLQ, event_action: &str, resource: &str, changes: &str) {
+fn publish_drift(
+    context: &Context,
+    object: &ShareGroupDLQ,
+    event_action: &str,
+    resource: &str,
+    changes: &str,
+) {
     let note = format!("{resource} was changed outside Redrive and has been restored: {changes}");
     tracing::warn!("{note}");
-    context.events.warning(&object.object_ref(&()), "DriftCorrected", event_action, note);
+    context.events.warning(
+        &object.object_ref(&()),
+        "DriftCorrected",
+        event_action,
+        note,
+    );
 }

@@ -29,8 +29,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-/// The limit on new specs being applied at once. With thousands of topics a broker takes milliseconds per change, so more
-/// would only queue up there, get retried, and look like drift.
+/// The limit on new specs being applied at once. With thousands of topics a broker takes
+/// milliseconds per change, so more would only queue up there, get retried, and look like drift.
 const MAX_NEW_SPECS: usize = 400;
 /// The runner is throttled while more than this many new specs are in flight.
 const THROTTLE_THRESHOLD: usize = 50;
@@ -66,8 +66,8 @@ impl Supervised for Guarded {
 impl Reconciler for Controller {
     type Object = Guarded;
 
-    /// The limit is high because Kafka requests are batched together. Rarely used futures are boxed, or every reconcile would
-    /// reserve memory for them.
+    /// The limit is high because Kafka requests are batched together. Rarely used futures are
+    /// boxed, or every reconcile would reserve memory for them.
     const MAX_RECONCILES: u16 = 1000;
     const IGNORES_STATUS: bool = true;
     const IS_OPTIONAL: bool = false;
@@ -79,8 +79,8 @@ impl Reconciler for Controller {
         }
     }
 
-    /// Updates the index and enqueues other objects for the same group. They take over when this one is deleted, and they
-    /// need to see changes to its `deletionPolicy`.
+    /// Updates the index and enqueues other objects for the same group. They take over when this
+    /// one is deleted, and they need to see changes to its `deletionPolicy`.
     fn on_event(&self, watch: usize, event: &Event<Guarded>) {
         self.index.update(watch, event);
         match event {
@@ -90,14 +90,19 @@ impl Reconciler for Controller {
                     self.enqueue_others(guarded, &queue.spec.group_id);
                 }
             }
-            Event::Delete(guarded @ DeserializeGuard(Ok(queue))) => self.enqueue_others(guarded, &queue.spec.group_id),
+            Event::Delete(guarded @ DeserializeGuard(Ok(queue))) => {
+                self.enqueue_others(guarded, &queue.spec.group_id)
+            }
             _ => {}
         }
     }
 
     fn forget(&self, namespace: &str, name: &str) {
         self.states.forget(namespace, name);
-        self.caches.counts.open_counts.forget(QueueKind::ShareGroupDLQ, namespace, name);
+        self.caches
+            .counts
+            .open_counts
+            .forget(QueueKind::ShareGroupDLQ, namespace, name);
     }
 
     fn is_busy(&self) -> bool {
@@ -106,7 +111,11 @@ impl Reconciler for Controller {
 }
 
 impl Controller {
-    pub fn new(context: Arc<Context>, objects: Arc<Objects<Guarded>>, counts: CountService) -> Self {
+    pub fn new(
+        context: Arc<Context>,
+        objects: Arc<Objects<Guarded>>,
+        counts: CountService,
+    ) -> Self {
         Self {
             context,
             caches: Caches::new(counts),
@@ -139,37 +148,64 @@ impl Controller {
         }
         let latest = self.states.latest(object);
         let current = latest.as_deref().unwrap_or(object);
-        let permit = if has_new_spec(current) { self.new_spec_permits.acquire().await.ok() } else { None };
+        let permit = if has_new_spec(current) {
+            self.new_spec_permits.acquire().await.ok()
+        } else {
+            None
+        };
         let (mut plan, mut applied) = self.reconcile_once(current).await?;
         let has_changed = applied.completed > 0;
         let mut updated = None;
         if plan.requeue == Requeue::Soon && has_changed && applied.failure.is_none() {
-            // Report the change and its outcome in one status write. When many objects are created at once, the API server
-            // is the bottleneck.
-            let updated = updated.insert(Box::new(current.with_status(status::build(current, &plan, &applied))));
+            // Report the change and its outcome in one status write. When many objects are created
+            // at once, the API server is the bottleneck.
+            let updated = updated.insert(Box::new(
+                current.with_status(status::build(current, &plan, &applied)),
+            ));
             (plan, applied) = self.reconcile_after_change(updated, &plan).await?;
         }
         drop(permit);
-        let (cache, inputs) = (&self.caches.counts.access, plan.replay_topic_inputs.as_deref());
-        plan.replay_topics =
-            replay_topic::reconcile(&self.context, cache, current, inputs, &mut plan.checks.replayable).await;
+        let (cache, inputs) = (
+            &self.caches.counts.access,
+            plan.replay_topic_inputs.as_deref(),
+        );
+        plan.replay_topics = replay_topic::reconcile(
+            &self.context,
+            cache,
+            current,
+            inputs,
+            &mut plan.checks.replayable,
+        )
+        .await;
         let mut next_run = None;
         if auto_replay::applies_to(current) {
             let is_ready = plan.checks.ready().is_true();
-            (plan.auto_replay, next_run) =
-                Box::pin(auto_replay::reconcile(&self.context, current, plan.count.as_deref(), is_ready)).await;
+            (plan.auto_replay, next_run) = Box::pin(auto_replay::reconcile(
+                &self.context,
+                current,
+                plan.count.as_deref(),
+                is_ready,
+            ))
+            .await;
         }
         let object = updated.as_deref().unwrap_or(current);
-        let written = self.report(object, current.status.as_ref(), &plan, &applied).await?;
+        let written = self
+            .report(object, current.status.as_ref(), &plan, &applied)
+            .await?;
         if has_changed && !written && Box::pin(self.is_gone(object)).await? {
             let deleted = object.with_status(status::build(object, &plan, &applied));
             return Box::pin(self.clean_up_after_deletion(deleted)).await;
         }
-        self.context.metrics.reconciled(CONTROLLER, outcome(&plan, &applied, written));
-        Ok(Action::requeue(self.requeue_delay(object, &plan, &applied, next_run)))
+        self.context
+            .metrics
+            .reconciled(CONTROLLER, outcome(&plan, &applied, written));
+        Ok(Action::requeue(
+            self.requeue_delay(object, &plan, &applied, next_run),
+        ))
     }
 
-    /// Waits for the `previous` plan's changes to become visible, so that they are not repeated or reported as pending.
+    /// Waits for the `previous` plan's changes to become visible, so that they are not repeated or
+    /// reported as pending.
     async fn reconcile_after_change(
         &self,
         object: &ShareGroupDLQ,
@@ -180,8 +216,8 @@ impl Controller {
         loop {
             tokio::time::sleep(delay).await;
             let plan = plan::plan(object, &self.observe(object).await);
-            let is_propagating =
-                plan.requeue == Requeue::Soon && (plan.actions.is_empty() || plan.actions == previous.actions);
+            let is_propagating = plan.requeue == Requeue::Soon
+                && (plan.actions.is_empty() || plan.actions == previous.actions);
             if !is_propagating || started_at.elapsed() > PROPAGATION_TIMEOUT {
                 let applied = self.apply(object, &plan).await?;
                 return Ok((plan, applied));
@@ -191,7 +227,10 @@ impl Controller {
     }
 
     /// Observes, plans and applies.
-    async fn reconcile_once(&self, object: &ShareGroupDLQ) -> Result<(Plan, Applied), ReconcileError> {
+    async fn reconcile_once(
+        &self,
+        object: &ShareGroupDLQ,
+    ) -> Result<(Plan, Applied), ReconcileError> {
         let observed = self.observe(object).await;
         let plan = plan::plan(object, &observed);
         let applied = self.apply(object, &plan).await?;
@@ -200,11 +239,19 @@ impl Controller {
 
     async fn observe(&self, object: &ShareGroupDLQ) -> ShareQueueObservation {
         let last_observed_at = self.context.observations.last_unchanged_at(object);
-        let recent = RecentActivity { last_observed_at, ..self.states.recent(object) };
+        let recent = RecentActivity {
+            last_observed_at,
+            ..self.states.recent(object)
+        };
         let started_at = jiff::Timestamp::now();
-        let observed = observe::observe(&self.context, &self.caches, object, &self.index, recent).await;
+        let observed =
+            observe::observe(&self.context, &self.caches, object, &self.index, recent).await;
         if let KafkaObservation::Reached(kafka) = &observed.kafka {
-            self.context.observations.record(object, &kafka.source_ids, started_at.as_millisecond());
+            self.context.observations.record(
+                object,
+                &kafka.source_ids,
+                started_at.as_millisecond(),
+            );
         }
         observed
     }
@@ -232,14 +279,27 @@ impl Controller {
         if !self.context.leadership.is_held() {
             return Err(ReconcileError::LeaseLost);
         }
-        match timeout(STATUS_TIMEOUT, Box::pin(status::report(&self.context, object, current, plan, applied))).await {
+        match timeout(
+            STATUS_TIMEOUT,
+            Box::pin(status::report(
+                &self.context,
+                object,
+                current,
+                plan,
+                applied,
+            )),
+        )
+        .await
+        {
             Ok(Ok(Some(written))) => {
                 self.states.record_status_write(&written);
                 Ok(true)
             }
             Ok(Ok(None)) => Ok(false),
             // The object was deleted or recreated. The watch will deliver that event.
-            Ok(Err(kube::Error::Api(status))) if status.is_not_found() || status.is_conflict() => Ok(false),
+            Ok(Err(kube::Error::Api(status))) if status.is_not_found() || status.is_conflict() => {
+                Ok(false)
+            }
             Ok(Err(error)) => Err(ReconcileError::StatusWriteFailed(Box::new(error))),
             Err(_) => Err(ReconcileError::ApiTimeout),
         }
@@ -257,7 +317,8 @@ impl Controller {
             return self.objects.backoff.next_delay(object);
         }
         let interval = auto_replay::resync_interval(object, self.context.config.resync());
-        let resync = until_next_resync(interval, self.started_at.elapsed()).min(next_run.unwrap_or(interval));
+        let resync = until_next_resync(interval, self.started_at.elapsed())
+            .min(next_run.unwrap_or(interval));
         if plan.requeue == Requeue::AwaitExternal {
             return self.objects.backoff.next_delay(object).min(resync);
         }
@@ -270,12 +331,20 @@ impl Controller {
 }
 
 fn has_new_spec(object: &ShareGroupDLQ) -> bool {
-    object.metadata.generation != object.status.as_ref().and_then(|status| status.observed_generation)
+    object.metadata.generation
+        != object
+            .status
+            .as_ref()
+            .and_then(|status| status.observed_generation)
 }
 
 fn outcome(plan: &Plan, applied: &Applied, written: bool) -> Outcome {
     if applied.failure.is_some() || plan.requeue == Requeue::BackOff {
         return Outcome::Failed;
     }
-    if written || applied.completed > 0 { Outcome::Changed } else { Outcome::Unchanged }
+    if written || applied.completed > 0 {
+        Outcome::Changed
+    } else {
+        Outcome::Unchanged
+    }
 }

@@ -10,7 +10,9 @@ mod source_topics;
 
 use self::cluster::{ClusterCache, ClusterInfo};
 use self::object_index::ObjectIndex;
-use self::snapshot::{KafkaObservation, KafkaState, RecentActivity, ShareQueueObservation, TopicUsers};
+use self::snapshot::{
+    KafkaObservation, KafkaState, RecentActivity, ShareQueueObservation, TopicUsers,
+};
 use self::source_topics::SourceTopicCache;
 use super::plan::{self, topic_name};
 use crate::api::{Condition, DeletionPolicy, DlqReason, QueueKind, ShareGroupDLQ, conditions};
@@ -62,14 +64,30 @@ pub async fn observe(
     recent: RecentActivity,
 ) -> ShareQueueObservation {
     let required_prefix = context.config.required_prefix.clone();
-    let (kafka, schemas) = tokio::join!(observe_kafka(context, caches, object), schema_health(context, object));
+    let (kafka, schemas) = tokio::join!(
+        observe_kafka(context, caches, object),
+        schema_health(context, object)
+    );
     let relations = match &kafka {
         KafkaObservation::Reached(kafka) => {
             let topic_id = kafka.topic_id();
-            let candidates = index.candidates(&object.spec.group_id, &kafka.topic_name, topic_id.map(topic_id_text));
-            let others: Vec<_> = candidates.iter().filter_map(|other| other.0.as_ref().ok()).collect();
+            let candidates = index.candidates(
+                &object.spec.group_id,
+                &kafka.topic_name,
+                topic_id.map(topic_id_text),
+            );
+            let others: Vec<_> = candidates
+                .iter()
+                .filter_map(|other| other.0.as_ref().ok())
+                .collect();
             let topic = (kafka.topic_name.as_str(), topic_id);
-            related_objects::find((&caches.clusters, &context.connections), object, &kafka.cluster.id, topic, &others)
+            related_objects::find(
+                (&caches.clusters, &context.connections),
+                object,
+                &kafka.cluster.id,
+                topic,
+                &others,
+            )
         }
         _ => vec![],
     };
@@ -78,49 +96,99 @@ pub async fn observe(
         _ => vec![],
     };
     let now = jiff::Timestamp::now().as_millisecond();
-    let mut observed =
-        ShareQueueObservation { kafka, relations, uncovered_groups, schemas, recent, required_prefix, now };
+    let mut observed = ShareQueueObservation {
+        kafka,
+        relations,
+        uncovered_groups,
+        schemas,
+        recent,
+        required_prefix,
+        now,
+    };
     kafka_topics::observe(context, &caches.kafka_topics, object, &mut observed).await;
     observed
 }
 
-/// An object that has no status yet counts too. Otherwise queues that are created together would report each other's groups
-/// until the next resync.
-fn uncovered_groups(object: &ShareGroupDLQ, cluster: &ClusterInfo, index: &ObjectIndex) -> Vec<String> {
+/// An object that has no status yet counts too. Otherwise queues that are created together would
+/// report each other's groups until the next resync.
+fn uncovered_groups(
+    object: &ShareGroupDLQ,
+    cluster: &ClusterInfo,
+    index: &ObjectIndex,
+) -> Vec<String> {
     let covers = |other: &ShareGroupDLQ| {
-        let broker = other.status.as_ref().and_then(|status| status.broker.as_ref());
-        other.conditions().is_empty() || broker.is_some_and(|broker| broker.cluster_id.as_ref() == Some(&cluster.id))
+        let broker = other
+            .status
+            .as_ref()
+            .and_then(|status| status.broker.as_ref());
+        other.conditions().is_empty()
+            || broker.is_some_and(|broker| broker.cluster_id.as_ref() == Some(&cluster.id))
     };
     let has_object = |group: &str| {
-        group == object.spec.group_id || index.with_group(group).iter().any(|other| other.0.as_ref().is_ok_and(covers))
+        group == object.spec.group_id
+            || index
+                .with_group(group)
+                .iter()
+                .any(|other| other.0.as_ref().is_ok_and(covers))
     };
-    cluster.inventory.without_dlq.iter().filter(|group| !has_object(group)).cloned().collect()
+    cluster
+        .inventory
+        .without_dlq
+        .iter()
+        .filter(|group| !has_object(group))
+        .cloned()
+        .collect()
 }
 
-async fn observe_kafka(context: &Context, caches: &Caches, object: &ShareGroupDLQ) -> KafkaObservation {
+async fn observe_kafka(
+    context: &Context,
+    caches: &Caches,
+    object: &ShareGroupDLQ,
+) -> KafkaObservation {
     let settings = match settings(context, object).await {
         Ok(settings) => settings,
         Err(error) => return KafkaObservation::NotConnected(error),
     };
     let admin = context.clusters.admin(&settings);
-    let cluster = match caches.clusters.get(&settings, &admin, &context.config.ledger()).await {
+    let cluster = match caches
+        .clusters
+        .get(&settings, &admin, &context.config.ledger())
+        .await
+    {
         Ok(cluster) => cluster,
         Err(error) => return KafkaObservation::Failed(error),
     };
     if cluster.max_share_version == 0 {
         return KafkaObservation::NoShareGroups;
     }
-    let mut kafka = match read_kafka_state(context, &admin, cluster, &caches.source_topics, object).await {
-        Ok(kafka) => Box::new(kafka),
-        Err(error) => return KafkaObservation::Failed(Arc::new(error)),
-    };
-    kafka.prerequisites = caches.counts.access.get(context, object, &settings, &kafka.topic).await;
-    if let Some(view) = caches.counts.ledger_view(context, object, &settings, &kafka.state()).await {
-        // If the ledger was deleted after the cluster was read, ownership is unknown. That keeps it from being silently recreated.
+    let mut kafka =
+        match read_kafka_state(context, &admin, cluster, &caches.source_topics, object).await {
+            Ok(kafka) => Box::new(kafka),
+            Err(error) => return KafkaObservation::Failed(Arc::new(error)),
+        };
+    kafka.prerequisites = caches
+        .counts
+        .access
+        .get(context, object, &settings, &kafka.topic)
+        .await;
+    if let Some(view) = caches
+        .counts
+        .ledger_view(context, object, &settings, &kafka.state())
+        .await
+    {
+        // If the ledger was deleted after the cluster was read, ownership is unknown. That keeps it
+        // from being silently recreated.
         let is_gone = view.ledger_id.is_none() && kafka.cluster.ledger.is_some();
-        kafka.ownership = if is_gone { Ownership::Unknown } else { view.ownership };
+        kafka.ownership = if is_gone {
+            Ownership::Unknown
+        } else {
+            view.ownership
+        };
         if may_count(object, &kafka) {
-            let open = caches.counts.count(context, object, settings, &kafka.state(), &view).await;
+            let open = caches
+                .counts
+                .count(context, object, settings, &kafka.state(), &view)
+                .await;
             if let Some(stats) = &mut kafka.backlog {
                 stats.open = open;
             }
@@ -131,20 +199,36 @@ async fn observe_kafka(context: &Context, caches: &Caches, object: &ShareGroupDL
 
 /// A mistyped name may lead to a large topic of ordinary records, which must not be scanned.
 fn may_count(object: &ShareGroupDLQ, kafka: &KafkaState) -> bool {
-    let is_empty = kafka.backlog.as_ref().is_some_and(|stats| stats.messages == 0);
-    let is_enabled =
-        kafka.readable_topic_configs().and_then(|configs| configs.value(config::DLQ_ENABLED)) == Some("true");
-    is_empty || is_enabled || object.status.as_ref().is_some_and(|status| status.backlog.is_some())
+    let is_empty = kafka
+        .backlog
+        .as_ref()
+        .is_some_and(|stats| stats.messages == 0);
+    let is_enabled = kafka
+        .readable_topic_configs()
+        .and_then(|configs| configs.value(config::DLQ_ENABLED))
+        == Some("true");
+    is_empty
+        || is_enabled
+        || object
+            .status
+            .as_ref()
+            .is_some_and(|status| status.backlog.is_some())
 }
 
-/// Resolves the connection settings. The Secrets of a deleted object may be gone already, so it falls back to the cached ones.
+/// Resolves the connection settings. The Secrets of a deleted object may be gone already, so it
+/// falls back to the cached ones.
 async fn settings(context: &Context, object: &ShareGroupDLQ) -> Result<Settings, ConnectError> {
     let namespace = object.namespace().unwrap_or_default();
     let kafka = &object.spec.kafka;
-    match context.connections.resolve(&context.client, &namespace, kafka).await {
-        Err(error) if object.metadata.deletion_timestamp.is_some() => {
-            context.connections.last_resolved(&namespace, kafka).ok_or(error)
-        }
+    match context
+        .connections
+        .resolve(&context.client, &namespace, kafka)
+        .await
+    {
+        Err(error) if object.metadata.deletion_timestamp.is_some() => context
+            .connections
+            .last_resolved(&namespace, kafka)
+            .ok_or(error),
         resolved => resolved,
     }
 }
@@ -162,7 +246,8 @@ async fn read_kafka_state(
     source_topics: &SourceTopicCache,
     object: &ShareGroupDLQ,
 ) -> Result<KafkaState, AdminError> {
-    let topic_name = topic_name::topic_name(object, &cluster.brokers, &context.config.required_prefix);
+    let topic_name =
+        topic_name::topic_name(object, &cluster.brokers, &context.config.required_prefix);
     let group = &object.spec.group_id;
     let metrics = &context.metrics;
     let (topic, group_configs, (sources, hidden_sources)) = tokio::try_join!(
@@ -177,8 +262,13 @@ async fn read_kafka_state(
                 let stats = backlog::read(admin, metrics, QueueKind::ShareGroupDLQ, &topic);
                 match object.metadata.deletion_timestamp {
                     None => stats.await,
-                    // The backlog only adds detail to the deletion Event, so it must not delay the deletion.
-                    Some(_) => Ok(timeout(DELETION_BACKLOG_TIMEOUT, stats).await.ok().and_then(Result::ok).flatten()),
+                    // The backlog only adds detail to the deletion Event, so it must not delay the
+                    // deletion.
+                    Some(_) => Ok(timeout(DELETION_BACKLOG_TIMEOUT, stats)
+                        .await
+                        .ok()
+                        .and_then(Result::ok)
+                        .flatten()),
                 }
             };
             let (configs, backlog) = tokio::try_join!(configs, backlog)?;
@@ -222,13 +312,27 @@ async fn group_config_error(
     object: &ShareGroupDLQ,
     configs: &Result<Configs, BrokerError>,
 ) -> Result<Option<BrokerError>, AdminError> {
-    let Ok(configs) = configs else { return Ok(None) };
-    admin.validate_group_config(&object.spec.group_id, &plan::changes_to_validate(object, configs)).await
+    let Ok(configs) = configs else {
+        return Ok(None);
+    };
+    admin
+        .validate_group_config(
+            &object.spec.group_id,
+            &plan::changes_to_validate(object, configs),
+        )
+        .await
 }
 
-/// Finds the groups that use the topic. It lists group configs, because ListGroups omits groups that no consumer has joined.
-async fn topic_users(admin: &Admin, object: &ShareGroupDLQ, topic: &str) -> Result<Option<TopicUsers>, AdminError> {
-    if object.metadata.deletion_timestamp.is_none() || object.spec.deletion_policy != DeletionPolicy::Delete {
+/// Finds the groups that use the topic. It lists group configs, because ListGroups omits groups
+/// that no consumer has joined.
+async fn topic_users(
+    admin: &Admin,
+    object: &ShareGroupDLQ,
+    topic: &str,
+) -> Result<Option<TopicUsers>, AdminError> {
+    if object.metadata.deletion_timestamp.is_none()
+        || object.spec.deletion_policy != DeletionPolicy::Delete
+    {
         return Ok(None);
     }
     let mut users = TopicUsers::default();
@@ -246,7 +350,9 @@ async fn topic_users(admin: &Admin, object: &ShareGroupDLQ, topic: &str) -> Resu
             }
             Ok(_) => {}
             Err(broker_error) => {
-                users.hidden = Some(format!("cannot read the configs of group {group}: {broker_error}"))
+                users.hidden = Some(format!(
+                    "cannot read the configs of group {group}: {broker_error}"
+                ))
             }
         }
     }
@@ -276,12 +382,25 @@ async fn read_sources(
     if cluster.groups.get(id) != Some(&GroupKind::Share) {
         return Ok(BTreeSet::new());
     }
-    let Some(group) = admin.share_group(id).await? else { return Ok(BTreeSet::new()) };
-    // Bypass the cache while the object is not Ready, because a user may be fixing the offsets. A broker outage is exempt.
-    let is_healthy =
-        |ready: &Condition| ready.status == "True" || ready.reason == DlqReason::UnderReplicated.to_string();
-    let force_refresh = !conditions::find(object.conditions(), conditions::READY).is_some_and(is_healthy);
-    let with_offsets = source_topics.get(admin, &cluster.id, id, &group, force_refresh).await?;
-    let assigned = group.members.into_iter().flat_map(|member| member.partitions);
-    Ok(assigned.map(|partition| partition.topic).chain(with_offsets).collect())
+    let Some(group) = admin.share_group(id).await? else {
+        return Ok(BTreeSet::new());
+    };
+    // Bypass the cache while the object is not Ready, because a user may be fixing the offsets. A
+    // broker outage is exempt.
+    let is_healthy = |ready: &Condition| {
+        ready.status == "True" || ready.reason == DlqReason::UnderReplicated.to_string()
+    };
+    let force_refresh =
+        !conditions::find(object.conditions(), conditions::READY).is_some_and(is_healthy);
+    let with_offsets = source_topics
+        .get(admin, &cluster.id, id, &group, force_refresh)
+        .await?;
+    let assigned = group
+        .members
+        .into_iter()
+        .flat_map(|member| member.partitions);
+    Ok(assigned
+        .map(|partition| partition.topic)
+        .chain(with_offsets)
+        .collect())
 }

@@ -1,7 +1,9 @@
-//! All of the controller's rules. They turn an object and the observed state into actions and a status, without I/O or a clock.
+//! All of the controller's rules. They turn an object and the observed state into actions and a
+//! status, without I/O or a clock.
 //!
-//! For safety, a group is pointed at a topic only after the topic was *observed* to accept dead letters. So after a topic is
-//! changed it is observed again, and the group is configured on a later pass.
+//! For safety, a group is pointed at a topic only after the topic was *observed* to accept dead
+//! letters. So after a topic is changed it is observed again, and the group is configured on a
+//! later pass.
 
 mod config_validation;
 mod config_values;
@@ -26,7 +28,9 @@ mod warnings;
 
 pub use crate::api::DlqReason as Reason;
 pub use crate::controllers::queue::common::plan::StatusUpdate;
-pub use crate::controllers::queue::common::plan::checks::{Check, Checks, Health, Warning, is_pending};
+pub use crate::controllers::queue::common::plan::checks::{
+    Check, Checks, Health, Warning, is_pending,
+};
 pub use config_values::format_changes;
 pub use group::{changes_to_validate, group_keys};
 pub use reverts::Restores;
@@ -35,11 +39,13 @@ pub use topic::topic_keys;
 use super::observe::related_objects::Relation;
 use super::observe::snapshot::{KafkaObservation, KafkaState, ShareQueueObservation};
 use crate::api::{
-    AutoReplayStatus, Backlog, BrokerStatus, Provisioner, QueueKind, ReplayTopicStatus, ShareGroupDLQ, SourceStatus,
-    TopicStatus,
+    AutoReplayStatus, Backlog, BrokerStatus, Provisioner, QueueKind, ReplayTopicStatus,
+    ShareGroupDLQ, SourceStatus, TopicStatus,
 };
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
-use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id, previous_status};
+use crate::controllers::queue::common::plan::identity::{
+    accepted_ledger, check_cluster_id, previous_status,
+};
 use crate::controllers::queue::common::plan::{backlog, replayable, schemas, source_ids};
 use crate::controllers::queue::common::replay_topic;
 use crate::controllers::queue::common::strimzi::kafka_topic::DesiredKafkaTopic;
@@ -118,7 +124,8 @@ pub struct Plan {
     pub broker: Option<BrokerStatus>,
     pub topic: StatusUpdate<TopicStatus>,
     pub backlog: StatusUpdate<Backlog>,
-    /// The count behind `backlog`. It is set only for a queue with automatic replay, whose stage then fills in `auto_replay`.
+    /// The count behind `backlog`. It is set only for a queue with automatic replay, whose stage
+    /// then fills in `auto_replay`.
     pub count: Option<Box<OpenCount>>,
     pub auto_replay: StatusUpdate<Box<AutoReplayStatus>>,
     /// Set for a queue with a replay topic, whose stage then fills in `replay_topics`.
@@ -132,7 +139,8 @@ pub struct Plan {
     pub retained_by: StatusUpdate<String>,
     /// Set if the topic was deleted outside Redrive.
     pub loss: Option<TopicLoss>,
-    /// Whether ownership of a new topic may be recorded. It is false if the ledger is hidden, lost or replaced.
+    /// Whether ownership of a new topic may be recorded. It is false if the ledger is hidden, lost
+    /// or replaced.
     pub has_ledger: bool,
     pub requeue: Requeue,
 }
@@ -165,8 +173,12 @@ pub enum Hold {
 /// Makes the plan for one object.
 pub fn plan(object: &ShareGroupDLQ, observed: &ShareQueueObservation) -> Plan {
     let mut plan = match &observed.kafka {
-        KafkaObservation::NotConnected(error) => no_changes(object, Check::connect_error(error), Requeue::BackOff),
-        KafkaObservation::Failed(error) => no_changes(object, Check::kafka_error(error), Requeue::BackOff),
+        KafkaObservation::NotConnected(error) => {
+            no_changes(object, Check::connect_error(error), Requeue::BackOff)
+        }
+        KafkaObservation::Failed(error) => {
+            no_changes(object, Check::kafka_error(error), Requeue::BackOff)
+        }
         KafkaObservation::NoShareGroups => no_changes(object, kafka_too_old(), Requeue::Resync),
         KafkaObservation::Reached(kafka) => plan_with_state(object, observed, kafka),
     };
@@ -174,13 +186,17 @@ pub fn plan(object: &ShareGroupDLQ, observed: &ShareQueueObservation) -> Plan {
     plan
 }
 
-/// Returns whether the plan is only right if no KafkaTopic manages the topic: it creates one, or changes the topic directly.
+/// Returns whether the plan is only right if no KafkaTopic manages the topic: it creates one, or
+/// changes the topic directly.
 pub fn assumes_no_kafka_topic(object: &ShareGroupDLQ, observed: &ShareQueueObservation) -> bool {
-    plan(object, observed).actions.iter().any(|action| match action {
-        Action::AlterTopic { .. } | Action::GrowPartitions { .. } => true,
-        Action::ApplyKafkaTopic(desired) => desired.uid.is_none(),
-        _ => false,
-    })
+    plan(object, observed)
+        .actions
+        .iter()
+        .any(|action| match action {
+            Action::AlterTopic { .. } | Action::GrowPartitions { .. } => true,
+            Action::ApplyKafkaTopic(desired) => desired.uid.is_none(),
+            _ => false,
+        })
 }
 
 /// Returns a plan without actions, for a cluster that could not be observed or must not be changed.
@@ -206,7 +222,11 @@ fn no_changes(object: &ShareGroupDLQ, check: Check, requeue: Requeue) -> Plan {
     }
 }
 
-fn plan_with_state(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState) -> Plan {
+fn plan_with_state(
+    object: &ShareGroupDLQ,
+    observed: &ShareQueueObservation,
+    kafka: &KafkaState,
+) -> Plan {
     if let Some(changed) = check_cluster_id(object, &kafka.state()) {
         return no_changes(object, changed, Requeue::Resync);
     }
@@ -215,7 +235,11 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kaf
     let supported = supported(object, kafka);
     if !supported.is_true() {
         let plan = no_changes(object, supported, Requeue::Resync);
-        return Plan { broker, retained_by, ..plan };
+        return Plan {
+            broker,
+            retained_by,
+            ..plan
+        };
     }
     let hold = hold(object, observed);
     let (topic, group, mut actions) = check_topic_and_group(object, observed, kafka, hold.as_ref());
@@ -225,8 +249,11 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kaf
         actions.clear();
     }
     let pending = is_pending(topic.reason) && !awaits_external;
-    let topic_check =
-        if actions.is_empty() && pending { topic::on_hold(topic, hold.as_ref(), &deviations) } else { topic };
+    let topic_check = if actions.is_empty() && pending {
+        topic::on_hold(topic, hold.as_ref(), &deviations)
+    } else {
+        topic
+    };
     let requeue = requeue(hold.as_ref(), awaits_external, pending);
     let topic_check = deletion::with_deletion_warning(topic_check, object, kafka);
     let backlog = if topic::has_no_backlog(object, observed, kafka, &topic_check) {
@@ -252,14 +279,23 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kaf
         actions.extend(topic::record_ownership(object, observed, kafka));
     }
     let topic = topic::status(object, observed, kafka, changes_topic);
-    let sources = Some(source_ids::status(object, &kafka.state(), observed.recent.last_observed_at, observed.now));
+    let sources = Some(source_ids::status(
+        object,
+        &kafka.state(),
+        observed.recent.last_observed_at,
+        observed.now,
+    ));
     let loss = topic_loss(object, kafka);
-    let has_ledger =
-        kafka.cluster.hidden_ledger.is_none() && accepted_ledger(object, &kafka.state()) == kafka.cluster.ledger;
+    let has_ledger = kafka.cluster.hidden_ledger.is_none()
+        && accepted_ledger(object, &kafka.state()) == kafka.cluster.ledger;
     let checks = reverts::report(checks, object, observed, kafka);
     let count = backlog::count_for_auto_replay(object, &kafka.state());
-    let strimzi =
-        object.spec.kafka.strimzi_cluster.as_ref().filter(|_| object.spec.topic.provisioner == Provisioner::KafkaTopic);
+    let strimzi = object
+        .spec
+        .kafka
+        .strimzi_cluster
+        .as_ref()
+        .filter(|_| object.spec.topic.provisioner == Provisioner::KafkaTopic);
     Plan {
         actions,
         checks,
@@ -268,8 +304,18 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kaf
         backlog,
         count,
         auto_replay: StatusUpdate::Keep,
-        replay_topic_inputs: replayable::replay_topic_inputs(object, &kafka.state(), hold.is_none(), strimzi)
-            .map(|inputs| Box::new(replay_topic::Inputs { starts_at_latest: starts_at_latest(kafka), ..*inputs })),
+        replay_topic_inputs: replayable::replay_topic_inputs(
+            object,
+            &kafka.state(),
+            hold.is_none(),
+            strimzi,
+        )
+        .map(|inputs| {
+            Box::new(replay_topic::Inputs {
+                starts_at_latest: starts_at_latest(kafka),
+                ..*inputs
+            })
+        }),
         replay_topics: None,
         sources,
         group_configs,
@@ -283,7 +329,9 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kaf
 fn starts_at_latest(kafka: &KafkaState) -> bool {
     let configs = kafka.group_configs.as_ref();
     configs.is_ok_and(|configs| {
-        configs.value(crate::kafka::config::OFFSET_RESET).is_none_or(|reset| reset.trim() == "latest")
+        configs
+            .value(crate::kafka::config::OFFSET_RESET)
+            .is_none_or(|reset| reset.trim() == "latest")
     })
 }
 
@@ -295,7 +343,8 @@ fn check_topic_and_group(
 ) -> (Check, Check, Vec<Action>) {
     let (topic, topic_actions) = provisioner::plan(object, observed, kafka);
     let (group, mut actions) = group::plan(object, observed, kafka, &topic, hold);
-    // Both have actions only when the group has drifted. The group goes first so that a rejected topic change cannot block it.
+    // Both have actions only when the group has drifted. The group goes first so that a rejected
+    // topic change cannot block it.
     actions.extend(topic_actions);
     (topic, group, actions)
 }
@@ -312,7 +361,12 @@ fn requeue(hold: Option<&Hold>, awaits_external: bool, pending: bool) -> Requeue
 fn topic_loss(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<TopicLoss> {
     let before = previous_status(object, &kafka.state())?;
     let count = before.backlog.as_ref()?.messages;
-    let id = before.topic.as_ref()?.id.as_deref().and_then(parse_topic_id)?;
+    let id = before
+        .topic
+        .as_ref()?
+        .id
+        .as_deref()
+        .and_then(parse_topic_id)?;
     let is_lost = match &kafka.topic {
         TopicLookup::Found(topic) => topic.id != id,
         TopicLookup::Missing => true,
@@ -323,50 +377,66 @@ fn topic_loss(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<TopicLoss> {
         0 => (
             "TopicDeleted",
             format!(
-                "topic {name} was deleted outside Redrive. It was empty at the last check; any dead letters written since then are lost"
+                "topic {name} was deleted outside Redrive. It was empty at the last check; any \
+                 dead letters written since then are lost"
             ),
         ),
         _ => (
             "DeadLettersLost",
-            format!("topic {name} was deleted outside Redrive, and about {count} dead letters with it"),
+            format!(
+                "topic {name} was deleted outside Redrive, and about {count} dead letters with it"
+            ),
         ),
     };
     is_lost.then_some(TopicLoss { reason, message })
 }
 
-/// Builds the message of a true Ready condition: where dead letters go, and which checks were skipped. Kafka silently omits
-/// topics without the Describe ACL from a group's offsets, so hidden topics cannot be distinguished from no topics.
+/// Builds the message of a true Ready condition: where dead letters go, and which checks were
+/// skipped. Kafka silently omits topics without the Describe ACL from a group's offsets, so hidden
+/// topics cannot be distinguished from no topics.
 fn summary(object: &ShareGroupDLQ, kafka: &KafkaState) -> String {
     let group = &object.spec.group_id;
     let summary = format!("dead letters of {group} go to {}", kafka.topic_name);
-    let unreadable: Vec<_> = kafka.sources.iter().filter(|topic| !kafka.source_configs.contains_key(*topic)).collect();
+    let unreadable: Vec<_> = kafka
+        .sources
+        .iter()
+        .filter(|topic| !kafka.source_configs.contains_key(*topic))
+        .collect();
     if !unreadable.is_empty() {
-        let unreadable = unreadable.into_iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+        let unreadable = unreadable
+            .into_iter()
+            .map(String::as_str)
+            .collect::<Vec<_>>()
+            .join(", ");
         return format!(
-            "{summary}. Its size limit and retention were not compared with {unreadable}, whose configs cannot be read. Grant \
-             the operator DescribeConfigs on those topics"
+            "{summary}. Its size limit and retention were not compared with {unreadable}, whose \
+             configs cannot be read. Grant the operator DescribeConfigs on those topics"
         );
     }
     if !kafka.cluster.groups.contains_key(group) {
         return format!(
-            "{summary} once the group exists: Kafka lists no group with that name. If its consumers are running, their group.id differs from \
-             spec.groupId (see status.broker.groupsWithoutDLQ), or the operator lacks Describe on the group"
+            "{summary} once the group exists: Kafka lists no group with that name. If its \
+             consumers are running, their group.id differs from spec.groupId (see \
+             status.broker.groupsWithoutDLQ), or the operator lacks Describe on the group"
         );
     }
     if kafka.sources.is_empty() {
         return format!(
-            "{summary}. No source topics were found for {group}, so size limits and retention were not compared. Either it reads none, or the \
-             operator lacks Describe on them"
+            "{summary}. No source topics were found for {group}, so size limits and retention \
+             were not compared. Either it reads none, or the operator lacks Describe on them"
         );
     }
     summary
 }
 
-/// Returns whether the topic is only waiting for Strimzi's Topic Operator or for brokers to come back.
+/// Returns whether the topic is only waiting for Strimzi's Topic Operator or for brokers to come
+/// back.
 fn awaits_external(object: &ShareGroupDLQ, topic: &Check, actions: &[Action]) -> bool {
-    let is_external =
-        object.spec.topic.provisioner == Provisioner::KafkaTopic || topic.reason == Reason::UnderReplicated;
-    is_external && topic.health == Health::Progressing && !actions.iter().any(Action::concerns_topic)
+    let is_external = object.spec.topic.provisioner == Provisioner::KafkaTopic
+        || topic.reason == Reason::UnderReplicated;
+    is_external
+        && topic.health == Health::Progressing
+        && !actions.iter().any(Action::concerns_topic)
 }
 
 fn supported(object: &ShareGroupDLQ, kafka: &KafkaState) -> Check {
@@ -374,43 +444,72 @@ fn supported(object: &ShareGroupDLQ, kafka: &KafkaState) -> Check {
     match losses::with_cause(LossCause::ShareVersionTooLow, object, kafka) {
         Some(_) if kafka.cluster.max_share_version < MIN_SHARE_VERSION => kafka_too_old(),
         Some(loss) => Check::stalled(Reason::ShareVersionTooLow, loss.to_string()),
-        None => Check::passed(Reason::Supported, format!("share.version is {level} and all brokers are reachable")),
+        None => Check::passed(
+            Reason::Supported,
+            format!("share.version is {level} and all brokers are reachable"),
+        ),
     }
 }
 
 fn kafka_too_old() -> Check {
-    let message = "a ShareGroupDLQ needs Kafka 4.4 or newer on every broker. Upgrade Kafka, or use a ConsumerGroupDLQ if the \
-                   application writes its own dead letters";
+    let message = "a ShareGroupDLQ needs Kafka 4.4 or newer on every broker. Upgrade Kafka, or \
+                   use a ConsumerGroupDLQ if the application writes its own dead letters";
     Check::stalled(Reason::ShareVersionTooLow, message)
 }
 
 fn hold(object: &ShareGroupDLQ, observed: &ShareQueueObservation) -> Option<Hold> {
-    let older = observed.relations.iter().find_map(|relation| match relation {
-        Relation::SameGroup { name, is_older: true, .. } => Some(Hold::Conflict(name.clone())),
-        _ => None,
-    });
+    let older = observed
+        .relations
+        .iter()
+        .find_map(|relation| match relation {
+            Relation::SameGroup {
+                name,
+                is_older: true,
+                ..
+            } => Some(Hold::Conflict(name.clone())),
+            _ => None,
+        });
     older.or(object.spec.suspend.then_some(Hold::Suspended))
 }
 
 fn conflict(hold: &Hold) -> Option<Check> {
-    let Hold::Conflict(older) = hold else { return None };
+    let Hold::Conflict(older) = hold else {
+        return None;
+    };
     let message = format!(
-        "{older} is older and declares the same group on the same Kafka cluster, so this ShareGroupDLQ has no effect. \
-         Delete this one, which removes nothing from Kafka, or keep it to take over once the older one is gone"
+        "{older} is older and declares the same group on the same Kafka cluster, so this \
+         ShareGroupDLQ has no effect. Delete this one, which removes nothing from Kafka, or keep \
+         it to take over once the older one is gone"
     );
     Some(Check::stalled(Reason::ResourceConflict, message))
 }
 
-fn broker_status(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState) -> BrokerStatus {
+fn broker_status(
+    object: &ShareGroupDLQ,
+    observed: &ShareQueueObservation,
+    kafka: &KafkaState,
+) -> BrokerStatus {
     let cluster = &kafka.cluster;
-    let is_visible = cluster.brokers.values().all(|broker| broker.hidden.is_none());
+    let is_visible = cluster
+        .brokers
+        .values()
+        .all(|broker| broker.hidden.is_none());
     BrokerStatus {
         cluster_id: Some(cluster.id.clone()),
         share_version: Some(cluster.share_version.into()),
-        topic_name_prefix: Some(topic_name::prefix(object, &cluster.brokers, &observed.required_prefix).to_owned()),
-        auto_create_topics: is_visible.then(|| cluster.brokers.values().all(|broker| broker.auto_create)),
+        topic_name_prefix: Some(
+            topic_name::prefix(object, &cluster.brokers, &observed.required_prefix).to_owned(),
+        ),
+        auto_create_topics: is_visible
+            .then(|| cluster.brokers.values().all(|broker| broker.auto_create)),
         ledger_topic_id: accepted_ledger(object, &kafka.state()).map(topic_id_text),
         groups_without_dlq: unlisted_group::first_uncovered(observed),
-        groups_without_dlq_count: Some(observed.uncovered_groups.len().try_into().unwrap_or(i32::MAX)),
+        groups_without_dlq_count: Some(
+            observed
+                .uncovered_groups
+                .len()
+                .try_into()
+                .unwrap_or(i32::MAX),
+        ),
     }
 }

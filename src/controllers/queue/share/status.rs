@@ -1,15 +1,19 @@
-//! Builds the status from the plan and its result, writes it if it changed, and publishes Events for changed conditions.
+//! Builds the status from the plan and its result, writes it if it changed, and publishes Events
+//! for changed conditions.
 
 use super::apply::Applied;
 use super::plan::{Action, Checks, Plan, Requeue};
-use crate::api::{BrokerStatus, ShareGroupDLQ, ShareGroupDLQStatus, Time, TopicOrigin, TopicStatus};
+use crate::api::{
+    BrokerStatus, ShareGroupDLQ, ShareGroupDLQStatus, Time, TopicOrigin, TopicStatus,
+};
 use crate::controllers::context::Context;
 use crate::controllers::queue::common::status::{count_failure, publish_events, set_conditions};
 use crate::kafka::topic_id_text;
 use crate::runtime::apply_status;
 use std::collections::BTreeSet;
 
-/// Writes the status with one server-side apply if it differs from `current`. Returns the object if it was written.
+/// Writes the status with one server-side apply if it differs from `current`. Returns the object if
+/// it was written.
 pub async fn report(
     context: &Context,
     object: &ShareGroupDLQ,
@@ -20,9 +24,19 @@ pub async fn report(
     let checks = final_checks(plan, applied);
     count_failure(context, &checks);
     let status = build(object, plan, applied);
-    let written =
-        if current == Some(&status) { None } else { Some(apply_status(&context.client, object, None, &status).await?) };
-    publish_events(context, object, &checks, current, &status, plan.requeue == Requeue::BackOff);
+    let written = if current == Some(&status) {
+        None
+    } else {
+        Some(apply_status(&context.client, object, None, &status).await?)
+    };
+    publish_events(
+        context,
+        object,
+        &checks,
+        current,
+        &status,
+        plan.requeue == Requeue::BackOff,
+    );
     Ok(written)
 }
 
@@ -38,14 +52,26 @@ fn final_checks(plan: &Plan, applied: &Applied) -> Checks {
     }
 }
 
-fn build_at(object: &ShareGroupDLQ, plan: &Plan, applied: &Applied, now: &Time) -> ShareGroupDLQStatus {
+fn build_at(
+    object: &ShareGroupDLQ,
+    plan: &Plan,
+    applied: &Applied,
+    now: &Time,
+) -> ShareGroupDLQStatus {
     let checks = final_checks(plan, applied);
     let mut status = object.status.clone().unwrap_or_default();
     set_conditions(&mut status, &checks, object.metadata.generation, now);
     if let Some(broker) = &plan.broker {
-        // Include a ledger that this pass created, so that recording it does not take another status write.
-        let ledger_topic_id = broker.ledger_topic_id.clone().or(applied.ledger.map(topic_id_text));
-        status.broker = Some(BrokerStatus { ledger_topic_id, ..broker.clone() });
+        // Include a ledger that this pass created, so that recording it does not take another
+        // status write.
+        let ledger_topic_id = broker
+            .ledger_topic_id
+            .clone()
+            .or(applied.ledger.map(topic_id_text));
+        status.broker = Some(BrokerStatus {
+            ledger_topic_id,
+            ..broker.clone()
+        });
     }
     status.topic = topic(status.topic, plan, applied);
     status.backlog = plan.backlog.apply(status.backlog);
@@ -74,14 +100,19 @@ fn topic(before: Option<TopicStatus>, plan: &Plan, applied: &Applied) -> Option<
     plan.topic.apply(before)
 }
 
-/// A failed change may still have taken effect, so after a failure both the old and the new names are tracked.
+/// A failed change may still have taken effect, so after a failure both the old and the new names
+/// are tracked.
 fn group_configs(before: Vec<String>, plan: &Plan, applied: &Applied) -> Vec<String> {
     match (&plan.group_configs, &applied.failure) {
         (None, _) => before,
         (Some(planned), None) => planned.clone(),
-        (Some(planned), Some(_)) => {
-            planned.iter().cloned().chain(before).collect::<BTreeSet<_>>().into_iter().collect()
-        }
+        (Some(planned), Some(_)) => planned
+            .iter()
+            .cloned()
+            .chain(before)
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .collect(),
     }
 }
 
@@ -109,8 +140,14 @@ mod tests {
         let mut object = fixtures::object();
         let written = serde_json::to_value(status_of(&object, &Applied::default(), 1))?;
         object.status = Some(serde_json::from_value(written)?);
-        assert_eq!(Some(status_of(&object, &Applied::default(), 1000)), object.status);
-        assert!(conditions::is_true(&object.status.unwrap_or_default().conditions, conditions::READY));
+        assert_eq!(
+            Some(status_of(&object, &Applied::default(), 1000)),
+            object.status
+        );
+        assert!(conditions::is_true(
+            &object.status.unwrap_or_default().conditions,
+            conditions::READY
+        ));
         Ok(())
     }
 
@@ -122,10 +159,23 @@ mod tests {
             let status = build_at(object, &plan, &Applied::default(), &at(2));
             conditions::find(&status.conditions, conditions::DEGRADED).cloned()
         };
-        let content = |condition: Option<Condition>| condition.map(|condition| (condition.status, condition.reason));
-        assert_eq!(content(degraded(&object)), Some(("Unknown".into(), "KafkaUnreachable".into())));
+        let content = |condition: Option<Condition>| {
+            condition.map(|condition| (condition.status, condition.reason))
+        };
+        assert_eq!(
+            content(degraded(&object)),
+            Some(("Unknown".into(), "KafkaUnreachable".into()))
+        );
         let conditions = &mut object.status.get_or_insert_default().conditions;
-        conditions::set(conditions, conditions::DEGRADED, ConditionStatus::True, "LedgerLost", "why", Some(1), &at(1));
+        conditions::set(
+            conditions,
+            conditions::DEGRADED,
+            ConditionStatus::True,
+            "LedgerLost",
+            "why",
+            Some(1),
+            &at(1),
+        );
         let before = conditions::find(conditions, conditions::DEGRADED).cloned();
         assert_eq!(degraded(&object), before);
     }
@@ -136,18 +186,38 @@ mod tests {
         let mut observed = fixtures::in_sync();
         object.spec.topic.adopt = true;
         object.spec.topic.partitions = Some(6);
-        let KafkaObservation::Reached(kafka) = &mut observed.kafka else { panic!("expected Kafka to be reachable") };
+        let KafkaObservation::Reached(kafka) = &mut observed.kafka else {
+            panic!("expected Kafka to be reachable")
+        };
         kafka.topic_configs = Some(Ok(fixtures::configs(&[])));
         let plan = plan(&object, &observed);
-        let origin = |applied: &Applied| build_at(&object, &plan, applied, &at(1)).topic.and_then(|topic| topic.origin);
+        let origin = |applied: &Applied| {
+            build_at(&object, &plan, applied, &at(1))
+                .topic
+                .and_then(|topic| topic.origin)
+        };
         assert_eq!(
-            origin(&Applied { completed: plan.actions.len(), ..Applied::default() }),
+            origin(&Applied {
+                completed: plan.actions.len(),
+                ..Applied::default()
+            }),
             Some(TopicOrigin::Adopted)
         );
-        let rejected =
-            AdminError::Rejected { action: "".into(), broker_error: BrokerError { code: 29, message: String::new() } };
+        let rejected = AdminError::Rejected {
+            action: "".into(),
+            broker_error: BrokerError {
+                code: 29,
+                message: String::new(),
+            },
+        };
         let failure = Some((plan.actions[0].clone(), rejected.into()));
-        assert_eq!(origin(&Applied { failure, ..Applied::default() }), None);
+        assert_eq!(
+            origin(&Applied {
+                failure,
+                ..Applied::default()
+            }),
+            None
+        );
     }
 
     #[test]
@@ -155,10 +225,17 @@ mod tests {
         let object = fixtures::object();
         let observed = fixtures::without_topic();
         let plan = plan(&object, &observed);
-        let applied = Applied { created: Some(fixtures::TOPIC_ID), completed: 1, ..Default::default() };
+        let applied = Applied {
+            created: Some(fixtures::TOPIC_ID),
+            completed: 1,
+            ..Default::default()
+        };
         let status = build_at(&object, &plan, &applied, &at(1));
         let topic = status.topic.unwrap_or_default();
-        assert_eq!((topic.name.as_str(), topic.origin), ("dlq.orders", Some(TopicOrigin::Created)));
+        assert_eq!(
+            (topic.name.as_str(), topic.origin),
+            ("dlq.orders", Some(TopicOrigin::Created))
+        );
         assert_eq!(topic.id, Some(topic_id_text(fixtures::TOPIC_ID)));
     }
 }

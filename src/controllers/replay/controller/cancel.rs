@@ -1,5 +1,5 @@
-//! Handles the cancellation or deletion of a DLQReplay that has no running task, even if Kafka is unreachable or the
-//! ShareGroupDLQ is not ready. A running task handles its own cancellation.
+//! Handles the cancellation or deletion of a DLQReplay that has no running task, even if Kafka is
+//! unreachable or the ShareGroupDLQ is not ready. A running task handles its own cancellation.
 
 use super::{Controller, Guarded, ReconcileError, SHORT_REQUEUE};
 use crate::api::DLQReplay;
@@ -17,11 +17,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
-/// How long a cancel waits for the ledger to show what was sent, counted from when the cancel is first seen.
+/// How long a cancel waits for the ledger to show what was sent, counted from when the cancel is
+/// first seen.
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-const CANCELLED_UNCONFIRMED: &str = "cancelled; nothing more will be sent. It is not known yet what the previous operator process sent last, so status.sent may be incomplete. Redrive updates it once that is known, and resends none of those messages until then";
+const CANCELLED_UNCONFIRMED: &str = "cancelled; nothing more will be sent. It is not known yet \
+                                     what the previous operator process sent last, so status.sent \
+                                     may be incomplete. Redrive updates it once that is known, \
+                                     and resends none of those messages until then";
 
 /// When each cancel was first seen, by UID.
 #[derive(Default)]
@@ -29,7 +33,11 @@ pub struct Cancels(Mutex<HashMap<String, Instant>>);
 
 impl Cancels {
     fn first_seen(&self, object: &DLQReplay) -> Instant {
-        *self.0.lock().entry(object.uid().unwrap_or_default()).or_insert_with(Instant::now)
+        *self
+            .0
+            .lock()
+            .entry(object.uid().unwrap_or_default())
+            .or_insert_with(Instant::now)
     }
 
     pub fn forget(&self, object: &DLQReplay) {
@@ -38,7 +46,8 @@ impl Cancels {
 }
 
 impl Controller {
-    /// Runs `work`, but abandons it on a cancel. If the replay is already cancelled, `work` gets [`CANCEL_TIMEOUT`] to finish.
+    /// Runs `work`, but abandons it on a cancel. If the replay is already cancelled, `work` gets
+    /// [`CANCEL_TIMEOUT`] to finish.
     pub(super) async fn unless_cancelled(
         &self,
         object: &DLQReplay,
@@ -65,7 +74,8 @@ impl Controller {
                 if let Some(status) = &mut object.status {
                     status.sent_truncated = None;
                 }
-                self.finish(&object, Reason::Cancelled, CANCELLED_UNCONFIRMED).await
+                self.finish(&object, Reason::Cancelled, CANCELLED_UNCONFIRMED)
+                    .await
             }
         }
     }
@@ -73,32 +83,40 @@ impl Controller {
     async fn until_cancelled(&self, object: &DLQReplay) {
         let uid = object.uid().unwrap_or_default();
         let name = start::qualified_name(object);
-        let is_cancelled = |guarded: Arc<Guarded>| guarded.0.as_ref().is_ok_and(|replay| replay.spec.cancel);
+        let is_cancelled =
+            |guarded: Arc<Guarded>| guarded.0.as_ref().is_ok_and(|replay| replay.spec.cancel);
         let mut interval = tokio::time::interval(POLL_INTERVAL);
         while !self.find(&uid, &name).is_none_or(is_cancelled) {
             interval.tick().await;
         }
     }
 
-    /// Forwards spec changes to running replays independently of reconciles, which may be blocked. A deletion counts as a
-    /// cancel. It is detected here because it need not trigger a reconcile, and a paused replay writes no status that could fail.
+    /// Forwards spec changes to running replays independently of reconciles, which may be blocked.
+    /// A deletion counts as a cancel. It is detected here because it need not trigger a reconcile,
+    /// and a paused replay writes no status that could fail.
     pub(super) async fn forward_spec_changes(&self) -> Infallible {
         let mut interval = tokio::time::interval(POLL_INTERVAL);
         loop {
             interval.tick().await;
             self.runs.apply_spec(|uid, name| self.find(uid, name));
             let is_watched = |guarded: Arc<Guarded>| guarded.0.as_ref().is_ok_and(watch::is_active);
-            self.post_run_watches.retain(|uid, name| self.find(uid, name).is_some_and(is_watched));
+            self.post_run_watches
+                .retain(|uid, name| self.find(uid, name).is_some_and(is_watched));
         }
     }
 
-    /// Looks up `namespace/name` in the cache. Returns `None` if the object is deleted, being deleted or recreated.
+    /// Looks up `namespace/name` in the cache. Returns `None` if the object is deleted, being
+    /// deleted or recreated.
     fn find(&self, uid: &str, name: &str) -> Option<Arc<Guarded>> {
         let (namespace, name) = name.split_once('/')?;
         let reference = ObjectRef::<Guarded>::new(name).within(namespace);
         let is_live = |guarded: &Arc<Guarded>| {
             guarded.uid().as_deref() == Some(uid) && guarded.meta().deletion_timestamp.is_none()
         };
-        self.objects.stores.iter().filter_map(|store| store.get(&reference)).find(is_live)
+        self.objects
+            .stores
+            .iter()
+            .filter_map(|store| store.get(&reference))
+            .find(is_live)
     }
 }

@@ -1,4 +1,5 @@
-//! Handles a finished replay: resolves the outcome of its last transaction, and deletes the object when its TTL expires.
+//! Handles a finished replay: resolves the outcome of its last transaction, and deletes the object
+//! when its TTL expires.
 
 use super::{Controller, RUNNING_REQUEUE, ReconcileError};
 use crate::api::outcome::Reason;
@@ -12,7 +13,10 @@ use redrive_core::engine::requests;
 use redrive_core::start;
 use std::time::Duration;
 
-const LEDGER_ENTRY_LOST: &str = "cancelled, but the ledger no longer has an entry for this DLQReplay, so it is unknown what was sent last. status.sent and status.inDoubt show the last known state. Check what happened to the ledger topic";
+const LEDGER_ENTRY_LOST: &str = "cancelled, but the ledger no longer has an entry for this \
+                                 DLQReplay, so it is unknown what was sent last. status.sent and \
+                                 status.inDoubt show the last known state. Check what happened to \
+                                 the ledger topic";
 
 impl Controller {
     /// Deletes a finished replay or an unused preview once its TTL has expired.
@@ -25,7 +29,8 @@ impl Controller {
         }
     }
 
-    /// Resolves the last transaction of a replay that a previous owner reported as cancelled without knowing its outcome.
+    /// Resolves the last transaction of a replay that a previous owner reported as cancelled
+    /// without knowing its outcome.
     pub(super) async fn resolve_in_doubt(
         &self,
         object: &DLQReplay,
@@ -33,28 +38,54 @@ impl Controller {
     ) -> Result<Action, ReconcileError> {
         let _permit = self.limits.acquire(dlq).await;
         let retry = || Ok(Action::requeue(self.objects.backoff.next_delay(object)));
-        let Some(queue) = self.queue(dlq).or_else(|| self.queue_without_topic(dlq)) else { return retry() };
-        let slot = self.runs.claim(object, &queue.cluster_id, &queue.dead_letter_topic, &queue.group);
-        let (Ok(slot), Ok(referenced)) = (slot, reference::preview_to_run(&self.objects.stores, object, true)) else {
+        let Some(queue) = self.queue(dlq).or_else(|| self.queue_without_topic(dlq)) else {
             return retry();
         };
-        let error = match start::unfinished_job(&self.context.environment(), &queue, object, &referenced).await {
-            Ok(Some(job)) => {
-                let requests = requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
-                self.runs.start(self.context.clone(), object.clone(), queue, slot, job, requests);
-                return Ok(Action::requeue(RUNNING_REQUEUE));
-            }
-            Ok(None) => match start::may_have_sent(&queue, object).await {
-                Ok(may_have_sent) => return self.finish_without_ledger_entry(object, may_have_sent).await,
-                Err(error) => error,
-            },
-            Err(error) => error,
+        let slot = self.runs.claim(
+            object,
+            &queue.cluster_id,
+            &queue.dead_letter_topic,
+            &queue.group,
+        );
+        let (Ok(slot), Ok(referenced)) = (
+            slot,
+            reference::preview_to_run(&self.objects.stores, object, true),
+        ) else {
+            return retry();
         };
+        let error =
+            match start::unfinished_job(&self.context.environment(), &queue, object, &referenced)
+                .await
+            {
+                Ok(Some(job)) => {
+                    let requests =
+                        requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
+                    self.runs.start(
+                        self.context.clone(),
+                        object.clone(),
+                        queue,
+                        slot,
+                        job,
+                        requests,
+                    );
+                    return Ok(Action::requeue(RUNNING_REQUEUE));
+                }
+                Ok(None) => match start::may_have_sent(&queue, object).await {
+                    Ok(may_have_sent) => {
+                        return self
+                            .finish_without_ledger_entry(object, may_have_sent)
+                            .await;
+                    }
+                    Err(error) => error,
+                },
+                Err(error) => error,
+            };
         tracing::warn!(replay = %object.name_any(), %error, "failed to resolve the replay's last transaction, retrying");
         retry()
     }
 
-    /// A ledger entry is missing because the replay never started sending, or because the ledger lost it.
+    /// A ledger entry is missing because the replay never started sending, or because the ledger
+    /// lost it.
     async fn finish_without_ledger_entry(
         &self,
         object: &DLQReplay,
@@ -72,19 +103,32 @@ impl Controller {
     }
 
     async fn delete(&self, object: &DLQReplay) -> Result<Action, ReconcileError> {
-        let api = self.context.namespaced::<DLQReplay>(&object.namespace().unwrap_or_default());
-        drop(api.delete(&object.name_any(), &if_unchanged(object)).await?);
+        let api = self
+            .context
+            .namespaced::<DLQReplay>(&object.namespace().unwrap_or_default());
+        drop(
+            api.delete(&object.name_any(), &if_unchanged(object))
+                .await?,
+        );
         Ok(Action::await_change())
     }
 }
 
-/// Makes the deletion fail if the object was modified in the meantime, for example to start the replay.
+/// Makes the deletion fail if the object was modified in the meantime, for example to start the
+/// replay.
 fn if_unchanged(object: &DLQReplay) -> DeleteParams {
-    let preconditions = Preconditions { uid: object.uid(), resource_version: object.resource_version() };
-    DeleteParams { preconditions: Some(preconditions), ..Default::default() }
+    let preconditions = Preconditions {
+        uid: object.uid(),
+        resource_version: object.resource_version(),
+    };
+    DeleteParams {
+        preconditions: Some(preconditions),
+        ..Default::default()
+    }
 }
 
-/// Returns the time until the TTL expires, if one applies. It counts from completion, or from when an unused preview was taken.
+/// Returns the time until the TTL expires, if one applies. It counts from completion, or from when
+/// an unused preview was taken.
 pub(super) fn ttl_remaining(object: &DLQReplay) -> Option<Duration> {
     let ttl = object.spec.ttl_seconds_after_finished?;
     let status = object.status.as_ref()?;
@@ -93,8 +137,11 @@ pub(super) fn ttl_remaining(object: &DLQReplay) -> Option<Duration> {
         None if object.spec.action == api::Action::Preview => &status.preview.as_ref()?.taken_at,
         None => return None,
     };
-    let millis_left = since.0.as_millisecond() + i64::from(ttl) * 1000 - Timestamp::now().as_millisecond();
-    Some(Duration::from_millis(u64::try_from(millis_left).unwrap_or(0)))
+    let millis_left =
+        since.0.as_millisecond() + i64::from(ttl) * 1000 - Timestamp::now().as_millisecond();
+    Some(Duration::from_millis(
+        u64::try_from(millis_left).unwrap_or(0),
+    ))
 }
 
 #[cfg(test)]
@@ -104,8 +151,10 @@ mod tests {
 
     fn object(action: &str, status: Value) -> DLQReplay {
         let metadata = json!({"name": "preview", "uid": "u", "resourceVersion": "7"});
-        let spec = json!({"dlqRef": {"name": "orders"}, "action": action, "ttlSecondsAfterFinished": 60});
-        serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status})).expect("a DLQReplay")
+        let spec =
+            json!({"dlqRef": {"name": "orders"}, "action": action, "ttlSecondsAfterFinished": 60});
+        serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status}))
+            .expect("a DLQReplay")
     }
 
     #[test]
@@ -117,8 +166,15 @@ mod tests {
         let previewed = json!({"preview": preview});
         let left = |action, status: &Value| ttl_remaining(&object(action, status.clone()));
         assert_eq!(left("Preview", &previewed), Some(Duration::ZERO));
-        assert_eq!(left("Replay", &previewed), None, "it is running or about to run");
-        assert_eq!(left("Replay", &json!({"completionTime": long_ago})), Some(Duration::ZERO));
+        assert_eq!(
+            left("Replay", &previewed),
+            None,
+            "it is running or about to run"
+        );
+        assert_eq!(
+            left("Replay", &json!({"completionTime": long_ago})),
+            Some(Duration::ZERO)
+        );
         let just_now = json!({"preview": preview, "completionTime": Timestamp::now().to_string()});
         assert!(left("Preview", &just_now).is_some_and(|left| left > Duration::from_secs(50)));
     }
@@ -126,7 +182,10 @@ mod tests {
     #[test]
     fn delete_requires_unchanged_object() {
         let params = if_unchanged(&object("Preview", json!({})));
-        let expected = Preconditions { uid: Some("u".into()), resource_version: Some("7".into()) };
+        let expected = Preconditions {
+            uid: Some("u".into()),
+            resource_version: Some("7".into()),
+        };
         assert_eq!(params.preconditions, Some(expected));
     }
 }

@@ -1,6 +1,8 @@
-//! Points a finished replay to the later one that took over what it left, so that its status stops advising `rest`.
+//! Points a finished replay to the later one that took over what it left, so that its status stops
+//! advising `rest`.
 //!
-//! The later replay changes the queue's open count, which triggers a reconcile of all the queue's replays.
+//! The later replay changes the queue's open count, which triggers a reconcile of all the queue's
+//! replays.
 
 use super::{Controller, ReconcileError, referring_to};
 use crate::api::DLQReplay;
@@ -12,7 +14,8 @@ use kube::ResourceExt;
 pub(super) enum Continuation {
     /// There is nothing to record.
     None,
-    /// A later replay has started, but it takes nothing over if it ends before it handles a message.
+    /// A later replay has started, but it takes nothing over if it ends before it handles a
+    /// message.
     Pending,
     /// The name of the replay that took over everything that was left.
     By(String),
@@ -20,7 +23,10 @@ pub(super) enum Continuation {
 
 /// Whether the replay has left messages that no later one is known to have taken over.
 pub(super) fn may_be_continued(object: &DLQReplay) -> bool {
-    let is_recorded = object.status.as_ref().is_some_and(|status| status.continued_by.is_some());
+    let is_recorded = object
+        .status
+        .as_ref()
+        .is_some_and(|status| status.continued_by.is_some());
     !is_recorded && left_over(object) > 0
 }
 
@@ -29,9 +35,12 @@ impl Controller {
         if !may_be_continued(object) {
             return Continuation::None;
         }
-        let of_queue = |store| referring_to((object.namespace(), &object.spec.dlq_ref), store, |_| true);
+        let of_queue =
+            |store| referring_to((object.namespace(), &object.spec.dlq_ref), store, |_| true);
         let replays: Vec<_> = self.objects.stores.iter().flat_map(of_queue).collect();
-        match successor(object, replays.iter().flat_map(|replay| &replay.0)).filter(|later| later.left == 0) {
+        match successor(object, replays.iter().flat_map(|replay| &replay.0))
+            .filter(|later| later.left == 0)
+        {
             Some(later) if handled(later.replay) > 0 => Continuation::By(later.replay.name_any()),
             Some(later) if later.replay.is_running() => Continuation::Pending,
             _ => Continuation::None,
@@ -44,8 +53,11 @@ impl Controller {
         later: String,
     ) -> Result<DLQReplay, ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
-        let Some(reason) = reason_of(object) else { return Ok(object.clone()) };
+        let Some(reason) = reason_of(object) else {
+            return Ok(object.clone());
+        };
         status.continued_by = Some(later);
-        self.write(object, status, reason, replay_status::cause(object)).await
+        self.write(object, status, reason, replay_status::cause(object))
+            .await
     }
 }

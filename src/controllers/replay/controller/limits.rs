@@ -1,4 +1,5 @@
-//! Limits concurrent previews and starts per Kafka cluster, so that an unresponsive cluster does not delay the others.
+//! Limits concurrent previews and starts per Kafka cluster, so that an unresponsive cluster does
+//! not delay the others.
 
 use crate::api::QueueResource;
 use parking_lot::Mutex;
@@ -17,7 +18,9 @@ impl ClusterLimits {
     /// Waits for a permit for the queue's cluster.
     pub async fn acquire(&self, dlq: &dyn QueueResource) -> Option<OwnedSemaphorePermit> {
         let broker = dlq.queue_status().and_then(|status| status.broker.as_ref());
-        let cluster = broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default();
+        let cluster = broker
+            .and_then(|broker| broker.cluster_id.clone())
+            .unwrap_or_default();
         let semaphore = self
             .0
             .lock()
@@ -48,7 +51,9 @@ mod tests {
     fn busy_cluster_does_not_block_others() {
         let limits = ClusterLimits::default();
         let acquire = |cluster| limits.acquire(&dlq(cluster)).now_or_never();
-        let mut permits: Vec<_> = (0..MAX_CONCURRENT_PER_CLUSTER).map(|_| acquire("dead").expect("a permit")).collect();
+        let mut permits: Vec<_> = (0..MAX_CONCURRENT_PER_CLUSTER)
+            .map(|_| acquire("dead").expect("a permit"))
+            .collect();
         assert!(acquire("dead").is_none(), "the cluster is at its limit");
         assert!(acquire("alive").is_some());
         permits.pop();

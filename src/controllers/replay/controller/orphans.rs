@@ -1,4 +1,5 @@
-//! Watches the unsettled messages that no DLQReplay watches, because it was deleted, or restored with a new UID.
+//! Watches the unsettled messages that no DLQReplay watches, because it was deleted, or restored
+//! with a new UID.
 //!
 //! A queue's status says whether it has unsettled messages, so other queues cost no request.
 
@@ -22,7 +23,8 @@ use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How often the caches are checked. What the group passes before a watch resumes may become unconfirmed.
+/// How often the caches are checked. What the group passes before a watch resumes may become
+/// unconfirmed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// How often the ledger is searched although no watch is known to have ended.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(15);
@@ -49,7 +51,8 @@ impl Controller {
     /// Queues are checked independently, so that an unreachable cluster does not delay the others.
     pub(super) async fn watch_orphans(&self) -> Infallible {
         for store in &self.objects.stores {
-            // Before the first list, every replay would look deleted. An error means that the controller has shut down.
+            // Before the first list, every replay would look deleted. An error means that the
+            // controller has shut down.
             if store.wait_until_ready().await.is_err() {
                 return std::future::pending().await;
             }
@@ -68,13 +71,26 @@ impl Controller {
                 }
                 _ = ticks.tick() => {}
             }
-            let queues = self.context.queues.filter(|queue| unsettled(queue) > 0).into_iter();
-            let queues: BTreeMap<_, _> =
-                queues.filter_map(|queue| Some((queue.object_meta().uid.clone()?, queue))).collect();
+            let queues = self
+                .context
+                .queues
+                .filter(|queue| unsettled(queue) > 0)
+                .into_iter();
+            let queues: BTreeMap<_, _> = queues
+                .filter_map(|queue| Some((queue.object_meta().uid.clone()?, queue)))
+                .collect();
             states.retain(|uid, state| state.is_none() || queues.contains_key(uid));
             for (uid, queue) in queues {
-                if let Some(orphans) = states.entry(uid.clone()).or_insert_with(|| Some(Orphans::default())).take() {
-                    checks.push(self.check_orphans(queue, orphans).map(|orphans| (uid, orphans)).boxed());
+                if let Some(orphans) = states
+                    .entry(uid.clone())
+                    .or_insert_with(|| Some(Orphans::default()))
+                    .take()
+                {
+                    checks.push(
+                        self.check_orphans(queue, orphans)
+                            .map(|orphans| (uid, orphans))
+                            .boxed(),
+                    );
                 }
             }
         }
@@ -87,7 +103,9 @@ impl Controller {
                 self.report_orphan_error(dlq, &error.to_string());
             }
             for (uid, mut orphan) in std::mem::take(&mut orphans.watches) {
-                if Instant::now() < orphan.next_poll || self.poll_orphan(dlq, &mut orphan).boxed().await {
+                if Instant::now() < orphan.next_poll
+                    || self.poll_orphan(dlq, &mut orphan).boxed().await
+                {
                     orphans.watches.insert(uid, orphan);
                 }
             }
@@ -99,21 +117,34 @@ impl Controller {
     }
 
     /// Starts a watch for each replay that has unsettled messages in the ledger and no watch.
-    async fn adopt(&self, dlq: &dyn QueueResource, orphans: &mut Orphans) -> Result<(), StartError> {
-        let is_current =
-            orphans.searched.is_some_and(|(at, count)| at.elapsed() < SEARCH_INTERVAL && count == unsettled(dlq));
+    async fn adopt(
+        &self,
+        dlq: &dyn QueueResource,
+        orphans: &mut Orphans,
+    ) -> Result<(), StartError> {
+        let is_current = orphans
+            .searched
+            .is_some_and(|(at, count)| at.elapsed() < SEARCH_INTERVAL && count == unsettled(dlq));
         if is_current && orphans.attended.iter().all(|uid| self.is_attended(uid)) {
             return Ok(());
         }
-        let Some(queue) = self.queue(dlq) else { return Ok(()) };
+        let Some(queue) = self.queue(dlq) else {
+            return Ok(());
+        };
         orphans.searched = Some((Instant::now(), unsettled(dlq)));
         orphans.attended.clear();
         let ledger = Ledger::find(&queue.admin, &self.context.config.ledger_topic).await?;
         let topic = queue.admin.topic(&queue.dead_letter_topic).await?;
-        let Some((ledger, topic)) = ledger.zip(topic.found()) else { return Ok(()) };
+        let Some((ledger, topic)) = ledger.zip(topic.found()) else {
+            return Ok(());
+        };
         let handle = queue.bind(ledger, topic.id);
-        let uids: Vec<_> =
-            handle.history().await?.unsettled_replays(&queue.group).map(|replay| replay.start().uid.clone()).collect();
+        let uids: Vec<_> = handle
+            .history()
+            .await?
+            .unsettled_replays(&queue.group)
+            .map(|replay| replay.start().uid.clone())
+            .collect();
         orphans.watches.retain(|uid, _| uids.contains(uid));
         for uid in uids {
             if self.is_attended(&uid) {
@@ -125,7 +156,12 @@ impl Controller {
             }
             // The replay may have written its last verdicts and finished since the first read.
             let history = handle.history().await?;
-            let Some(replay) = history.started(&uid).filter(|replay| !replay.unsettled().is_empty()) else { continue };
+            let Some(replay) = history
+                .started(&uid)
+                .filter(|replay| !replay.unsettled().is_empty())
+            else {
+                continue;
+            };
             let start = replay.start();
             let job = start::watch_job(
                 &self.context.environment(),
@@ -136,17 +172,35 @@ impl Controller {
                 &history,
             )
             .await?;
-            let gap = if was_recreated(dlq, start) { Gap::QueueRecreated } else { Gap::ReplayDeleted };
+            let gap = if was_recreated(dlq, start) {
+                Gap::QueueRecreated
+            } else {
+                Gap::ReplayDeleted
+            };
             let checkpoint = Checkpoint::from_ledger(&replay, gap);
-            let messages = counted(checkpoint.outstanding.unsettled.count(), "unsettled message");
-            let note = format!("watching {messages} of {}, whose DLQReplay no longer does", start.name);
+            let messages = counted(
+                checkpoint.outstanding.unsettled.count(),
+                "unsettled message",
+            );
+            let note = format!(
+                "watching {messages} of {}, whose DLQReplay no longer does",
+                start.name
+            );
             tracing::info!(queue = dlq.queue_name(), "{note}");
-            self.context.events.normal(&dlq.object_reference(), "WatchResumed", "Replay", note);
+            self.context
+                .events
+                .normal(&dlq.object_reference(), "WatchResumed", "Replay", note);
             let ended_at = checkpoint.ended_at;
             let watch = PostRunWatch::new(job, &replay, checkpoint);
-            orphans
-                .watches
-                .insert(uid, Orphan { name: start.name.clone(), watch, ended_at, next_poll: Instant::now() });
+            orphans.watches.insert(
+                uid,
+                Orphan {
+                    name: start.name.clone(),
+                    watch,
+                    ended_at,
+                    next_poll: Instant::now(),
+                },
+            );
         }
         Ok(())
     }
@@ -155,7 +209,11 @@ impl Controller {
     async fn poll_orphan(&self, dlq: &dyn QueueResource, orphan: &mut Orphan) -> bool {
         let started = Instant::now();
         orphan.watch.reconnect(requests::verified_connection(dlq));
-        match orphan.watch.poll(Reason::Cancelled, requests::dlq_state(Some(dlq))).await {
+        match orphan
+            .watch
+            .poll(Reason::Cancelled, requests::dlq_state(Some(dlq)))
+            .await
+        {
             Ok(result) if result.outstanding.unsettled.is_empty() => {
                 let unconfirmed = result.account.unconfirmed_count();
                 let note = format!(
@@ -165,9 +223,19 @@ impl Controller {
                 );
                 tracing::info!(queue = dlq.queue_name(), "{note}");
                 if unconfirmed > 0 {
-                    self.context.events.warning(&dlq.object_reference(), "Unconfirmed", "Replay", note);
+                    self.context.events.warning(
+                        &dlq.object_reference(),
+                        "Unconfirmed",
+                        "Replay",
+                        note,
+                    );
                 } else {
-                    self.context.events.normal(&dlq.object_reference(), "WatchEnded", "Replay", note);
+                    self.context.events.normal(
+                        &dlq.object_reference(),
+                        "WatchEnded",
+                        "Replay",
+                        note,
+                    );
                 }
                 return false;
             }
@@ -184,7 +252,9 @@ impl Controller {
                 store
                     .find(|guarded| {
                         guarded.0.as_ref().is_ok_and(|replay| {
-                            replay.uid().as_deref() == Some(uid) && watches_itself(replay) && self.has_queue(replay)
+                            replay.uid().as_deref() == Some(uid)
+                                && watches_itself(replay)
+                                && self.has_queue(replay)
                         })
                     })
                     .is_some()
@@ -202,18 +272,29 @@ impl Controller {
     }
 
     fn report_orphan_error(&self, dlq: &dyn QueueResource, error: &str) {
-        tracing::warn!(queue = dlq.queue_name(), error, "cannot watch the unsettled messages, retrying");
-        self.context.metrics.failed(dlq.queue_kind().singular(), "WatchUnsettled");
+        tracing::warn!(
+            queue = dlq.queue_name(),
+            error,
+            "cannot watch the unsettled messages, retrying"
+        );
+        self.context
+            .metrics
+            .failed(dlq.queue_kind().singular(), "WatchUnsettled");
     }
 }
 
 fn watches_itself(replay: &DLQReplay) -> bool {
     replay.metadata.deletion_timestamp.is_none()
-        && (!replay_status::is_finished(replay) || watch::is_active(replay) || state::is_in_doubt(replay))
+        && (!replay_status::is_finished(replay)
+            || watch::is_active(replay)
+            || state::is_in_doubt(replay))
 }
 
 fn unsettled(queue: &dyn QueueResource) -> i64 {
-    queue.queue_status().and_then(|status| status.backlog.as_ref()?.unsettled).unwrap_or(0)
+    queue
+        .queue_status()
+        .and_then(|status| status.backlog.as_ref()?.unsettled)
+        .unwrap_or(0)
 }
 
 /// Whether the queue is another object than the one on which the replay started.

@@ -27,7 +27,8 @@ use tokio::time::Instant;
 const EARLY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const LATE_POLL_INTERVAL: Duration = Duration::from_secs(5);
 const EARLY_PERIOD_MILLIS: i64 = 10 * 60_000;
-/// Polling many partitions is expensive for the brokers, so the interval is at least this multiple of the poll's duration.
+/// Polling many partitions is expensive for the brokers, so the interval is at least this multiple
+/// of the poll's duration.
 const POLL_INTERVAL_FACTOR: u32 = 4;
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(15);
 
@@ -58,7 +59,8 @@ impl PollError {
     }
 }
 
-/// The state kept between polls, by UID. After a restart it is rebuilt from the status and the ledger.
+/// The state kept between polls, by UID. After a restart it is rebuilt from the status and the
+/// ledger.
 #[derive(Default)]
 pub struct PostRunWatches(Mutex<HashMap<String, WatchState>>);
 
@@ -71,11 +73,17 @@ struct WatchState {
 impl PostRunWatches {
     /// Drops the state of every object for which `is_watched(uid, name)` is false.
     pub fn retain(&self, is_watched: impl Fn(&str, &str) -> bool) {
-        self.0.lock().retain(|uid, state| is_watched(uid, &state.name));
+        self.0
+            .lock()
+            .retain(|uid, state| is_watched(uid, &state.name));
     }
 
     fn time_until_poll(&self, uid: &str) -> Option<Duration> {
-        self.0.lock().get(uid)?.next_poll.checked_duration_since(Instant::now())
+        self.0
+            .lock()
+            .get(uid)?
+            .next_poll
+            .checked_duration_since(Instant::now())
     }
 }
 
@@ -91,19 +99,34 @@ impl Controller {
         if let Some(delay) = self.post_run_watches.time_until_poll(&uid) {
             return Ok(Action::requeue(delay));
         }
-        let mut watcher = self.post_run_watches.0.lock().remove(&uid).and_then(|state| state.watcher);
+        let mut watcher = self
+            .post_run_watches
+            .0
+            .lock()
+            .remove(&uid)
+            .and_then(|state| state.watcher);
         let mut status = object.status.clone().unwrap_or_default();
-        let result = self.poll_watch(object, dlq, &mut watcher, &mut status).boxed().await;
+        let result = self
+            .poll_watch(object, dlq, &mut watcher, &mut status)
+            .boxed()
+            .await;
         let interval = poll_interval(watch::completion_millis(&status), started.elapsed());
-        let state = WatchState { name: start::qualified_name(object), next_poll: Instant::now() + interval, watcher };
+        let state = WatchState {
+            name: start::qualified_name(object),
+            next_poll: Instant::now() + interval,
+            watcher,
+        };
         self.post_run_watches.0.lock().insert(uid, state);
         let (reason, message) = match result {
             Ok(outcome) => outcome,
             Err(error) if error.is_terminal() => watch::abandon(&mut status, &error.to_string()),
             Err(error) => watch::stale_outcome(&status, &error.to_string()),
         };
-        self.write_watch_status(object, status, reason, &message).await?;
-        Ok(Action::requeue(ttl_remaining(object).map_or(interval, |time_left| time_left.min(interval))))
+        self.write_watch_status(object, status, reason, &message)
+            .await?;
+        Ok(Action::requeue(
+            ttl_remaining(object).map_or(interval, |time_left| time_left.min(interval)),
+        ))
     }
 
     async fn poll_watch(
@@ -124,7 +147,9 @@ impl Controller {
         };
         watcher.reconnect(requests::verified_connection(dlq));
         let (stop_reason, stop_message) = watch::stop_outcome(status);
-        let poll_result = watcher.poll(stop_reason, requests::dlq_state(Some(dlq))).await?;
+        let poll_result = watcher
+            .poll(stop_reason, requests::dlq_state(Some(dlq)))
+            .await?;
         watch::apply_poll(status, &poll_result);
         Ok(poll_result.revised.unwrap_or((stop_reason, stop_message)))
     }
@@ -136,19 +161,38 @@ impl Controller {
         status: &DLQReplayStatus,
     ) -> Result<PostRunWatch, PollError> {
         let _permit = self.limits.acquire(dlq).await;
-        let queue = self.queue_without_topic(dlq).ok_or(PollError::NoConnection)?;
-        let referenced =
-            reference::preview_to_run(&self.objects.stores, object, true).map_err(PollError::PreviewNotFound)?;
+        let queue = self
+            .queue_without_topic(dlq)
+            .ok_or(PollError::NoConnection)?;
+        let referenced = reference::preview_to_run(&self.objects.stores, object, true)
+            .map_err(PollError::PreviewNotFound)?;
         let job = start::unfinished_job(&self.context.environment(), &queue, object, &referenced)
             .await?
             .ok_or(PollError::LedgerEntryMissing)?;
         if job.settling_group.is_none() {
             return Err(PollError::NoSettlingGroup);
         }
-        let history = job.queue.history_with(&job.start.uid).await.map_err(StartError::from)?;
-        let replay = history.replay(&job.start.uid).ok_or(PollError::LedgerEntryMissing)?;
-        let gap = if was_recreated(dlq, &job.start) { Gap::QueueRecreated } else { Gap::None };
-        Ok(PostRunWatch::new(job, &replay, Checkpoint { gap, ..watch::checkpoint(status) }))
+        let history = job
+            .queue
+            .history_with(&job.start.uid)
+            .await
+            .map_err(StartError::from)?;
+        let replay = history
+            .replay(&job.start.uid)
+            .ok_or(PollError::LedgerEntryMissing)?;
+        let gap = if was_recreated(dlq, &job.start) {
+            Gap::QueueRecreated
+        } else {
+            Gap::None
+        };
+        Ok(PostRunWatch::new(
+            job,
+            &replay,
+            Checkpoint {
+                gap,
+                ..watch::checkpoint(status)
+            },
+        ))
     }
 
     async fn write_watch_status(
@@ -163,23 +207,39 @@ impl Controller {
         if let (Some(before), Some(after)) = (&object.status, &written.status) {
             writer::record_progress(&self.context, before, after);
             // A new reason has its own Event, but one such as `Cancelled` is never revised.
-            if unconfirmed(before) == 0 && unconfirmed(after) > 0 && reason_of(object) == Some(reason) {
+            if unconfirmed(before) == 0
+                && unconfirmed(after) > 0
+                && reason_of(object) == Some(reason)
+            {
                 writer::emit_transition(&self.context, object, Reason::Unconfirmed, message);
             }
         }
         if !watch::is_active(&written) {
-            self.context.events.normal(&kube::Resource::object_ref(object, &()), "WatchEnded", "Replay", message);
+            self.context.events.normal(
+                &kube::Resource::object_ref(object, &()),
+                "WatchEnded",
+                "Replay",
+                message,
+            );
         }
         Ok(())
     }
 }
 
 fn unconfirmed(status: &DLQReplayStatus) -> i64 {
-    status.progress.as_ref().and_then(|progress| progress.unconfirmed).unwrap_or(0)
+    status
+        .progress
+        .as_ref()
+        .and_then(|progress| progress.unconfirmed)
+        .unwrap_or(0)
 }
 
 pub(super) fn poll_interval(ended_at: i64, poll_duration: Duration) -> Duration {
     let is_recent = redrive_core::time::now() - ended_at < EARLY_PERIOD_MILLIS;
-    let min_interval = if is_recent { EARLY_POLL_INTERVAL } else { LATE_POLL_INTERVAL };
+    let min_interval = if is_recent {
+        EARLY_POLL_INTERVAL
+    } else {
+        LATE_POLL_INTERVAL
+    };
     (poll_duration * POLL_INTERVAL_FACTOR).clamp(min_interval, MAX_POLL_INTERVAL)
 }

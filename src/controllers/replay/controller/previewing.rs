@@ -44,43 +44,74 @@ impl Controller {
         let (observed, planned) = match self.scan(object, queue, &spec, purpose).await {
             Ok(result) => result,
             Err(error) if error.is_terminal() => {
-                return self.finish(object, Reason::Blocked, &error.to_string()).await;
+                return self
+                    .finish(object, Reason::Blocked, &error.to_string())
+                    .await;
             }
             Err(error) => return self.report_preview_error(object, &error).await,
         };
-        let quotes = referenced.as_ref().and_then(|referenced| referenced.name.clone());
-        let preview = Preview { quotes, ..planned.preview };
-        let running = self.runs.running_on(&queue.cluster_id, &queue.dead_letter_topic);
+        let quotes = referenced
+            .as_ref()
+            .and_then(|referenced| referenced.name.clone());
+        let preview = Preview {
+            quotes,
+            ..planned.preview
+        };
+        let running = self
+            .runs
+            .running_on(&queue.cluster_id, &queue.dead_letter_topic);
         let all_in_doubt = preview.messages == 0 && observed.scan.skipped.in_doubt > 0;
         if object.spec.action != ReplayAction::Preview
             && all_in_doubt
             && let Some(other) = running
         {
-            let message =
-                format!("DLQReplay {other} is sending all matching messages; this one scans again after it finishes");
+            let message = format!(
+                "DLQReplay {other} is sending all matching messages; this one scans again after \
+                 it finishes"
+            );
             return self.wait(object, Reason::WaitingForReplay, &message).await;
         }
-        let (reason, message) = match quoted_preview.filter(|quoted_preview| quoted_preview.token != preview.token) {
-            Some(quoted_preview) => {
-                (Reason::SelectionChanged, start::explain_change(quoted_preview, &preview, &observed))
-            }
-            None => after_preview(object, &preview),
-        };
+        let (reason, message) =
+            match quoted_preview.filter(|quoted_preview| quoted_preview.token != preview.token) {
+                Some(quoted_preview) => (
+                    Reason::SelectionChanged,
+                    start::explain_change(quoted_preview, &preview, &observed),
+                ),
+                None => after_preview(object, &preview),
+            };
         let mut status = object.status.clone().unwrap_or_default();
         let selected = preview.messages;
-        status.progress = Some(Progress { selected, remaining: selected, ..Default::default() });
-        let description = if selected > 0 { preview.selection.clone() } else { None };
+        status.progress = Some(Progress {
+            selected,
+            remaining: selected,
+            ..Default::default()
+        });
+        let description = if selected > 0 {
+            preview.selection.clone()
+        } else {
+            None
+        };
         status.preview = Some(preview.clone());
         report::refresh_previewed(&mut status, object.metadata.generation);
         if reason == Reason::NothingSelected && start::could_run_again(object) {
-            // The preview is stored first, because a retry would otherwise take a new one that the ledger contradicts.
-            let object = self.write(object, status, Reason::Previewing, &message).await?;
+            // The preview is stored first, because a retry would otherwise take a new one that the
+            // ledger contradicts.
+            let object = self
+                .write(object, status, Reason::Previewing, &message)
+                .await?;
             let record = async {
                 start::record_empty_run(queue, &object, &observed, &preview).await?;
                 start::earlier_run(queue, &object).await
             };
             return match Box::pin(record).await {
-                Ok(earlier) => self.finish(&object, reason, &earlier.map_or(message, |(_, message)| message)).await,
+                Ok(earlier) => {
+                    self.finish(
+                        &object,
+                        reason,
+                        &earlier.map_or(message, |(_, message)| message),
+                    )
+                    .await
+                }
                 Err(error) => self.report_start_error(&object, &error).await,
             };
         }
@@ -94,11 +125,15 @@ impl Controller {
             );
         }
         self.objects.backoff.reset(object);
-        Ok(if reason == Reason::Previewing { Action::requeue(Duration::ZERO) } else { Action::await_change() })
+        Ok(if reason == Reason::Previewing {
+            Action::requeue(Duration::ZERO)
+        } else {
+            Action::await_change()
+        })
     }
 
-    /// A plain preview changes nothing. An object that is about to run may first recover what earlier owners left in doubt,
-    /// provided that no other replay is running.
+    /// A plain preview changes nothing. An object that is about to run may first recover what
+    /// earlier owners left in doubt, provided that no other replay is running.
     async fn scan(
         &self,
         object: &DLQReplay,
@@ -107,7 +142,9 @@ impl Controller {
         purpose: Purpose<'_>,
     ) -> Result<(PreviewObservation, PreviewPlan), StartError> {
         let replay = &start::qualified_name(object);
-        let running = self.runs.running_on(&queue.cluster_id, &queue.dead_letter_topic);
+        let running = self
+            .runs
+            .running_on(&queue.cluster_id, &queue.dead_letter_topic);
         let scan = PreviewScan {
             env: &self.context.environment(),
             queue,
@@ -117,17 +154,27 @@ impl Controller {
             running_replay: running.as_deref(),
             is_automatic: object.auto_replay_run().is_some(),
         };
-        let is_starting = spec.action != ReplayAction::Preview && !spec.suspend && !self.runs.is_stopping();
+        let is_starting =
+            spec.action != ReplayAction::Preview && !spec.suspend && !self.runs.is_stopping();
         // The slot is held until the scan ends.
         if is_starting
-            && let Ok(_slot) = self.runs.claim(object, &queue.cluster_id, &queue.dead_letter_topic, &queue.group)
+            && let Ok(_slot) = self.runs.claim(
+                object,
+                &queue.cluster_id,
+                &queue.dead_letter_topic,
+                &queue.group,
+            )
         {
             return scan.with_recovery().await;
         }
         scan.read_only().await
     }
 
-    async fn report_preview_error(&self, object: &DLQReplay, error: &StartError) -> Result<Action, ReconcileError> {
+    async fn report_preview_error(
+        &self,
+        object: &DLQReplay,
+        error: &StartError,
+    ) -> Result<Action, ReconcileError> {
         let reason = error.reason();
         let message = format!("cannot take the preview: {}", error.message());
         self.context.metrics.failed(CONTROLLER, &reason.to_string());
@@ -137,15 +184,27 @@ impl Controller {
         } else {
             reason.to_string()
         };
-        report::set_previewed(&mut status, false, cause, &message, object.metadata.generation);
+        report::set_previewed(
+            &mut status,
+            false,
+            cause,
+            &message,
+            object.metadata.generation,
+        );
         self.write(object, status, reason, &message).await?;
         Ok(Action::requeue(self.objects.backoff.next_delay(object)))
     }
 
-    pub(super) async fn await_replay(&self, object: &DLQReplay, preview: &Preview) -> Result<Action, ReconcileError> {
+    pub(super) async fn await_replay(
+        &self,
+        object: &DLQReplay,
+        preview: &Preview,
+    ) -> Result<Action, ReconcileError> {
         let status = object.status.clone().unwrap_or_default();
         let message = start_instructions(object, preview);
-        let object = self.write(object, status, Reason::AwaitingReplay, &message).await?;
+        let object = self
+            .write(object, status, Reason::AwaitingReplay, &message)
+            .await?;
         self.clean_up(&object).await
     }
 }

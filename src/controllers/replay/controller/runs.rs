@@ -1,4 +1,5 @@
-//! Tracks the replays running in this process, and allows only one at a time per dead-letter topic and per group.
+//! Tracks the replays running in this process, and allows only one at a time per dead-letter topic
+//! and per group.
 
 use crate::api::{DLQReplay, Kafka};
 use crate::controllers::context::Context;
@@ -21,7 +22,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Duration, Instant};
 use tracing::Instrument;
 
-/// How long a replay whose task panicked waits. Each restart reads the topic again, and may abort a transaction.
+/// How long a replay whose task panicked waits. Each restart reads the topic again, and may abort a
+/// transaction.
 const RESTART_DELAY: Duration = Duration::from_secs(60);
 
 /// A resource that only one replay can use at a time.
@@ -55,7 +57,10 @@ impl RunHandle {
     }
 
     fn apply_spec(&self, object: &DLQReplay) {
-        self.generation.store(object.metadata.generation.unwrap_or_default(), Ordering::Relaxed);
+        self.generation.store(
+            object.metadata.generation.unwrap_or_default(),
+            Ordering::Relaxed,
+        );
         // A spec change cannot undo a cancel or a handover.
         self.update_requests(|current| Requests {
             cancel: current.cancel || object.spec.cancel,
@@ -77,8 +82,13 @@ pub struct Slot {
 impl Slot {
     fn cancel(&self) {
         let entries = self.entries.lock();
-        if let Some(running) = entries.get(&self.uid).and_then(|entry| entry.running.as_ref()) {
-            running.requests.send_modify(|requests| requests.cancel = true);
+        if let Some(running) = entries
+            .get(&self.uid)
+            .and_then(|entry| entry.running.as_ref())
+        {
+            running
+                .requests
+                .send_modify(|requests| requests.cancel = true);
         }
     }
 }
@@ -92,7 +102,8 @@ impl Drop for Slot {
 #[derive(Default)]
 pub struct Runs {
     entries: SlotHolders,
-    /// Dropping the controller aborts these tasks, because a process that lost the lease must stop sending.
+    /// Dropping the controller aborts these tasks, because a process that lost the lease must stop
+    /// sending.
     tasks: Mutex<JoinSet<()>>,
     /// When each replay whose task panicked may start again, by UID.
     restarts: Arc<Mutex<HashMap<String, Instant>>>,
@@ -101,43 +112,59 @@ pub struct Runs {
 }
 
 impl Runs {
-    /// Passes the state of the queue to the replay. Returns false if the replay is not running in this process.
+    /// Passes the state of the queue to the replay. Returns false if the replay is not running in
+    /// this process.
     pub fn set_dlq_state(&self, object: &DLQReplay, dlq: DlqState) -> bool {
         let entries = self.entries.lock();
         let entry = object.uid().and_then(|uid| entries.get(&uid));
-        let Some(running) = entry.and_then(|entry| entry.running.as_ref()) else { return false };
+        let Some(running) = entry.and_then(|entry| entry.running.as_ref()) else {
+            return false;
+        };
         running.update_requests(|current| Requests { dlq, ..current });
         true
     }
 
-    /// Switches a running replay to new connection settings, provided that they lead to the same cluster.
+    /// Switches a running replay to new connection settings, provided that they lead to the same
+    /// cluster.
     pub fn update_connection(&self, object: &DLQReplay, cluster: &str, kafka: &Kafka) {
         let entries = self.entries.lock();
-        let Some(entry) = object.uid().and_then(|uid| entries.get(&uid)) else { return };
-        let is_same_cluster = entry
-            .claims
-            .iter()
-            .any(|claim| matches!(claim, Claim::Group { cluster: claimed, .. } if claimed == cluster));
+        let Some(entry) = object.uid().and_then(|uid| entries.get(&uid)) else {
+            return;
+        };
+        let is_same_cluster = entry.claims.iter().any(
+            |claim| matches!(claim, Claim::Group { cluster: claimed, .. } if claimed == cluster),
+        );
         if is_same_cluster && let Some(running) = &entry.running {
             running.kafka.set(kafka);
         }
     }
 
-    /// Passes the latest spec to each running replay. `find` looks an object up by UID and name; `None` cancels the replay.
+    /// Passes the latest spec to each running replay. `find` looks an object up by UID and name;
+    /// `None` cancels the replay.
     pub fn apply_spec(&self, find: impl Fn(&str, &str) -> Option<Arc<Guarded>>) {
         for (uid, entry) in self.entries.lock().iter() {
-            let Some(running) = &entry.running else { continue };
+            let Some(running) = &entry.running else {
+                continue;
+            };
             match find(uid, &entry.name).as_ref().map(|guarded| &guarded.0) {
                 Some(Ok(object)) => running.apply_spec(object),
                 // If the object no longer deserializes, the last valid spec stays in effect.
                 Some(Err(_)) => {}
-                None => running.update_requests(|current| Requests { cancel: true, ..current }),
+                None => running.update_requests(|current| Requests {
+                    cancel: true,
+                    ..current
+                }),
             }
         }
     }
 
     pub fn is_running(&self, object: &DLQReplay) -> bool {
-        object.uid().is_some_and(|uid| self.entries.lock().get(&uid).is_some_and(|entry| entry.running.is_some()))
+        object.uid().is_some_and(|uid| {
+            self.entries
+                .lock()
+                .get(&uid)
+                .is_some_and(|entry| entry.running.is_some())
+        })
     }
 
     /// Whether a replay holds its slot, which it does for a moment after its object is deleted.
@@ -147,26 +174,60 @@ impl Runs {
 
     /// Returns the name of the replay that is sending or dismissing the topic's dead letters.
     pub fn running_on(&self, cluster: &str, topic: &str) -> Option<String> {
-        let claim = Claim::DeadLetterTopic { cluster: cluster.into(), topic: topic.into() };
+        let claim = Claim::DeadLetterTopic {
+            cluster: cluster.into(),
+            topic: topic.into(),
+        };
         let entries = self.entries.lock();
-        let entry = entries.values().find(|entry| entry.running.is_some() && entry.claims.contains(&claim))?;
+        let entry = entries
+            .values()
+            .find(|entry| entry.running.is_some() && entry.claims.contains(&claim))?;
         Some(entry.name.clone())
     }
 
     /// Claims the topic and the group, or returns the name of the replay that holds either.
-    pub fn claim(&self, object: &DLQReplay, cluster: &str, topic: &str, group: &str) -> Result<Slot, String> {
+    pub fn claim(
+        &self,
+        object: &DLQReplay,
+        cluster: &str,
+        topic: &str,
+        group: &str,
+    ) -> Result<Slot, String> {
         let uid = object.uid().unwrap_or_default();
-        let name = format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any());
+        let name = format!(
+            "{}/{}",
+            object.namespace().unwrap_or_default(),
+            object.name_any()
+        );
         let claims = [
-            Claim::DeadLetterTopic { cluster: cluster.into(), topic: topic.into() },
-            Claim::Group { cluster: cluster.into(), group: group.into() },
+            Claim::DeadLetterTopic {
+                cluster: cluster.into(),
+                topic: topic.into(),
+            },
+            Claim::Group {
+                cluster: cluster.into(),
+                group: group.into(),
+            },
         ];
         let mut entries = self.entries.lock();
-        if let Some(holder) = entries.values().find(|entry| entry.claims.iter().any(|claim| claims.contains(claim))) {
+        if let Some(holder) = entries
+            .values()
+            .find(|entry| entry.claims.iter().any(|claim| claims.contains(claim)))
+        {
             return Err(holder.name.clone());
         }
-        entries.insert(uid.clone(), SlotHolder { name, claims, running: None });
-        Ok(Slot { uid, entries: self.entries.clone() })
+        entries.insert(
+            uid.clone(),
+            SlotHolder {
+                name,
+                claims,
+                running: None,
+            },
+        );
+        Ok(Slot {
+            uid,
+            entries: self.entries.clone(),
+        })
     }
 
     /// Spawns a task that runs the job.
@@ -180,16 +241,40 @@ impl Runs {
         requests: Requests,
     ) {
         let (requests_tx, requests_rx) = watch::channel(requests);
-        let generation = Arc::new(AtomicI64::new(object.metadata.generation.unwrap_or_default()));
+        let generation = Arc::new(AtomicI64::new(
+            object.metadata.generation.unwrap_or_default(),
+        ));
         let kafka = job.queue.connector.spec.clone();
-        self.register(&slot, RunHandle { requests: requests_tx, generation: generation.clone(), kafka });
+        self.register(
+            &slot,
+            RunHandle {
+                requests: requests_tx,
+                generation: generation.clone(),
+                kafka,
+            },
+        );
         let span = tracing::info_span!(parent: None, "replay", namespace = job.start.namespace, name = job.start.name);
         let guarded = DeserializeGuard(Ok(object.clone()));
-        let writer = StatusWriter { context: context.clone(), object, generation, queue, handle: job.queue.clone() };
+        let writer = StatusWriter {
+            context: context.clone(),
+            object,
+            generation,
+            queue,
+            handle: job.queue.clone(),
+        };
         let restarts = self.restarts.clone();
         let run = async move {
-            if supervise(&context, &guarded, run_and_report(&slot, writer, job, requests_rx)).await.is_none() {
-                restarts.lock().insert(slot.uid.clone(), Instant::now() + RESTART_DELAY);
+            if supervise(
+                &context,
+                &guarded,
+                run_and_report(&slot, writer, job, requests_rx),
+            )
+            .await
+            .is_none()
+            {
+                restarts
+                    .lock()
+                    .insert(slot.uid.clone(), Instant::now() + RESTART_DELAY);
             }
         };
         let mut tasks = self.tasks.lock();
@@ -206,11 +291,14 @@ impl Runs {
         Some(*restarts.get(&object.uid()?)? - now)
     }
 
-    /// Checks `stopping` under the lock, so that a concurrent [`Self::release`] cannot miss this replay.
+    /// Checks `stopping` under the lock, so that a concurrent [`Self::release`] cannot miss this
+    /// replay.
     fn register(&self, slot: &Slot, running: RunHandle) {
         let mut entries = self.entries.lock();
         if self.is_stopping() {
-            running.requests.send_modify(|requests| requests.release = true);
+            running
+                .requests
+                .send_modify(|requests| requests.release = true);
         }
         if let Some(entry) = entries.get_mut(&slot.uid) {
             entry.running = Some(running);
@@ -227,7 +315,9 @@ impl Runs {
         self.stopping.store(true, Ordering::SeqCst);
         for entry in entries.values() {
             if let Some(running) = &entry.running {
-                running.requests.send_modify(|requests| requests.release = true);
+                running
+                    .requests
+                    .send_modify(|requests| requests.release = true);
             }
         }
     }
@@ -239,7 +329,12 @@ impl Runs {
     }
 }
 
-async fn run_and_report(slot: &Slot, writer: StatusWriter, job: Job, requests: watch::Receiver<Requests>) {
+async fn run_and_report(
+    slot: &Slot,
+    writer: StatusWriter,
+    job: Job,
+    requests: watch::Receiver<Requests>,
+) {
     let (snapshots_tx, snapshots_rx) = watch::channel(None);
     let context = writer.context.clone();
     let object = writer.object.clone();
@@ -283,14 +378,23 @@ mod tests {
 
     fn running() -> (RunHandle, watch::Receiver<Requests>) {
         let (requests, received) = watch::channel(Requests::default());
-        (RunHandle { requests, generation: Arc::default(), kafka: SharedKafkaSpec::default() }, received)
+        (
+            RunHandle {
+                requests,
+                generation: Arc::default(),
+                kafka: SharedKafkaSpec::default(),
+            },
+            received,
+        )
     }
 
     #[test]
     fn replay_started_during_shutdown_hands_over() {
         for release_first in [true, false] {
             let runs = Runs::default();
-            let slot = runs.claim(&object("a"), "c", "dlq", "g").expect("a free slot");
+            let slot = runs
+                .claim(&object("a"), "c", "dlq", "g")
+                .expect("a free slot");
             let (running, received) = running();
             if release_first {
                 runs.release();
@@ -303,20 +407,32 @@ mod tests {
             }
             assert!(received.borrow().release, "released first: {release_first}");
             runs.apply_spec(|_, _| updated(|spec| spec.suspend = true));
-            assert!(received.borrow().release && received.borrow().suspend, "further requests don't undo it");
+            assert!(
+                received.borrow().release && received.borrow().suspend,
+                "further requests don't undo it"
+            );
         }
     }
 
     #[test]
     fn spec_change_keeps_dlq_state_and_cancel() {
         let runs = Runs::default();
-        let slot = runs.claim(&object("a"), "c", "dlq", "g").expect("a free slot");
-        assert!(!runs.set_dlq_state(&object("a"), DlqState::LosingDeadLetters), "it does not run yet");
+        let slot = runs
+            .claim(&object("a"), "c", "dlq", "g")
+            .expect("a free slot");
+        assert!(
+            !runs.set_dlq_state(&object("a"), DlqState::LosingDeadLetters),
+            "it does not run yet"
+        );
         let (running, received) = running();
         runs.register(&slot, running);
         assert!(runs.set_dlq_state(&object("a"), DlqState::LosingDeadLetters));
         runs.apply_spec(|_, _| updated(|spec| spec.messages_per_second = 7));
-        let requests = Requests { per_second: 7, dlq: DlqState::LosingDeadLetters, ..Requests::default() };
+        let requests = Requests {
+            per_second: 7,
+            dlq: DlqState::LosingDeadLetters,
+            ..Requests::default()
+        };
         assert_eq!(*received.borrow(), requests);
         runs.apply_spec(|uid, name| {
             assert_eq!((uid, name), ("uid of a", "/a"));
@@ -329,9 +445,14 @@ mod tests {
     #[test]
     fn topic_and_group_claims_are_exclusive() {
         let runs = Runs::default();
-        let slot = runs.claim(&object("a"), "c", "dlq", "g").expect("a free slot");
+        let slot = runs
+            .claim(&object("a"), "c", "dlq", "g")
+            .expect("a free slot");
         for (topic, group) in [("dlq", "other"), ("other", "g")] {
-            assert_eq!(runs.claim(&object("b"), "c", topic, group).err(), Some("/a".into()));
+            assert_eq!(
+                runs.claim(&object("b"), "c", topic, group).err(),
+                Some("/a".into())
+            );
         }
         assert!(runs.claim(&object("b"), "elsewhere", "dlq", "g").is_ok());
         drop(slot);

@@ -41,7 +41,10 @@ impl Controller {
         }
         let approved;
         let object = if !started && approval::is_required(object, dlq) {
-            approved = match self.check_approval(object, dlq, queue, &referenced.preview).await? {
+            approved = match self
+                .check_approval(object, dlq, queue, &referenced.preview)
+                .await?
+            {
                 ControlFlow::Continue(approved) => approved,
                 ControlFlow::Break(action) => return Ok(action),
             };
@@ -49,27 +52,49 @@ impl Controller {
         } else {
             object
         };
-        // A replay that an earlier process started goes first. Otherwise both would send its remaining messages.
-        let unfinished = if started { None } else { self.find_unfinished(object) };
+        // A replay that an earlier process started goes first. Otherwise both would send its
+        // remaining messages.
+        let unfinished = if started {
+            None
+        } else {
+            self.find_unfinished(object)
+        };
         let claimed = match unfinished {
             Some(other) => Err(other),
-            None => self.runs.claim(object, &queue.cluster_id, &queue.dead_letter_topic, &queue.group),
+            None => self.runs.claim(
+                object,
+                &queue.cluster_id,
+                &queue.dead_letter_topic,
+                &queue.group,
+            ),
         };
         let slot = match claimed {
             Ok(slot) => slot,
             Err(other) => {
                 let message = format!(
-                    "DLQReplay {other} has not finished on the same group or dead-letter topic. If it is paused, resume or cancel it. This one starts after it, or ends as SelectionChanged if any of its messages are sent by then"
+                    "DLQReplay {other} has not finished on the same group or dead-letter topic. \
+                     If it is paused, resume or cancel it. This one starts after it, or ends as \
+                     SelectionChanged if any of its messages are sent by then"
                 );
                 return self.wait(object, Reason::WaitingForReplay, &message).await;
             }
         };
-        match start::decide(&self.context.environment(), queue, object, &referenced).boxed().await {
-            Ok(Decision::Run(job)) => self.launch(object, dlq, queue, slot, *job, referenced).await,
+        match start::decide(&self.context.environment(), queue, object, &referenced)
+            .boxed()
+            .await
+        {
+            Ok(Decision::Run(job)) => {
+                self.launch(object, dlq, queue, slot, *job, referenced)
+                    .await
+            }
             Ok(Decision::Finish(reason, message)) => self.finish(object, reason, &message).await,
             Ok(Decision::Block(cause, problems)) => {
-                let status = DLQReplayStatus { problems, ..object.status.clone().unwrap_or_default() };
-                self.clean_up(&self.write(object, status, Reason::Blocked, &cause).await?).await
+                let status = DLQReplayStatus {
+                    problems,
+                    ..object.status.clone().unwrap_or_default()
+                };
+                self.clean_up(&self.write(object, status, Reason::Blocked, &cause).await?)
+                    .await
             }
             Err(error) => self.report_start_error(object, &error).await,
         }
@@ -84,24 +109,38 @@ impl Controller {
         preview: &Preview,
     ) -> Result<ControlFlow<Action, DLQReplay>, ReconcileError> {
         if let Err(cause) = policies::check(&self.context, dlq).await {
-            let message = format!("the queue requires an approval, but none can be accepted, because {cause}");
-            return self.wait(object, Reason::WaitingForDLQ, &message).await.map(ControlFlow::Break);
+            let message = format!(
+                "the queue requires an approval, but none can be accepted, because {cause}"
+            );
+            return self
+                .wait(object, Reason::WaitingForDLQ, &message)
+                .await
+                .map(ControlFlow::Break);
         }
         let mut status = object.status.clone().unwrap_or_default();
         match approval::judge(object, preview) {
             Verdict::Proceed(approval) => {
                 status.approval = approval;
-                Ok(ControlFlow::Continue(DLQReplay { status: Some(status), ..object.clone() }))
+                Ok(ControlFlow::Continue(DLQReplay {
+                    status: Some(status),
+                    ..object.clone()
+                }))
             }
             Verdict::Wait(approval, message) => {
                 status.approval = Some(approval);
-                self.write(object, status, Reason::AwaitingApproval, message).await?;
+                self.write(object, status, Reason::AwaitingApproval, message)
+                    .await?;
                 Ok(ControlFlow::Break(Action::await_change()))
             }
-            Verdict::Decline(id, declined) => {
-                self.decline(object, queue, preview, id, declined).boxed().await.map(ControlFlow::Break)
-            }
-            Verdict::Block(message) => self.finish(object, Reason::Blocked, message).await.map(ControlFlow::Break),
+            Verdict::Decline(id, declined) => self
+                .decline(object, queue, preview, id, declined)
+                .boxed()
+                .await
+                .map(ControlFlow::Break),
+            Verdict::Block(message) => self
+                .finish(object, Reason::Blocked, message)
+                .await
+                .map(ControlFlow::Break),
         }
     }
 
@@ -115,14 +154,28 @@ impl Controller {
     ) -> Result<Action, ReconcileError> {
         let message = match start::record_decline(queue, object, preview, &declined).await {
             Ok(true) => declined.to_string(),
-            Ok(false) => format!("{declined}. Only this object records that, because the ledger cannot be written"),
+            Ok(false) => format!(
+                "{declined}. Only this object records that, because the ledger cannot be written"
+            ),
             Err(error) => return self.report_start_error(object, &error).await,
         };
         tracing::info!(replay = %object.name_any(), by = declined.by, "the replay was declined");
 
-        let approval = Some(ApprovalStatus { id, approved_by: None, declined: Some(declined) });
-        let status = DLQReplayStatus { approval, ..object.status.clone().unwrap_or_default() };
-        self.clean_up(&self.write(object, status, Reason::Cancelled, &message).await?).await
+        let approval = Some(ApprovalStatus {
+            id,
+            approved_by: None,
+            declined: Some(declined),
+        });
+        let status = DLQReplayStatus {
+            approval,
+            ..object.status.clone().unwrap_or_default()
+        };
+        self.clean_up(
+            &self
+                .write(object, status, Reason::Cancelled, &message)
+                .await?,
+        )
+        .await
     }
 
     pub(super) async fn report_start_error(
@@ -134,8 +187,11 @@ impl Controller {
         let message = format!("the replay cannot start yet: {}", error.message());
         self.context.metrics.failed(CONTROLLER, &reason.to_string());
         // A suspended replay keeps its reason, and the error is added to the message.
-        let (reason, message) =
-            if object.spec.suspend { (Reason::Suspended, format!("suspended; {message}")) } else { (reason, message) };
+        let (reason, message) = if object.spec.suspend {
+            (Reason::Suspended, format!("suspended; {message}"))
+        } else {
+            (reason, message)
+        };
         self.report_wait(object, reason, &message).await?;
         Ok(Action::requeue(self.objects.backoff.next_delay(object)))
     }
@@ -152,15 +208,24 @@ impl Controller {
         let mut status = object.status.clone().unwrap_or_default();
         if referenced.name.is_some() {
             // The status shows the quoted preview, because that is what runs.
-            status.preview = Some(Preview { quotes: referenced.name, ..referenced.preview });
+            status.preview = Some(Preview {
+                quotes: referenced.name,
+                ..referenced.preview
+            });
         }
         if !job.is_started {
             job.start.queue_uid = dlq.object_meta().uid.clone();
         }
         let since = crate::api::Time(report::whole_second(Timestamp::now()));
-        status.owner = Some(crate::api::Owner { identity: self.context.leadership.identity().into(), since });
-        let (reason, message) =
-            if has_started(object) { (Reason::Recovering, engine::RECOVERING_MESSAGE) } else { job.first_status() };
+        status.owner = Some(crate::api::Owner {
+            identity: self.context.leadership.identity().into(),
+            since,
+        });
+        let (reason, message) = if has_started(object) {
+            (Reason::Recovering, engine::RECOVERING_MESSAGE)
+        } else {
+            job.first_status()
+        };
         let object = self.write(object, status, reason, message).await?;
         if let Some(edit) = job.start.edit.as_ref().filter(|_| !job.is_started) {
             self.report_edit(&object, edit);
@@ -175,25 +240,58 @@ impl Controller {
         }
         self.objects.backoff.reset(&object);
         let requests = requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
-        self.runs.start(self.context.clone(), object, queue.clone(), slot, job, requests);
+        self.runs.start(
+            self.context.clone(),
+            object,
+            queue.clone(),
+            slot,
+            job,
+            requests,
+        );
         Ok(Action::requeue(RUNNING_REQUEUE))
     }
 
     fn report_edit(&self, object: &DLQReplay, edit: &ledger::Edit) {
-        let ledger::Edit { by, digest, description, changed, paths, .. } = edit;
-        let by = by.as_ref().map(|user| format!(" by {user}")).unwrap_or_default();
-        let paths = if paths.is_empty() { String::new() } else { format!(" at {}", paths.join(", ")) };
-        let note =
-            format!("the edit{by} ({description}, digest {digest}) changes {}{paths}", counted(*changed, "message"));
+        let ledger::Edit {
+            by,
+            digest,
+            description,
+            changed,
+            paths,
+            ..
+        } = edit;
+        let by = by
+            .as_ref()
+            .map(|user| format!(" by {user}"))
+            .unwrap_or_default();
+        let paths = if paths.is_empty() {
+            String::new()
+        } else {
+            format!(" at {}", paths.join(", "))
+        };
+        let note = format!(
+            "the edit{by} ({description}, digest {digest}) changes {}{paths}",
+            counted(*changed, "message")
+        );
         tracing::info!(replay = %object.name_any(), "{note}");
-        self.context.events.normal(&object.object_ref(&()), "Editing", "Replay", note);
+        self.context
+            .events
+            .normal(&object.object_ref(&()), "Editing", "Replay", note);
     }
 
     /// Finds another DLQReplay of the same queue that has started and not finished.
     fn find_unfinished(&self, object: &DLQReplay) -> Option<String> {
         let unfinished = |other: &DLQReplay| other.uid() != object.uid() && other.is_running();
         let dlq_key = || (object.namespace(), &object.spec.dlq_ref);
-        let other = self.objects.stores.iter().find_map(|store| referring_to(dlq_key(), store, unfinished).pop())?;
-        Some(format!("{}/{}", other.namespace().unwrap_or_default(), other.name_any()))
+        let other = self
+            .objects
+            .stores
+            .iter()
+            .find_map(|store| referring_to(dlq_key(), store, unfinished).pop())?;
+        Some(format!(
+            "{}/{}",
+            other.namespace().unwrap_or_default(),
+            other.name_any()
+        ))
     }
 }

@@ -1,4 +1,5 @@
-//! Counts the open messages that a replay did not select, so that its result does not suggest that the queue is empty.
+//! Counts the open messages that a replay did not select, so that its result does not suggest that
+//! the queue is empty.
 
 use crate::api::outcome::Reason;
 use crate::controllers::context::Context;
@@ -13,24 +14,42 @@ const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A user is waiting to hear that sending has stopped.
 const CANCEL_COUNT_TIMEOUT: Duration = Duration::from_secs(2);
 
-pub async fn find(context: &Context, queue: &Queue, handle: &QueueHandle, uid: &str, reason: Reason) -> Option<u64> {
-    let timeout = if reason == Reason::Cancelled { CANCEL_COUNT_TIMEOUT } else { COUNT_TIMEOUT };
+pub async fn find(
+    context: &Context,
+    queue: &Queue,
+    handle: &QueueHandle,
+    uid: &str,
+    reason: Reason,
+) -> Option<u64> {
+    let timeout = if reason == Reason::Cancelled {
+        CANCEL_COUNT_TIMEOUT
+    } else {
+        COUNT_TIMEOUT
+    };
     let history = tokio::time::timeout(timeout, handle.history());
     let (open, history) = tokio::join!(context.backlogs.count_within(queue, timeout), history);
-    let history =
-        history.ok()?.inspect_err(|error| tracing::warn!(%error, "cannot count the other open messages")).ok()?;
+    let history = history
+        .ok()?
+        .inspect_err(|error| tracing::warn!(%error, "cannot count the other open messages"))
+        .ok()?;
     let open = open?;
     let replay = history.replay(uid)?;
     Some(open.count.saturating_sub(count_own(&open, &replay)))
 }
 
-/// Counts the open messages that the replay selected. Sent ones are matched by origin, because one that returned has a new
-/// dead letter, which the replay may not have seen yet.
+/// Counts the open messages that the replay selected. Sent ones are matched by origin, because one
+/// that returned has a new dead letter, which the replay may not have seen yet.
 fn count_own(open: &OpenMessages, replay: &ReplayHistory) -> u64 {
-    let mut unsent = replay.start.as_ref().map(|start| start.selected.clone()).unwrap_or_default();
+    let mut unsent = replay
+        .start
+        .as_ref()
+        .map(|start| start.selected.clone())
+        .unwrap_or_default();
     let mut origins = PositionSet::default();
     for (sent_move, ..) in replay.sent_moves().chain(replay.uncertain_moves()) {
-        unsent.partition_mut(sent_move.dlq_partition).subtract(&sent_move.dlq_offsets);
+        unsent
+            .partition_mut(sent_move.dlq_partition)
+            .subtract(&sent_move.dlq_offsets);
         let (partition, offsets) = sent_move.origins_or_sources();
         origins.add(partition, offsets);
     }

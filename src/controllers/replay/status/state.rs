@@ -2,20 +2,25 @@
 
 use crate::api::outcome::{self, Reason};
 use crate::api::{
-    Action, DLQReplay, DLQReplayStatus, DlqReason, FIELD_MANAGER_FLAG, Preview, Problem, QueueResource, clip,
-    conditions,
+    Action, DLQReplay, DLQReplayStatus, DlqReason, FIELD_MANAGER_FLAG, Preview, Problem,
+    QueueResource, clip, conditions,
 };
 use kube::ResourceExt;
 pub use redrive_core::start::{has_started, reason_of};
 
 /// Whether a newer operator wrote the status. This operator leaves such an object alone.
 pub fn is_from_newer_operator(object: &DLQReplay) -> bool {
-    object.status.as_ref().is_some_and(|status| outcome::is_newer(&status.conditions))
+    object
+        .status
+        .as_ref()
+        .is_some_and(|status| outcome::is_newer(&status.conditions))
 }
 
-/// Whether the replay was reported as cancelled before the outcome of its last transaction was known.
+/// Whether the replay was reported as cancelled before the outcome of its last transaction was
+/// known.
 pub fn is_in_doubt(object: &DLQReplay) -> bool {
-    let has_doubt = |status: &DLQReplayStatus| !status.in_doubt.is_empty() || status.sent_truncated.is_none();
+    let has_doubt =
+        |status: &DLQReplayStatus| !status.in_doubt.is_empty() || status.sent_truncated.is_none();
     let is_cancelled = has_started(object) && reason_of(object) == Some(Reason::Cancelled);
     is_cancelled && object.status.as_ref().is_some_and(has_doubt)
 }
@@ -30,46 +35,72 @@ pub fn describe_readiness(dlq: &dyn QueueResource) -> String {
 /// Returns the reason and message if a replay that has not started must wait.
 pub fn wait_reason(object: &DLQReplay, dlq: &dyn QueueResource) -> Option<(Reason, String)> {
     if object.spec.suspend {
-        return Some((Reason::Suspended, "suspended before anything was sent".into()));
+        return Some((
+            Reason::Suspended,
+            "suspended before anything was sent".into(),
+        ));
     }
     if dlq.object_meta().deletion_timestamp.is_some() {
-        let message = format!("{} {} is being deleted, so no new replay can start", dlq.queue_kind(), dlq.queue_name());
+        let message = format!(
+            "{} {} is being deleted, so no new replay can start",
+            dlq.queue_kind(),
+            dlq.queue_name()
+        );
         return Some((Reason::WaitingForDLQ, message));
     }
     if conditions::is_true(dlq.conditions(), conditions::READY) {
         return None;
     }
-    // Dismissing does not need a Ready queue, unless an older one owns the group and therefore its dead letters.
+    // Dismissing does not need a Ready queue, unless an older one owns the group and therefore its
+    // dead letters.
     let ready = conditions::find(dlq.conditions(), conditions::READY);
-    let has_conflict = ready.is_some_and(|ready| ready.reason == DlqReason::ResourceConflict.to_string());
+    let has_conflict =
+        ready.is_some_and(|ready| ready.reason == DlqReason::ResourceConflict.to_string());
     if object.spec.action == Action::Dismiss && !has_conflict {
         return None;
     }
     Some((
         Reason::WaitingForDLQ,
-        format!("{} {} is not Ready: {}", dlq.queue_kind(), dlq.queue_name(), describe_readiness(dlq)),
+        format!(
+            "{} {} is not Ready: {}",
+            dlq.queue_kind(),
+            dlq.queue_name(),
+            describe_readiness(dlq)
+        ),
     ))
 }
 
 /// Whether the spec has changed since the status was written.
 pub fn has_unobserved_spec(object: &DLQReplay) -> bool {
-    let observed = object.status.as_ref().and_then(|status| status.observed_generation);
+    let observed = object
+        .status
+        .as_ref()
+        .and_then(|status| status.observed_generation);
     object.metadata.generation.is_some() && observed != object.metadata.generation
 }
 
-/// Whether automatic replay has to react: one of its runs has ended or is paused, or a user has asked for a replay.
+/// Whether automatic replay has to react: one of its runs has ended or is paused, or a user has
+/// asked for a replay.
 pub fn concerns_auto_replay(object: &DLQReplay) -> bool {
     if object.auto_replay_run().is_some() {
         return object.spec.suspend || reason_of(object).is_some_and(Reason::is_final);
     }
     // An approval and a decline leave the spec as it is.
-    let is_in_review = object.status.as_ref().is_some_and(|status| status.approval.is_some()) && !has_started(object);
+    let is_in_review = object
+        .status
+        .as_ref()
+        .is_some_and(|status| status.approval.is_some())
+        && !has_started(object);
     is_in_review || (object.spec.action != Action::Preview && has_unobserved_spec(object))
 }
 
 /// Whether the preview is for the current generation of the spec.
 pub fn is_previewed(object: &DLQReplay) -> bool {
-    let conditions = object.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
+    let conditions = object
+        .status
+        .as_ref()
+        .map(|status| status.conditions.as_slice())
+        .unwrap_or_default();
     let previewed = conditions::find(conditions, conditions::PREVIEWED);
     previewed.is_some_and(|condition| {
         condition.status == "True" && condition.observed_generation == object.metadata.generation
@@ -80,7 +111,8 @@ pub fn is_previewed(object: &DLQReplay) -> bool {
 pub fn after_preview(object: &DLQReplay, preview: &Preview) -> (Reason, String) {
     let is_blocked = preview.problems.iter().any(|problem| problem.blocking);
     match (preview.messages, object.spec.action) {
-        // A missing ACL may be hiding matches. Granting it changes the selection, so this replay cannot continue.
+        // A missing ACL may be hiding matches. Granting it changes the selection, so this replay
+        // cannot continue.
         (0, _) if is_blocked => (Reason::Blocked, preview.summary.clone()),
         (0, _) => (Reason::NothingSelected, preview.summary.clone()),
         (_, Action::Preview) => (Reason::AwaitingReplay, start_instructions(object, preview)),
@@ -92,13 +124,23 @@ pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
     let namespace = object.namespace().unwrap_or_default();
     let name = object.name_any();
     let token = &preview.token;
-    let action = if object.spec.reopen { "Dismiss" } else { "Replay" };
+    let action = if object.spec.reopen {
+        "Dismiss"
+    } else {
+        "Replay"
+    };
     let patch = start_patch(token, action);
-    let command =
-        format!("kubectl -n {namespace} patch dlqreplay {name} {FIELD_MANAGER_FLAG} --type json -p \"{patch}\"");
-    let plugin_command = format!("kubectl redrive start {name} -n {namespace}{}", preview.token_flag());
+    let command = format!(
+        "kubectl -n {namespace} patch dlqreplay {name} {FIELD_MANAGER_FLAG} --type json -p \
+         \"{patch}\""
+    );
+    let plugin_command = format!(
+        "kubectl redrive start {name} -n {namespace}{}",
+        preview.token_flag()
+    );
     let ways = format!(
-        "run `{plugin_command}`, commit `action: {action}` and `previewToken: {token}` to its spec in Git or, without the plugin: {command}"
+        "run `{plugin_command}`, commit `action: {action}` and `previewToken: {token}` to its \
+         spec in Git or, without the plugin: {command}"
     );
     if let Some(reopening) = preview.reopening.filter(|_| object.spec.reopen) {
         let notes = reopening.notes().join(". ");
@@ -114,14 +156,20 @@ pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
     let remedy = if preview.problems.iter().any(Problem::needs_new_preview) {
         "Create a new DLQReplay that fixes that".to_owned()
     } else {
-        format!("Fix that first; changing the target or selection requires a new DLQReplay. {start}")
+        format!(
+            "Fix that first; changing the target or selection requires a new DLQReplay. {start}"
+        )
     };
-    with_summary(preview, &format!("A replay would be blocked ({}). {remedy}", types.join(", ")))
+    with_summary(
+        preview,
+        &format!("A replay would be blocked ({}). {remedy}", types.join(", ")),
+    )
 }
 
-/// A JSON Patch that starts the replay only if its own preview has `token`. In a merge patch, a missing space or an empty token
-/// would drop the token and start the replay anyway; here any such mistake fails the test. It is written as YAML because JSON
-/// needs inner quotes, which Windows shells strip.
+/// A JSON Patch that starts the replay only if its own preview has `token`. In a merge patch, a
+/// missing space or an empty token would drop the token and start the replay anyway; here any such
+/// mistake fails the test. It is written as YAML because JSON needs inner quotes, which Windows
+/// shells strip.
 fn start_patch(token: &str, action: &str) -> String {
     let operations = [
         "{op: copy, from: /status/preview/token, path: /spec/previewToken}".to_owned(),
@@ -131,10 +179,15 @@ fn start_patch(token: &str, action: &str) -> String {
     format!("[{}]", operations.join(", "))
 }
 
-/// Prepends the summary, truncating it if necessary so that the command at the end fits in a condition message.
+/// Prepends the summary, truncating it if necessary so that the command at the end fits in a
+/// condition message.
 fn with_summary(preview: &Preview, instructions: &str) -> String {
-    let max_summary_chars = conditions::MAX_MESSAGE_CHARS.saturating_sub(instructions.chars().count() + 2);
-    format!("{}. {instructions}", clip(&preview.summary, max_summary_chars))
+    let max_summary_chars =
+        conditions::MAX_MESSAGE_CHARS.saturating_sub(instructions.chars().count() + 2);
+    format!(
+        "{}. {instructions}",
+        clip(&preview.summary, max_summary_chars)
+    )
 }
 
 #[cfg(test)]
@@ -149,13 +202,17 @@ mod tests {
         let json = json!({
             "token": "pv1-0000000000000000", "takenAt": time, "evaluationTime": time, "summary": "5 messages", "messages": 5, "entries": 5,
         });
-        Preview { problems, ..serde_json::from_value(json).expect("a preview") }
+        Preview {
+            problems,
+            ..serde_json::from_value(json).expect("a preview")
+        }
     }
 
     #[test]
     fn blocking_problems_precede_start_command() {
         let object = DLQReplay::new("first", DLQReplaySpec::preview_of("orders"));
-        let start = ": kubectl -n  patch dlqreplay first --field-manager=redrive-cli --type json -p";
+        let start =
+            ": kubectl -n  patch dlqreplay first --field-manager=redrive-cli --type json -p";
         let blocked = "(PayloadUnavailable). Fix that first";
         let rows = [
             (
@@ -165,35 +222,70 @@ mod tests {
             (ProblemType::PayloadUnavailable, blocked),
         ];
         for (type_, before) in rows {
-            let (reason, message) = after_preview(&object, &preview(vec![Problem::new(type_, 2, "gone")]));
+            let (reason, message) =
+                after_preview(&object, &preview(vec![Problem::new(type_, 2, "gone")]));
             assert!(
-                reason == Reason::AwaitingReplay && message.contains(before) && message.contains(start),
+                reason == Reason::AwaitingReplay
+                    && message.contains(before)
+                    && message.contains(start),
                 "{message}"
             );
         }
         // The target is immutable, so no command can fix this problem.
-        let remedy = Remedy::set("choose another target", [SpecField::TargetTopic.to_choose()]);
-        let problem = Problem::new(ProblemType::TargetIsDeadLetterTopic, 5, "round").with_remedy(remedy);
+        let remedy = Remedy::set(
+            "choose another target",
+            [SpecField::TargetTopic.to_choose()],
+        );
+        let problem =
+            Problem::new(ProblemType::TargetIsDeadLetterTopic, 5, "round").with_remedy(remedy);
         let message = start_instructions(&object, &preview(vec![problem]));
-        assert!(message.ends_with("Create a new DLQReplay that fixes that"), "{message}");
+        assert!(
+            message.ends_with("Create a new DLQReplay that fixes that"),
+            "{message}"
+        );
     }
 
     #[test]
     fn empty_selection_due_to_missing_acl_is_blocked() {
         let object = DLQReplay::new("first", DLQReplaySpec::preview_of("orders"));
         let hidden = Problem::new(ProblemType::NotAuthorized, 4, "not authorized");
-        for (problems, expected) in [(vec![], Reason::NothingSelected), (vec![hidden], Reason::Blocked)] {
-            assert_eq!(after_preview(&object, &Preview { messages: 0, ..preview(problems) }).0, expected);
+        for (problems, expected) in [
+            (vec![], Reason::NothingSelected),
+            (vec![hidden], Reason::Blocked),
+        ] {
+            assert_eq!(
+                after_preview(
+                    &object,
+                    &Preview {
+                        messages: 0,
+                        ..preview(problems)
+                    }
+                )
+                .0,
+                expected
+            );
         }
     }
 
     #[test]
     fn start_command_survives_truncation() {
         let object = DLQReplay::new("first", DLQReplaySpec::preview_of("orders"));
-        for problems in [vec![], vec![Problem::new(ProblemType::TargetMissing, 2, "gone")]] {
-            let message = start_instructions(&object, &Preview { summary: "ä".repeat(4096), ..preview(problems) });
+        for problems in [
+            vec![],
+            vec![Problem::new(ProblemType::TargetMissing, 2, "gone")],
+        ] {
+            let message = start_instructions(
+                &object,
+                &Preview {
+                    summary: "ä".repeat(4096),
+                    ..preview(problems)
+                },
+            );
             assert_eq!(message.chars().count(), conditions::MAX_MESSAGE_CHARS);
-            assert!(message.contains("…. ") && message.ends_with("value: Replay}]\""), "{message}");
+            assert!(
+                message.contains("…. ") && message.ends_with("value: Replay}]\""),
+                "{message}"
+            );
         }
     }
 
@@ -218,6 +310,9 @@ mod tests {
             );
             is_previewed(&object)
         };
-        assert_eq!([check(true, 2), check(true, 1), check(false, 2)], [true, false, false]);
+        assert_eq!(
+            [check(true, 2), check(true, 1), check(false, 2)],
+            [true, false, false]
+        );
     }
 }

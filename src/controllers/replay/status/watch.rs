@@ -1,5 +1,6 @@
-//! Pure functions for `status.watch`, which tracks sent messages after a replay has finished. It informs the user, and it is
-//! the checkpoint from which the next operator process resumes watching.
+//! Pure functions for `status.watch`, which tracks sent messages after a replay has finished. It
+//! informs the user, and it is the checkpoint from which the next operator process resumes
+//! watching.
 
 use super::report;
 use crate::api::outcome::{self, Reason};
@@ -14,7 +15,11 @@ use redrive_core::time::Millis;
 const MAX_DOUBT_CHARS: usize = 1024;
 
 pub fn is_active(object: &DLQReplay) -> bool {
-    object.status.as_ref().and_then(|status| status.watch.as_ref()).is_some_and(|watch| watch.active)
+    object
+        .status
+        .as_ref()
+        .and_then(|status| status.watch.as_ref())
+        .is_some_and(|watch| watch.active)
 }
 
 /// Starts the watch at the end of a run. The status must already have its final counts.
@@ -27,9 +32,14 @@ pub fn begin(status: &mut DLQReplayStatus, last_snapshot: &Snapshot) {
         return begin_from_counts(status, last_snapshot.reason, &last_snapshot.message);
     };
     let has_pending = outstanding.unsettled.count() + last_snapshot.account.uncertain.count() > 0;
-    let explains_unconfirmed = outstanding.doubt.is_some() && !last_snapshot.account.unconfirmed.is_empty();
+    let explains_unconfirmed =
+        outstanding.doubt.is_some() && !last_snapshot.account.unconfirmed.is_empty();
     if has_pending || explains_unconfirmed || outstanding.group_was_empty {
-        status.watch = Some(new_watch(has_pending, last_snapshot.reason, &last_snapshot.message));
+        status.watch = Some(new_watch(
+            has_pending,
+            last_snapshot.reason,
+            &last_snapshot.message,
+        ));
     }
     set_outstanding(status, outstanding);
     report::fill_lists(status, &last_snapshot.account, outstanding);
@@ -37,7 +47,9 @@ pub fn begin(status: &mut DLQReplayStatus, last_snapshot: &Snapshot) {
 
 /// Starts the watch from the counts alone, when it is unknown which messages are still pending.
 pub fn begin_from_counts(status: &mut DLQReplayStatus, reason: Reason, message: &str) {
-    let Some(progress) = &status.progress else { return };
+    let Some(progress) = &status.progress else {
+        return;
+    };
     // An uncertain message is unconfirmed from the start, but it can still return.
     let unconfirmed = (progress.unconfirmed.unwrap_or(0) - progress.uncertain).max(0);
     if progress.sent + progress.uncertain > progress.settled + progress.returned + unconfirmed {
@@ -48,12 +60,20 @@ pub fn begin_from_counts(status: &mut DLQReplayStatus, reason: Reason, message: 
 fn new_watch(has_pending: bool, reason: Reason, message: &str) -> Watch {
     // Watching needs the target offsets of the sent messages, which only the ledger has.
     let active = has_pending && reason != Reason::LedgerLost;
-    Watch { active, stopped_because: clip(message, conditions::MAX_MESSAGE_CHARS), ..Watch::default() }
+    Watch {
+        active,
+        stopped_because: clip(message, conditions::MAX_MESSAGE_CHARS),
+        ..Watch::default()
+    }
 }
 
 /// Applies the result of a poll to the status.
 pub fn apply_poll(status: &mut DLQReplayStatus, poll_result: &PollResult<'_>) {
-    let mut progress = report::progress(poll_result.account, None, &status.progress.take().unwrap_or_default());
+    let mut progress = report::progress(
+        poll_result.account,
+        None,
+        &status.progress.take().unwrap_or_default(),
+    );
     progress.settled = signed(poll_result.settled);
     status.progress = Some(progress);
     status.settlement = poll_result.report.clone();
@@ -67,7 +87,10 @@ fn set_outstanding(status: &mut DLQReplayStatus, outstanding: &Outstanding) {
     progress.unsettled = Some(signed(outstanding.unsettled.count()));
     progress.expired = signed(outstanding.expired.count());
     if let Some(watch) = &mut status.watch {
-        watch.doubt = outstanding.doubt.as_ref().map(|doubt| clip(doubt, MAX_DOUBT_CHARS));
+        watch.doubt = outstanding
+            .doubt
+            .as_ref()
+            .map(|doubt| clip(doubt, MAX_DOUBT_CHARS));
         watch.group_was_empty = outstanding.group_was_empty;
         watch.idle_group_epoch = outstanding.idle_epoch;
     }
@@ -75,8 +98,14 @@ fn set_outstanding(status: &mut DLQReplayStatus, outstanding: &Outstanding) {
 
 /// Returns the current reason and the message with which the replay stopped.
 pub fn stop_outcome(status: &DLQReplayStatus) -> (Reason, String) {
-    let stop_message = status.watch.as_ref().map(|watch| watch.stopped_because.clone());
-    (outcome::reason_of(&status.conditions).unwrap_or(Reason::Failed), stop_message.unwrap_or_default())
+    let stop_message = status
+        .watch
+        .as_ref()
+        .map(|watch| watch.stopped_because.clone());
+    (
+        outcome::reason_of(&status.conditions).unwrap_or(Reason::Failed),
+        stop_message.unwrap_or_default(),
+    )
 }
 
 /// Ends the watch after an error that leaves no ledger entry to continue from.
@@ -90,11 +119,17 @@ pub fn abandon(status: &mut DLQReplayStatus, cause: &str) -> (Reason, String) {
 /// Returns the reason and message to report after a transient error.
 pub fn stale_outcome(status: &DLQReplayStatus, cause: &str) -> (Reason, String) {
     let (reason, stop_message) = stop_outcome(status);
-    (reason, format!("{stop_message}. The counts may be out of date: {cause}"))
+    (
+        reason,
+        format!("{stop_message}. The counts may be out of date: {cause}"),
+    )
 }
 
 pub fn completion_millis(status: &DLQReplayStatus) -> Millis {
-    status.completion_time.as_ref().map_or(0, |time| time.0.as_millisecond())
+    status
+        .completion_time
+        .as_ref()
+        .map_or(0, |time| time.0.as_millisecond())
 }
 
 pub fn checkpoint(status: &DLQReplayStatus) -> Checkpoint {
@@ -133,10 +168,24 @@ mod tests {
     #[test]
     fn truncated_list_gives_incomplete_checkpoint() {
         let is_complete = |unsettled| {
-            let progress = Some(Progress { unsettled, ..Progress::default() });
-            let unsettled = vec![PartitionRanges { partition: 0, ranges: "0-9".into() }];
-            checkpoint(&DLQReplayStatus { progress, unsettled, ..DLQReplayStatus::default() }).is_complete
+            let progress = Some(Progress {
+                unsettled,
+                ..Progress::default()
+            });
+            let unsettled = vec![PartitionRanges {
+                partition: 0,
+                ranges: "0-9".into(),
+            }];
+            checkpoint(&DLQReplayStatus {
+                progress,
+                unsettled,
+                ..DLQReplayStatus::default()
+            })
+            .is_complete
         };
-        assert_eq!([Some(10), Some(11), None].map(is_complete), [true, false, false]);
+        assert_eq!(
+            [Some(10), Some(11), None].map(is_complete),
+            [true, false, false]
+        );
     }
 }

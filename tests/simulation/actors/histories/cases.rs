@@ -56,7 +56,12 @@ fn member_that_rejoins_with_its_id_may_have_processed_the_message() {
     run_scripted(|rng| {
         let mut history = Spring::start(rng, Facts::default());
         let world = &mut history.world;
-        world.kafka.consumer_groups.get_mut(GROUP).expect("the group").protocol = CONSUMER;
+        world
+            .kafka
+            .consumer_groups
+            .get_mut(GROUP)
+            .expect("the group")
+            .protocol = CONSUMER;
         world.workload.consumer.application().withholds_commits = true;
         world.produce_message(None, true);
         world.run_for(NOTICE_TIME);
@@ -66,10 +71,18 @@ fn member_that_rejoins_with_its_id_may_have_processed_the_message() {
         world.fix_consumer();
         world.workload.consumer.application().withholds_commits = false;
         world.workload.consumer.application().rewind(&world.kafka);
-        world.kafka.consumer_groups.get_mut(GROUP).expect("the group").is_empty = false;
+        world
+            .kafka
+            .consumer_groups
+            .get_mut(GROUP)
+            .expect("the group")
+            .is_empty = false;
         history.wait_for_consumer();
 
-        assert_eq!(reason(&history.run(json!({"action": "Replay"}))), "NothingSelected");
+        assert_eq!(
+            reason(&history.run(json!({"action": "Replay"}))),
+            "NothingSelected"
+        );
         history.world
     });
 }
@@ -82,30 +95,56 @@ fn resumed_replay_respects_a_recorded_rewind() {
         history.world.fix_consumer();
         history.world.hang_consumer(i64::MAX);
         let canary = json!({"initialStepSize": 1});
-        let name = history.create(json!({"action": "Replay", "canary": canary, "onInterruption": "Resume"}));
-        history.world.wait_until("the first send", |world| !world.kafka.messages().is_empty());
-        history.world.api.replays.edit(&name, |spec| spec.suspend = true);
+        let name = history
+            .create(json!({"action": "Replay", "canary": canary, "onInterruption": "Resume"}));
+        history
+            .world
+            .wait_until("the first send", |world| !world.kafka.messages().is_empty());
+        history
+            .world
+            .api
+            .replays
+            .edit(&name, |spec| spec.suspend = true);
         history.world.run_for(NOTICE_TIME);
         history.world.hang_consumer(0);
         history.world.run_for(NOTICE_TIME);
         history.rewind_over(last, Attempt::Succeeds);
 
-        // The replay must not depend on a count, which takes long on a large queue. Here the counts never reach it.
+        // The replay must not depend on a count, which takes long on a large queue. Here the counts
+        // never reach it.
         history.world.operators.controller = |context, shutdown| {
-            let counting = Context { backlogs: Backlogs::new(LEDGER), ..Context::clone(&context) };
+            let counting = Context {
+                backlogs: Backlogs::new(LEDGER),
+                ..Context::clone(&context)
+            };
             Box::pin(async move {
-                tokio::join!(queue::run(counting.into(), shutdown.clone()), replay::controller::run(context, shutdown));
+                tokio::join!(
+                    queue::run(counting.into(), shutdown.clone()),
+                    replay::controller::run(context, shutdown)
+                );
             })
         };
         history.restart_operator();
-        history.world.api.replays.edit(&name, |spec| spec.suspend = false);
+        history
+            .world
+            .api
+            .replays
+            .edit(&name, |spec| spec.suspend = false);
         assert_eq!(reason(&history.wait_for_end(&name)), "SelectionChanged");
-        assert_eq!(history.processed().iter().filter(|value| **value == history.messages[last].value).count(), 1);
+        assert_eq!(
+            history
+                .processed()
+                .iter()
+                .filter(|value| **value == history.messages[last].value)
+                .count(),
+            1
+        );
         history.world
     });
 }
 
-/// Acts on a message whose copy failed into partition 1, and deletes that dead letter just as the operator crashes.
+/// Acts on a message whose copy failed into partition 1, and deletes that dead letter just as the
+/// operator crashes.
 fn outlive_copy(rng: Rng, act: fn(&mut Spring, usize)) -> World<Actors<ConsumerGroups>> {
     let mut history = Spring::start(rng, Facts::default());
     let id = history.fail(0);
@@ -158,7 +197,12 @@ fn message_stays_closed_without_the_queue_that_sent_its_copy() {
         history.messages[id].state = State::Sent;
 
         history.world.api.consumer_queues.delete("timeouts");
-        history.world.kafka.logs(ROUTED_TOPIC).iter_mut().for_each(|log| log.start = log.end);
+        history
+            .world
+            .kafka
+            .logs(ROUTED_TOPIC)
+            .iter_mut()
+            .for_each(|log| log.start = log.end);
         history.restart_operator();
         history.finish()
     });
@@ -214,10 +258,21 @@ fn evidence_survives_a_rebuild_of_the_index() {
 fn more_failure_topics_than_are_watched_weaken_the_claim() {
     run_scripted(|rng| {
         let mut history = Spring::start(rng, Facts::default());
-        (0..101).for_each(|index| _ = history.world.kafka.create_topic(&format!("{SOURCE}-{index}-dlt"), 1));
+        (0..101).for_each(|index| {
+            _ = history
+                .world
+                .kafka
+                .create_topic(&format!("{SOURCE}-{index}-dlt"), 1)
+        });
         history.fail(0);
         history.world.fix_consumer();
-        assert!(!history.run(json!({"action": "Replay"})).settlement.expect("a report").sees_all_failures());
+        assert!(
+            !history
+                .run(json!({"action": "Replay"}))
+                .settlement
+                .expect("a report")
+                .sees_all_failures()
+        );
         history.world
     });
 }
@@ -229,11 +284,26 @@ fn rewind_is_seen_in_a_source_that_the_status_has_no_room_for() {
         let world = &mut history.world;
         for topic in (0..100).map(|index| format!("accounts-{index}")) {
             world.kafka.create_topic(&topic, 1);
-            world.workload.consumer.application().subscribe(&mut world.kafka, &topic);
-            world.kafka.consumer_groups.get_mut(GROUP).expect("the group").commit(&topic, 0, 0);
+            world
+                .workload
+                .consumer
+                .application()
+                .subscribe(&mut world.kafka, &topic);
+            world
+                .kafka
+                .consumer_groups
+                .get_mut(GROUP)
+                .expect("the group")
+                .commit(&topic, 0, 0);
         }
         world.restore_objects();
-        assert!(world.statuses().flatten().flat_map(|status| &status.sources).all(|source| source.topic != SOURCE));
+        assert!(
+            world
+                .statuses()
+                .flatten()
+                .flat_map(|status| &status.sources)
+                .all(|source| source.topic != SOURCE)
+        );
 
         let fresh = history.fail(0);
         history.rewind_over(fresh, Attempt::Succeeds);
@@ -246,17 +316,28 @@ fn lose_entries(rng: Rng, lose: fn(&mut Log)) -> World<Actors<ConsumerGroups>> {
     let mut history = Spring::start(rng, Facts::default());
     let first = history.fail(0);
     history.send(first, Attempt::Succeeds);
-    let accepted = [(ACCEPT_LEDGER.to_owned(), topic_id_text(history.world.kafka.topics[LEDGER].id))];
-    history.world.api.consumer_queues.change(GROUP, |queue| queue.annotations_mut().extend(accepted));
+    let accepted = [(
+        ACCEPT_LEDGER.to_owned(),
+        topic_id_text(history.world.kafka.topics[LEDGER].id),
+    )];
+    history
+        .world
+        .api
+        .consumer_queues
+        .change(GROUP, |queue| queue.annotations_mut().extend(accepted));
     history.world.run_for(NOTICE_TIME);
     let second = history.fail(0);
     history.send(second, Attempt::Succeeds);
     history.check();
 
     lose(&mut history.world.kafka.logs(LEDGER)[0]);
-    assert_eq!(reason(&history.run(json!({"action": "Replay"}))), "LedgerLost");
+    assert_eq!(
+        reason(&history.run(json!({"action": "Replay"}))),
+        "LedgerLost"
+    );
 
-    // The user runs the command in that status. Automatic replay then holds the messages from before the loss.
+    // The user runs the command in that status. Automatic replay then holds the messages from
+    // before the loss.
     history.restart_operator();
     let later = history.fail(0);
     history.world.fix_consumer();
@@ -277,8 +358,11 @@ fn deleted_ledger_records_are_a_new_loss_despite_an_old_annotation() {
 fn lost_ledger_tail_is_a_new_loss_despite_an_old_annotation() {
     run_scripted(|rng| {
         lose_entries(rng, |log| {
-            let accepted_loss =
-                log.batches.iter().rposition(|batch| !batch.records[0].transactional).expect("an entry");
+            let accepted_loss = log
+                .batches
+                .iter()
+                .rposition(|batch| !batch.records[0].transactional)
+                .expect("an entry");
             log.batches.truncate(accepted_loss + 1);
             log.end = log.batches[accepted_loss].offsets.end;
         })
@@ -291,7 +375,12 @@ fn queue_reports_ledger_records_that_were_deleted_during_a_restart() {
         let mut history = Spring::start(rng, Facts::default());
         let id = history.fail(0);
         history.send(id, Attempt::Succeeds);
-        history.world.kafka.logs(LEDGER).iter_mut().for_each(|log| log.start = log.end);
+        history
+            .world
+            .kafka
+            .logs(LEDGER)
+            .iter_mut()
+            .for_each(|log| log.start = log.end);
         history.restart_operator();
         assert!(
             history.world.workload.facts.ledger_accepted_at.is_some(),
@@ -311,21 +400,44 @@ fn replay_and_compact<K: Kind>(history: &mut History<K>, is_updated: bool) -> DL
 
     if is_updated {
         let key = Some(history.messages[id].value.clone());
-        history.world.append(SOURCE, 0, Record { key, ..record(Some("newer".into()), now()) });
+        history.world.append(
+            SOURCE,
+            0,
+            Record {
+                key,
+                ..record(Some("newer".into()), now())
+            },
+        );
     }
-    history.world.kafka.logs(SOURCE).iter_mut().for_each(Log::compact);
+    history
+        .world
+        .kafka
+        .logs(SOURCE)
+        .iter_mut()
+        .for_each(Log::compact);
     history.world.hang_consumer(0);
     let status = history.wait_for_end(&name);
-    assert_eq!(history.processed().contains(&history.messages[id].value), !is_updated);
+    assert_eq!(
+        history.processed().contains(&history.messages[id].value),
+        !is_updated
+    );
     status
 }
 
 #[test]
 fn only_a_record_that_survives_compaction_is_confirmed() {
     run_scripted(|rng| {
-        let mut history = Spring::start(rng, Facts { is_compacted: true, ..Facts::default() });
+        let mut history = Spring::start(
+            rng,
+            Facts {
+                is_compacted: true,
+                ..Facts::default()
+            },
+        );
         for is_updated in [false, true] {
-            let report = replay_and_compact(&mut history, is_updated).settlement.expect("a report");
+            let report = replay_and_compact(&mut history, is_updated)
+                .settlement
+                .expect("a report");
             assert_eq!(report.sees_all_failures(), !is_updated, "{report:?}");
         }
         history.world

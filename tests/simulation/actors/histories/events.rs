@@ -23,22 +23,36 @@ impl<K: Kind> History<K> {
 
     /// A script resends the message's latest dead letter, and the copy fails too.
     pub(super) fn copy(&mut self, id: usize, partition: usize) {
-        trace(format!("EVENT a script copies {:?}", self.messages[id].value));
+        trace(format!(
+            "EVENT a script copies {:?}",
+            self.messages[id].value
+        ));
         self.world.append(SOURCE, partition, self.copy_of(id));
         self.note_failure(id);
     }
 
     pub(super) fn correct(&mut self, id: usize, partition: usize) {
-        trace(format!("EVENT a script corrects {:?}", self.messages[id].value));
-        let correction = Record { value: Some(self.world.new_value()), ..self.copy_of(id) };
+        trace(format!(
+            "EVENT a script corrects {:?}",
+            self.messages[id].value
+        ));
+        let correction = Record {
+            value: Some(self.world.new_value()),
+            ..self.copy_of(id)
+        };
         self.add_message(partition, correction);
         self.messages[id].state = State::Unconfirmed;
     }
 
-    /// Rewinds as soon as the queue shows the message, whose record must be the last of its partition.
+    /// Rewinds as soon as the queue shows the message, whose record must be the last of its
+    /// partition.
     pub(super) fn rewind_over(&mut self, id: usize, attempt: Attempt) {
-        self.world.wait_until("the queue shows the failure", World::is_counted);
-        trace(format!("EVENT the group is rewound over {:?}, which {attempt:?}", self.messages[id].value));
+        self.world
+            .wait_until("the queue shows the failure", World::is_counted);
+        trace(format!(
+            "EVENT the group is rewound over {:?}, which {attempt:?}",
+            self.messages[id].value
+        ));
         let (_, partition, offset) = self.latest(id).source;
         self.prepare_consumer(id, attempt);
         self.world.set_stopped(true);
@@ -54,7 +68,10 @@ impl<K: Kind> History<K> {
     }
 
     pub(super) fn send(&mut self, id: usize, attempt: Attempt) {
-        trace(format!("EVENT {:?} is sent, and {attempt:?}", self.messages[id].value));
+        trace(format!(
+            "EVENT {:?} is sent, and {attempt:?}",
+            self.messages[id].value
+        ));
         self.prepare_consumer(id, attempt);
         let status = self.run(json!({"action": "Replay", "selection": self.selection_of(id)}));
         self.messages[id].dead_letters.clear();
@@ -86,11 +103,15 @@ impl<K: Kind> History<K> {
     }
 
     pub(super) fn delete_dead_letters(&mut self, partition: usize) {
-        trace(format!("EVENT retention empties {DEAD_LETTERS}-{partition}"));
+        trace(format!(
+            "EVENT retention empties {DEAD_LETTERS}-{partition}"
+        ));
         let log = &mut self.world.kafka.logs(DEAD_LETTERS)[partition];
         log.start = log.end;
         for message in &mut self.messages {
-            message.dead_letters.retain(|dead_letter| dead_letter.location.0 as usize != partition);
+            message
+                .dead_letters
+                .retain(|dead_letter| dead_letter.location.0 as usize != partition);
         }
     }
 
@@ -104,7 +125,10 @@ impl<K: Kind> History<K> {
     pub(super) fn create(&mut self, fields: Value) -> String {
         let spec = merge_patch(&json!({"dlqRef": {"kind": K::KIND, "name": GROUP}}), fields);
         let name = format!("replay-{}", self.world.next_serial());
-        self.world.api.replays.create(DLQReplay::new(&name, serde_json::from_value(spec).expect("a spec")), &name);
+        self.world.api.replays.create(
+            DLQReplay::new(&name, serde_json::from_value(spec).expect("a spec")),
+            &name,
+        );
         name
     }
 
@@ -114,12 +138,21 @@ impl<K: Kind> History<K> {
     }
 
     pub(super) fn wait_for_end(&mut self, name: &str) -> DLQReplayStatus {
-        self.world.wait_until("the replay ends", |world| is_finished(&world.api.replays.objects[name]));
-        self.world.api.replays.delete(name).status.expect("a status")
+        self.world.wait_until("the replay ends", |world| {
+            is_finished(&world.api.replays.objects[name])
+        });
+        self.world
+            .api
+            .replays
+            .delete(name)
+            .status
+            .expect("a status")
     }
 
     pub(super) fn wait_for_consumer(&mut self) {
-        self.world.wait_until("the consumer catches up", |world| world.workload.consumer.is_idle(&world.kafka));
+        self.world.wait_until("the consumer catches up", |world| {
+            world.workload.consumer.is_idle(&world.kafka)
+        });
     }
 
     fn add_message(&mut self, partition: usize, record: Record) -> usize {
@@ -128,7 +161,12 @@ impl<K: Kind> History<K> {
         self.world.append(SOURCE, partition, record);
 
         let id = self.messages.len();
-        self.messages.push(Message { value, state: State::Pending, dead_letters: Vec::new(), reopened: None });
+        self.messages.push(Message {
+            value,
+            state: State::Pending,
+            dead_letters: Vec::new(),
+            reopened: None,
+        });
         self.note_failure(id);
         id
     }
@@ -147,7 +185,10 @@ impl<K: Kind> History<K> {
     }
 
     pub(super) fn latest(&self, id: usize) -> &DeadLetter {
-        self.messages[id].dead_letters.last().expect("the message has a dead letter")
+        self.messages[id]
+            .dead_letters
+            .last()
+            .expect("the message has a dead letter")
     }
 
     fn selection_of(&self, id: usize) -> Value {
@@ -156,9 +197,25 @@ impl<K: Kind> History<K> {
     }
 
     fn copy_of(&self, id: usize) -> Record {
-        let DeadLetter { topic, location: (partition, offset), .. } = *self.latest(id);
-        let Record { key, value, headers, .. } =
-            self.world.kafka.record_at((topic, partition as usize, offset)).clone();
-        Record { key, headers, ..record(value, now()) }
+        let DeadLetter {
+            topic,
+            location: (partition, offset),
+            ..
+        } = *self.latest(id);
+        let Record {
+            key,
+            value,
+            headers,
+            ..
+        } = self
+            .world
+            .kafka
+            .record_at((topic, partition as usize, offset))
+            .clone();
+        Record {
+            key,
+            headers,
+            ..record(value, now())
+        }
     }
 }

@@ -48,9 +48,15 @@ impl Failure {
     pub(super) fn new(message: &Message, candidate: Candidate) -> Self {
         let origin = message.origin();
         let mut hasher = DefaultHasher::new();
-        (origin.topic, origin.partition, candidate.key.ok_or(origin.offset)).hash(&mut hasher);
+        (
+            origin.topic,
+            origin.partition,
+            candidate.key.ok_or(origin.offset),
+        )
+            .hash(&mut hasher);
 
-        // A send without a known result leaves no new dead letter, but it counts like one that returned.
+        // A send without a known result leaves no new dead letter, but it counts like one that
+        // returned.
         let (attempts, failed_at) = match &message.action {
             Some(action) => (message.returns().max(action.attempt), action.at),
             None => (message.returns(), candidate.failed_at),
@@ -80,10 +86,20 @@ impl Candidate {
     }
 
     /// A dead letter without a payload has no key, so its original is needed.
-    pub fn fetch(selection: Option<&Matcher>, tracks_all_keys: bool, dead_letters: &[DeadLetter]) -> Fetch {
-        let Some(selection) = selection else { return Fetch::Needed };
-        let mut keyless = dead_letters.iter().filter(|dead_letter| !dead_letter.has_payload);
-        if keyless.any(|dead_letter| tracks_all_keys || selection.miss(dead_letter, false).is_none()) {
+    pub fn fetch(
+        selection: Option<&Matcher>,
+        tracks_all_keys: bool,
+        dead_letters: &[DeadLetter],
+    ) -> Fetch {
+        let Some(selection) = selection else {
+            return Fetch::Needed;
+        };
+        let mut keyless = dead_letters
+            .iter()
+            .filter(|dead_letter| !dead_letter.has_payload);
+        if keyless
+            .any(|dead_letter| tracks_all_keys || selection.miss(dead_letter, false).is_none())
+        {
             Fetch::All
         } else {
             Fetch::Needed
@@ -100,8 +116,12 @@ impl Candidate {
     ) -> Self {
         let dead_letter = &message.dead_letter;
         let is_selected = selection.miss(dead_letter, false).is_none()
-            && selection.error_miss(dead_letter, classifier.scope.format.error_texts(record)).is_none();
-        let original = originals.get(dead_letter.source.record()).map(|original| &original.info);
+            && selection
+                .error_miss(dead_letter, classifier.scope.format.error_texts(record))
+                .is_none();
+        let original = originals
+            .get(dead_letter.source.record())
+            .map(|original| &original.info);
         let key = if dead_letter.has_payload {
             KeyDigest::from_record(record)
         } else {
@@ -120,18 +140,30 @@ impl Candidate {
     }
 }
 
-/// An application chooses the timestamp, but a message cannot have returned before its replay or in the future.
+/// An application chooses the timestamp, but a message cannot have returned before its replay or in
+/// the future.
 fn failure_time(timestamp: Millis, sent_at: Option<Millis>, now: Millis) -> Millis {
-    sent_at.filter(|sent_at| !(*sent_at..=now + Failure::MAX_CLOCK_SKEW).contains(&timestamp)).unwrap_or(timestamp)
+    sent_at
+        .filter(|sent_at| !(*sent_at..=now + Failure::MAX_CLOCK_SKEW).contains(&timestamp))
+        .unwrap_or(timestamp)
 }
 
-fn expiry(classifier: &Classifier<'_>, dead_letter: &DeadLetter, produced_at: Millis) -> Option<Millis> {
+fn expiry(
+    classifier: &Classifier<'_>,
+    dead_letter: &DeadLetter,
+    produced_at: Millis,
+) -> Option<Millis> {
     let scope = classifier.scope;
     // A broker's copy has no headers, so it is never sent automatically.
     let needs_original = !dead_letter.has_exact_payload() || scope.format.name().is_none();
-    let original = needs_original.then(|| (dead_letter.source.record().topic.as_str(), produced_at));
-    let records = original.into_iter().chain([(scope.dead_letter_topic, dead_letter.timestamp)]);
-    records.filter_map(|(topic, time)| time.checked_add(classifier.topics.get(topic)?.retention()?)).min()
+    let original =
+        needs_original.then(|| (dead_letter.source.record().topic.as_str(), produced_at));
+    let records = original
+        .into_iter()
+        .chain([(scope.dead_letter_topic, dead_letter.timestamp)]);
+    records
+        .filter_map(|(topic, time)| time.checked_add(classifier.topics.get(topic)?.retention()?))
+        .min()
 }
 
 #[cfg(test)]
@@ -140,7 +172,8 @@ mod tests {
 
     #[test]
     fn return_with_a_wrong_timestamp_backs_off_from_its_replay() {
-        let times = [-1, 999, 1500, Millis::MAX].map(|timestamp| failure_time(timestamp, Some(1000), 2000));
+        let times =
+            [-1, 999, 1500, Millis::MAX].map(|timestamp| failure_time(timestamp, Some(1000), 2000));
         assert_eq!(times, [1000, 1000, 1500, 1000]);
     }
 }

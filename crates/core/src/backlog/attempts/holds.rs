@@ -1,7 +1,7 @@
 //! The messages that automatic replay leaves to a user because of a preview problem. Pure.
 //!
-//! A run's preview finds them, the queue's status remembers them, and later runs exclude them. Every run checks its messages, so
-//! one that the status has no room for is still not sent.
+//! A run's preview finds them, the queue's status remembers them, and later runs exclude them.
+//! Every run checks its messages, so one that the status has no room for is still not sent.
 
 use super::ranges_within;
 use crate::api::Hold;
@@ -24,7 +24,10 @@ impl Holds {
         dead_letters.subtract(&self.all);
         if !dead_letters.is_empty() {
             self.all.add(&dead_letters);
-            self.by_problem.entry(problem.into()).or_default().add(&dead_letters);
+            self.by_problem
+                .entry(problem.into())
+                .or_default()
+                .add(&dead_letters);
         }
     }
 
@@ -43,8 +46,15 @@ impl Holds {
         let mut bytes_left = MAX_BYTES;
         for (problem, dead_letters) in &self.by_problem {
             let offsets = ranges_within(dead_letters, bytes_left);
-            bytes_left -= offsets.iter().map(|entry| entry.ranges.len()).sum::<usize>();
-            holds.push(Hold { problem: problem.clone(), messages: signed(dead_letters.count()), offsets });
+            bytes_left -= offsets
+                .iter()
+                .map(|entry| entry.ranges.len())
+                .sum::<usize>();
+            holds.push(Hold {
+                problem: problem.clone(),
+                messages: signed(dead_letters.count()),
+                offsets,
+            });
         }
         holds
     }
@@ -57,9 +67,15 @@ mod tests {
     #[test]
     fn holds_past_the_limit_are_all_counted() {
         let mut holds = Holds::default();
-        holds.add("Reopened", PartitionSets::from_pairs((0..20_000).map(|index| (0, 2 * index))));
+        holds.add(
+            "Reopened",
+            PartitionSets::from_pairs((0..20_000).map(|index| (0, 2 * index))),
+        );
         let status = holds.to_status();
-        assert_eq!((status[0].messages, holds.dead_letters().count()), (20_000, 20_000));
+        assert_eq!(
+            (status[0].messages, holds.dead_letters().count()),
+            (20_000, 20_000)
+        );
         assert!(status[0].offsets[0].ranges.len() <= MAX_BYTES);
     }
 }

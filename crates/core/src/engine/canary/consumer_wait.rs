@@ -1,6 +1,7 @@
 //! Limits how long a step waits for a group that has no members. No I/O.
 //!
-//! The step is sent before the wait, because consumers that are scaled to zero start only once there is lag.
+//! The step is sent before the wait, because consumers that are scaled to zero start only once
+//! there is lag.
 
 use crate::api::Canary;
 use crate::time::Millis;
@@ -11,7 +12,8 @@ const DEFAULT_STEP_TIMEOUTS: Millis = 5;
 #[derive(Clone, Copy, Debug)]
 pub struct ConsumerWait {
     timeout: Millis,
-    /// Set when the step first lacks a consumer, so that a flapping consumer cannot delay the step forever.
+    /// Set when the step first lacks a consumer, so that a flapping consumer cannot delay the step
+    /// forever.
     deadline: Option<Millis>,
     is_waiting: bool,
 }
@@ -19,8 +21,15 @@ pub struct ConsumerWait {
 impl ConsumerWait {
     pub fn from_spec(canary: &Canary) -> Self {
         let default_seconds = DEFAULT_STEP_TIMEOUTS * Millis::from(canary.step_timeout_seconds);
-        let timeout = canary.consumer_wait_seconds.map_or(default_seconds, Millis::from) * 1000;
-        Self { timeout, deadline: None, is_waiting: false }
+        let timeout = canary
+            .consumer_wait_seconds
+            .map_or(default_seconds, Millis::from)
+            * 1000;
+        Self {
+            timeout,
+            deadline: None,
+            is_waiting: false,
+        }
     }
 
     pub fn update(&mut self, lacks_consumer: bool, now: Millis) {
@@ -48,9 +57,12 @@ mod tests {
     #[test]
     fn flapping_consumer_does_not_extend_the_wait() {
         let mut wait = ConsumerWait::from_spec(&Canary::default());
-        for (lacks_consumer, now, is_waiting) in
-            [(true, 0, true), (false, 9, false), (true, 299_999, true), (true, 300_000, false)]
-        {
+        for (lacks_consumer, now, is_waiting) in [
+            (true, 0, true),
+            (false, 9, false),
+            (true, 299_999, true),
+            (true, 300_000, false),
+        ] {
             wait.update(lacks_consumer, now);
             assert_eq!(wait.is_waiting(), is_waiting, "at {now}");
         }

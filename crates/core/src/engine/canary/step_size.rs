@@ -13,7 +13,9 @@ pub struct PreviousStep {
 }
 
 pub fn next(previous: Option<PreviousStep>, policy: &Policy) -> u64 {
-    let Some(step) = previous else { return policy.initial_step.min(policy.max_step) };
+    let Some(step) = previous else {
+        return policy.initial_step.min(policy.max_step);
+    };
     let grown = step.size.saturating_mul(GROWTH_FACTOR);
     let size = if step.group_was_empty {
         step.size

@@ -14,7 +14,11 @@ const POLICY: Policy = Policy {
 };
 
 fn observation(settled: u64, pending: u64) -> Observation {
-    let settlement = Settlement { settled, pending, ..Settlement::default() };
+    let settlement = Settlement {
+        settled,
+        pending,
+        ..Settlement::default()
+    };
     Observation {
         returned: 0,
         returned_in_step: 0,
@@ -30,7 +34,12 @@ fn no_request() -> Request {
 }
 
 /// Passes the same observation twice, because the first poll after a deadline decides nothing.
-fn poll_twice(canary: &mut Canary, observation: &Observation, request: Request, now: Millis) -> Action {
+fn poll_twice(
+    canary: &mut Canary,
+    observation: &Observation,
+    request: Request,
+    now: Millis,
+) -> Action {
     let first = canary.next(observation, request, now);
     assert!(matches!(first, Action::Watch | Action::Pause), "{first:?}");
     canary.next(observation, request, now)
@@ -39,9 +48,18 @@ fn poll_twice(canary: &mut Canary, observation: &Observation, request: Request, 
 /// A canary that has sent its first step of ten at time 0.
 fn after_first_step() -> Canary {
     let mut canary = Canary::new(POLICY, 120, true);
-    assert_eq!(canary.next(&observation(0, 0), no_request(), 0), Action::BeginStep { number: 1, size: 10 });
+    assert_eq!(
+        canary.next(&observation(0, 0), no_request(), 0),
+        Action::BeginStep {
+            number: 1,
+            size: 10
+        }
+    );
     canary.record_step_started(1, 10, 0);
-    assert_eq!(canary.next(&observation(0, 0), no_request(), 0), Action::Send { at_most: 10 });
+    assert_eq!(
+        canary.next(&observation(0, 0), no_request(), 0),
+        Action::Send { at_most: 10 }
+    );
     canary.record_batch(10, 0, 0);
     canary
 }
@@ -50,9 +68,11 @@ fn after_first_step() -> Canary {
 fn steps_double_up_to_the_cap() {
     let mut canary = Canary::new(POLICY, 120, true);
     let mut sizes = Vec::new();
-    while let Action::BeginStep { number, size } =
-        canary.next(&observation(canary.step().map_or(0, |step| step.size), 0), no_request(), 0)
-    {
+    while let Action::BeginStep { number, size } = canary.next(
+        &observation(canary.step().map_or(0, |step| step.size), 0),
+        no_request(),
+        0,
+    ) {
         canary.record_step_started(number, size, 0);
         canary.record_batch(size, 0, 0);
         sizes.push(size);
@@ -63,58 +83,135 @@ fn steps_double_up_to_the_cap() {
 
 #[test]
 fn return_stops_even_while_suspended() {
-    let returned = Observation { returned: 1, ..observation(0, 10) };
-    for request in [no_request(), Request { suspend: true, cancel: false }] {
+    let returned = Observation {
+        returned: 1,
+        ..observation(0, 10)
+    };
+    for request in [
+        no_request(),
+        Request {
+            suspend: true,
+            cancel: false,
+        },
+    ] {
         let mut sending = Canary::new(POLICY, 120, true);
         sending.record_step_started(1, 10, 0);
-        assert_eq!(sending.next(&returned, request, 1), Action::Finish(Verdict::Returned));
-        assert_eq!(after_first_step().next(&returned, request, 1), Action::Finish(Verdict::Returned));
+        assert_eq!(
+            sending.next(&returned, request, 1),
+            Action::Finish(Verdict::Returned)
+        );
+        assert_eq!(
+            after_first_step().next(&returned, request, 1),
+            Action::Finish(Verdict::Returned)
+        );
     }
 }
 
 #[test]
 fn unsettled_step_stops_at_the_timeout() {
     let none_processed = Observation {
-        current: Settlement { none_processed: true, pending: 10, ..Settlement::default() },
+        current: Settlement {
+            none_processed: true,
+            pending: 10,
+            ..Settlement::default()
+        },
         ..observation(0, 10)
     };
     let mut canary = after_first_step();
-    assert_eq!(canary.next(&none_processed, no_request(), 59_999), Action::Watch);
-    assert_eq!(poll_twice(&mut canary, &none_processed, no_request(), 60_000), Action::Finish(Verdict::NoneSettled));
+    assert_eq!(
+        canary.next(&none_processed, no_request(), 59_999),
+        Action::Watch
+    );
+    assert_eq!(
+        poll_twice(&mut canary, &none_processed, no_request(), 60_000),
+        Action::Finish(Verdict::NoneSettled)
+    );
     let mut undecided = after_first_step();
     let end = poll_twice(&mut undecided, &observation(0, 10), no_request(), 60_000);
     assert_eq!(end, Action::Finish(Verdict::Unsettled(Cause::Waiting)));
     let mut done_in_time = after_first_step();
-    assert_eq!(done_in_time.next(&observation(0, 10), no_request(), 60_000), Action::Watch);
-    assert_eq!(done_in_time.next(&observation(10, 0), no_request(), 60_250), Action::BeginStep { number: 2, size: 20 });
+    assert_eq!(
+        done_in_time.next(&observation(0, 10), no_request(), 60_000),
+        Action::Watch
+    );
+    assert_eq!(
+        done_in_time.next(&observation(10, 0), no_request(), 60_250),
+        Action::BeginStep {
+            number: 2,
+            size: 20
+        }
+    );
 }
 
 #[test]
 fn partly_settled_step_waits_for_redelivery() {
     let mut canary = after_first_step();
-    assert_eq!(canary.next(&observation(4, 6), no_request(), 60_000), Action::Watch);
-    assert_eq!(canary.next(&observation(4, 6), no_request(), 149_999), Action::Watch);
-    assert_eq!(canary.next(&observation(4, 6), no_request(), 150_000), Action::BeginStep { number: 2, size: 20 });
-    assert_eq!(canary.step().and_then(|step| step.end), Some(StepVerdict::PartlySettled));
+    assert_eq!(
+        canary.next(&observation(4, 6), no_request(), 60_000),
+        Action::Watch
+    );
+    assert_eq!(
+        canary.next(&observation(4, 6), no_request(), 149_999),
+        Action::Watch
+    );
+    assert_eq!(
+        canary.next(&observation(4, 6), no_request(), 150_000),
+        Action::BeginStep {
+            number: 2,
+            size: 20
+        }
+    );
+    assert_eq!(
+        canary.step().and_then(|step| step.end),
+        Some(StepVerdict::PartlySettled)
+    );
 }
 
 #[test]
 fn pending_earlier_step_prevents_success() {
-    let mut canary = Canary::new(Policy { max_step: 10, ..POLICY }, 10, true);
+    let mut canary = Canary::new(
+        Policy {
+            max_step: 10,
+            ..POLICY
+        },
+        10,
+        true,
+    );
     canary.record_step_started(1, 10, 0);
     canary.record_batch(10, 0, 0);
-    let pending_earlier =
-        Observation { earlier: Settlement { pending: 1, ..Settlement::default() }, ..observation(10, 0) };
-    assert_eq!(canary.next(&pending_earlier, no_request(), 1), Action::Finish(Verdict::Unsettled(Cause::Waiting)));
+    let pending_earlier = Observation {
+        earlier: Settlement {
+            pending: 1,
+            ..Settlement::default()
+        },
+        ..observation(10, 0)
+    };
+    assert_eq!(
+        canary.next(&pending_earlier, no_request(), 1),
+        Action::Finish(Verdict::Unsettled(Cause::Waiting))
+    );
 }
 
 #[test]
 fn suspend_stops_sending_but_not_the_deadline() {
-    let pause = Request { suspend: true, cancel: false };
+    let pause = Request {
+        suspend: true,
+        cancel: false,
+    };
     let mut canary = after_first_step();
     assert_eq!(canary.next(&observation(0, 10), pause, 1), Action::Pause);
-    assert_eq!(canary.next(&observation(10, 0), pause, 2), Action::Pause, "settled, and the next step waits");
-    assert_eq!(canary.next(&observation(0, 0), no_request(), 3), Action::BeginStep { number: 2, size: 20 });
+    assert_eq!(
+        canary.next(&observation(10, 0), pause, 2),
+        Action::Pause,
+        "settled, and the next step waits"
+    );
+    assert_eq!(
+        canary.next(&observation(0, 0), no_request(), 3),
+        Action::BeginStep {
+            number: 2,
+            size: 20
+        }
+    );
     let mut unsettled = after_first_step();
     let end = poll_twice(&mut unsettled, &observation(0, 10), pause, 60_000);
     assert!(matches!(end, Action::Finish(Verdict::Unsettled(_))));
@@ -122,23 +219,42 @@ fn suspend_stops_sending_but_not_the_deadline() {
 
 #[test]
 fn unready_dlq_extends_the_deadline() {
-    let unready = Observation { dlq_ready: false, ..observation(0, 10) };
+    let unready = Observation {
+        dlq_ready: false,
+        ..observation(0, 10)
+    };
     let mut canary = after_first_step();
-    assert_eq!(canary.next(&observation(0, 10), no_request(), 10_000), Action::Watch);
+    assert_eq!(
+        canary.next(&observation(0, 10), no_request(), 10_000),
+        Action::Watch
+    );
     assert_eq!(canary.next(&unready, no_request(), 50_000), Action::Hold);
     assert_eq!(canary.next(&unready, no_request(), 90_000), Action::Hold);
-    assert_eq!(canary.next(&observation(0, 10), no_request(), 130_000), Action::Watch, "80 s of 130 did not count");
-    assert!(matches!(poll_twice(&mut canary, &observation(0, 10), no_request(), 140_000), Action::Finish(_)));
+    assert_eq!(
+        canary.next(&observation(0, 10), no_request(), 130_000),
+        Action::Watch,
+        "80 s of 130 did not count"
+    );
+    assert!(matches!(
+        poll_twice(&mut canary, &observation(0, 10), no_request(), 140_000),
+        Action::Finish(_)
+    ));
 }
 
 #[test]
 fn cancel_finishes_in_every_phase() {
-    let cancel = Request { suspend: false, cancel: true };
+    let cancel = Request {
+        suspend: false,
+        cancel: true,
+    };
     let mut between = Canary::new(POLICY, 5, true);
     let mut sending = Canary::new(POLICY, 5, true);
     sending.record_step_started(1, 5, 0);
     for canary in [&mut between, &mut sending, &mut after_first_step()] {
-        assert_eq!(canary.next(&observation(0, 0), cancel, 0), Action::Finish(Verdict::Cancelled));
+        assert_eq!(
+            canary.next(&observation(0, 0), cancel, 0),
+            Action::Finish(Verdict::Cancelled)
+        );
         assert_eq!(
             canary.next(&observation(0, 0), no_request(), 0),
             Action::Finish(Verdict::Cancelled),
@@ -149,25 +265,65 @@ fn cancel_finishes_in_every_phase() {
 
 #[test]
 fn resume_continues_with_the_next_step() {
-    let prior = PriorProgress { sent: 30, last_step: Some((2, 20)), sent_in_last_step: 20, ..PriorProgress::default() };
+    let prior = PriorProgress {
+        sent: 30,
+        last_step: Some((2, 20)),
+        sent_in_last_step: 20,
+        ..PriorProgress::default()
+    };
     let mut canary = Canary::resume(POLICY, 120, true, prior, 0);
-    assert_eq!(canary.next(&observation(20, 0), no_request(), 1), Action::BeginStep { number: 3, size: 40 });
-    let started_only = PriorProgress { sent: 10, last_step: Some((2, 20)), ..PriorProgress::default() };
+    assert_eq!(
+        canary.next(&observation(20, 0), no_request(), 1),
+        Action::BeginStep {
+            number: 3,
+            size: 40
+        }
+    );
+    let started_only = PriorProgress {
+        sent: 10,
+        last_step: Some((2, 20)),
+        ..PriorProgress::default()
+    };
     let mut canary = Canary::resume(POLICY, 120, true, started_only, 0);
-    assert_eq!(canary.step(), None, "a step that sent nothing is not reported");
-    assert_eq!(canary.next(&observation(0, 0), no_request(), 1), Action::BeginStep { number: 2, size: 20 });
+    assert_eq!(
+        canary.step(),
+        None,
+        "a step that sent nothing is not reported"
+    );
+    assert_eq!(
+        canary.next(&observation(0, 0), no_request(), 1),
+        Action::BeginStep {
+            number: 2,
+            size: 20
+        }
+    );
 }
 
 #[test]
 fn all_at_once_uses_one_step() {
-    let policy = Policy { all_at_once: true, ..POLICY };
+    let policy = Policy {
+        all_at_once: true,
+        ..POLICY
+    };
     let mut canary = Canary::new(policy, 500, true);
-    assert_eq!(canary.next(&observation(0, 0), no_request(), 0), Action::BeginStep { number: 1, size: 500 });
+    assert_eq!(
+        canary.next(&observation(0, 0), no_request(), 0),
+        Action::BeginStep {
+            number: 1,
+            size: 500
+        }
+    );
     canary.record_step_started(1, 500, 0);
     canary.record_batch(300, 5, 0);
-    assert_eq!(canary.next(&observation(100, 200), no_request(), 1), Action::Send { at_most: 195 });
+    assert_eq!(
+        canary.next(&observation(100, 200), no_request(), 1),
+        Action::Send { at_most: 195 }
+    );
     canary.record_batch(195, 0, 10);
-    assert_eq!(canary.next(&observation(400, 95), no_request(), 60_009), Action::Watch);
+    assert_eq!(
+        canary.next(&observation(400, 95), no_request(), 60_009),
+        Action::Watch
+    );
     let unsettled = Action::Finish(Verdict::Unsettled(Cause::Waiting));
     let mut slow = canary.clone();
     assert_eq!(
@@ -175,75 +331,171 @@ fn all_at_once_uses_one_step() {
         Action::Watch,
         "it waits for redelivery like any other step"
     );
-    assert_eq!(slow.next(&observation(400, 95), no_request(), 150_010), unsettled);
-    assert_eq!(canary.next(&observation(495, 0), no_request(), 60_010), Action::Finish(Verdict::AllSettled));
+    assert_eq!(
+        slow.next(&observation(400, 95), no_request(), 150_010),
+        unsettled
+    );
+    assert_eq!(
+        canary.next(&observation(495, 0), no_request(), 60_010),
+        Action::Finish(Verdict::AllSettled)
+    );
 }
 
 #[test]
 fn all_at_once_resumes_its_step() {
-    let policy = Policy { all_at_once: true, ..POLICY };
-    let prior = PriorProgress { sent: 300, left_out: 5, last_step: Some((1, 500)), sent_in_last_step: 300 };
+    let policy = Policy {
+        all_at_once: true,
+        ..POLICY
+    };
+    let prior = PriorProgress {
+        sent: 300,
+        left_out: 5,
+        last_step: Some((1, 500)),
+        sent_in_last_step: 300,
+    };
     let mut canary = Canary::resume(policy, 500, true, prior, 0);
-    assert_eq!(canary.next(&observation(0, 300), no_request(), 1), Action::Send { at_most: 195 });
-    let all = PriorProgress { sent: 495, sent_in_last_step: 495, ..prior };
-    assert_eq!(Canary::resume(policy, 500, true, all, 0).next(&observation(0, 495), no_request(), 1), Action::Watch);
+    assert_eq!(
+        canary.next(&observation(0, 300), no_request(), 1),
+        Action::Send { at_most: 195 }
+    );
+    let all = PriorProgress {
+        sent: 495,
+        sent_in_last_step: 495,
+        ..prior
+    };
+    assert_eq!(
+        Canary::resume(policy, 500, true, all, 0).next(&observation(0, 495), no_request(), 1),
+        Action::Watch
+    );
 }
 
 #[test]
 fn no_settling_group_finishes_unchecked() {
-    let mut canary = Canary::new(Policy { all_at_once: true, ..POLICY }, 20, false);
+    let mut canary = Canary::new(
+        Policy {
+            all_at_once: true,
+            ..POLICY
+        },
+        20,
+        false,
+    );
     canary.record_step_started(1, 20, 0);
     canary.record_batch(20, 0, 0);
-    assert_eq!(canary.next(&observation(0, 0), no_request(), 0), Action::Finish(Verdict::SentWithoutCheck));
-    assert_eq!(canary.step().and_then(|step| step.end), Some(StepVerdict::Unchecked));
+    assert_eq!(
+        canary.next(&observation(0, 0), no_request(), 0),
+        Action::Finish(Verdict::SentWithoutCheck)
+    );
+    assert_eq!(
+        canary.step().and_then(|step| step.end),
+        Some(StepVerdict::Unchecked)
+    );
 }
 
 #[test]
 fn last_step_always_gets_a_verdict() {
-    let expired = Observation { current: Settlement { expired: 1, ..Settlement::default() }, ..observation(0, 0) };
+    let expired = Observation {
+        current: Settlement {
+            expired: 1,
+            ..Settlement::default()
+        },
+        ..observation(0, 0)
+    };
     let mut canary = after_first_step();
-    assert_eq!(canary.next(&expired, no_request(), 1), Action::Finish(Verdict::Expired));
-    assert_eq!(canary.step().and_then(|step| step.end), Some(StepVerdict::Expired));
+    assert_eq!(
+        canary.next(&expired, no_request(), 1),
+        Action::Finish(Verdict::Expired)
+    );
+    assert_eq!(
+        canary.step().and_then(|step| step.end),
+        Some(StepVerdict::Expired)
+    );
     let mut stopped = after_first_step();
     stopped.abort_step(4, StepVerdict::Stopped);
-    assert_eq!(stopped.step().map(|step| (step.settled, step.end)), Some((4, Some(StepVerdict::Stopped))));
+    assert_eq!(
+        stopped.step().map(|step| (step.settled, step.end)),
+        Some((4, Some(StepVerdict::Stopped)))
+    );
 }
 
 #[test]
 fn empty_group_prevents_step_growth() {
     let mut canary = after_first_step();
-    let settlement = Settlement { settled: 10, group_was_empty: true, ..Settlement::default() };
+    let settlement = Settlement {
+        settled: 10,
+        group_was_empty: true,
+        ..Settlement::default()
+    };
     assert_eq!(
-        canary.next(&Observation { current: settlement, ..observation(0, 0) }, no_request(), 1),
-        Action::BeginStep { number: 2, size: 10 }
+        canary.next(
+            &Observation {
+                current: settlement,
+                ..observation(0, 0)
+            },
+            no_request(),
+            1
+        ),
+        Action::BeginStep {
+            number: 2,
+            size: 10
+        }
     );
     canary.record_step_started(2, 10, 1);
     canary.record_batch(10, 0, 1);
     assert_eq!(
         canary.next(&observation(10, 0), no_request(), 2),
-        Action::BeginStep { number: 3, size: 20 },
+        Action::BeginStep {
+            number: 3,
+            size: 20
+        },
         "and grows again"
     );
 }
 
 #[test]
 fn unobserved_time_extends_the_deadline() {
-    let unobserved = Observation { extends_deadline: true, ..observation(0, 10) };
+    let unobserved = Observation {
+        extends_deadline: true,
+        ..observation(0, 10)
+    };
     let mut canary = after_first_step();
-    assert_eq!(canary.next(&observation(0, 10), no_request(), 10_000), Action::Watch);
-    assert_eq!(canary.next(&unobserved, no_request(), 70_000), Action::Watch);
-    assert_eq!(canary.next(&observation(0, 10), no_request(), 119_999), Action::Watch);
-    assert!(matches!(poll_twice(&mut canary, &observation(0, 10), no_request(), 120_000), Action::Finish(_)));
+    assert_eq!(
+        canary.next(&observation(0, 10), no_request(), 10_000),
+        Action::Watch
+    );
+    assert_eq!(
+        canary.next(&unobserved, no_request(), 70_000),
+        Action::Watch
+    );
+    assert_eq!(
+        canary.next(&observation(0, 10), no_request(), 119_999),
+        Action::Watch
+    );
+    assert!(matches!(
+        poll_twice(&mut canary, &observation(0, 10), no_request(), 120_000),
+        Action::Finish(_)
+    ));
 }
 
 #[test]
 fn late_return_stops_the_replay() {
     let mut canary = after_first_step();
-    assert_eq!(canary.next(&observation(10, 0), no_request(), 1), Action::BeginStep { number: 2, size: 20 });
+    assert_eq!(
+        canary.next(&observation(10, 0), no_request(), 1),
+        Action::BeginStep {
+            number: 2,
+            size: 20
+        }
+    );
     canary.record_step_started(2, 20, 1);
     canary.record_batch(5, 0, 1);
-    let late = Observation { returned: 1, ..observation(0, 5) };
-    assert_eq!(canary.next(&late, no_request(), 2), Action::Finish(Verdict::Returned));
+    let late = Observation {
+        returned: 1,
+        ..observation(0, 5)
+    };
+    assert_eq!(
+        canary.next(&late, no_request(), 2),
+        Action::Finish(Verdict::Returned)
+    );
 }
 
 #[test]
@@ -251,10 +503,16 @@ fn fully_skipped_step_is_followed_by_the_next() {
     let mut canary = Canary::new(POLICY, 12, true);
     canary.record_step_started(1, 10, 0);
     canary.record_batch(0, 10, 0);
-    assert_eq!(canary.next(&observation(0, 0), no_request(), 1), Action::BeginStep { number: 2, size: 2 });
+    assert_eq!(
+        canary.next(&observation(0, 0), no_request(), 1),
+        Action::BeginStep { number: 2, size: 2 }
+    );
     canary.record_step_started(2, 2, 1);
     canary.record_batch(0, 2, 1);
-    assert_eq!(canary.next(&observation(0, 0), no_request(), 2), Action::Finish(Verdict::AllSettled));
+    assert_eq!(
+        canary.next(&observation(0, 0), no_request(), 2),
+        Action::Finish(Verdict::AllSettled)
+    );
 }
 
 #[test]
@@ -262,56 +520,120 @@ fn fully_skipped_step_prevents_step_growth() {
     let mut canary = Canary::new(POLICY, 100, true);
     canary.record_step_started(1, 10, 0);
     canary.record_batch(0, 10, 0);
-    assert_eq!(canary.next(&observation(0, 0), no_request(), 1), Action::BeginStep { number: 2, size: 10 });
+    assert_eq!(
+        canary.next(&observation(0, 0), no_request(), 1),
+        Action::BeginStep {
+            number: 2,
+            size: 10
+        }
+    );
 }
 
 /// A canary with the given tolerance that has sent a first step of ten.
 fn tolerating(tolerance: &str, selected: u64) -> Canary {
     let max_returned = tolerance.parse().expect("a tolerance");
-    let mut canary = Canary::new(Policy { max_returned, ..POLICY }, selected, true);
+    let mut canary = Canary::new(
+        Policy {
+            max_returned,
+            ..POLICY
+        },
+        selected,
+        true,
+    );
     canary.record_step_started(1, 10, 0);
     canary.record_batch(10, 0, 0);
     canary
 }
 
 fn with_returns(returned: u64, returned_in_step: u64, observation: Observation) -> Observation {
-    Observation { returned, returned_in_step, ..observation }
+    Observation {
+        returned,
+        returned_in_step,
+        ..observation
+    }
 }
 
 #[test]
 fn tolerated_returns_end_within_tolerance() {
     let mut canary = tolerating("3", 30);
-    assert_eq!(canary.next(&with_returns(2, 2, observation(3, 5)), no_request(), 1), Action::Watch);
-    let second = Action::BeginStep { number: 2, size: 20 };
-    assert_eq!(canary.next(&with_returns(2, 2, observation(8, 0)), no_request(), 2), second);
+    assert_eq!(
+        canary.next(&with_returns(2, 2, observation(3, 5)), no_request(), 1),
+        Action::Watch
+    );
+    let second = Action::BeginStep {
+        number: 2,
+        size: 20,
+    };
+    assert_eq!(
+        canary.next(&with_returns(2, 2, observation(8, 0)), no_request(), 2),
+        second
+    );
     canary.record_step_started(2, 20, 2);
     canary.record_batch(20, 0, 2);
-    let one_more = canary.clone().next(&with_returns(4, 2, observation(18, 0)), no_request(), 3);
+    let one_more = canary
+        .clone()
+        .next(&with_returns(4, 2, observation(18, 0)), no_request(), 3);
     assert_eq!(one_more, Action::Finish(Verdict::Returned));
     let end = canary.next(&with_returns(3, 1, observation(19, 0)), no_request(), 3);
     assert_eq!(end, Action::Finish(Verdict::WithinTolerance));
-    assert_eq!(canary.step().map(|step| (step.returned, step.end)), Some((1, Some(StepVerdict::Settled))));
+    assert_eq!(
+        canary.step().map(|step| (step.returned, step.end)),
+        Some((1, Some(StepVerdict::Settled)))
+    );
 }
 
 #[test]
 fn failed_step_stops_a_percentage_and_halts_growth_with_a_count() {
     let failed = with_returns(10, 10, observation(0, 0));
-    assert_eq!(tolerating("100%", 50).next(&failed, no_request(), 1), Action::Finish(Verdict::Returned));
-    assert_eq!(tolerating("100%", 50).next(&with_returns(9, 9, observation(0, 1)), no_request(), 1), Action::Watch);
+    assert_eq!(
+        tolerating("100%", 50).next(&failed, no_request(), 1),
+        Action::Finish(Verdict::Returned)
+    );
+    assert_eq!(
+        tolerating("100%", 50).next(&with_returns(9, 9, observation(0, 1)), no_request(), 1),
+        Action::Watch
+    );
     let mut counting = tolerating("20", 50);
-    assert_eq!(counting.next(&failed, no_request(), 1), Action::BeginStep { number: 2, size: 10 });
-    assert_eq!(counting.step().and_then(|step| step.end), Some(StepVerdict::Returned));
+    assert_eq!(
+        counting.next(&failed, no_request(), 1),
+        Action::BeginStep {
+            number: 2,
+            size: 10
+        }
+    );
+    assert_eq!(
+        counting.step().and_then(|step| step.end),
+        Some(StepVerdict::Returned)
+    );
 }
 
 #[test]
 fn live_successes_let_a_step_jump_and_outweigh_fewer_returns() {
     for (recent_successes, settled, expected) in [
-        (35, 1, Action::BeginStep { number: 2, size: 35 }),
-        (35, 0, Action::BeginStep { number: 2, size: 20 }),
+        (
+            35,
+            1,
+            Action::BeginStep {
+                number: 2,
+                size: 35,
+            },
+        ),
+        (
+            35,
+            0,
+            Action::BeginStep {
+                number: 2,
+                size: 20,
+            },
+        ),
         (9, 0, Action::Finish(Verdict::Returned)),
     ] {
         let mut canary = tolerating("100%", 500);
-        canary.policy = Policy { recent_successes, max_step: 100, ..canary.policy };
+        canary.policy = Policy {
+            recent_successes,
+            max_step: 100,
+            ..canary.policy
+        };
         let observed = with_returns(10 - settled, 10 - settled, observation(settled, 0));
         assert_eq!(canary.next(&observed, no_request(), 1), expected);
     }
@@ -319,29 +641,63 @@ fn live_successes_let_a_step_jump_and_outweigh_fewer_returns() {
 
 #[test]
 fn partly_sent_step_has_not_failed() {
-    let mut canary = Canary::new(Policy { max_returned: Tolerance::BasisPoints(10_000), ..POLICY }, 50, true);
+    let mut canary = Canary::new(
+        Policy {
+            max_returned: Tolerance::BasisPoints(10_000),
+            ..POLICY
+        },
+        50,
+        true,
+    );
     canary.record_step_started(1, 10, 0);
     canary.record_batch(6, 0, 0);
-    assert_eq!(canary.next(&with_returns(6, 6, observation(0, 0)), no_request(), 1), Action::Send { at_most: 4 });
+    assert_eq!(
+        canary.next(&with_returns(6, 6, observation(0, 0)), no_request(), 1),
+        Action::Send { at_most: 4 }
+    );
 }
 
 #[test]
 fn tolerance_waits_for_a_message_that_is_being_redelivered() {
     let mut canary = tolerating("5%", 30);
-    assert_eq!(poll_twice(&mut canary, &observation(0, 10), no_request(), 60_000), Action::Watch);
-    let stuck = canary.clone().next(&observation(0, 10), no_request(), 150_000);
+    assert_eq!(
+        poll_twice(&mut canary, &observation(0, 10), no_request(), 60_000),
+        Action::Watch
+    );
+    let stuck = canary
+        .clone()
+        .next(&observation(0, 10), no_request(), 150_000);
     assert_eq!(stuck, Action::Finish(Verdict::Unsettled(Cause::Waiting)));
     let returned = with_returns(1, 1, observation(9, 0));
-    assert_eq!(canary.next(&returned, no_request(), 149_000), Action::BeginStep { number: 2, size: 20 });
+    assert_eq!(
+        canary.next(&returned, no_request(), 149_000),
+        Action::BeginStep {
+            number: 2,
+            size: 20
+        }
+    );
 }
 
 #[test]
 fn skipped_message_stops_despite_tolerance() {
-    let skipped = Settlement { skipped: 1, settled: 9, ..Settlement::default() };
-    let in_step = Observation { current: skipped.clone(), ..observation(0, 0) };
-    let earlier = Observation { earlier: skipped, ..observation(10, 0) };
+    let skipped = Settlement {
+        skipped: 1,
+        settled: 9,
+        ..Settlement::default()
+    };
+    let in_step = Observation {
+        current: skipped.clone(),
+        ..observation(0, 0)
+    };
+    let earlier = Observation {
+        earlier: skipped,
+        ..observation(10, 0)
+    };
     for observation in [in_step, earlier] {
-        assert_eq!(tolerating("100%", 30).next(&observation, no_request(), 1), Action::Finish(Verdict::Unconfirmed));
+        assert_eq!(
+            tolerating("100%", 30).next(&observation, no_request(), 1),
+            Action::Finish(Verdict::Unconfirmed)
+        );
     }
 }
 
@@ -367,32 +723,47 @@ fn tick() -> impl Strategy<Value = Tick> {
     let rarely = || prop::bool::weighted(0.02);
     let request = (prop::bool::weighted(0.1), prop::bool::weighted(0.005));
     let request = request.prop_map(|(suspend, cancel)| Request { suspend, cancel });
-    let events = (prop::bool::weighted(0.005), prop::bool::weighted(0.003), rarely(), rarely(), rarely());
-    (0u64..30, 0i64..40_000, request, prop::bool::weighted(0.9), 1u64..30, 0u64..101, events).prop_map(
-        |(
-            settles,
-            elapsed,
-            request,
-            ready,
-            batch,
-            left_out,
-            (returns, expires, unobserved, group_was_empty, taken_over),
-        )| {
-            Tick {
+    let events = (
+        prop::bool::weighted(0.005),
+        prop::bool::weighted(0.003),
+        rarely(),
+        rarely(),
+        rarely(),
+    );
+    (
+        0u64..30,
+        0i64..40_000,
+        request,
+        prop::bool::weighted(0.9),
+        1u64..30,
+        0u64..101,
+        events,
+    )
+        .prop_map(
+            |(
                 settles,
-                returns,
-                expires,
                 elapsed,
                 request,
                 ready,
-                unobserved,
-                group_was_empty,
                 batch,
-                left_out: if left_out < 80 { 0 } else { left_out },
-                taken_over,
-            }
-        },
-    )
+                left_out,
+                (returns, expires, unobserved, group_was_empty, taken_over),
+            )| {
+                Tick {
+                    settles,
+                    returns,
+                    expires,
+                    elapsed,
+                    request,
+                    ready,
+                    unobserved,
+                    group_was_empty,
+                    batch,
+                    left_out: if left_out < 80 { 0 } else { left_out },
+                    taken_over,
+                }
+            },
+        )
 }
 
 /// Drives a canary and keeps independent counts to check its actions against.
@@ -453,7 +824,11 @@ impl Model {
             ..Settlement::default()
         };
         let pending = sent_before - self.settled_before;
-        let earlier = Settlement { settled: self.settled_before, pending, ..Settlement::default() };
+        let earlier = Settlement {
+            settled: self.settled_before,
+            pending,
+            ..Settlement::default()
+        };
         Observation {
             returned: self.returned,
             returned_in_step: 0,
@@ -485,7 +860,8 @@ impl Model {
             Action::Send { at_most } => {
                 let batch = tick.batch.min(at_most);
                 let left_out = batch * tick.left_out / 100;
-                self.canary.record_batch(batch - left_out, left_out, self.now);
+                self.canary
+                    .record_batch(batch - left_out, left_out, self.now);
                 self.sent += batch - left_out;
                 self.sent_in_step += batch - left_out;
                 self.left_out += left_out;
@@ -498,21 +874,43 @@ impl Model {
 
     fn check(&self, tick: &Tick, action: &Action) -> Result<(), TestCaseError> {
         if let Some(verdict) = &self.verdict {
-            prop_assert_eq!(action, &Action::Finish(verdict.clone()), "a verdict is final");
+            prop_assert_eq!(
+                action,
+                &Action::Finish(verdict.clone()),
+                "a verdict is final"
+            );
             return Ok(());
         }
         let ends = matches!(action, Action::Finish(_));
-        prop_assert!(self.returned <= self.policy.max_returned.allowed(self.sent) || ends, "too many returns stop it");
+        prop_assert!(
+            self.returned <= self.policy.max_returned.allowed(self.sent) || ends,
+            "too many returns stop it"
+        );
         prop_assert!(!tick.request.cancel || ends, "a cancel stops it");
         let acts = matches!(action, Action::BeginStep { .. } | Action::Send { .. });
-        prop_assert!(!acts || (tick.ready && !tick.request.suspend), "{:?}", action);
+        prop_assert!(
+            !acts || (tick.ready && !tick.request.suspend),
+            "{:?}",
+            action
+        );
         if let Action::BeginStep { size, .. } = action {
-            let cap = if self.policy.all_at_once { self.selected } else { self.policy.max_step };
+            let cap = if self.policy.all_at_once {
+                self.selected
+            } else {
+                self.policy.max_step
+            };
             prop_assert!((1..=cap).contains(size), "a step of {size}");
         }
         if let Action::Finish(Verdict::AllSettled) = action {
-            prop_assert_eq!((self.sent + self.left_out, self.returned), (self.selected, 0));
-            prop_assert_eq!(self.settled_before + self.settled_in_step, self.sent, "all of it is settled");
+            prop_assert_eq!(
+                (self.sent + self.left_out, self.returned),
+                (self.selected, 0)
+            );
+            prop_assert_eq!(
+                self.settled_before + self.settled_in_step,
+                self.sent,
+                "all of it is settled"
+            );
         }
         prop_assert_eq!(
             (self.canary.sent(), self.canary.remaining()),
@@ -523,7 +921,10 @@ impl Model {
 }
 
 fn policy() -> impl Strategy<Value = Policy> {
-    let tolerance = prop_oneof![(0u32..2).prop_map(Tolerance::Count), (0u32..300).prop_map(Tolerance::BasisPoints)];
+    let tolerance = prop_oneof![
+        (0u32..2).prop_map(Tolerance::Count),
+        (0u32..300).prop_map(Tolerance::BasisPoints)
+    ];
     (any::<bool>(), 1u64..50, 0u64..100, 1i64..200_000, tolerance).prop_map(
         |(all_at_once, initial_step, headroom, redelivery_time, max_returned)| Policy {
             needs_whole_step: false,
@@ -540,9 +941,10 @@ fn policy() -> impl Strategy<Value = Policy> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
-    /// In any history, including takeovers: no more is sent than was selected, no step exceeds the cap, nothing is sent after
-    /// the end or while suspended, too many returns stop the replay, and the counts add up. Once the faults stop, the replay
-    /// finishes whether or not the consumers settle anything.
+    /// In any history, including takeovers: no more is sent than was selected, no step exceeds the
+    /// cap, nothing is sent after the end or while suspended, too many returns stop the replay, and
+    /// the counts add up. Once the faults stop, the replay finishes whether or not the consumers
+    /// settle anything.
     #[test]
     fn invariants_hold_in_any_history(
         policy in policy(),

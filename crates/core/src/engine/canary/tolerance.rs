@@ -2,8 +2,9 @@
 
 use crate::api::Tolerance;
 
-/// With a percentage, a step of at least this size stops the replay if every message in it returns. After many healthy steps,
-/// a consumer that has just broken would otherwise fail a long way before the percentage is reached.
+/// With a percentage, a step of at least this size stops the replay if every message in it returns.
+/// After many healthy steps, a consumer that has just broken would otherwise fail a long way before
+/// the percentage is reached.
 const MIN_FAILED_STEP: u64 = 5;
 
 /// The returns of a replay so far.
@@ -42,8 +43,16 @@ mod tests {
             ("100%", 10, 10, 10, true),
         ];
         for (tolerance, sent, returned, failed_step, expected) in rows {
-            let returns = Returns { sent, returned, failed_step };
-            assert_eq!(returns.exceed(tolerance.parse().expect("a tolerance")), expected, "{tolerance} {returns:?}");
+            let returns = Returns {
+                sent,
+                returned,
+                failed_step,
+            };
+            assert_eq!(
+                returns.exceed(tolerance.parse().expect("a tolerance")),
+                expected,
+                "{tolerance} {returns:?}"
+            );
         }
     }
 }

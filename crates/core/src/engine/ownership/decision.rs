@@ -1,4 +1,5 @@
-//! Decides from the ledger what a new owner does with a replay: start it, continue it or end it. No I/O.
+//! Decides from the ledger what a new owner does with a replay: start it, continue it or end it. No
+//! I/O.
 
 use crate::api::outcome::Reason;
 use crate::kafka::offset_set::PartitionSets;
@@ -43,8 +44,8 @@ pub enum Decision {
     Superseded(StartedReplay),
     /// Only the producer was lost, so the steps in memory are still valid.
     Rejoin(StartedReplay),
-    /// The steps in memory are missing or stale and must be rebuilt from the ledger. `may_resume` is false if the replay was
-    /// interrupted and has no reason to continue.
+    /// The steps in memory are missing or stale and must be rebuilt from the ledger. `may_resume`
+    /// is false if the replay was interrupted and has no reason to continue.
     Restore {
         replay: StartedReplay,
         may_resume: bool,
@@ -63,8 +64,13 @@ pub fn decide(history: &History, run: RunState<'_>) -> Decision {
         return Decision::KeepEnding;
     }
     if run.start.dismisses {
-        let next_entry =
-            replay.dismissed.iter().chain(&replay.reopened).map(|entry| entry.number + 1).max().unwrap_or(0);
+        let next_entry = replay
+            .dismissed
+            .iter()
+            .chain(&replay.reopened)
+            .map(|entry| entry.number + 1)
+            .max()
+            .unwrap_or(0);
         return Decision::ContinueDismissal { next_entry };
     }
     if let Some(other) = find_superseding(history, &replay, &run) {
@@ -73,19 +79,28 @@ pub fn decide(history: &History, run: RunState<'_>) -> Decision {
     if run.is_same_owner && run.has_steps {
         return Decision::Rejoin(replay);
     }
-    // A process that lost its lease and regained it, with no other owner in between, has not interrupted the replay.
-    let may_resume = replay.released || run.resume_on_interruption || run.suspend || run.cancel || run.is_same_owner;
+    // A process that lost its lease and regained it, with no other owner in between, has not
+    // interrupted the replay.
+    let may_resume = replay.released
+        || run.resume_on_interruption
+        || run.suspend
+        || run.cancel
+        || run.is_same_owner;
     Decision::Restore { replay, may_resume }
 }
 
 /// An automatic replay skips such messages, unless the loss was recorded after its scan.
 fn sends_from_before_loss(history: &History, start: &Start) -> bool {
-    let Some(loss) = &history.loss else { return false };
+    let Some(loss) = &history.loss else {
+        return false;
+    };
     let mut sending = start.selected.clone();
     sending.subtract(&start.skipped);
-    loss.ends
-        .iter()
-        .any(|(partition, end)| sending.get(partition).is_some_and(|offsets| !offsets.within(0, *end).is_empty()))
+    loss.ends.iter().any(|(partition, end)| {
+        sending
+            .get(partition)
+            .is_some_and(|offsets| !offsets.within(0, *end).is_empty())
+    })
 }
 
 /// Decides for a replay whose start is not in the ledger.
@@ -95,8 +110,11 @@ fn decide_new(history: &History, run: &RunState<'_>) -> Decision {
     }
     for other in history.named(&run.start.name) {
         let start = other.start();
-        // A token from a different preview shows that the user wants a new replay, rather than reapplying an old manifest.
-        if start.has_manifest_of(run.start) && (!run.has_preview_token || start.token == run.start.token) {
+        // A token from a different preview shows that the user wants a new replay, rather than
+        // reapplying an old manifest.
+        if start.has_manifest_of(run.start)
+            && (!run.has_preview_token || start.token == run.start.token)
+        {
             let (reason, message) = recreated_replay_outcome(&other, start);
             return Decision::Reject { reason, message };
         }
@@ -104,14 +122,23 @@ fn decide_new(history: &History, run: &RunState<'_>) -> Decision {
     if let Some(other) = handlers(history, run.start, &run.exclusive).next() {
         let start = other.start();
         let message = format!(
-            "{}/{} has replayed or dismissed some of the messages since the preview; nothing is sent",
+            "{}/{} has replayed or dismissed some of the messages since the preview; nothing is \
+             sent",
             start.namespace, start.name
         );
-        return Decision::Reject { reason: Reason::SelectionChanged, message };
+        return Decision::Reject {
+            reason: Reason::SelectionChanged,
+            message,
+        };
     }
     if run.start.automatic && sends_from_before_loss(history, run.start) {
-        let message = "the ledger was lost, so the messages may have been sent already; nothing is sent".to_owned();
-        return Decision::Reject { reason: Reason::SelectionChanged, message };
+        let message = "the ledger was lost, so the messages may have been sent already; nothing \
+                       is sent"
+            .to_owned();
+        return Decision::Reject {
+            reason: Reason::SelectionChanged,
+            message,
+        };
     }
     if run.cancel {
         return Decision::Reject {
@@ -122,49 +149,85 @@ fn decide_new(history: &History, run: &RunState<'_>) -> Decision {
     Decision::Start
 }
 
-/// The outcome of a DLQReplay that was recreated after it ran. It is `AlreadyReplayed` only if the first run left nothing to send.
+/// The outcome of a DLQReplay that was recreated after it ran. It is `AlreadyReplayed` only if the
+/// first run left nothing to send.
 pub fn recreated_replay_outcome(first_run: &ReplayHistory, start: &Start) -> (Reason, String) {
     if let Some(declined) = &start.declined {
         let message = format!(
-            "{} has declined a DLQReplay with this name and spec, so nothing is sent. To ask again, use a different name",
+            "{} has declined a DLQReplay with this name and spec, so nothing is sent. To ask \
+             again, use a different name",
             declined.by
         );
         return (Reason::SelectionChanged, message);
     }
     let mut remaining = start.selected.clone();
-    for handled in [first_run.sent(), first_run.uncertain_offsets(), first_run.dismissed(), first_run.reopened()] {
+    for handled in [
+        first_run.sent(),
+        first_run.uncertain_offsets(),
+        first_run.dismissed(),
+        first_run.reopened(),
+    ] {
         remaining.subtract(&handled);
     }
     let handled_none = remaining.count() == start.selected.count();
     remaining.subtract(&first_run.skipped());
     let (reason, detail) = match remaining.count() {
-        0 if start.selected.count() == 0 => (Reason::AlreadyReplayed, ", and selected nothing".to_owned()),
-        0 if handled_none => (Reason::SelectionChanged, ", and could send none of its messages".to_owned()),
+        0 if start.selected.count() == 0 => {
+            (Reason::AlreadyReplayed, ", and selected nothing".to_owned())
+        }
+        0 if handled_none => (
+            Reason::SelectionChanged,
+            ", and could send none of its messages".to_owned(),
+        ),
         0 => (Reason::AlreadyReplayed, String::new()),
-        left => (Reason::SelectionChanged, format!(", and left {left} of {} messages", start.selected.count())),
+        left => (
+            Reason::SelectionChanged,
+            format!(", and left {left} of {} messages", start.selected.count()),
+        ),
     };
     let message = format!(
-        "a DLQReplay with this name and spec has already run{detail}; the object was recreated since, and nothing is sent. To replay the current dead letters, use a different name, and select only open messages"
+        "a DLQReplay with this name and spec has already run{detail}; the object was recreated \
+         since, and nothing is sent. To replay the current dead letters, use a different name, \
+         and select only open messages"
     );
     (reason, message)
 }
 
-/// Finds another replay that has sent or dismissed any of the remaining messages since `replay` started.
-fn find_superseding(history: &History, replay: &ReplayHistory, run: &RunState<'_>) -> Option<StartedReplay> {
+/// Finds another replay that has sent or dismissed any of the remaining messages since `replay`
+/// started.
+fn find_superseding(
+    history: &History,
+    replay: &ReplayHistory,
+    run: &RunState<'_>,
+) -> Option<StartedReplay> {
     handlers(history, run.start, &run.remaining)
         .find(|other| other.start().uid != run.start.uid && other.has_acted_since(replay))
 }
 
-/// The replays that have sent any of `dlq_offsets` to the destination of `start`, and the dismissals that still apply to any.
-fn handlers(history: &History, start: &Start, dlq_offsets: &PartitionSets) -> impl Iterator<Item = StartedReplay> {
+/// The replays that have sent any of `dlq_offsets` to the destination of `start`, and the
+/// dismissals that still apply to any.
+fn handlers(
+    history: &History,
+    start: &Start,
+    dlq_offsets: &PartitionSets,
+) -> impl Iterator<Item = StartedReplay> {
     let topic = start.destination.topic.as_deref();
     let candidates = history.candidates_for(dlq_offsets);
-    let senders = candidates.filter(move |other| overlaps(dlq_offsets, &other.sent_or_uncertain_to(topic)));
-    senders.chain(history.dismissals(dlq_offsets).into_iter().map(|(dismissal, _)| dismissal))
+    let senders =
+        candidates.filter(move |other| overlaps(dlq_offsets, &other.sent_or_uncertain_to(topic)));
+    senders.chain(
+        history
+            .dismissals(dlq_offsets)
+            .into_iter()
+            .map(|(dismissal, _)| dismissal),
+    )
 }
 
 fn overlaps(a: &PartitionSets, b: &PartitionSets) -> bool {
-    a.iter().any(|(partition, set)| b.get(partition).is_some_and(|other| !set.is_disjoint(other)))
+    a.iter().any(|(partition, set)| {
+        b.get(partition)
+            .is_some_and(|other| !set.is_disjoint(other))
+    })
 }
 
 #[cfg(test)]

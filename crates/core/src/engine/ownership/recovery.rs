@@ -1,8 +1,9 @@
 //! Resolves the messages that were in flight when an owner was fenced.
 //!
-//! Fencing aborts the open transaction, but read_uncommitted consumers may have seen its records. Recovery therefore scans
-//! the target's log for Redrive's headers: a message that is found is uncertain, and one that is not was never sent. If the
-//! log is no longer complete, every message of the intent that has no outcome is uncertain.
+//! Fencing aborts the open transaction, but read_uncommitted consumers may have seen its records.
+//! Recovery therefore scans the target's log for Redrive's headers: a message that is found is
+//! uncertain, and one that is not was never sent. If the log is no longer complete, every message
+//! of the intent that has no outcome is uncertain.
 
 use crate::engine::send::moves::{MovesBuilder, TopicIds};
 use crate::kafka::admin::{AdminError, OffsetSpec, Topic, TopicLookup};
@@ -25,7 +26,10 @@ pub enum RecoveryError {
     Admin(#[from] AdminError),
     #[error("cannot yet determine what the previous owner sent: {0}")]
     TargetUnreadable(#[from] ReadError),
-    #[error("cannot yet determine what the previous owner sent: the offsets of {partition} cannot be read")]
+    #[error(
+        "cannot yet determine what the previous owner sent: the offsets of {partition} cannot be \
+         read"
+    )]
     OffsetsUnavailable { partition: TopicPartition },
     #[error("cannot yet determine what the previous owner sent: grant Describe on topic {topic}")]
     DescribeDenied { topic: String },
@@ -42,12 +46,18 @@ pub struct UnresolvedIntent {
     earlier_entries: u32,
 }
 
-/// Finds the unresolved intents of all replays of the dead-letter topic. Intents older than the last claim are skipped: that
-/// claim's owner resolved them, and the target's log may no longer cover them.
+/// Finds the unresolved intents of all replays of the dead-letter topic. Intents older than the
+/// last claim are skipped: that claim's owner resolved them, and the target's log may no longer
+/// cover them.
 pub fn find_unresolved(history: &History) -> Vec<UnresolvedIntent> {
     let mut unresolved = Vec::new();
-    for (uid, replay) in history.unfinished().filter(|(_, replay)| history.needs_recovery(replay)) {
-        let Some(intent) = &replay.intent else { continue };
+    for (uid, replay) in history
+        .unfinished()
+        .filter(|(_, replay)| history.needs_recovery(replay))
+    {
+        let Some(intent) = &replay.intent else {
+            continue;
+        };
         let dlq_offsets = replay.unresolved();
         if dlq_offsets.values().all(|offsets| offsets.is_empty()) {
             continue;
@@ -56,15 +66,19 @@ pub fn find_unresolved(history: &History) -> Vec<UnresolvedIntent> {
             uid: uid.to_owned(),
             intent: intent.clone(),
             dlq_offsets,
-            source_recreated: replay.start.as_ref().map(|start| start.replaced.clone()).unwrap_or_default(),
+            source_recreated: replay
+                .start
+                .as_ref()
+                .map(|start| start.replaced.clone())
+                .unwrap_or_default(),
             earlier_entries: replay.uncertain.len() as u32,
         });
     }
     unresolved
 }
 
-/// Returns the ledger entries that resolve the intents. This must run after fencing, because only then can the previous owner
-/// append nothing past the current end of the log.
+/// Returns the ledger entries that resolve the intents. This must run after fencing, because only
+/// then can the previous owner append nothing past the current end of the log.
 pub async fn resolve(
     queue: &QueueHandle,
     unresolved: Vec<UnresolvedIntent>,
@@ -78,16 +92,34 @@ pub async fn resolve(
     Ok(entries)
 }
 
-async fn resolve_one(queue: &QueueHandle, unresolved: UnresolvedIntent) -> Result<Option<Uncertain>, RecoveryError> {
-    let names: BTreeSet<String> = unresolved.intent.targets.iter().map(|target| target.topic.clone()).collect();
+async fn resolve_one(
+    queue: &QueueHandle,
+    unresolved: UnresolvedIntent,
+) -> Result<Option<Uncertain>, RecoveryError> {
+    let names: BTreeSet<String> = unresolved
+        .intent
+        .targets
+        .iter()
+        .map(|target| target.topic.clone())
+        .collect();
     let topics = queue.admin.topics(&names).await?;
     let compacted = find_compacted(queue, &names).await?;
     let mut search = TargetSearch::new(&unresolved);
     for name in &names {
-        let targets = unresolved.intent.targets.iter().filter(|target| &target.topic == name);
+        let targets = unresolved
+            .intent
+            .targets
+            .iter()
+            .filter(|target| &target.topic == name);
         let spans = match topics.get(name) {
-            Some(TopicLookup::Found(topic)) if !compacted.contains(name) => spans(queue, topic, targets).await?,
-            Some(TopicLookup::NotAuthorized) => return Err(RecoveryError::DescribeDenied { topic: name.clone() }),
+            Some(TopicLookup::Found(topic)) if !compacted.contains(name) => {
+                spans(queue, topic, targets).await?
+            }
+            Some(TopicLookup::NotAuthorized) => {
+                return Err(RecoveryError::DescribeDenied {
+                    topic: name.clone(),
+                });
+            }
             _ => None,
         };
         match spans {
@@ -95,44 +127,78 @@ async fn resolve_one(queue: &QueueHandle, unresolved: UnresolvedIntent) -> Resul
             None => search.log_is_incomplete = true,
         }
     }
-    let sources = search.records.iter().map(|record| record.dead_letter.source.record().topic.clone());
-    let ids = queue.admin.topic_ids(&sources.chain(names).collect()).await?;
-    // Requests address topics by name, so a target that was recreated during the scan would look as if nothing was sent.
-    search.log_is_incomplete |=
-        unresolved.intent.targets.iter().any(|target| ids.get(&target.topic) != Some(&target.id));
+    let sources = search
+        .records
+        .iter()
+        .map(|record| record.dead_letter.source.record().topic.clone());
+    let ids = queue
+        .admin
+        .topic_ids(&sources.chain(names).collect())
+        .await?;
+    // Requests address topics by name, so a target that was recreated during the scan would look as
+    // if nothing was sent.
+    search.log_is_incomplete |= unresolved
+        .intent
+        .targets
+        .iter()
+        .any(|target| ids.get(&target.topic) != Some(&target.id));
     Ok(search.into_uncertain(unresolved, &ids))
 }
 
 /// The topics that are or may be compacted, and so may no longer hold the records.
-async fn find_compacted(queue: &QueueHandle, names: &BTreeSet<String>) -> Result<BTreeSet<String>, RecoveryError> {
+async fn find_compacted(
+    queue: &QueueHandle,
+    names: &BTreeSet<String>,
+) -> Result<BTreeSet<String>, RecoveryError> {
     let configs = queue.admin.topic_configs(names).await?;
     let may_be_compacted = |name: &&String| match configs.get(*name) {
-        Some(Ok(configs)) => configs.value(config::CLEANUP).is_none_or(|policy| policy.contains("compact")),
+        Some(Ok(configs)) => configs
+            .value(config::CLEANUP)
+            .is_none_or(|policy| policy.contains("compact")),
         _ => true,
     };
     Ok(names.iter().filter(may_be_compacted).cloned().collect())
 }
 
-/// The offset ranges of a target that may hold the intent's records, or `None` if any part of them has been deleted.
+/// The offset ranges of a target that may hold the intent's records, or `None` if any part of them
+/// has been deleted.
 async fn spans(
     queue: &QueueHandle,
     topic: &Topic,
     targets: impl Iterator<Item = &IntentTarget>,
 ) -> Result<Option<Vec<Span>>, RecoveryError> {
     let targets: Vec<_> = targets.collect();
-    let partitions = targets.iter().map(|target| TopicPartition::new(&target.topic, target.partition)).collect();
-    let starts = queue.admin.offsets(&partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?;
-    let ends = queue.admin.offsets(&partitions, OffsetSpec::Latest, Isolation::ReadUncommitted).await?;
+    let partitions = targets
+        .iter()
+        .map(|target| TopicPartition::new(&target.topic, target.partition))
+        .collect();
+    let starts = queue
+        .admin
+        .offsets(
+            &partitions,
+            OffsetSpec::Earliest,
+            Isolation::ReadUncommitted,
+        )
+        .await?;
+    let ends = queue
+        .admin
+        .offsets(&partitions, OffsetSpec::Latest, Isolation::ReadUncommitted)
+        .await?;
     let mut spans = Vec::new();
     for target in targets {
         let partition = TopicPartition::new(&target.topic, target.partition);
-        let (Some(Ok(start)), Some(Ok(end))) = (starts.get(&partition), ends.get(&partition)) else {
+        let (Some(Ok(start)), Some(Ok(end))) = (starts.get(&partition), ends.get(&partition))
+        else {
             return Err(RecoveryError::OffsetsUnavailable { partition });
         };
         if target.id != topic.id || *start > target.end_offset {
             return Ok(None);
         }
-        spans.push(Span { partition: target.partition, from: target.end_offset, until: *end });
+        spans.push(Span {
+            partition: target.partition,
+            from: target.end_offset,
+            until: *end,
+        });
     }
     Ok(Some(spans))
 }
@@ -143,7 +209,13 @@ async fn scan(
     spans: Vec<Span>,
     search: &mut TargetSearch,
 ) -> Result<(), RecoveryError> {
-    let mut reader = Reader::open(&queue.settings, topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
+    let mut reader = Reader::open(
+        &queue.settings,
+        topic,
+        spans,
+        Isolation::ReadUncommitted,
+        Order::ByPartition,
+    );
     while let Some(batch) = reader.next_batch().await {
         for record in batch? {
             search.inspect(topic, &record);
@@ -171,25 +243,48 @@ struct TargetSearch {
 impl TargetSearch {
     fn new(unresolved: &UnresolvedIntent) -> Self {
         let uid_suffix = format!("/{}", unresolved.uid);
-        Self { uid_suffix, unresolved: unresolved.dlq_offsets.clone(), records: Vec::new(), log_is_incomplete: false }
+        Self {
+            uid_suffix,
+            unresolved: unresolved.dlq_offsets.clone(),
+            records: Vec::new(),
+            log_is_incomplete: false,
+        }
     }
 
-    /// Collects the record if it has no outcome. The step's committed batches are already in the ledger.
+    /// Collects the record if it has no outcome. The step's committed batches are already in the
+    /// ledger.
     fn inspect(&mut self, topic: &str, record: &Record) {
-        let text = |key| record.header(key).and_then(|value| std::str::from_utf8(value).ok());
+        let text = |key| {
+            record
+                .header(key)
+                .and_then(|value| std::str::from_utf8(value).ok())
+        };
         let is_from_replay = text(REPLAY).is_some_and(|replay| replay.ends_with(&self.uid_suffix));
         let dead_letter = text(DEAD_LETTER).and_then(Coordinates::parse);
         let source = text(REPLAYED_FROM).and_then(Coordinates::parse);
-        let (Some(dead_letter), Some(source)) = (dead_letter, source) else { return };
-        if !is_from_replay || !self.unresolved.contains(dead_letter.partition, dead_letter.offset) {
+        let (Some(dead_letter), Some(source)) = (dead_letter, source) else {
+            return;
+        };
+        if !is_from_replay
+            || !self
+                .unresolved
+                .contains(dead_letter.partition, dead_letter.offset)
+        {
             return;
         }
-        let attempt = text(ATTEMPT).and_then(|attempt| attempt.parse().ok()).unwrap_or(1);
+        let attempt = text(ATTEMPT)
+            .and_then(|attempt| attempt.parse().ok())
+            .unwrap_or(1);
         let source = Source::from_record(source, &dead_letter);
         self.records.push(AbortedRecord {
             dead_letter: SelectedDeadLetter {
                 attempt,
-                ..SelectedDeadLetter::new(dead_letter.partition, dead_letter.offset, source, TopicId::nil())
+                ..SelectedDeadLetter::new(
+                    dead_letter.partition,
+                    dead_letter.offset,
+                    source,
+                    TopicId::nil(),
+                )
             },
             origin: text(ORIGIN).and_then(Origin::parse),
             target: TopicPartition::new(topic, record.partition),
@@ -203,12 +298,29 @@ impl TargetSearch {
         source_ids: &BTreeMap<String, TopicId>,
     ) -> Option<Uncertain> {
         let mut ids = source_ids.clone();
-        ids.extend(unresolved.intent.targets.iter().map(|target| (target.topic.clone(), target.id)));
-        let ids = TopicIds { topics: &ids, source_recreated: &unresolved.source_recreated };
+        ids.extend(
+            unresolved
+                .intent
+                .targets
+                .iter()
+                .map(|target| (target.topic.clone(), target.id)),
+        );
+        let ids = TopicIds {
+            topics: &ids,
+            source_recreated: &unresolved.source_recreated,
+        };
         let has_origins = self.records.iter().all(|record| record.origin.is_some());
-        for AbortedRecord { dead_letter, origin, .. } in &mut self.records {
-            dead_letter.source_id =
-                ids.source_id(&dead_letter.source.record().topic, dead_letter.partition, dead_letter.offset);
+        for AbortedRecord {
+            dead_letter,
+            origin,
+            ..
+        } in &mut self.records
+        {
+            dead_letter.source_id = ids.source_id(
+                &dead_letter.source.record().topic,
+                dead_letter.partition,
+                dead_letter.offset,
+            );
             dead_letter.replayed_from = origin.take().map(Box::new);
         }
         let mut moves = MovesBuilder::new(ids);
@@ -219,13 +331,27 @@ impl TargetSearch {
         if !has_origins {
             moves.iter_mut().for_each(|aborted| aborted.origins = None);
         }
-        let mut unlocated = if self.log_is_incomplete { unresolved.dlq_offsets } else { PartitionSets::new() };
-        let located = self.records.iter().map(|record| (record.dead_letter.partition, record.dead_letter.offset));
+        let mut unlocated = if self.log_is_incomplete {
+            unresolved.dlq_offsets
+        } else {
+            PartitionSets::new()
+        };
+        let located = self
+            .records
+            .iter()
+            .map(|record| (record.dead_letter.partition, record.dead_letter.offset));
         unlocated.subtract(&PartitionSets::from_pairs(located));
         if moves.is_empty() && unlocated.is_empty() {
             return None;
         }
         let step = unresolved.intent.step;
-        Some(Uncertain { uid: unresolved.uid, step, number: unresolved.earlier_entries, moves, unlocated, at: now() })
+        Some(Uncertain {
+            uid: unresolved.uid,
+            step,
+            number: unresolved.earlier_entries,
+            moves,
+            unlocated,
+            at: now(),
+        })
     }
 }

@@ -1,4 +1,5 @@
-//! Acquires ownership of the dead-letter topic for a run, and carries out the `Decision` that follows from the ledger.
+//! Acquires ownership of the dead-letter topic for a run, and carries out the `Decision` that
+//! follows from the ledger.
 
 use super::claim::{Owner, OwnershipError};
 use super::decision::{Decision, RunState, decide};
@@ -17,18 +18,29 @@ use crate::ledger::{Claim, History, LedgerEntry, ReplayHistory};
 impl Run {
     /// Fences earlier owners, then starts, continues or ends the replay according to the ledger.
     pub(crate) async fn become_owner(&mut self) -> Result<(), RunError> {
-        let _operation = self.progress.begin_operation("determining what was already sent");
+        let _operation = self
+            .progress
+            .begin_operation("determining what was already sent");
         let queue = &self.job.queue;
         let leadership = &self.job.leadership;
         if self.has_stale_term {
             Owner::check_term(queue, leadership).await?;
         }
-        self.limits =
-            LimitsByTopic::fetch(&queue.admin, &self.job.targets()).await.map_err(sampler::WatchError::from)?;
-        let (owner, history, previous_claim) =
-            Owner::acquire(queue, leadership, &self.job.ownerships, self.limits.smallest()).await?;
+        self.limits = LimitsByTopic::fetch(&queue.admin, &self.job.targets())
+            .await
+            .map_err(sampler::WatchError::from)?;
+        let (owner, history, previous_claim) = Owner::acquire(
+            queue,
+            leadership,
+            &self.job.ownerships,
+            self.limits.smallest(),
+        )
+        .await?;
         for name in [&self.job.start.uid, &self.job.start.name] {
-            history.load_named(name).await.map_err(OwnershipError::from)?;
+            history
+                .load_named(name)
+                .await
+                .map_err(OwnershipError::from)?;
         }
         self.owner = Some(owner);
         let replay = history.started(&self.job.start.uid);
@@ -50,21 +62,34 @@ impl Run {
         result
     }
 
-    /// Two installations that share a ledger would fence each other forever, so the one that notices it stops.
-    fn count_foreign_claim(&mut self, previous_claim: Option<&Claim>) -> Result<(), OwnershipError> {
-        let Some(claim) = previous_claim else { return Ok(()) };
+    /// Two installations that share a ledger would fence each other forever, so the one that
+    /// notices it stops.
+    fn count_foreign_claim(
+        &mut self,
+        previous_claim: Option<&Claim>,
+    ) -> Result<(), OwnershipError> {
+        let Some(claim) = previous_claim else {
+            return Ok(());
+        };
         if self.is_foreign(claim) {
             self.foreign_claims += 1;
         }
         if self.foreign_claims < 2 {
             Ok(())
         } else {
-            Err(OwnershipError::OtherInstallation { other: claim.installation.clone() })
+            Err(OwnershipError::OtherInstallation {
+                other: claim.installation.clone(),
+            })
         }
     }
 
-    /// `replay` is this replay's part of `history`, if its start was recorded by this run or by an earlier owner.
-    async fn follow_ledger(&mut self, replay: Option<&ReplayHistory>, history: &History) -> Result<(), RunError> {
+    /// `replay` is this replay's part of `history`, if its start was recorded by this run or by an
+    /// earlier owner.
+    async fn follow_ledger(
+        &mut self,
+        replay: Option<&ReplayHistory>,
+        history: &History,
+    ) -> Result<(), RunError> {
         let left_out_before = self.left_out();
         let mut new_moves = Vec::new();
         if let Some(replay) = replay {
@@ -73,13 +98,18 @@ impl Run {
                 self.job.start = start.clone();
             }
         }
-        let Requests { suspend, cancel, .. } = *self.requests.borrow();
+        let Requests {
+            suspend, cancel, ..
+        } = *self.requests.borrow();
         let state = RunState {
             start: &self.job.start,
             remaining: self.account.remaining(),
             is_ending: self.phase.ending().is_some(),
             has_steps: self.phase.steps().is_some(),
-            is_same_owner: self.job.ownerships.has_run(self.job.queue.dead_letter_topic_id, &self.job.start.uid),
+            is_same_owner: self
+                .job
+                .ownerships
+                .has_run(self.job.queue.dead_letter_topic_id, &self.job.start.uid),
             suspend,
             cancel,
             resume_on_interruption: self.job.resume_on_interruption,
@@ -88,7 +118,9 @@ impl Run {
         };
         match decide(history, state) {
             Decision::Start => self.freeze_selection().await?,
-            Decision::Reject { reason, message } => self.phase.end_without_ledger_entry(reason, message),
+            Decision::Reject { reason, message } => {
+                self.phase.end_without_ledger_entry(reason, message)
+            }
             Decision::KeepEnding => {}
             Decision::AlreadyEnded(end) => {
                 self.account.final_counts = end.counts;
@@ -97,7 +129,10 @@ impl Run {
             }
             Decision::ContinueDismissal { next_entry } => self.start_dismissing(next_entry),
             Decision::Superseded(other) => {
-                self.end_with(Reason::SelectionChanged, outcome::superseded_message(other.start(), &self.account));
+                self.end_with(
+                    Reason::SelectionChanged,
+                    outcome::superseded_message(other.start(), &self.account),
+                );
             }
             Decision::Rejoin(replay) => {
                 let left_out = self.left_out() - left_out_before;
@@ -105,7 +140,9 @@ impl Run {
                     steps.rejoin(&self.job, &self.account, &replay, &new_moves, left_out);
                 }
             }
-            Decision::Restore { replay, may_resume } => self.restore(&replay, may_resume, cancel).await?,
+            Decision::Restore { replay, may_resume } => {
+                self.restore(&replay, may_resume, cancel).await?
+            }
         }
         Ok(())
     }
@@ -115,27 +152,48 @@ impl Run {
         sampler::check_topics(&self.job.queue.admin, &self.job.topic_ids()).await?;
         if self.job.start.dismisses {
             self.start_dismissing(0);
-            return self.record(vec![LedgerEntry::Start(self.job.start.clone())]).await;
+            return self
+                .record(vec![LedgerEntry::Start(self.job.start.clone())])
+                .await;
         }
         let steps = ActiveSteps::begin(&self.job).await?;
         let starts = steps.returns.starts();
-        let dlq_start = starts.iter().find(|start| start.topic == self.job.dead_letter_topic);
-        self.job.start.dead_letter_ends = dlq_start.map(|start| start.ends.clone()).unwrap_or_default();
+        let dlq_start = starts
+            .iter()
+            .find(|start| start.topic == self.job.dead_letter_topic);
+        self.job.start.dead_letter_ends = dlq_start
+            .map(|start| start.ends.clone())
+            .unwrap_or_default();
         self.job.start.watch_starts = starts;
         self.job.start.other_watch_starts = steps.returns.other_starts();
-        // This must precede the entry. If the commit's response is lost, this run still knows that it started the replay.
+        // This must precede the entry. If the commit's response is lost, this run still knows that
+        // it started the replay.
         self.start_sending(steps);
-        self.record(vec![LedgerEntry::Start(self.job.start.clone())]).await
+        self.record(vec![LedgerEntry::Start(self.job.start.clone())])
+            .await
     }
 
     /// Rebuilds the steps from the ledger, then resumes the replay or ends it as interrupted.
-    async fn restore(&mut self, replay: &ReplayHistory, may_resume: bool, cancel: bool) -> Result<(), RunError> {
+    async fn restore(
+        &mut self,
+        replay: &ReplayHistory,
+        may_resume: bool,
+        cancel: bool,
+    ) -> Result<(), RunError> {
         let rebuilt = self.rebuild_steps(replay).await;
-        let Some(steps) = self.unless_cancelled(rebuilt, cancel)? else { return Ok(()) };
-        let previous_claim = self.job.ownerships.previous_claim(self.job.queue.dead_letter_topic_id);
-        // A running replay that another installation fenced continues, until `count_foreign_claim` stops it.
-        let was_fenced_by_other_installation =
-            self.phase.steps().is_some() && previous_claim.as_ref().is_some_and(|claim| self.is_foreign(claim));
+        let Some(steps) = self.unless_cancelled(rebuilt, cancel)? else {
+            return Ok(());
+        };
+        let previous_claim = self
+            .job
+            .ownerships
+            .previous_claim(self.job.queue.dead_letter_topic_id);
+        // A running replay that another installation fenced continues, until `count_foreign_claim`
+        // stops it.
+        let was_fenced_by_other_installation = self.phase.steps().is_some()
+            && previous_claim
+                .as_ref()
+                .is_some_and(|claim| self.is_foreign(claim));
         if may_resume || was_fenced_by_other_installation {
             self.start_sending(steps);
         } else {
@@ -147,18 +205,29 @@ impl Run {
     async fn rebuild_steps(&self, replay: &ReplayHistory) -> Result<ActiveSteps, RunError> {
         sampler::check_topics(&self.job.queue.admin, &self.job.topic_ids()).await?;
         let mut steps = ActiveSteps::resume(&self.job, &self.account, replay).await?;
-        // The account already counts these as returned, so reading them again would not take them back.
-        steps.taken_back = self.phase.steps().map(|previous| previous.taken_back.clone()).unwrap_or_default();
+        // The account already counts these as returned, so reading them again would not take them
+        // back.
+        steps.taken_back = self
+            .phase
+            .steps()
+            .map(|previous| previous.taken_back.clone())
+            .unwrap_or_default();
         Ok(steps)
     }
 
-    /// Ends the replay without sending more. Two polls find out how much of what was sent has settled.
+    /// Ends the replay without sending more. Two polls find out how much of what was sent has
+    /// settled.
     async fn interrupt(&mut self, mut steps: ActiveSteps, previous_claim: Option<&Claim>) {
         let message = outcome::interrupted_message(previous_claim, &self.account);
         self.end_with(Reason::Interrupted, message);
         for _ in 0..2 {
             let requests = *self.requests.borrow();
-            let context = PollContext { job: &self.job, account: &mut self.account, index: &self.index, requests };
+            let context = PollContext {
+                job: &self.job,
+                account: &mut self.account,
+                index: &self.index,
+                requests,
+            };
             if let Err(error) = steps.poll(context).await {
                 tracing::info!(%error, "cannot determine what settled before the interruption");
                 break;
@@ -170,7 +239,9 @@ impl Run {
     }
 
     fn start_sending(&mut self, steps: ActiveSteps) {
-        self.job.ownerships.register_replay(self.job.queue.dead_letter_topic_id, &self.job.start.uid);
+        self.job
+            .ownerships
+            .register_replay(self.job.queue.dead_letter_topic_id, &self.job.start.uid);
         self.phase.set_steps(steps);
     }
 

@@ -1,4 +1,5 @@
-//! Builds a batch, the records of one transaction, before the transaction begins, and builds its ledger entries afterward.
+//! Builds a batch, the records of one transaction, before the transaction begins, and builds its
+//! ledger entries afterward.
 
 use super::dead_letters::{DeadLetterReader, PendingDeadLetter, ReadDeadLettersError};
 use super::editing::BatchEditor;
@@ -52,7 +53,8 @@ pub struct Routing<'r> {
     pub max_per_partition: Option<usize>,
 }
 
-/// Records ready to send, their dead letters in the same order, and the dead letters that cannot be sent.
+/// Records ready to send, their dead letters in the same order, and the dead letters that cannot be
+/// sent.
 #[derive(Default)]
 pub struct Batch {
     pub dead_letters: Vec<Arc<SelectedDeadLetter>>,
@@ -78,15 +80,23 @@ impl Batch {
     /// The offsets of the dead letters that are about to be sent.
     pub fn offsets(&self) -> PartitionSets {
         PartitionSets::from_pairs(
-            self.dead_letters.iter().map(|dead_letter| (dead_letter.partition, dead_letter.offset)),
+            self.dead_letters
+                .iter()
+                .map(|dead_letter| (dead_letter.partition, dead_letter.offset)),
         )
     }
 
     /// Makes the messages for which `reason` returns one unsendable.
-    pub fn leave_out(&mut self, reason: impl Fn(&SelectedDeadLetter, &OutgoingRecord) -> Option<UnsendableReason>) {
+    pub fn leave_out(
+        &mut self,
+        reason: impl Fn(&SelectedDeadLetter, &OutgoingRecord) -> Option<UnsendableReason>,
+    ) {
         self.bytes = 0;
         let records = std::mem::take(&mut self.records);
-        for (dead_letter, record) in std::mem::take(&mut self.dead_letters).into_iter().zip(records) {
+        for (dead_letter, record) in std::mem::take(&mut self.dead_letters)
+            .into_iter()
+            .zip(records)
+        {
             let record = reason(&dead_letter, &record).map_or(Ok(record), Err);
             self.add(dead_letter, record);
         }
@@ -105,17 +115,27 @@ impl Batch {
         }
     }
 
-    /// Stops early if the batch is full, because an edit can make records far larger than they were fetched.
+    /// Stops early if the batch is full, because an edit can make records far larger than they were
+    /// fetched.
     async fn add_edited(
         &mut self,
         routing: Routing<'_>,
         editor: &BatchEditor,
         messages: Vec<Resolved>,
     ) -> Result<(), BuildBatchError> {
-        let dead_letters: Vec<_> = messages.iter().flatten().map(|(dead_letter, _)| &**dead_letter).collect();
-        let links = editor.load(&dead_letters).await.map_err(|error| ReadDeadLettersError::Trace(error.into()))?;
+        let dead_letters: Vec<_> = messages
+            .iter()
+            .flatten()
+            .map(|(dead_letter, _)| &**dead_letter)
+            .collect();
+        let links = editor
+            .load(&dead_letters)
+            .await
+            .map_err(|error| ReadDeadLettersError::Trace(error.into()))?;
         let mut editables = Vec::with_capacity(messages.len());
-        for (dead_letter, Content::Original(record) | Content::Embedded(record)) in messages.iter().flatten() {
+        for (dead_letter, Content::Original(record) | Content::Embedded(record)) in
+            messages.iter().flatten()
+        {
             editables.push(BatchEditor::editable(dead_letter, record, links));
         }
         let mut results = editor.apply(editables).await?;
@@ -128,10 +148,14 @@ impl Batch {
                     continue;
                 }
             };
-            let Some(edited) = results.next().await else { break };
+            let Some(edited) = results.next().await else {
+                break;
+            };
             let record = edited.and_then(|edited| {
                 let digest = edited.is_some().then(|| editor.digest());
-                if let (Some(edited), Content::Original(record) | Content::Embedded(record)) = (edited, &mut content) {
+                if let (Some(edited), Content::Original(record) | Content::Embedded(record)) =
+                    (edited, &mut content)
+                {
                     *record = edited;
                 }
                 build_record(routing, &mut builder, &dead_letter, content, digest)
@@ -144,7 +168,11 @@ impl Batch {
         Ok(())
     }
 
-    fn add(&mut self, dead_letter: Arc<SelectedDeadLetter>, record: Result<OutgoingRecord, UnsendableReason>) {
+    fn add(
+        &mut self,
+        dead_letter: Arc<SelectedDeadLetter>,
+        record: Result<OutgoingRecord, UnsendableReason>,
+    ) {
         match record {
             Ok(record) => {
                 self.bytes += record.size();
@@ -152,17 +180,25 @@ impl Batch {
                 self.records.push(record);
             }
             Err(reason) => {
-                let SelectedDeadLetter { partition, offset, .. } = *dead_letter;
-                self.unsendable.push(Unsendable { partition, offset, reason });
+                let SelectedDeadLetter {
+                    partition, offset, ..
+                } = *dead_letter;
+                self.unsendable.push(Unsendable {
+                    partition,
+                    offset,
+                    reason,
+                });
             }
         }
     }
 
-    /// How many more records fit, whichever partition they go to. Returns `None` once a partition is nearly full, because
-    /// every few further records would cost a fetch.
+    /// How many more records fit, whichever partition they go to. Returns `None` once a partition
+    /// is nearly full, because every few further records would cost a fetch.
     fn room(&self, max_per_partition: usize) -> Option<usize> {
         let mut counts: BTreeMap<&TopicPartition, usize> = BTreeMap::new();
-        self.records.iter().for_each(|record| *counts.entry(&record.to).or_default() += 1);
+        self.records
+            .iter()
+            .for_each(|record| *counts.entry(&record.to).or_default() += 1);
         let room = max_per_partition - counts.into_values().max().unwrap_or(0);
         (room > max_per_partition / 4).then_some(room)
     }
@@ -206,38 +242,61 @@ impl BatchBuilder {
         self.fetcher.reopen(settings);
     }
 
-    pub async fn peek(&mut self, skip: usize, count: usize) -> Result<Vec<PendingDeadLetter>, ReadDeadLettersError> {
+    pub async fn peek(
+        &mut self,
+        skip: usize,
+        count: usize,
+    ) -> Result<Vec<PendingDeadLetter>, ReadDeadLettersError> {
         self.reader.peek(skip, count).await
     }
 
-    /// Reads ahead by at most one fetch. Returns false once `count` dead letters are buffered or none are left.
+    /// Reads ahead by at most one fetch. Returns false once `count` dead letters are buffered or
+    /// none are left.
     pub async fn read_step(&mut self, count: usize) -> Result<bool, ReadDeadLettersError> {
         self.reader.read_step(count).await
     }
 
     /// Marks the dead letter as unsendable from now on.
     pub fn mark_rejected(&mut self, dead_letter: &SelectedDeadLetter, reason: UnsendableReason) {
-        self.rejected.insert((dead_letter.partition, dead_letter.offset), reason);
+        self.rejected
+            .insert((dead_letter.partition, dead_letter.offset), reason);
     }
 
     /// Returns the next batch, of at most `size` dead letters.
-    pub async fn next(&mut self, routing: Routing<'_>, size: usize) -> Result<Batch, BuildBatchError> {
-        match self.ahead.take().filter(|batch| batch.len() <= size && !batch.is_empty()) {
+    pub async fn next(
+        &mut self,
+        routing: Routing<'_>,
+        size: usize,
+    ) -> Result<Batch, BuildBatchError> {
+        match self
+            .ahead
+            .take()
+            .filter(|batch| batch.len() <= size && !batch.is_empty())
+        {
             Some(batch) => Ok(batch),
             None => self.build(routing, 0, size).await,
         }
     }
 
-    /// Builds the batch that follows the `current` dead letters in flight, and reads ahead for the batch after that.
-    pub async fn prepare(&mut self, routing: Routing<'_>, current: usize, size: usize) -> Result<(), BuildBatchError> {
+    /// Builds the batch that follows the `current` dead letters in flight, and reads ahead for the
+    /// batch after that.
+    pub async fn prepare(
+        &mut self,
+        routing: Routing<'_>,
+        current: usize,
+        size: usize,
+    ) -> Result<(), BuildBatchError> {
         self.ahead = Some(self.build(routing, current, size).await?);
         self.reader.read_ahead(current + 2 * size).await?;
         Ok(())
     }
 
-    /// Estimates the memory for sending batches of `size` messages: one is encoded and in flight while the next is fetched and built.
+    /// Estimates the memory for sending batches of `size` messages: one is encoded and in flight
+    /// while the next is fetched and built.
     pub fn memory_for(&self, size: usize) -> usize {
-        4 * size.saturating_mul(self.message_bytes + MESSAGE_OVERHEAD_BYTES).min(MAX_BATCH_BYTES)
+        4 * size
+            .saturating_mul(self.message_bytes + MESSAGE_OVERHEAD_BYTES)
+            .min(MAX_BATCH_BYTES)
     }
 
     /// Returns the share of the memory budget, and drops the batch that it covers.
@@ -267,12 +326,23 @@ impl BatchBuilder {
         }
     }
 
-    /// Builds a batch in several fetches, because message sizes are only known once they have been read.
-    async fn build(&mut self, routing: Routing<'_>, skip: usize, size: usize) -> Result<Batch, BuildBatchError> {
+    /// Builds a batch in several fetches, because message sizes are only known once they have been
+    /// read.
+    async fn build(
+        &mut self,
+        routing: Routing<'_>,
+        skip: usize,
+        size: usize,
+    ) -> Result<Batch, BuildBatchError> {
         let mut batch = Batch::default();
         while batch.len() < size && batch.bytes < MAX_BATCH_BYTES {
             let fitting = (MAX_BATCH_BYTES - batch.bytes).div_ceil(self.message_bytes);
-            let Some(room) = routing.max_per_partition.map_or(Some(size), |max| batch.room(max)) else { break };
+            let Some(room) = routing
+                .max_per_partition
+                .map_or(Some(size), |max| batch.room(max))
+            else {
+                break;
+            };
             let count = fitting.min(room).clamp(1, size - batch.len());
             let pending = self.reader.peek(skip + batch.len(), count).await?;
             if pending.is_empty() {
@@ -285,42 +355,79 @@ impl BatchBuilder {
                 self.message_bytes = MAX_FETCH_BYTES / count;
                 continue;
             };
-            let resolved = pending.into_iter().map(|pending| self.resolve(pending, &mut payloads));
+            let resolved = pending
+                .into_iter()
+                .map(|pending| self.resolve(pending, &mut payloads));
             match &self.editor {
-                Some(editor) => batch.add_edited(routing, editor, resolved.collect()).await?,
+                Some(editor) => {
+                    batch
+                        .add_edited(routing, editor, resolved.collect())
+                        .await?
+                }
                 None => batch.add_all(routing, resolved),
             }
-            // The estimate falls slowly, because a few small messages say little about the next ones.
-            self.message_bytes = ((batch.bytes - bytes_before) / count).max(self.message_bytes / 8).max(64);
+            // The estimate falls slowly, because a few small messages say little about the next
+            // ones.
+            self.message_bytes = ((batch.bytes - bytes_before) / count)
+                .max(self.message_bytes / 8)
+                .max(64);
         }
         Ok(batch)
     }
 
     fn resolve(&self, pending: PendingDeadLetter, payloads: &mut FetchedPayloads<'_>) -> Resolved {
-        let PendingDeadLetter { partition, offset, parsed, .. } = pending;
+        let PendingDeadLetter {
+            partition,
+            offset,
+            parsed,
+            ..
+        } = pending;
         let parsed = match self.rejected.get(&(partition, offset)) {
             Some(reason) => Err(reason.clone()),
             None => parsed,
         };
-        let resolved = parsed.and_then(|parsed| payloads.take(&parsed).map(|content| (parsed.dead_letter, content)));
-        resolved.map_err(|reason| Unsendable { partition, offset, reason })
+        let resolved = parsed.and_then(|parsed| {
+            payloads
+                .take(&parsed)
+                .map(|content| (parsed.dead_letter, content))
+        });
+        resolved.map_err(|reason| Unsendable {
+            partition,
+            offset,
+            reason,
+        })
     }
 
-    /// Fetches the original records, then the embedded payloads of those that are gone or replaced. Returns `None` if several
-    /// messages together are far larger than estimated.
+    /// Fetches the original records, then the embedded payloads of those that are gone or replaced.
+    /// Returns `None` if several messages together are far larger than estimated.
     async fn fetch<'r>(
         &self,
         route: &'r Route,
         pending: &[PendingDeadLetter],
     ) -> Result<Option<FetchedPayloads<'r>>, BuildBatchError> {
-        let max_bytes = if pending.len() > 1 { MAX_FETCH_BYTES } else { usize::MAX };
-        let parsed = || pending.iter().filter_map(|pending| pending.parsed.as_ref().ok());
-        let sources =
-            parsed().map(|parsed| parsed.dead_letter.source.stored_at()).filter(|source| route.knows_source(source));
-        let Some(originals) = self.fetcher.fetch_within(sources, max_bytes).await? else { return Ok(None) };
+        let max_bytes = if pending.len() > 1 {
+            MAX_FETCH_BYTES
+        } else {
+            usize::MAX
+        };
+        let parsed = || {
+            pending
+                .iter()
+                .filter_map(|pending| pending.parsed.as_ref().ok())
+        };
+        let sources = parsed()
+            .map(|parsed| parsed.dead_letter.source.stored_at())
+            .filter(|source| route.knows_source(source));
+        let Some(originals) = self.fetcher.fetch_within(sources, max_bytes).await? else {
+            return Ok(None);
+        };
         let mut payloads = FetchedPayloads::new(originals, route);
         parsed().for_each(|dead_letter| payloads.resolve(dead_letter));
-        let Some(embedded) = self.fetcher.fetch_within(&payloads.needs_embedded, max_bytes).await? else {
+        let Some(embedded) = self
+            .fetcher
+            .fetch_within(&payloads.needs_embedded, max_bytes)
+            .await?
+        else {
             return Ok(None);
         };
         payloads.embedded = embedded;
@@ -342,11 +449,16 @@ fn build_record(
     let (Content::Original(record) | Content::Embedded(record)) = &content;
     let to = routing.route.choose(dead_letter, record.key.as_deref())?;
     let codec = record.codec;
-    let timestamp = if routing.route.keep_timestamp { original_timestamp(dead_letter, record) } else { None };
+    let timestamp = if routing.route.keep_timestamp {
+        original_timestamp(dead_letter, record)
+    } else {
+        None
+    };
     let mut record = match content {
-        Content::Original(original) => {
-            OutgoingRecord { timestamp, ..builder.build_from_original(dead_letter, original, to) }
-        }
+        Content::Original(original) => OutgoingRecord {
+            timestamp,
+            ..builder.build_from_original(dead_letter, original, to)
+        },
         Content::Embedded(embedded) => builder.build_from_embedded(dead_letter, embedded, to),
     };
     if let Some(digest) = edit_digest {
@@ -356,17 +468,34 @@ fn build_record(
 }
 
 /// The unacknowledged dead letters of a truncated batch.
-pub fn unsent(dead_letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledgment]) -> PartitionSets {
+pub fn unsent(
+    dead_letters: &[Arc<SelectedDeadLetter>],
+    acknowledged: &[Acknowledgment],
+) -> PartitionSets {
     let mut sent = acknowledged.iter().map(|ack| ack.index).peekable();
-    let unsent = dead_letters.iter().enumerate().filter(|(index, _)| sent.next_if_eq(index).is_none());
-    PartitionSets::from_pairs(unsent.map(|(_, dead_letter)| (dead_letter.partition, dead_letter.offset)))
+    let unsent = dead_letters
+        .iter()
+        .enumerate()
+        .filter(|(index, _)| sent.next_if_eq(index).is_none());
+    PartitionSets::from_pairs(
+        unsent.map(|(_, dead_letter)| (dead_letter.partition, dead_letter.offset)),
+    )
 }
 
-/// Builds the ledger entries of a batch: which dead letters were acknowledged, and at which target offsets.
-pub fn moves(route: &Route, dead_letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledgment]) -> Vec<Move> {
+/// Builds the ledger entries of a batch: which dead letters were acknowledged, and at which target
+/// offsets.
+pub fn moves(
+    route: &Route,
+    dead_letters: &[Arc<SelectedDeadLetter>],
+    acknowledged: &[Acknowledgment],
+) -> Vec<Move> {
     let mut moves = MovesBuilder::new(route.topic_ids());
     for acknowledged in acknowledged {
-        moves.add(&dead_letters[acknowledged.index], &acknowledged.to, acknowledged.offset);
+        moves.add(
+            &dead_letters[acknowledged.index],
+            &acknowledged.to,
+            acknowledged.offset,
+        );
     }
     moves.finish()
 }

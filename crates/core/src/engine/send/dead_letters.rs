@@ -1,5 +1,5 @@
-//! Rereads the selected dead letters in the order in which they are sent. Only their offsets stay in memory for the whole
-//! replay.
+//! Rereads the selected dead letters in the order in which they are sent. Only their offsets stay
+//! in memory for the whole replay.
 
 use super::parse::Parser;
 use super::reorder::Reorder;
@@ -34,7 +34,10 @@ pub enum ReadDeadLettersError {
     #[error("cannot trace a returned message to its origin: {0}")]
     Trace(#[from] Box<ScanError>),
     #[error("cannot read the start offset of {partition}: {broker_error}")]
-    ReadStart { partition: TopicPartition, broker_error: BrokerError },
+    ReadStart {
+        partition: TopicPartition,
+        broker_error: BrokerError,
+    },
     #[error("topic {topic} was deleted or recreated since the replay was previewed")]
     TopicGone { topic: String },
     #[error("cannot describe topic {topic}: grant Describe on it")]
@@ -87,7 +90,10 @@ impl DeadLetterReader {
     /// `unread` holds the dead-letter offsets that remain to be sent.
     pub fn new(job: &Job, mut unread: PartitionSets) -> Self {
         unread.remove_empty_partitions();
-        let origins = job.origins.as_ref().filter(|_| unread.count() == job.start.selected.count());
+        let origins = job
+            .origins
+            .as_ref()
+            .filter(|_| unread.count() == job.start.selected.count());
         Self {
             admin: job.queue.admin.clone(),
             settings: job.queue.settings.clone(),
@@ -106,10 +112,21 @@ impl DeadLetterReader {
         }
     }
 
-    /// Returns up to `count` dead letters after the first `skip`. Cancel-safe: whatever was read stays buffered.
-    pub async fn peek(&mut self, skip: usize, count: usize) -> Result<Vec<PendingDeadLetter>, ReadDeadLettersError> {
+    /// Returns up to `count` dead letters after the first `skip`. Cancel-safe: whatever was read
+    /// stays buffered.
+    pub async fn peek(
+        &mut self,
+        skip: usize,
+        count: usize,
+    ) -> Result<Vec<PendingDeadLetter>, ReadDeadLettersError> {
         self.read_ahead(skip + count).await?;
-        Ok(self.buffered.iter().skip(skip).take(count).cloned().collect())
+        Ok(self
+            .buffered
+            .iter()
+            .skip(skip)
+            .take(count)
+            .cloned()
+            .collect())
     }
 
     /// Reads until `count` dead letters are buffered or none are left.
@@ -118,13 +135,17 @@ impl DeadLetterReader {
         Ok(())
     }
 
-    /// Does one step of [`Self::read_ahead`], with at most one fetch, because millions of unselected records may come first.
-    /// Returns false once there is nothing more to read.
+    /// Does one step of [`Self::read_ahead`], with at most one fetch, because millions of
+    /// unselected records may come first. Returns false once there is nothing more to read.
     pub async fn read_step(&mut self, count: usize) -> Result<bool, ReadDeadLettersError> {
         if self.buffered.len() >= count {
             return Ok(false);
         }
-        if self.reorder.as_mut().is_some_and(|reorder| reorder.release(&mut self.buffered)) {
+        if self
+            .reorder
+            .as_mut()
+            .is_some_and(|reorder| reorder.release(&mut self.buffered))
+        {
             return Ok(true);
         }
         if let Some((partition, offset)) = self.next_deleted() {
@@ -146,7 +167,9 @@ impl DeadLetterReader {
 
     /// Returns whether that has buffered more dead letters or started another pass.
     fn end_pass(&mut self) -> bool {
-        let Some(reorder) = &mut self.reorder else { return false };
+        let Some(reorder) = &mut self.reorder else {
+            return false;
+        };
         self.unread = reorder.end_pass();
         self.reader = None;
         if reorder.release(&mut self.buffered) || !self.unread.is_empty() {
@@ -157,7 +180,10 @@ impl DeadLetterReader {
     }
 
     fn next_deleted(&mut self) -> Option<(i32, i64)> {
-        let (partition, offset) = self.deleted.iter().find_map(|(partition, set)| Some((*partition, set.first()?)))?;
+        let (partition, offset) = self
+            .deleted
+            .iter()
+            .find_map(|(partition, set)| Some((*partition, set.first()?)))?;
         self.deleted.remove(partition, offset);
         Some((partition, offset))
     }
@@ -167,24 +193,37 @@ impl DeadLetterReader {
         self.buffered.drain(..count.min(self.buffered.len()));
     }
 
-    /// Removes the first `count` buffered dead letters, except for those in `unsent`, which come next.
+    /// Removes the first `count` buffered dead letters, except for those in `unsent`, which come
+    /// next.
     pub fn take_except(&mut self, count: usize, unsent: &PartitionSets) {
-        let is_unsent = |pending: &PendingDeadLetter| unsent.contains(pending.partition, pending.offset);
-        let kept: Vec<_> = self.buffered.drain(..count.min(self.buffered.len())).filter(is_unsent).collect();
-        kept.into_iter().rev().for_each(|pending| self.buffered.push_front(pending));
+        let is_unsent =
+            |pending: &PendingDeadLetter| unsent.contains(pending.partition, pending.offset);
+        let kept: Vec<_> = self
+            .buffered
+            .drain(..count.min(self.buffered.len()))
+            .filter(is_unsent)
+            .collect();
+        kept.into_iter()
+            .rev()
+            .for_each(|pending| self.buffered.push_front(pending));
     }
 
     async fn fetch_next(&mut self) -> Result<(), ReadDeadLettersError> {
-        let Some(reader) = &mut self.reader else { return self.open().await };
+        let Some(reader) = &mut self.reader else {
+            return self.open().await;
+        };
         match reader.next_batch().await {
             Some(Ok(mut records)) => {
                 self.was_out_of_range = false;
                 records.retain(|record| self.unread.remove(record.partition, record.offset));
                 self.unparsed = records;
             }
-            // Retention probably overtook the reader, and reopening finds out what is gone. A second failure means that the offset
-            // is past the log end, because a leader lags briefly or the log was truncated, and is reported.
-            Some(Err(ReadError::OffsetOutOfRange { .. })) if !std::mem::replace(&mut self.was_out_of_range, true) => {
+            // Retention probably overtook the reader, and reopening finds out what is gone. A
+            // second failure means that the offset is past the log end, because a leader lags
+            // briefly or the log was truncated, and is reported.
+            Some(Err(ReadError::OffsetOutOfRange { .. }))
+                if !std::mem::replace(&mut self.was_out_of_range, true) =>
+            {
                 self.reader = None
             }
             Some(Err(error)) => {
@@ -192,7 +231,8 @@ impl DeadLetterReader {
                 self.check_topic().await?;
                 return Err(error.into());
             }
-            // The reader is at its end, so compaction or deletion has removed the remaining offsets from within the log.
+            // The reader is at its end, so compaction or deletion has removed the remaining offsets
+            // from within the log.
             None => self.deleted = std::mem::take(&mut self.unread),
         }
         Ok(())
@@ -201,7 +241,14 @@ impl DeadLetterReader {
     /// Opens a reader for the unread offsets. Those below the log start offset have been deleted.
     async fn open(&mut self) -> Result<(), ReadDeadLettersError> {
         let partitions = self.check_topic().await?;
-        let starts = self.admin.offsets(&partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?;
+        let starts = self
+            .admin
+            .offsets(
+                &partitions,
+                OffsetSpec::Earliest,
+                Isolation::ReadUncommitted,
+            )
+            .await?;
         for (partition, start) in starts {
             let start = start.map_err(|broker_error| ReadDeadLettersError::ReadStart {
                 partition: partition.clone(),
@@ -210,30 +257,57 @@ impl DeadLetterReader {
             let unread = self.unread.partition_mut(partition.partition);
             let deleted = unread.within(0, start);
             unread.subtract(&deleted);
-            self.deleted.partition_mut(partition.partition).union_with(&deleted);
+            self.deleted
+                .partition_mut(partition.partition)
+                .union_with(&deleted);
         }
         self.unread.remove_empty_partitions();
         let spans = self.unread.runs_or_spans(MAX_SPANS);
-        let reader = Reader::open(&self.settings, &self.topic, spans, Isolation::ReadUncommitted, Order::ByTime);
+        let reader = Reader::open(
+            &self.settings,
+            &self.topic,
+            spans,
+            Isolation::ReadUncommitted,
+            Order::ByTime,
+        );
         self.reader = Some(reader);
         Ok(())
     }
 
-    /// Returns the partitions to read. Fails if the topic ID has changed, because the offsets then hold other records.
+    /// Returns the partitions to read. Fails if the topic ID has changed, because the offsets then
+    /// hold other records.
     async fn check_topic(&self) -> Result<BTreeSet<TopicPartition>, ReadDeadLettersError> {
-        let lookup = self.admin.topics(&BTreeSet::from([self.topic.clone()])).await?.remove(&self.topic);
+        let lookup = self
+            .admin
+            .topics(&BTreeSet::from([self.topic.clone()]))
+            .await?
+            .remove(&self.topic);
         match lookup {
             Some(TopicLookup::Found(topic)) if topic.id == self.topic_id => {
-                let unread = topic.partitions.iter().filter(|partition| self.unread.contains_key(&partition.id));
-                Ok(unread.map(|partition| TopicPartition::new(&self.topic, partition.id)).collect())
+                let unread = topic
+                    .partitions
+                    .iter()
+                    .filter(|partition| self.unread.contains_key(&partition.id));
+                Ok(unread
+                    .map(|partition| TopicPartition::new(&self.topic, partition.id))
+                    .collect())
             }
-            Some(TopicLookup::NotAuthorized) => Err(ReadDeadLettersError::DescribeDenied { topic: self.topic.clone() }),
-            _ => Err(ReadDeadLettersError::TopicGone { topic: self.topic.clone() }),
+            Some(TopicLookup::NotAuthorized) => Err(ReadDeadLettersError::DescribeDenied {
+                topic: self.topic.clone(),
+            }),
+            _ => Err(ReadDeadLettersError::TopicGone {
+                topic: self.topic.clone(),
+            }),
         }
     }
 
     async fn buffer_unparsed(&mut self) -> Result<(), ReadDeadLettersError> {
-        let parsed = self.parser.parse(&self.unparsed).boxed().await.map_err(Box::new)?;
+        let parsed = self
+            .parser
+            .parse(&self.unparsed)
+            .boxed()
+            .await
+            .map_err(Box::new)?;
         self.unparsed.clear();
         let Some(reorder) = &mut self.reorder else {
             self.buffered.extend(parsed);
@@ -246,7 +320,9 @@ impl DeadLetterReader {
             self.spare.push(share);
             reorder.grow(REORDER_GROWTH_BYTES);
         }
-        parsed.into_iter().for_each(|pending| reorder.push(pending, &mut self.buffered));
+        parsed
+            .into_iter()
+            .for_each(|pending| reorder.push(pending, &mut self.buffered));
         Ok(())
     }
 }

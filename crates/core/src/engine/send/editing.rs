@@ -23,7 +23,11 @@ pub struct BatchEditor {
 impl BatchEditor {
     /// Returns `None` if the replay has no edit.
     pub fn for_job(job: &Job) -> Option<Self> {
-        Some(Self { editor: job.editor.clone()?, payloads: job.queue.payloads.clone(), lineage: job.lineage.clone() })
+        Some(Self {
+            editor: job.editor.clone()?,
+            payloads: job.queue.payloads.clone(),
+            lineage: job.lineage.clone(),
+        })
     }
 
     pub fn digest(&self) -> &str {
@@ -31,10 +35,17 @@ impl BatchEditor {
     }
 
     pub async fn load(&self, dead_letters: &[&SelectedDeadLetter]) -> Result<Links<'_>, ScanError> {
-        Ok(self.lineage.load(&Vec::from_iter(dead_letters.iter().copied().map(source))).await?)
+        Ok(self
+            .lineage
+            .load(&Vec::from_iter(dead_letters.iter().copied().map(source)))
+            .await?)
     }
 
-    pub fn editable(dead_letter: &SelectedDeadLetter, record: &Record, links: Links<'_>) -> Editable {
+    pub fn editable(
+        dead_letter: &SelectedDeadLetter,
+        record: &Record,
+        links: Links<'_>,
+    ) -> Editable {
         let link = links.of(source(dead_letter));
         Editable {
             dead_letter: (dead_letter.partition, dead_letter.offset),
@@ -45,8 +56,15 @@ impl BatchEditor {
     }
 
     /// Yields one result for each record, in order.
-    pub async fn apply(&self, editables: Vec<Editable>) -> Result<BoxStream<'static, Edited>, PayloadError> {
-        self.editor.apply_all(&self.payloads, editables, None, |_, applied| to_send(applied)).await
+    pub async fn apply(
+        &self,
+        editables: Vec<Editable>,
+    ) -> Result<BoxStream<'static, Edited>, PayloadError> {
+        self.editor
+            .apply_all(&self.payloads, editables, None, |_, applied| {
+                to_send(applied)
+            })
+            .await
     }
 }
 

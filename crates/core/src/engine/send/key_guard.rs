@@ -1,5 +1,6 @@
-//! Checks the keys of each batch of an automatic replay. A message is left out if its key has got a newer record since the
-//! preview, or if an earlier message with its key has returned. The next run's preview then holds or postpones it.
+//! Checks the keys of each batch of an automatic replay. A message is left out if its key has got a
+//! newer record since the preview, or if an earlier message with its key has returned. The next
+//! run's preview then holds or postpones it.
 //!
 //! Everything here is read again from Kafka, so a new owner makes the same checks.
 
@@ -17,7 +18,9 @@ use crate::ledger::Position;
 use crate::message::resolve::KeyDigest;
 use crate::message::selected::SelectedDeadLetter;
 use crate::queue::topics::look_up;
-use crate::scan::newer_records::{Keyed, KeyedMessages, NewerRecords, Superseded, SupersededBy, first_offset};
+use crate::scan::newer_records::{
+    Keyed, KeyedMessages, NewerRecords, Superseded, SupersededBy, first_offset,
+};
 use std::collections::{BTreeMap, HashSet};
 
 const KEYS_PER_FETCH: usize = 10_000;
@@ -52,20 +55,29 @@ impl KeyGuard {
         returned.subtract(&self.returned);
         read_keys(job, returned.clone(), progress, |message, keyed| {
             if let Some(target) = job.route.target_topic(message) {
-                self.returned_keys.entry(target.into()).or_default().insert(keyed.key);
+                self.returned_keys
+                    .entry(target.into())
+                    .or_default()
+                    .insert(keyed.key);
             }
         })
         .await?;
         self.returned.add(&returned);
         let stateful = match &mut self.stateful {
             Some(stateful) => stateful,
-            None => self.stateful.insert(StatefulTargets::read(job, account.remaining(), progress).await?),
+            None => self
+                .stateful
+                .insert(StatefulTargets::read(job, account.remaining(), progress).await?),
         };
         let names = stateful.by_topic.keys().cloned().collect();
         for (name, topic) in look_up(&job.queue.admin, &names).await.map_err(Box::new)? {
-            let Some(newer) = stateful.by_topic.get_mut(&name) else { continue };
+            let Some(newer) = stateful.by_topic.get_mut(&name) else {
+                continue;
+            };
             newer
-                .catch_up(&job.queue.settings, &topic, &job.lineage, || progress.note_response())
+                .catch_up(&job.queue.settings, &topic, &job.lineage, || {
+                    progress.note_response()
+                })
                 .await
                 .map_err(Box::new)?;
             newer.report(&stateful.messages, &mut self.superseded);
@@ -75,29 +87,50 @@ impl KeyGuard {
 
     /// Whether every message of the batch has to wait for one that has returned.
     pub fn postpones_all(&self, batch: &Batch) -> bool {
-        !batch.records.is_empty() && batch.records.iter().all(|record| self.has_returned_key(record))
+        !batch.records.is_empty()
+            && batch
+                .records
+                .iter()
+                .all(|record| self.has_returned_key(record))
     }
 
     pub fn apply(&self, batch: &mut Batch) {
         batch.leave_out(|dead_letter, record| {
-            if self.superseded.dead_letters.contains(dead_letter.partition, dead_letter.offset) {
+            if self
+                .superseded
+                .dead_letters
+                .contains(dead_letter.partition, dead_letter.offset)
+            {
                 return Some(UnsendableReason::Superseded);
             }
-            self.has_returned_key(record).then_some(UnsendableReason::KeyReturned)
+            self.has_returned_key(record)
+                .then_some(UnsendableReason::KeyReturned)
         });
     }
 
     fn has_returned_key(&self, record: &OutgoingRecord) -> bool {
-        let Some(keys) = self.returned_keys.get(&record.to.topic) else { return false };
-        record.key.as_deref().is_some_and(|key| keys.contains(&KeyDigest::new(key)))
+        let Some(keys) = self.returned_keys.get(&record.to.topic) else {
+            return false;
+        };
+        record
+            .key
+            .as_deref()
+            .is_some_and(|key| keys.contains(&KeyDigest::new(key)))
     }
 }
 
 impl StatefulTargets {
     /// Also makes the long first read of each target, so that the one just before a send is short.
-    async fn read(job: &Job, remaining: PartitionSets, progress: &StatusReporter) -> Result<Self, BuildBatchError> {
+    async fn read(
+        job: &Job,
+        remaining: PartitionSets,
+        progress: &StatusReporter,
+    ) -> Result<Self, BuildBatchError> {
         let mut targets = BTreeMap::new();
-        for (name, topic) in look_up(&job.queue.admin, &job.live_topics()).await.map_err(Box::new)? {
+        for (name, topic) in look_up(&job.queue.admin, &job.live_topics())
+            .await
+            .map_err(Box::new)?
+        {
             if let Some(rule) = SupersededBy::of(&topic, &job.route.provenance.format) {
                 targets.insert(name, (topic, rule));
             }
@@ -112,9 +145,14 @@ impl StatefulTargets {
         for (name, (topic, rule)) in targets {
             let mut newer = NewerRecords::new(&stateful.messages, &name, rule);
             newer.own_replay = Some(job.route.provenance.replay.clone());
-            newer.seek(&job.queue.admin, &stateful.messages, &topic).await.map_err(Box::new)?;
             newer
-                .catch_up(&job.queue.settings, &topic, &job.lineage, || progress.note_response())
+                .seek(&job.queue.admin, &stateful.messages, &topic)
+                .await
+                .map_err(Box::new)?;
+            newer
+                .catch_up(&job.queue.settings, &topic, &job.lineage, || {
+                    progress.note_response()
+                })
                 .await
                 .map_err(Box::new)?;
             stateful.by_topic.insert(name, newer);
@@ -123,7 +161,8 @@ impl StatefulTargets {
     }
 }
 
-/// Visits each of these messages that has a key. If its original is gone, the dead letter's copy stands in.
+/// Visits each of these messages that has a key. If its original is gone, the dead letter's copy
+/// stands in.
 async fn read_keys(
     job: &Job,
     dead_letters: PartitionSets,
@@ -133,7 +172,11 @@ async fn read_keys(
     if dead_letters.is_empty() {
         return Ok(());
     }
-    let fetcher = job.route.provenance.format.fetcher(Fetcher::new(&job.queue.settings));
+    let fetcher = job
+        .route
+        .provenance
+        .format
+        .fetcher(Fetcher::new(&job.queue.settings));
     let mut reader = DeadLetterReader::new(job, dead_letters);
     loop {
         let pending = reader.peek(0, KEYS_PER_FETCH).await?;
@@ -152,15 +195,32 @@ async fn read_keys(
             wanted.extend(parsed.claim.embedded.map(|_| copy.clone()));
             messages.push((message, copy));
         }
-        let records =
-            fetcher.fetch_as(&wanted, |record, _| (KeyDigest::from_record(&record), record.timestamp)).await?;
+        let records = fetcher
+            .fetch_as(&wanted, |record, _| {
+                (KeyDigest::from_record(&record), record.timestamp)
+            })
+            .await?;
         progress.note_response();
         for (message, copy) in messages {
             let source = message.source.record();
-            let Some(&(Some(key), timestamp)) = records.get(source).or(records.get(&copy)) else { continue };
-            let offset = first_offset(Position::new(message.main_source(), message.source_id), Some(message.origin()));
+            let Some(&(Some(key), timestamp)) = records.get(source).or(records.get(&copy)) else {
+                continue;
+            };
+            let offset = first_offset(
+                Position::new(message.main_source(), message.source_id),
+                Some(message.origin()),
+            );
             let dead_letter = (message.partition, message.offset);
-            visit(&message, Keyed { key, offset, timestamp, dead_letter, is_rewritten: false });
+            visit(
+                &message,
+                Keyed {
+                    key,
+                    offset,
+                    timestamp,
+                    dead_letter,
+                    is_rewritten: false,
+                },
+            );
         }
     }
 }

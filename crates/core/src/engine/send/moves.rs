@@ -1,4 +1,5 @@
-//! Groups sent messages into the ledger's `Move`s: one for each combination of dead-letter, source, origin and target partition.
+//! Groups sent messages into the ledger's `Move`s: one for each combination of dead-letter, source,
+//! origin and target partition.
 
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::{TopicId, TopicPartition};
@@ -8,14 +9,22 @@ use std::collections::BTreeMap;
 
 pub struct MovesBuilder<'a> {
     ids: TopicIds<'a>,
-    /// Interned topic names. Keys hold an index into this list, because comparing names for every message is slow.
+    /// Interned topic names. Keys hold an index into this list, because comparing names for every
+    /// message is slow.
     topics: Vec<&'a str>,
     open: BTreeMap<MoveKey, OpenMove>,
     closed: Vec<Move>,
 }
 
-/// The dead-letter partition, the source partition, the origin partition, the target partition and the attempt.
-type MoveKey = (i32, (usize, i32, TopicId), (usize, i32, TopicId), (usize, i32), u32);
+/// The dead-letter partition, the source partition, the origin partition, the target partition and
+/// the attempt.
+type MoveKey = (
+    i32,
+    (usize, i32, TopicId),
+    (usize, i32, TopicId),
+    (usize, i32),
+    u32,
+);
 
 struct OpenMove {
     sent: Move,
@@ -28,7 +37,8 @@ struct OpenMove {
 /// Resolves topic names to the topic IDs that the replay was started with.
 #[derive(Clone, Copy)]
 pub struct TopicIds<'a> {
-    /// The IDs of the source and target topics. A deleted topic has no entry and resolves to the nil ID.
+    /// The IDs of the source and target topics. A deleted topic has no entry and resolves to the
+    /// nil ID.
     pub topics: &'a BTreeMap<String, TopicId>,
     /// The dead letters whose source topic has been recreated since they were written.
     pub source_recreated: &'a PartitionSets,
@@ -39,21 +49,38 @@ impl TopicIds<'_> {
         self.topics.get(topic).copied().unwrap_or_default()
     }
 
-    /// The ID of a dead letter's source topic, or the nil ID if that topic has been recreated since.
+    /// The ID of a dead letter's source topic, or the nil ID if that topic has been recreated
+    /// since.
     pub fn source_id(&self, topic: &str, dlq_partition: i32, dlq_offset: i64) -> TopicId {
         let is_recreated = self.source_recreated.contains(dlq_partition, dlq_offset);
-        if is_recreated { TopicId::nil() } else { self.topic_id(topic) }
+        if is_recreated {
+            TopicId::nil()
+        } else {
+            self.topic_id(topic)
+        }
     }
 }
 
 impl<'a> MovesBuilder<'a> {
     pub fn new(ids: TopicIds<'a>) -> Self {
-        Self { ids, topics: Vec::new(), open: BTreeMap::new(), closed: Vec::new() }
+        Self {
+            ids,
+            topics: Vec::new(),
+            open: BTreeMap::new(),
+            closed: Vec::new(),
+        }
     }
 
     /// Records of one target partition must be added in the order of their offsets.
-    pub fn add(&mut self, dead_letter: &'a SelectedDeadLetter, target: &'a TopicPartition, offset: i64) {
-        let SelectedDeadLetter { source_id, attempt, .. } = dead_letter;
+    pub fn add(
+        &mut self,
+        dead_letter: &'a SelectedDeadLetter,
+        target: &'a TopicPartition,
+        offset: i64,
+    ) {
+        let SelectedDeadLetter {
+            source_id, attempt, ..
+        } = dead_letter;
         let source = dead_letter.source.record();
         let origin = dead_letter.origin();
         let key = (
@@ -63,9 +90,15 @@ impl<'a> MovesBuilder<'a> {
             (self.intern(&target.topic), target.partition),
             *attempt,
         );
-        // Origins pair up by rank, so one that does not ascend needs a new move. Messages of two deleted topics can cause that.
-        if self.open.get(&key).is_some_and(|open| origin.offset <= open.last_origin) {
-            self.closed.extend(self.open.remove(&key).map(OpenMove::close));
+        // Origins pair up by rank, so one that does not ascend needs a new move. Messages of two
+        // deleted topics can cause that.
+        if self
+            .open
+            .get(&key)
+            .is_some_and(|open| origin.offset <= open.last_origin)
+        {
+            self.closed
+                .extend(self.open.remove(&key).map(OpenMove::close));
         }
         let open = self.open.entry(key).or_insert_with(|| OpenMove {
             dlq_offsets: Vec::new(),
@@ -93,14 +126,18 @@ impl<'a> MovesBuilder<'a> {
     }
 
     fn intern(&mut self, topic: &'a str) -> usize {
-        self.topics.iter().position(|interned| *interned == topic).unwrap_or_else(|| {
-            self.topics.push(topic);
-            self.topics.len() - 1
-        })
+        self.topics
+            .iter()
+            .position(|interned| *interned == topic)
+            .unwrap_or_else(|| {
+                self.topics.push(topic);
+                self.topics.len() - 1
+            })
     }
 
     pub fn finish(mut self) -> Vec<Move> {
-        self.closed.extend(self.open.into_values().map(OpenMove::close));
+        self.closed
+            .extend(self.open.into_values().map(OpenMove::close));
         self.closed
     }
 }
@@ -108,7 +145,10 @@ impl<'a> MovesBuilder<'a> {
 impl OpenMove {
     fn close(mut self) -> Move {
         self.sent.set_dlq_offsets(&self.dlq_offsets);
-        Move { origins: Some(self.origins), ..self.sent }
+        Move {
+            origins: Some(self.origins),
+            ..self.sent
+        }
     }
 }
 
@@ -122,16 +162,36 @@ mod tests {
     fn moves_pair_dead_letters_and_origins_with_their_records() {
         let sent = [(5, 1), (3, 2), (4, 2), (9, 7)];
         let dead_letters = sent.map(|(offset, origin)| {
-            SelectedDeadLetter::new(0, offset, Source::Known(Coordinates::new("orders", 0, origin)), TopicId::nil())
+            SelectedDeadLetter::new(
+                0,
+                offset,
+                Source::Known(Coordinates::new("orders", 0, origin)),
+                TopicId::nil(),
+            )
         });
         let target = TopicPartition::new("orders", 0);
         let (topics, source_recreated) = Default::default();
-        let mut builder = MovesBuilder::new(TopicIds { topics: &topics, source_recreated: &source_recreated });
-        dead_letters.iter().zip(100..).for_each(|(dead_letter, offset)| builder.add(dead_letter, &target, offset));
+        let mut builder = MovesBuilder::new(TopicIds {
+            topics: &topics,
+            source_recreated: &source_recreated,
+        });
+        dead_letters
+            .iter()
+            .zip(100..)
+            .for_each(|(dead_letter, offset)| builder.add(dead_letter, &target, offset));
         let mut recorded = Vec::new();
         for sent in builder.finish() {
-            recorded.extend(sent.pairs().zip(sent.origins.iter().flat_map(|origins| origins.offsets.iter())));
+            recorded.extend(
+                sent.pairs().zip(
+                    sent.origins
+                        .iter()
+                        .flat_map(|origins| origins.offsets.iter()),
+                ),
+            );
         }
-        assert_eq!(recorded, [((5, 100), 1), ((3, 101), 2), ((4, 102), 2), ((9, 103), 7)]);
+        assert_eq!(
+            recorded,
+            [((5, 100), 1), ((3, 101), 2), ((4, 102), 2), ((9, 103), 7)]
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! Turns the records of selected dead letters into what a replay sends, with the origin and attempt of each message.
+//! Turns the records of selected dead letters into what a replay sends, with the origin and attempt
+//! of each message.
 
 use super::dead_letters::{ParsedDeadLetter, PendingDeadLetter};
 use super::route::Route;
@@ -48,14 +49,21 @@ impl Parser {
     }
 
     pub async fn parse(&mut self, records: &[Record]) -> Result<Vec<PendingDeadLetter>, ScanError> {
-        let mut parsed: Vec<_> = records.iter().map(|record| self.parse_headers(record)).collect();
+        let mut parsed: Vec<_> = records
+            .iter()
+            .map(|record| self.parse_headers(record))
+            .collect();
         let mut untraced = Vec::new();
         let mut links = Vec::new();
         for parsed in &mut parsed {
-            let Ok((dead_letter, _)) = parsed else { continue };
+            let Ok((dead_letter, _)) = parsed else {
+                continue;
+            };
             dead_letter.attempt = self.earlier_attempts(dead_letter.id()) + 1;
             let record = Position::new(dead_letter.source.record(), dead_letter.source_id);
-            let Some(link) = self.lineage.load(&[record]).await?.of(record) else { continue };
+            let Some(link) = self.lineage.load(&[record]).await?.of(record) else {
+                continue;
+            };
             if link.replay.group == self.group {
                 dead_letter.attempt = dead_letter.attempt.max(link.sent().attempt + 1);
             }
@@ -72,8 +80,10 @@ impl Parser {
             dead_letter.replayed_from = Some(Box::new(trace.origin));
         }
         let pending = records.iter().zip(parsed).map(|(record, parsed)| {
-            let parsed =
-                parsed.map(|(dead_letter, claim)| ParsedDeadLetter { dead_letter: Arc::new(dead_letter), claim });
+            let parsed = parsed.map(|(dead_letter, claim)| ParsedDeadLetter {
+                dead_letter: Arc::new(dead_letter),
+                claim,
+            });
             PendingDeadLetter {
                 partition: record.partition,
                 offset: record.offset,
@@ -92,22 +102,39 @@ impl Parser {
         if !self.is_automatic {
             return self.earlier.returns_of_taken_back(partition, offset);
         }
-        self.earlier.of_dead_letter(partition, offset).map_or(0, |action| action.attempt)
+        self.earlier
+            .of_dead_letter(partition, offset)
+            .map_or(0, |action| action.attempt)
     }
 
-    fn parse_headers(&mut self, record: &Record) -> Result<(SelectedDeadLetter, PositionClaim), UnsendableReason> {
+    fn parse_headers(
+        &mut self,
+        record: &Record,
+    ) -> Result<(SelectedDeadLetter, PositionClaim), UnsendableReason> {
         let record = &self.route.provenance.format.unwrap(record.clone());
-        let mut parsed = self.route.provenance.format.parse(record).map_err(UnsendableReason::InvalidDeadLetter)?;
+        let mut parsed = self
+            .route
+            .provenance
+            .format
+            .parse(record)
+            .map_err(UnsendableReason::InvalidDeadLetter)?;
         if let Some(original) = self.originals.get(parsed.id()) {
             parsed.source.set_original(original.at.clone());
         }
         let claim = PositionClaim::new(&parsed, parsed.has_payload.then(|| fingerprint(record)));
-        let source_id =
-            self.route.topic_ids().source_id(&parsed.source.record().topic, parsed.partition, parsed.offset);
-        let mut dead_letter = SelectedDeadLetter::new(parsed.partition, parsed.offset, parsed.source, source_id);
+        let source_id = self.route.topic_ids().source_id(
+            &parsed.source.record().topic,
+            parsed.partition,
+            parsed.offset,
+        );
+        let mut dead_letter =
+            SelectedDeadLetter::new(parsed.partition, parsed.offset, parsed.source, source_id);
         if let Some(writer) = &mut self.error_headers {
             if record.framed_size() > MAX_CONTEXT_BYTES
-                && context_headers(record).map(Header::framed_size).sum::<usize>() > MAX_CONTEXT_BYTES
+                && context_headers(record)
+                    .map(Header::framed_size)
+                    .sum::<usize>()
+                    > MAX_CONTEXT_BYTES
             {
                 return Err(UnsendableReason::ContextTooLarge);
             }

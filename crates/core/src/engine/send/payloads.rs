@@ -40,14 +40,19 @@ impl<'r> FetchedPayloads<'r> {
     }
 
     fn coordinates(&self, dead_letter: &SelectedDeadLetter) -> Coordinates {
-        Coordinates::new(&self.route.provenance.dead_letter_topic, dead_letter.partition, dead_letter.offset)
+        Coordinates::new(
+            &self.route.provenance.dead_letter_topic,
+            dead_letter.partition,
+            dead_letter.offset,
+        )
     }
 
     /// Decides where the message comes from, by the same rule as the preview.
     pub fn resolve(&mut self, parsed: &ParsedDeadLetter) {
         let ParsedDeadLetter { dead_letter, claim } = parsed;
         let is_replaced = self.route.is_replaced(dead_letter);
-        // The original is the only candidate, and `take` reports it if it is missing. This saves a lookup for most records.
+        // The original is the only candidate, and `take` reports it if it is missing. This saves a
+        // lookup for most records.
         if claim.embedded.is_none() && claim.timestamp.is_none() && !is_replaced {
             return;
         }
@@ -55,8 +60,11 @@ impl<'r> FetchedPayloads<'r> {
         match claim.resolve_again(found, is_replaced).payload {
             PayloadSource::Original => {}
             PayloadSource::Embedded if !claim.is_exact && !self.route.allows_inexact_copies => {
-                let reason = UnsendableReason::InexactCopy { original: dead_letter.source.stored_at().clone() };
-                self.unavailable.insert((dead_letter.partition, dead_letter.offset), reason);
+                let reason = UnsendableReason::InexactCopy {
+                    original: dead_letter.source.stored_at().clone(),
+                };
+                self.unavailable
+                    .insert((dead_letter.partition, dead_letter.offset), reason);
             }
             PayloadSource::Embedded => {
                 self.needs_embedded.insert(self.coordinates(dead_letter));
@@ -67,30 +75,47 @@ impl<'r> FetchedPayloads<'r> {
                     None => UnsendableReason::OriginalMissing { original },
                     Some(_) => UnsendableReason::OriginalReplaced { original },
                 };
-                self.unavailable.insert((dead_letter.partition, dead_letter.offset), reason);
+                self.unavailable
+                    .insert((dead_letter.partition, dead_letter.offset), reason);
             }
         }
     }
 
     pub fn take(&mut self, parsed: &ParsedDeadLetter) -> Result<Content, UnsendableReason> {
         let dead_letter = &parsed.dead_letter;
-        if let Some(reason) = self.unavailable.remove(&(dead_letter.partition, dead_letter.offset)) {
+        if let Some(reason) = self
+            .unavailable
+            .remove(&(dead_letter.partition, dead_letter.offset))
+        {
             return Err(reason);
         }
         if let Some(expected) = parsed.claim.embedded {
             let position = self.coordinates(dead_letter);
             if self.needs_embedded.contains(&position) {
                 // The record must be the same dead letter that was read from this offset before.
-                let embedded = self.embedded.take(&position).filter(|record| fingerprint(record) == expected);
-                let embedded = embedded.and_then(|record| self.route.provenance.format.embedded(&record));
-                return embedded.map(Content::Embedded).ok_or(UnsendableReason::DeadLetterDeleted);
+                let embedded = self
+                    .embedded
+                    .take(&position)
+                    .filter(|record| fingerprint(record) == expected);
+                let embedded =
+                    embedded.and_then(|record| self.route.provenance.format.embedded(&record));
+                return embedded
+                    .map(Content::Embedded)
+                    .ok_or(UnsendableReason::DeadLetterDeleted);
             }
         }
         let at = dead_letter.source.stored_at();
         // If a producer wrote the same record twice, one of them is sent for both dead letters.
-        let original =
-            if dead_letter.source.is_found() { self.originals.get(at).cloned() } else { self.originals.take(at) };
-        original.map(Content::Original).ok_or_else(|| UnsendableReason::OriginalMissing { original: at.clone() })
+        let original = if dead_letter.source.is_found() {
+            self.originals.get(at).cloned()
+        } else {
+            self.originals.take(at)
+        };
+        original
+            .map(Content::Original)
+            .ok_or_else(|| UnsendableReason::OriginalMissing {
+                original: at.clone(),
+            })
     }
 }
 
@@ -108,11 +133,20 @@ mod tests {
 
     fn record(value: &str) -> Record {
         let value = Some(value.as_bytes().to_vec().into());
-        Record { partition: 0, offset: 7, timestamp: 500, key: None, value, headers: Default::default(), codec: None }
+        Record {
+            partition: 0,
+            offset: 7,
+            timestamp: 500,
+            key: None,
+            value,
+            headers: Default::default(),
+            codec: None,
+        }
     }
 
     fn parsed(embedded: Option<&str>) -> ParsedDeadLetter {
-        let dead_letter = SelectedDeadLetter::new(1, 9, Source::Known(source()), Default::default());
+        let dead_letter =
+            SelectedDeadLetter::new(1, 9, Source::Known(source()), Default::default());
         ParsedDeadLetter {
             dead_letter: Arc::new(dead_letter),
             claim: PositionClaim {
@@ -125,7 +159,8 @@ mod tests {
         }
     }
 
-    /// Returns which payload is sent, or why none is. `reread` is the value found when the dead letter is fetched again.
+    /// Returns which payload is sent, or why none is. `reread` is the value found when the dead
+    /// letter is fetched again.
     fn payload_choice(
         original: Option<&str>,
         embedded: Option<&str>,
@@ -139,11 +174,22 @@ mod tests {
         choose(&route, &parsed(embedded), original, reread)
     }
 
-    fn choose(route: &Route, parsed: &ParsedDeadLetter, original: Option<&str>, reread: Option<&str>) -> String {
-        let originals = original.map(|value| (source(), record(value))).into_iter().collect();
+    fn choose(
+        route: &Route,
+        parsed: &ParsedDeadLetter,
+        original: Option<&str>,
+        reread: Option<&str>,
+    ) -> String {
+        let originals = original
+            .map(|value| (source(), record(value)))
+            .into_iter()
+            .collect();
         let mut payloads = FetchedPayloads::new(originals, route);
         payloads.resolve(parsed);
-        let fetched = payloads.needs_embedded.iter().filter_map(|at| Some((at.clone(), record(reread?))));
+        let fetched = payloads
+            .needs_embedded
+            .iter()
+            .filter_map(|at| Some((at.clone(), record(reread?))));
         payloads.embedded = fetched.collect();
         match payloads.take(parsed) {
             Ok(Content::Original(_)) => "original".into(),
@@ -166,11 +212,22 @@ mod tests {
             (499, None, true, "replaced"),
         ];
         for (timestamp, copy, allows_inexact_copies, expected) in table {
-            let route = Route { allows_inexact_copies, ..samples::route() };
+            let route = Route {
+                allows_inexact_copies,
+                ..samples::route()
+            };
             let mut parsed = parsed(copy);
-            parsed.claim =
-                PositionClaim { timestamp: Some(timestamp), is_exact: false, has_exact_value: false, ..parsed.claim };
-            assert_eq!(choose(&route, &parsed, Some("a"), copy), expected, "{timestamp} {copy:?}");
+            parsed.claim = PositionClaim {
+                timestamp: Some(timestamp),
+                is_exact: false,
+                has_exact_value: false,
+                ..parsed.claim
+            };
+            assert_eq!(
+                choose(&route, &parsed, Some("a"), copy),
+                expected,
+                "{timestamp} {copy:?}"
+            );
         }
     }
 

@@ -1,6 +1,7 @@
 //! The rate limit: how many messages a batch may carry, and when the next batch may start. No I/O.
 //!
-//! The replay waits between transactions, never inside one, because an open transaction blocks read_committed consumers.
+//! The replay waits between transactions, never inside one, because an open transaction blocks
+//! read_committed consumers.
 
 use crate::time::Millis;
 
@@ -39,14 +40,16 @@ impl RateLimiter {
         self.in_flight = size;
     }
 
-    /// Halves the batch size after a failure. If the target is too slow, every full-size batch would fail and become uncertain.
+    /// Halves the batch size after a failure. If the target is too slow, every full-size batch
+    /// would fail and become uncertain.
     pub fn back_off(&mut self) {
         if self.in_flight > 0 {
             self.size_limit = Some((self.in_flight / 2).max(1));
         }
     }
 
-    /// Caps the batch size after a batch was truncated to `sent` messages, so that the next one does not read too many.
+    /// Caps the batch size after a batch was truncated to `sent` messages, so that the next one
+    /// does not read too many.
     pub fn limit_to(&mut self, sent: u64) {
         self.size_limit = Some(sent.max(1));
     }
@@ -64,15 +67,22 @@ impl RateLimiter {
     pub fn record(&mut self, sent: u64, started: Millis) {
         self.last_sent = sent;
         self.last_started = started;
-        self.size_limit =
-            self.size_limit.map(|size_limit| 2 * size_limit).filter(|size_limit| *size_limit < MAX_BATCH_SIZE);
+        self.size_limit = self
+            .size_limit
+            .map(|size_limit| 2 * size_limit)
+            .filter(|size_limit| *size_limit < MAX_BATCH_SIZE);
     }
 }
 
-/// Kafka's console share consumer fetches 500 records at a time and stalls when only a transaction marker is left. This
-/// avoids batch sizes that would put exactly 500 records on each of up to ten partitions.
+/// Kafka's console share consumer fetches 500 records at a time and stalls when only a transaction
+/// marker is left. This avoids batch sizes that would put exactly 500 records on each of up to ten
+/// partitions.
 pub fn avoid_full_fetch_size(size: u64) -> u64 {
-    if size.is_multiple_of(500) && (500..=5000).contains(&size) { size - 100 } else { size }
+    if size.is_multiple_of(500) && (500..=5000).contains(&size) {
+        size - 100
+    } else {
+        size
+    }
 }
 
 #[cfg(test)]
@@ -81,7 +91,14 @@ mod tests {
 
     #[test]
     fn batch_holds_half_a_second_of_messages() {
-        let table = [(1, 1), (2, 1), (100, 50), (20_000, 10_000), (999_999, 10_000), (1_000_000, 10_000)];
+        let table = [
+            (1, 1),
+            (2, 1),
+            (100, 50),
+            (20_000, 10_000),
+            (999_999, 10_000),
+            (1_000_000, 10_000),
+        ];
         for (rate, size) in table {
             assert_eq!(RateLimiter::size_at_rate(rate), size, "at {rate}/s");
         }
@@ -97,7 +114,11 @@ mod tests {
             let size = limiter.batch_size(100);
             sizes.push(size);
             limiter.begin(size);
-            if succeeds { limiter.record(size, 0) } else { limiter.back_off() }
+            if succeeds {
+                limiter.record(size, 0)
+            } else {
+                limiter.back_off()
+            }
         }
         assert_eq!(sizes, [50, 25, 12, 24, 48]);
     }
@@ -107,7 +128,11 @@ mod tests {
         let mut limiter = RateLimiter::default();
         limiter.record(50, 1_000);
         assert_eq!(limiter.next_batch_at(100), 1_500);
-        assert_eq!(limiter.next_batch_at(10), 1_500, "a batch sent at the old rate does not cause a five-second wait");
+        assert_eq!(
+            limiter.next_batch_at(10),
+            1_500,
+            "a batch sent at the old rate does not cause a five-second wait"
+        );
         assert_eq!(limiter.next_batch_at(1_000_000), 1_000);
     }
 }

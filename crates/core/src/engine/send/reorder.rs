@@ -1,8 +1,8 @@
-//! Puts dead letters into origin order. They are read in the order in which they failed, which differs whenever a message was
-//! redelivered first or has returned from a replay. Pure.
+//! Puts dead letters into origin order. They are read in the order in which they failed, which
+//! differs whenever a message was redelivered first or has returned from a replay. Pure.
 //!
-//! A dead letter waits in memory only while one with a lower origin is still to come. If too many wait, the highest are put off to
-//! another pass over the topic.
+//! A dead letter waits in memory only while one with a lower origin is still to come. If too many
+//! wait, the highest are put off to another pass over the topic.
 
 mod lane;
 
@@ -12,7 +12,8 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::PositionSet;
 use std::collections::{BTreeMap, VecDeque};
 
-/// Up to this many dead letters simply wait for the end of the pass. More are read twice, first only to learn their origins.
+/// Up to this many dead letters simply wait for the end of the pass. More are read twice, first
+/// only to learn their origins.
 const MAX_WITHOUT_SURVEY: u64 = 10_000;
 /// The room that a replay has without [growing](Reorder::grow).
 const INITIAL_BYTES: usize = 4 << 20;
@@ -42,7 +43,11 @@ impl Reorder {
     /// `origins` are those of all `count` dead letters, if they are known.
     pub fn new(count: u64, origins: Option<&PositionSet>) -> Self {
         let mut reorder = Self {
-            pass: if count > MAX_WITHOUT_SURVEY { Pass::Survey } else { Pass::Blind },
+            pass: if count > MAX_WITHOUT_SURVEY {
+                Pass::Survey
+            } else {
+                Pass::Blind
+            },
             lanes: BTreeMap::new(),
             ended: BTreeMap::new(),
             waiting_bytes: 0,
@@ -52,9 +57,16 @@ impl Reorder {
         if let Some(origins) = origins.filter(|_| reorder.pass == Pass::Survey) {
             reorder.pass = Pass::Informed;
             for (at, offsets) in origins.iter() {
-                let lane = reorder.lanes.entry(at.topic.to_owned()).or_default().entry(at.partition).or_default();
+                let lane = reorder
+                    .lanes
+                    .entry(at.topic.to_owned())
+                    .or_default()
+                    .entry(at.partition)
+                    .or_default();
                 for range in offsets.ranges() {
-                    lane.expected.insert_range(at.at(*range.start()).sequence()..=at.at(*range.end()).sequence());
+                    lane.expected.insert_range(
+                        at.at(*range.start()).sequence()..=at.at(*range.end()).sequence(),
+                    );
                 }
             }
         }
@@ -72,7 +84,9 @@ impl Reorder {
 
     /// Takes the next dead letter that was read, and appends it to `ready` if it may be sent now.
     pub fn push(&mut self, pending: PendingDeadLetter, ready: &mut VecDeque<PendingDeadLetter>) {
-        let Ok(parsed) = &pending.parsed else { return ready.push_back(pending) };
+        let Ok(parsed) = &pending.parsed else {
+            return ready.push_back(pending);
+        };
         let origin = parsed.dead_letter.sort_position();
         let sequence = origin.sequence();
         let partitions = match self.lanes.get_mut(origin.topic) {
@@ -97,7 +111,8 @@ impl Reorder {
         }
     }
 
-    /// Appends some of the dead letters that no longer have to wait. Returns false if there are none.
+    /// Appends some of the dead letters that no longer have to wait. Returns false if there are
+    /// none.
     pub fn release(&mut self, ready: &mut VecDeque<PendingDeadLetter>) -> bool {
         let before = ready.len();
         while ready.len() < before + MAX_RELEASED
@@ -108,9 +123,16 @@ impl Reorder {
         }
         // Each lane gets a part, so that a batch can go to all partitions.
         let count: usize = self.lanes.values().map(BTreeMap::len).sum();
-        for lane in self.lanes.values_mut().flat_map(BTreeMap::values_mut).filter(|_| self.pass == Pass::Informed) {
+        for lane in self
+            .lanes
+            .values_mut()
+            .flat_map(BTreeMap::values_mut)
+            .filter(|_| self.pass == Pass::Informed)
+        {
             for _ in 0..MAX_RELEASED.div_ceil(count) {
-                let Some((pending, bytes)) = lane.pop_next() else { break };
+                let Some((pending, bytes)) = lane.pop_next() else {
+                    break;
+                };
                 self.waiting_bytes -= bytes;
                 ready.push_back(pending);
             }
@@ -118,14 +140,19 @@ impl Reorder {
         ready.len() > before
     }
 
-    /// Stops all waiting, because any lower origin that has not come was deleted. Returns the offsets to read once
-    /// [`Self::release`] has nothing left.
+    /// Stops all waiting, because any lower origin that has not come was deleted. Returns the
+    /// offsets to read once [`Self::release`] has nothing left.
     pub fn end_pass(&mut self) -> PartitionSets {
         if self.pass == Pass::Survey {
             self.pass = Pass::Informed;
             return std::mem::take(&mut self.next_pass);
         }
-        let lanes: Vec<_> = self.lanes.values_mut().flat_map(BTreeMap::values_mut).map(Lane::end_pass).collect();
+        let lanes: Vec<_> = self
+            .lanes
+            .values_mut()
+            .flat_map(BTreeMap::values_mut)
+            .map(Lane::end_pass)
+            .collect();
         lanes.into_iter().for_each(|lane| self.add_ended(lane));
         self.waiting_bytes = 0;
         std::mem::take(&mut self.next_pass)
@@ -134,7 +161,10 @@ impl Reorder {
     /// The oldest dead letter at the front of any lane goes first.
     fn add_ended(&mut self, mut lane: Lane) {
         if let Some((pending, _)) = lane.pop_next() {
-            self.ended.insert((pending.timestamp, pending.partition, pending.offset), (pending, lane));
+            self.ended.insert(
+                (pending.timestamp, pending.partition, pending.offset),
+                (pending, lane),
+            );
         }
     }
 }
@@ -152,19 +182,28 @@ mod tests {
     /// Even origins are in one partition, and odd ones in another.
     fn pending(offset: i64, origin: i64) -> PendingDeadLetter {
         let source = Coordinates::new("orders", (origin % 2) as i32, origin);
-        let dead_letter = Arc::new(SelectedDeadLetter::new(0, offset, Source::Known(source), TopicId::from_u128(1)));
+        let dead_letter = Arc::new(SelectedDeadLetter::new(
+            0,
+            offset,
+            Source::Known(source),
+            TopicId::from_u128(1),
+        ));
         PendingDeadLetter {
             partition: 0,
             offset,
             timestamp: offset,
-            parsed: Ok(ParsedDeadLetter { dead_letter, claim: Default::default() }),
+            parsed: Ok(ParsedDeadLetter {
+                dead_letter,
+                claim: Default::default(),
+            }),
         }
     }
 
-    /// Returns the origins in the order of sending, and the most bytes that waited. The dead letter at offset `deleted` is gone
-    /// after the first pass.
+    /// Returns the origins in the order of sending, and the most bytes that waited. The dead letter
+    /// at offset `deleted` is gone after the first pass.
     fn send(origins: &[i64], mut reorder: Reorder, deleted: i64) -> (Vec<i64>, usize) {
-        let mut unread = PartitionSets::from_pairs((0..origins.len() as i64).map(|offset| (0, offset)));
+        let mut unread =
+            PartitionSets::from_pairs((0..origins.len() as i64).map(|offset| (0, offset)));
         let mut ready = VecDeque::new();
         let mut peak = 0;
         while !unread.is_empty() {
@@ -179,13 +218,22 @@ mod tests {
             while reorder.release(&mut ready) {}
             unread.subtract(&PartitionSets::from_pairs([(0, deleted)]));
         }
-        (ready.into_iter().map(|pending| pending.parsed.unwrap().dead_letter.origin().offset).collect(), peak)
+        (
+            ready
+                .into_iter()
+                .map(|pending| pending.parsed.unwrap().dead_letter.origin().offset)
+                .collect(),
+            peak,
+        )
     }
 
     #[test]
     fn messages_that_failed_in_order_never_wait() {
         let origins = Vec::from_iter(0..100);
-        assert_eq!(send(&origins, Reorder::new(u64::MAX, None), -1), (origins, 0));
+        assert_eq!(
+            send(&origins, Reorder::new(u64::MAX, None), -1),
+            (origins, 0)
+        );
     }
 
     proptest! {

@@ -45,16 +45,21 @@ pub struct Route {
 
 impl Route {
     pub fn topic_ids(&self) -> TopicIds<'_> {
-        TopicIds { topics: &self.ids, source_recreated: &self.replaced }
+        TopicIds {
+            topics: &self.ids,
+            source_recreated: &self.replaced,
+        }
     }
 
     /// Whether the dead letter's source coordinates no longer refer to its message.
     pub fn is_replaced(&self, dead_letter: &SelectedDeadLetter) -> bool {
-        self.replaced.contains(dead_letter.partition, dead_letter.offset)
+        self.replaced
+            .contains(dead_letter.partition, dead_letter.offset)
     }
 
-    /// Chooses the target partition. A message without a key that cannot keep its partition number goes to that number modulo
-    /// the partition count, so that messages that shared a partition still share one.
+    /// Chooses the target partition. A message without a key that cannot keep its partition number
+    /// goes to that number modulo the partition count, so that messages that shared a partition
+    /// still share one.
     pub fn choose(
         &self,
         dead_letter: &SelectedDeadLetter,
@@ -74,11 +79,18 @@ impl Route {
     }
 
     /// Every partition that the message may go to, for use before its key is known.
-    pub fn candidates(&self, dead_letter: &SelectedDeadLetter) -> Result<&[Arc<TopicPartition>], UnknownTargetError> {
+    pub fn candidates(
+        &self,
+        dead_letter: &SelectedDeadLetter,
+    ) -> Result<&[Arc<TopicPartition>], UnknownTargetError> {
         let partitions = self.target(dead_letter)?;
         let original = dead_letter.main_source().partition;
         let keeps_partition = self.keeps_partition(dead_letter, partitions.len() as i32);
-        Ok(if keeps_partition { &partitions[original as usize..][..1] } else { partitions })
+        Ok(if keeps_partition {
+            &partitions[original as usize..][..1]
+        } else {
+            partitions
+        })
     }
 
     fn keeps_partition(&self, dead_letter: &SelectedDeadLetter, partition_count: i32) -> bool {
@@ -92,26 +104,36 @@ impl Route {
         let main_topic = dead_letter.main_topic();
         match &self.target {
             Some(target) => Some(target),
-            None if self.replay_topics.is_empty() => dead_letter.source.topic().and(Some(main_topic)),
+            None if self.replay_topics.is_empty() => {
+                dead_letter.source.topic().and(Some(main_topic))
+            }
             None => self.replay_topics.get(main_topic).map(String::as_str),
         }
     }
 
-    fn target(&self, dead_letter: &SelectedDeadLetter) -> Result<&[Arc<TopicPartition>], UnknownTargetError> {
+    fn target(
+        &self,
+        dead_letter: &SelectedDeadLetter,
+    ) -> Result<&[Arc<TopicPartition>], UnknownTargetError> {
         let topic = self.target_topic(dead_letter);
         match topic.map(|topic| self.partitions.get(topic)) {
             Some(partitions @ [_, ..]) => Ok(partitions),
-            _ => Err(UnknownTargetError { topic: topic.unwrap_or(dead_letter.main_topic()).into() }),
+            _ => Err(UnknownTargetError {
+                topic: topic.unwrap_or(dead_letter.main_topic()).into(),
+            }),
         }
     }
 
-    /// Whether the source partition existed when the replay started. A forged dead letter may name any partition.
+    /// Whether the source partition existed when the replay started. A forged dead letter may name
+    /// any partition.
     pub fn knows_source(&self, source: &Coordinates) -> bool {
-        self.ids.contains_key(&source.topic) && (source.partition as usize) < self.partitions.get(&source.topic).len()
+        self.ids.contains_key(&source.topic)
+            && (source.partition as usize) < self.partitions.get(&source.topic).len()
     }
 }
 
-/// The partitions of each topic, in order. Records share these values instead of allocating their own.
+/// The partitions of each topic, in order. Records share these values instead of allocating their
+/// own.
 #[derive(Clone, Debug, Default)]
 pub struct TargetPartitions(BTreeMap<String, Vec<Arc<TopicPartition>>>);
 
@@ -119,7 +141,9 @@ impl TargetPartitions {
     /// `counts` holds the number of partitions of each topic.
     pub fn new(counts: BTreeMap<String, i32>) -> Self {
         let partitions = |(topic, count): (String, i32)| {
-            let partitions = (0..count).map(|partition| Arc::new(TopicPartition::new(&topic, partition))).collect();
+            let partitions = (0..count)
+                .map(|partition| Arc::new(TopicPartition::new(&topic, partition)))
+                .collect();
             (topic, partitions)
         };
         Self(counts.into_iter().map(partitions).collect())
@@ -143,7 +167,10 @@ impl LimitsByTopic {
         let mut limits = BTreeMap::new();
         for (topic, configs) in admin.topic_configs(topics).await? {
             if let Ok(configs) = configs {
-                limits.insert(topic, TargetLimits::new(&configs, DEFAULT_MAX_MESSAGE_BYTES));
+                limits.insert(
+                    topic,
+                    TargetLimits::new(&configs, DEFAULT_MAX_MESSAGE_BYTES),
+                );
             }
         }
         Ok(Self(limits))
@@ -151,11 +178,19 @@ impl LimitsByTopic {
 
     /// The size of the largest record batch that every target accepts.
     pub fn smallest(&self) -> usize {
-        self.0.values().map(|limits| limits.max_batch_bytes).min().unwrap_or(DEFAULT_MAX_MESSAGE_BYTES)
+        self.0
+            .values()
+            .map(|limits| limits.max_batch_bytes)
+            .min()
+            .unwrap_or(DEFAULT_MAX_MESSAGE_BYTES)
     }
 
     /// Fits the record to its target's limits. If those are unknown, the broker decides.
-    pub fn fit(&self, record: OutgoingRecord, original_codec: Option<Codec>) -> Result<OutgoingRecord, LimitViolation> {
+    pub fn fit(
+        &self,
+        record: OutgoingRecord,
+        original_codec: Option<Codec>,
+    ) -> Result<OutgoingRecord, LimitViolation> {
         match self.0.get(&record.to.topic) {
             Some(limits) => limits.fit(record, original_codec),
             None => Ok(record),
@@ -167,7 +202,8 @@ impl LimitsByTopic {
 pub mod samples {
     use super::*;
 
-    /// A route back to the source topic `orders`, which has 6 partitions. A second topic, `scratch`, has 3.
+    /// A route back to the source topic `orders`, which has 6 partitions. A second topic,
+    /// `scratch`, has 3.
     pub fn route() -> Route {
         Route {
             provenance: Provenance {
@@ -184,7 +220,10 @@ pub mod samples {
             keep_error_headers: false,
             allows_inexact_copies: false,
             ids: BTreeMap::from([("orders".into(), TopicId::from_u128(1))]),
-            partitions: TargetPartitions::new(BTreeMap::from([("orders".into(), 6), ("scratch".into(), 3)])),
+            partitions: TargetPartitions::new(BTreeMap::from([
+                ("orders".into(), 6),
+                ("scratch".into(), 3),
+            ])),
             replaced: PartitionSets::new(),
         }
     }
@@ -196,11 +235,20 @@ mod tests {
     use crate::ledger::dead_letter::Source;
 
     fn dead_letter(partition: i32) -> SelectedDeadLetter {
-        SelectedDeadLetter::new(0, 0, Source::Known(Coordinates::new("orders", partition, 7)), TopicId::nil())
+        SelectedDeadLetter::new(
+            0,
+            0,
+            Source::Known(Coordinates::new("orders", partition, 7)),
+            TopicId::nil(),
+        )
     }
 
     fn route(partitioning: Partitioning, target: Option<&str>) -> Route {
-        Route { partitioning, target: target.map(str::to_owned), ..samples::route() }
+        Route {
+            partitioning,
+            target: target.map(str::to_owned),
+            ..samples::route()
+        }
     }
 
     #[test]
@@ -210,19 +258,44 @@ mod tests {
             (Partitioning::Source, None, 5, Some("k"), 5),
             (Partitioning::Source, None, 5, None, 5),
             (Partitioning::Source, Some("scratch"), 2, Some("k"), 2),
-            (Partitioning::Source, Some("scratch"), 5, Some("k"), by_key(b"k", 3)),
-            (Partitioning::Source, Some("scratch"), 5, Some(""), by_key(b"", 3)),
+            (
+                Partitioning::Source,
+                Some("scratch"),
+                5,
+                Some("k"),
+                by_key(b"k", 3),
+            ),
+            (
+                Partitioning::Source,
+                Some("scratch"),
+                5,
+                Some(""),
+                by_key(b"", 3),
+            ),
             (Partitioning::Source, Some("scratch"), 5, None, 2),
             (Partitioning::Key, None, 5, Some("k"), by_key(b"k", 6)),
             (Partitioning::Key, None, 5, None, 5),
-            (Partitioning::Key, Some("scratch"), 2, Some("other"), by_key(b"other", 3)),
+            (
+                Partitioning::Key,
+                Some("scratch"),
+                2,
+                Some("other"),
+                by_key(b"other", 3),
+            ),
             (Partitioning::Key, Some("scratch"), 4, None, 1),
         ];
         for (partitioning, target, original, key, expected) in table {
             let route = route(partitioning, target);
-            let chosen = route.choose(&dead_letter(original), key.map(str::as_bytes)).expect("a known topic");
-            assert_eq!(chosen.partition, expected, "{partitioning:?} {target:?} {original} {key:?}");
-            let candidates = route.candidates(&dead_letter(original)).expect("a known topic");
+            let chosen = route
+                .choose(&dead_letter(original), key.map(str::as_bytes))
+                .expect("a known topic");
+            assert_eq!(
+                chosen.partition, expected,
+                "{partitioning:?} {target:?} {original} {key:?}"
+            );
+            let candidates = route
+                .candidates(&dead_letter(original))
+                .expect("a known topic");
             assert!(candidates.contains(&chosen), "the intent covers it");
         }
     }
@@ -230,26 +303,45 @@ mod tests {
     #[test]
     fn unpreviewed_topic_is_neither_target_nor_source() {
         let mut dead_letter = dead_letter(0);
-        dead_letter.source =
-            Source::Known(Coordinates { topic: "forged".into(), ..dead_letter.source.record().clone() });
-        assert!(route(Partitioning::Source, None).choose(&dead_letter, None).is_err());
+        dead_letter.source = Source::Known(Coordinates {
+            topic: "forged".into(),
+            ..dead_letter.source.record().clone()
+        });
+        assert!(
+            route(Partitioning::Source, None)
+                .choose(&dead_letter, None)
+                .is_err()
+        );
         let route = route(Partitioning::Source, None);
         assert!(route.knows_source(&Coordinates::new("orders", 5, 1)));
         assert!(
-            !route.knows_source(&Coordinates::new("orders", 6, 1)) && !route.knows_source(dead_letter.source.record())
+            !route.knows_source(&Coordinates::new("orders", 6, 1))
+                && !route.knows_source(dead_letter.source.record())
         );
     }
 
     #[test]
     fn limits_apply_only_to_their_topic() {
-        let small = TargetLimits { max_batch_bytes: 100, requires_key: true, keeps_compression: true };
+        let small = TargetLimits {
+            max_batch_bytes: 100,
+            requires_key: true,
+            keeps_compression: true,
+        };
         let limits = LimitsByTopic(BTreeMap::from([("small".into(), small)]));
         let fit = |topic: &str, bytes| {
-            let record =
-                OutgoingRecord::new(Arc::new(TopicPartition::new(topic, 0)), None, Some(vec![0; bytes].into()));
+            let record = OutgoingRecord::new(
+                Arc::new(TopicPartition::new(topic, 0)),
+                None,
+                Some(vec![0; bytes].into()),
+            );
             limits.fit(record, None).map(drop)
         };
-        assert_eq!(fit("small", 10), Err(LimitViolation::MissingKey { topic: "small".into() }));
+        assert_eq!(
+            fit("small", 10),
+            Err(LimitViolation::MissingKey {
+                topic: "small".into()
+            })
+        );
         assert_eq!(fit("unknown", 1 << 20), Ok(()), "the broker decides");
     }
 }

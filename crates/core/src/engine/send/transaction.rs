@@ -1,4 +1,5 @@
-//! Commits one batch and its ledger entry in a single transaction. This is the only place where messages are replayed.
+//! Commits one batch and its ledger entry in a single transaction. This is the only place where
+//! messages are replayed.
 
 use super::batch::{self, Batch};
 use super::unsendable::{Unsendable, UnsendableReason};
@@ -23,8 +24,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 impl Run {
-    /// Commits `batch` and its ledger entry in one transaction. `remaining` counts the step's messages after this batch, and
-    /// `intent` is the next intent for them, if one was built.
+    /// Commits `batch` and its ledger entry in one transaction. `remaining` counts the step's
+    /// messages after this batch, and `intent` is the next intent for them, if one was built.
     pub(super) async fn send_batch(
         &mut self,
         batch: Batch,
@@ -35,12 +36,20 @@ impl Run {
     ) -> Result<(), RunError> {
         let handled = batch.len();
         self.account.in_doubt = batch.offsets();
-        self.publish_action(&Action::Send { at_most: batch.dead_letters.len() as u64 });
-        let (Some(steps), Some(owner)) = (self.phase.steps_mut(), self.owner.take()) else { return Ok(()) };
+        self.publish_action(&Action::Send {
+            at_most: batch.dead_letters.len() as u64,
+        });
+        let (Some(steps), Some(owner)) = (self.phase.steps_mut(), self.owner.take()) else {
+            return Ok(());
+        };
         let started = steps.clock.now();
         let skipped = batch.skipped();
         steps.rate_limiter.begin(handled as u64);
-        let Batch { dead_letters, records, .. } = batch;
+        let Batch {
+            dead_letters,
+            records,
+            ..
+        } = batch;
         let step = steps.canary.step().map_or(0, |step| step.number);
         let outcome = Outcome {
             uid: self.job.start.uid.clone(),
@@ -51,28 +60,50 @@ impl Run {
         };
         let (intent, intended) = intent.unzip();
         let committed_moves = Arc::new(OnceLock::new());
-        let entries =
-            ledger_entries(outcome, intent, replaced, &self.job, dead_letters.clone(), committed_moves.clone());
-        let _operation =
-            self.progress.begin_operation(format!("sending {}", counted(dead_letters.len() as u64, "message")));
+        let entries = ledger_entries(
+            outcome,
+            intent,
+            replaced,
+            &self.job,
+            dead_letters.clone(),
+            committed_moves.clone(),
+        );
+        let _operation = self.progress.begin_operation(format!(
+            "sending {}",
+            counted(dead_letters.len() as u64, "message")
+        ));
         let routing = routing(&self.job, &self.limits);
-        let next_size =
-            rate::avoid_full_fetch_size(steps.rate_limiter.batch_size(requests.per_second).min(remaining)) as usize;
+        let next_size = rate::avoid_full_fetch_size(
+            steps
+                .rate_limiter
+                .batch_size(requests.per_second)
+                .min(remaining),
+        ) as usize;
         let prepare = async {
-            let must_yield = steps.builder.share.as_ref().is_some_and(Share::is_turn_over);
-            if requests.per_second >= PIPELINE_RATE && steps.send_singly == 0 && next_size > 0 && !must_yield {
+            let must_yield = steps
+                .builder
+                .share
+                .as_ref()
+                .is_some_and(Share::is_turn_over);
+            if requests.per_second >= PIPELINE_RATE
+                && steps.send_singly == 0
+                && next_size > 0
+                && !must_yield
+            {
                 steps.builder.prepare(routing, handled, next_size).await?;
             }
             Ok(())
         };
-        let (sent, prepared): (_, Result<(), RunError>) = tokio::join!(owner.send(records, entries), prepare);
+        let (sent, prepared): (_, Result<(), RunError>) =
+            tokio::join!(owner.send(records, entries), prepare);
         let (owner, acknowledged) = match sent {
             Ok(sent) => sent,
             Err(error) => return Err(self.handle_send_error(error, &dead_letters)),
         };
         self.owner = Some(owner);
         self.account.in_doubt = PartitionSets::new();
-        let moves = committed_moves.get_or_init(|| batch::moves(&self.job.route, &dead_letters, &acknowledged));
+        let moves = committed_moves
+            .get_or_init(|| batch::moves(&self.job.route, &dead_letters, &acknowledged));
         let unsent = batch::unsent(&dead_letters, &acknowledged);
         steps.builder.consume(handled, &unsent);
         self.note_sent(moves, &skipped, handled as u64 - unsent.count(), started);
@@ -85,14 +116,25 @@ impl Run {
         prepared
     }
 
-    fn note_sent(&mut self, moves: &[Move], skipped: &PartitionSets, handled: u64, started: Millis) {
+    fn note_sent(
+        &mut self,
+        moves: &[Move],
+        skipped: &PartitionSets,
+        handled: u64,
+        started: Millis,
+    ) {
         for sent_move in moves {
             self.account.add_sent(sent_move);
             self.index.add(sent_move);
         }
         self.account.add_skipped(skipped);
-        let Some(steps) = self.phase.steps_mut() else { return };
-        let sent = moves.iter().map(|sent_move| sent_move.dlq_offsets.len()).sum();
+        let Some(steps) = self.phase.steps_mut() else {
+            return;
+        };
+        let sent = moves
+            .iter()
+            .map(|sent_move| sent_move.dlq_offsets.len())
+            .sum();
         steps.intended -= handled.min(steps.intended);
         steps.send_singly -= handled.min(steps.send_singly);
         steps.next_batch += 1;
@@ -101,66 +143,115 @@ impl Run {
             steps.advance_end_offset(&partition, offsets.last());
             steps.watched.add(partition, offsets);
         }
-        steps.canary.record_batch(sent, handled - sent.min(handled), steps.clock.now());
+        steps
+            .canary
+            .record_batch(sent, handled - sent.min(handled), steps.clock.now());
     }
 
-    /// Handles a failed send. A broker's rejection of a record is permanent, but may not identify the record. In that case the
-    /// messages are retried one per batch if unsendable messages may be skipped; otherwise sending stops.
-    fn handle_send_error(&mut self, error: OwnershipError, dead_letters: &[Arc<SelectedDeadLetter>]) -> RunError {
-        let OwnershipError::Send(send_error @ SendError::Rejected { index, target, broker_error }) = &error else {
+    /// Handles a failed send. A broker's rejection of a record is permanent, but may not identify
+    /// the record. In that case the messages are retried one per batch if unsendable messages may
+    /// be skipped; otherwise sending stops.
+    fn handle_send_error(
+        &mut self,
+        error: OwnershipError,
+        dead_letters: &[Arc<SelectedDeadLetter>],
+    ) -> RunError {
+        let OwnershipError::Send(
+            send_error @ SendError::Rejected {
+                index,
+                target,
+                broker_error,
+            },
+        ) = &error
+        else {
             return error.into();
         };
-        if send_error.rejection() != Some(Rejection::Record) || target.topic == self.job.queue.ledger.topic {
+        if send_error.rejection() != Some(Rejection::Record)
+            || target.topic == self.job.queue.ledger.topic
+        {
             return error.into();
         }
-        let Some(dead_letter) = dead_letters.get(*index) else { return error.into() };
+        let Some(dead_letter) = dead_letters.get(*index) else {
+            return error.into();
+        };
         let target = target.clone();
         let reason = broker_error.to_string();
-        let Some(steps) = self.phase.steps_mut() else { return RunError::RecordRejected };
+        let Some(steps) = self.phase.steps_mut() else {
+            return RunError::RecordRejected;
+        };
         match (dead_letters.len(), self.job.skip_unsendable) {
             (1, true) => {
-                let SelectedDeadLetter { partition, offset, .. } = **dead_letter;
+                let SelectedDeadLetter {
+                    partition, offset, ..
+                } = **dead_letter;
                 tracing::warn!(partition, offset, %target, "skipping a message that the broker has rejected");
                 self.account.rejected.insert(partition, offset);
-                steps.builder.mark_rejected(dead_letter, UnsendableReason::Rejected { target, reason });
+                steps
+                    .builder
+                    .mark_rejected(dead_letter, UnsendableReason::Rejected { target, reason });
             }
-            (1, false) => steps.suspects = suspects(dead_letters, UnsendableReason::Rejected { target, reason }),
+            (1, false) => {
+                steps.suspects =
+                    suspects(dead_letters, UnsendableReason::Rejected { target, reason })
+            }
             (size, true) => steps.send_singly = size as u64,
             (size, false) => {
-                steps.suspects =
-                    suspects(dead_letters, UnsendableReason::RejectedInBatch { target, batch_size: size, reason })
+                steps.suspects = suspects(
+                    dead_letters,
+                    UnsendableReason::RejectedInBatch {
+                        target,
+                        batch_size: size,
+                        reason,
+                    },
+                )
             }
         }
         RunError::RecordRejected
     }
 
-    /// A commit succeeds even if a topic was recreated during the transaction. This verifies that the topic IDs are unchanged
-    /// and that each target's end offset is past the acknowledged offsets.
+    /// A commit succeeds even if a topic was recreated during the transaction. This verifies that
+    /// the topic IDs are unchanged and that each target's end offset is past the acknowledged
+    /// offsets.
     async fn verify_commit(&mut self, moves: &[Move]) -> Result<(), RunError> {
         let admin = &self.job.queue.admin;
         let ledger = &self.job.queue.ledger;
-        let partitions = target_offsets(moves).map(|(partition, _)| partition).collect();
+        let partitions = target_offsets(moves)
+            .map(|(partition, _)| partition)
+            .collect();
         let ledger_names = BTreeSet::from([ledger.topic.clone()]);
         let topics = self.job.topic_ids();
         let lookup = async { admin.topics(&ledger_names).await.map_err(WatchError::from) };
         let ((), ledger_lookup) = tokio::try_join!(sampler::check_topics(admin, &topics), lookup)?;
-        // The lookups above refresh the partition leaders and must come first: an isolated former leader reports a stale end.
+        // The lookups above refresh the partition leaders and must come first: an isolated former
+        // leader reports a stale end.
         let ends = sampler::end_offsets(admin, &partitions).await?;
         for sent_move in moves {
             let end = ends.get(&sent_move.target).copied().unwrap_or(0);
-            if sent_move.target_offsets.last().is_some_and(|last| last >= end) {
-                return Err(RunError::RecordsLost { topic: sent_move.target.topic.clone() });
+            if sent_move
+                .target_offsets
+                .last()
+                .is_some_and(|last| last >= end)
+            {
+                return Err(RunError::RecordsLost {
+                    topic: sent_move.target.topic.clone(),
+                });
             }
         }
         match ledger_lookup.get(&ledger.topic) {
             Some(TopicLookup::Found(topic)) if topic.id == ledger.id => Ok(()),
-            Some(TopicLookup::NotAuthorized) => Err(WatchError::DescribeDenied { topic: ledger.topic.clone() }.into()),
-            _ => Err(RunError::LedgerLost { topic: ledger.topic.clone() }),
+            Some(TopicLookup::NotAuthorized) => Err(WatchError::DescribeDenied {
+                topic: ledger.topic.clone(),
+            }
+            .into()),
+            _ => Err(RunError::LedgerLost {
+                topic: ledger.topic.clone(),
+            }),
         }
     }
 }
 
-/// Returns the function that builds a batch's ledger entries once its records are acknowledged. It also stores their `moves`.
+/// Returns the function that builds a batch's ledger entries once its records are acknowledged. It
+/// also stores their `moves`.
 fn ledger_entries(
     outcome: Outcome,
     intent: Option<Intent>,
@@ -172,19 +263,32 @@ fn ledger_entries(
     let route = job.route.clone();
     let topic = job.queue.dead_letter_topic_id;
     move |acknowledged| {
-        let moves = moves.get_or_init(|| batch::moves(&route, &dead_letters, acknowledged)).clone();
-        let mut entries = vec![LedgerEntry::Outcome(Outcome { moves, at: now(), ..outcome })];
-        // The unsent part of a truncated batch still needs the previous intent, so that intent must not be replaced.
+        let moves = moves
+            .get_or_init(|| batch::moves(&route, &dead_letters, acknowledged))
+            .clone();
+        let mut entries = vec![LedgerEntry::Outcome(Outcome {
+            moves,
+            at: now(),
+            ..outcome
+        })];
+        // The unsent part of a truncated batch still needs the previous intent, so that intent must
+        // not be replaced.
         if acknowledged.len() == dead_letters.len() {
             entries.extend(intent.map(LedgerEntry::Intent));
         }
-        let closed = replaced.entries_for(acknowledged.iter().map(|ack| dead_letters[ack.index].id()));
-        entries.into_iter().map(|entry| (topic, entry)).chain(closed).collect()
+        let closed =
+            replaced.entries_for(acknowledged.iter().map(|ack| dead_letters[ack.index].id()));
+        entries
+            .into_iter()
+            .map(|entry| (topic, entry))
+            .chain(closed)
+            .collect()
     }
 }
 
 impl ActiveSteps {
-    /// Notes that a batch was truncated to `sent` messages, in which case the intent built for the next batch was not recorded.
+    /// Notes that a batch was truncated to `sent` messages, in which case the intent built for the
+    /// next batch was not recorded.
     fn note_truncated(&mut self, sent: u64) {
         self.rate_limiter.limit_to(sent);
         self.recorded = RecordedState::default();

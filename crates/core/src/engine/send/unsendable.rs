@@ -24,15 +24,21 @@ pub enum UnsendableReason {
     DeadLetterDeleted,
     #[error("the dead letter has changed since the preview: {0}")]
     InvalidDeadLetter(ParseDeadLetterError),
-    #[error("the dead letter has more than {MAX_CONTEXT_BYTES} bytes of __dlq.errors.* headers, and may be forged")]
+    #[error(
+        "the dead letter has more than {MAX_CONTEXT_BYTES} bytes of __dlq.errors.* headers, and \
+         may be forged"
+    )]
     ContextTooLarge,
     #[error("there is no record at {original}, and the dead letter has no embedded payload")]
     OriginalMissing { original: Coordinates },
     #[error(
-        "the record at {original} is a different message (the topic was recreated or migrated, or the dead letter is forged), and the dead letter has no embedded payload"
+        "the record at {original} is a different message (the topic was recreated or migrated, or \
+         the dead letter is forged), and the dead letter has no embedded payload"
     )]
     OriginalReplaced { original: Coordinates },
-    #[error("the original is no longer at {original}, and the dead letter's copy may differ from it")]
+    #[error(
+        "the original is no longer at {original}, and the dead letter's copy may differ from it"
+    )]
     InexactCopy { original: Coordinates },
     #[error("it cannot be edited: {0}")]
     EditFailed(String),
@@ -45,27 +51,48 @@ pub enum UnsendableReason {
     #[error("{0}")]
     ViolatesLimits(#[from] LimitViolation),
     #[error("{target} rejected it: {reason}")]
-    Rejected { target: TopicPartition, reason: String },
-    #[error("{target} rejected it or another of the {batch_size} records sent with it, without saying which: {reason}")]
-    RejectedInBatch { target: TopicPartition, batch_size: usize, reason: String },
+    Rejected {
+        target: TopicPartition,
+        reason: String,
+    },
+    #[error(
+        "{target} rejected it or another of the {batch_size} records sent with it, without saying \
+         which: {reason}"
+    )]
+    RejectedInBatch {
+        target: TopicPartition,
+        batch_size: usize,
+        reason: String,
+    },
 }
 
 /// Describes the first unsendable message, counts the others, and lists them all.
 pub fn explain(unsendable: &[Unsendable]) -> String {
-    let Some(first) = unsendable.first() else { return String::new() };
+    let Some(first) = unsendable.first() else {
+        return String::new();
+    };
     let more = match unsendable.len() - 1 {
         0 => String::new(),
         more => format!(" (and {more} more)"),
     };
-    let Unsendable { partition, offset, reason } = first;
+    let Unsendable {
+        partition,
+        offset,
+        reason,
+    } = first;
     format!(
-        "the message of dead letter {offset} of partition {partition} cannot be sent{more}: {reason}. Exclude the dead letters {}, or skip the messages that cannot be sent",
+        "the message of dead letter {offset} of partition {partition} cannot be sent{more}: \
+         {reason}. Exclude the dead letters {}, or skip the messages that cannot be sent",
         format_offsets(&offsets_of(unsendable))
     )
 }
 
 pub fn offsets_of(unsendable: &[Unsendable]) -> PartitionSets {
-    PartitionSets::from_pairs(unsendable.iter().map(|entry| (entry.partition, entry.offset)))
+    PartitionSets::from_pairs(
+        unsendable
+            .iter()
+            .map(|entry| (entry.partition, entry.offset)),
+    )
 }
 
 /// Formats offsets as "7-9,12 of partition 0; 3 of partition 1". A long list ends in "...".
@@ -94,23 +121,38 @@ mod tests {
         let missing = |partition, offset| Unsendable {
             partition,
             offset,
-            reason: UnsendableReason::OriginalMissing { original: original.clone() },
+            reason: UnsendableReason::OriginalMissing {
+                original: original.clone(),
+            },
         };
         let message = explain(&[missing(0, 7)]);
         assert!(message.starts_with(
-            "the message of dead letter 7 of partition 0 cannot be sent: there is no record at orders-1@50"
+            "the message of dead letter 7 of partition 0 cannot be sent: there is no record at \
+             orders-1@50"
         ));
-        assert!(message.contains("Exclude the dead letters 7 of partition 0"), "{message}");
+        assert!(
+            message.contains("Exclude the dead letters 7 of partition 0"),
+            "{message}"
+        );
         let message = explain(&[missing(0, 7), missing(2, 1), missing(0, 8)]);
         assert!(message.contains("(and 2 more)"), "{message}");
-        assert!(message.contains("7-8 of partition 0; 1 of partition 2"), "{message}");
+        assert!(
+            message.contains("7-8 of partition 0; 1 of partition 2"),
+            "{message}"
+        );
     }
 
     #[test]
     fn long_lists_are_truncated() {
-        let scattered = PartitionSets::from([(0, (0..10_000).step_by(2).collect()), (1, [1].into_iter().collect())]);
+        let scattered = PartitionSets::from([
+            (0, (0..10_000).step_by(2).collect()),
+            (1, [1].into_iter().collect()),
+        ]);
         let message = format_offsets(&scattered);
         assert!(message.len() < 400 && message.contains("..."), "{message}");
-        assert_eq!(format_offsets(&PartitionSets::from([(3, (4..7).collect())])), "4-6 of partition 3");
+        assert_eq!(
+            format_offsets(&PartitionSets::from([(3, (4..7).collect())])),
+            "4-6 of partition 3"
+        );
     }
 }

@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 
 type Commits = BTreeMap<TopicPartition, i64>;
 
-/// The messages that must not settle yet, although the group's offsets have passed them. The default holds back none.
+/// The messages that must not settle yet, although the group's offsets have passed them. The
+/// default holds back none.
 #[derive(Clone, Debug, Default)]
 pub struct Hold {
     /// With a grace period, the offsets below which it has elapsed.
@@ -21,7 +22,11 @@ impl Hold {
     /// Removes the held messages from `passed`, and returns why if there were any.
     pub fn withhold(&self, partition: &TopicPartition, passed: &mut OffsetSet) -> Option<Cause> {
         let mut cause = None;
-        if let Some(retrying) = self.retrying.get(partition).filter(|retrying| !retrying.is_disjoint(passed)) {
+        if let Some(retrying) = self
+            .retrying
+            .get(partition)
+            .filter(|retrying| !retrying.is_disjoint(passed))
+        {
             passed.subtract(retrying);
             cause = Some(Cause::Retrying);
         }
@@ -36,8 +41,8 @@ impl Hold {
     }
 }
 
-/// Times the wait for a dead letter that is written after its record was committed. One period runs at a time, so a commit made
-/// during it waits for the next.
+/// Times the wait for a dead letter that is written after its record was committed. One period runs
+/// at a time, so a commit made during it waits for the next.
 #[derive(Debug)]
 pub struct GracePeriod {
     length: Millis,
@@ -48,7 +53,11 @@ pub struct GracePeriod {
 
 impl GracePeriod {
     pub fn new(length: Millis) -> Self {
-        Self { length, elapsed: Commits::new(), running: None }
+        Self {
+            length,
+            elapsed: Commits::new(),
+            running: None,
+        }
     }
 
     /// Call this after taking the sample and before reading the dead-letter topic.
@@ -61,10 +70,13 @@ impl GracePeriod {
         }
         let mut passed = watched.iter().flat_map(|watched| watched.passed(sample));
         if self.running.is_none()
-            && passed.any(|(partition, offsets)| offsets.last() >= self.elapsed.get(&partition).copied())
+            && passed
+                .any(|(partition, offsets)| offsets.last() >= self.elapsed.get(&partition).copied())
         {
-            let commits =
-                sample.partitions.iter().filter_map(|(partition, sampled)| Some((partition.clone(), sampled.start?)));
+            let commits = sample
+                .partitions
+                .iter()
+                .filter_map(|(partition, sampled)| Some((partition.clone(), sampled.start?)));
             self.running = Some((now + self.length, commits.collect()));
         }
     }
@@ -74,7 +86,10 @@ impl GracePeriod {
     }
 
     pub fn hold(&self, retrying: Offsets) -> Hold {
-        Hold { elapsed: (self.length > 0).then(|| self.elapsed.clone()), retrying }
+        Hold {
+            elapsed: (self.length > 0).then(|| self.elapsed.clone()),
+            retrying,
+        }
     }
 }
 
@@ -88,7 +103,11 @@ mod tests {
     }
 
     fn committed(offset: i64, is_empty: bool) -> Sample {
-        let group = GroupSample { kind: SettlingKind::Application, empty: is_empty, ..GroupSample::default() };
+        let group = GroupSample {
+            kind: SettlingKind::Application,
+            empty: is_empty,
+            ..GroupSample::default()
+        };
         let end = if offset == 0 { 0 } else { 10 };
         let sampled = PartitionSample {
             topic_id: Default::default(),
@@ -98,11 +117,17 @@ mod tests {
             start: Some(offset),
             lag: None,
         };
-        Sample { group, partitions: [(partition(), sampled)].into() }
+        Sample {
+            group,
+            partitions: [(partition(), sampled)].into(),
+        }
     }
 
     fn sent() -> WatchedMessages {
-        WatchedMessages::new([(partition(), (0..4).collect())].into(), committed(0, false))
+        WatchedMessages::new(
+            [(partition(), (0..4).collect())].into(),
+            committed(0, false),
+        )
     }
 
     #[test]
@@ -111,10 +136,19 @@ mod tests {
         let mut poll = |offset, now| {
             let sample = committed(offset, false);
             grace.update(&sample, &[&watched], now);
-            (watched.judge_with(&sample, &sample, &grace.hold(Offsets::new())).settled, grace.is_running())
+            (
+                watched
+                    .judge_with(&sample, &sample, &grace.hold(Offsets::new()))
+                    .settled,
+                grace.is_running(),
+            )
         };
-        let polls = [(2, 0), (4, 999), (4, 1000), (4, 1999), (4, 2000)].map(|(offset, now)| poll(offset, now));
-        assert_eq!(polls, [(0, true), (0, true), (2, true), (2, true), (4, false)]);
+        let polls = [(2, 0), (4, 999), (4, 1000), (4, 1999), (4, 2000)]
+            .map(|(offset, now)| poll(offset, now));
+        assert_eq!(
+            polls,
+            [(0, true), (0, true), (2, true), (2, true), (4, false)]
+        );
     }
 
     #[test]
@@ -122,7 +156,10 @@ mod tests {
         let hold = GracePeriod::new(0).hold([(partition(), (1..2).collect())].into());
         let sample = committed(4, false);
         let settlement = sent().judge_with(&sample, &sample, &hold);
-        assert_eq!((settlement.settled, settlement.pending, settlement.cause), (3, 1, Cause::Retrying));
+        assert_eq!(
+            (settlement.settled, settlement.pending, settlement.cause),
+            (3, 1, Cause::Retrying)
+        );
     }
 
     #[test]

@@ -45,8 +45,16 @@ impl LagMeter {
         self.updated_at = now;
         let previous = std::mem::take(&mut self.partitions);
         for (partition, offsets) in unsettled {
-            let Some((first, last)) = offsets.first().zip(offsets.last()) else { continue };
-            let Some(offset) = sample.partitions.get(partition).and_then(|sampled| sampled.start) else { continue };
+            let Some((first, last)) = offsets.first().zip(offsets.last()) else {
+                continue;
+            };
+            let Some(offset) = sample
+                .partitions
+                .get(partition)
+                .and_then(|sampled| sampled.start)
+            else {
+                continue;
+            };
             // Progress beyond the messages says nothing about them.
             let offset = offset.min(last + 1);
             let mut progress = Progress {
@@ -57,10 +65,17 @@ impl LagMeter {
                 ahead: (first - offset).max(0),
                 remaining: last + 1 - offset,
             };
-            if let Some(before) = previous.get(partition).filter(|before| before.offset <= offset) {
+            if let Some(before) = previous
+                .get(partition)
+                .filter(|before| before.offset <= offset)
+            {
                 progress.first_offset = before.first_offset;
                 progress.first_seen_at = before.first_seen_at;
-                progress.moved_at = if offset > before.offset { Some(now) } else { before.moved_at };
+                progress.moved_at = if offset > before.offset {
+                    Some(now)
+                } else {
+                    before.moved_at
+                };
             }
             self.partitions.insert(partition.clone(), progress);
         }
@@ -68,26 +83,44 @@ impl LagMeter {
 
     /// Whether the group has come closer to any unsettled message since this time.
     pub fn has_progressed_since(&self, time: Millis) -> bool {
-        self.partitions.values().any(|progress| progress.has_moved_since(time))
+        self.partitions
+            .values()
+            .any(|progress| progress.has_moved_since(time))
     }
 
-    /// Returns the lag if it explains every unsettled message: the group has reached none of them, and had moved `within` this
-    /// time of the last sample.
+    /// Returns the lag if it explains every unsettled message: the group has reached none of them,
+    /// and had moved `within` this time of the last sample.
     pub fn lag(&self, within: Millis) -> Option<Lag> {
         let now = self.updated_at;
         // Every busy group is a little behind at first, which is not worth reporting.
-        if self.partitions.values().all(|progress| now - progress.first_seen_at < within / 2) {
+        if self
+            .partitions
+            .values()
+            .all(|progress| now - progress.first_seen_at < within / 2)
+        {
             return None;
         }
         // A single offset may be a transaction marker.
-        if !self.partitions.values().all(|progress| progress.ahead > 1 && progress.has_moved_since(now - within)) {
+        if !self
+            .partitions
+            .values()
+            .all(|progress| progress.ahead > 1 && progress.has_moved_since(now - within))
+        {
             return None;
         }
-        let needed = self.partitions.values().map(|progress| progress.seconds_needed(now)).reduce(f64::max)?;
+        let needed = self
+            .partitions
+            .values()
+            .map(|progress| progress.seconds_needed(now))
+            .reduce(f64::max)?;
         // Twice the estimate in whole minutes, because the speed varies.
         let seconds = ((2.0 * needed / 60.0).ceil() * 60.0).clamp(60.0, MAX_TIMEOUT_SECONDS.into());
         Some(Lag {
-            records: self.partitions.values().map(|progress| progress.ahead).sum(),
+            records: self
+                .partitions
+                .values()
+                .map(|progress| progress.ahead)
+                .sum(),
             step_timeout_seconds: seconds as i32,
         })
     }
@@ -111,16 +144,33 @@ mod tests {
                 start: Some(*offset),
                 lag: None,
             };
-            let sample = Sample { partitions: [(partition.clone(), sampled)].into(), ..Sample::default() };
-            meter.update(&[(partition.clone(), (1000..1001).collect())].into(), &sample, index * 10_000);
+            let sample = Sample {
+                partitions: [(partition.clone(), sampled)].into(),
+                ..Sample::default()
+            };
+            meter.update(
+                &[(partition.clone(), (1000..1001).collect())].into(),
+                &sample,
+                index * 10_000,
+            );
         }
         meter
     }
 
     #[test]
     fn moving_group_gets_a_timeout_that_covers_its_lag() {
-        assert_eq!(meter(&[0, 100, 200]).lag(5000), Some(Lag { records: 800, step_timeout_seconds: 240 }));
-        assert_eq!(meter(&[0, 100]).lag(30_000), None, "the wait is still short");
+        assert_eq!(
+            meter(&[0, 100, 200]).lag(5000),
+            Some(Lag {
+                records: 800,
+                step_timeout_seconds: 240
+            })
+        );
+        assert_eq!(
+            meter(&[0, 100]).lag(30_000),
+            None,
+            "the wait is still short"
+        );
     }
 
     #[test]
@@ -129,6 +179,10 @@ mod tests {
             assert!(!meter(&offsets).has_progressed_since(15_000), "{offsets:?}");
             assert_eq!(meter(&offsets).lag(5000), None, "{offsets:?}");
         }
-        assert_eq!(meter(&[0, 500, 1000]).lag(5000), None, "it has reached the message");
+        assert_eq!(
+            meter(&[0, 500, 1000]).lag(5000),
+            None,
+            "it has reached the message"
+        );
     }
 }

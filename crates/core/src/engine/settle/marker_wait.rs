@@ -1,11 +1,13 @@
 //! Lets a step wait for a transaction marker that the consumers do not acknowledge.
 //!
-//! librdkafka never acknowledges a marker that it fetches without any record, as it does under `read_uncommitted`. The marker
-//! then holds back the group's start offset and lag until it reaches the delivery limit.
+//! librdkafka never acknowledges a marker that it fetches without any record, as it does under
+//! `read_uncommitted`. The marker then holds back the group's start offset and lag until it reaches
+//! the delivery limit.
 //!
-//! Subtracting the markers from the lag would be unsound. Kafka reports only how many offsets are unfinished, so an
-//! acknowledged marker with a held message looks the same as a held marker with an acknowledged message. The step therefore
-//! waits until the broker gives up on the marker, and the usual rules then settle its messages.
+//! Subtracting the markers from the lag would be unsound. Kafka reports only how many offsets are
+//! unfinished, so an acknowledged marker with a held message looks the same as a held marker with
+//! an acknowledged message. The step therefore waits until the broker gives up on the marker, and
+//! the usual rules then settle its messages.
 
 use crate::kafka::Coordinates;
 use crate::kafka::reader::Fetcher;
@@ -13,7 +15,8 @@ use crate::kafka::settings::Settings;
 use crate::time::Millis;
 use std::collections::BTreeMap;
 
-/// An offset is read only after it has been in the way for this long, so a group that keeps moving causes no reads.
+/// An offset is read only after it has been in the way for this long, so a group that keeps moving
+/// causes no reads.
 const READ_AFTER: Millis = 1000;
 
 #[derive(Debug)]
@@ -32,19 +35,33 @@ struct Suspect {
 }
 
 impl MarkerWait {
-    /// A marker is archived after `redelivery_time`. The start offset shows that up to one lock duration later, which is at most
-    /// half as long again, because the delivery limit is at least 2.
+    /// A marker is archived after `redelivery_time`. The start offset shows that up to one lock
+    /// duration later, which is at most half as long again, because the delivery limit is at
+    /// least 2.
     pub fn new(redelivery_time: Millis) -> Self {
-        Self { timeout: redelivery_time + redelivery_time / 2, suspects: BTreeMap::new(), waiting_for: None }
+        Self {
+            timeout: redelivery_time + redelivery_time / 2,
+            suspects: BTreeMap::new(),
+            waiting_for: None,
+        }
     }
 
-    /// Checks which of the offsets that hold back the step are markers. An offset that compaction removed counts as one.
-    pub async fn update(&mut self, settings: &Settings, possible_markers: Vec<Coordinates>, now: Millis) {
+    /// Checks which of the offsets that hold back the step are markers. An offset that compaction
+    /// removed counts as one.
+    pub async fn update(
+        &mut self,
+        settings: &Settings,
+        possible_markers: Vec<Coordinates>,
+        now: Millis,
+    ) {
         let unread = self.track(possible_markers, now);
         if !unread.is_empty() {
             match Fetcher::new(settings).fetch_as(&unread, |_, _| ()).await {
-                Ok(records) => unread.iter().for_each(|at| self.classify(at, records.get(at).is_none())),
-                // Without the answer the step only times out as usual, which is no reason to fail the poll.
+                Ok(records) => unread
+                    .iter()
+                    .for_each(|at| self.classify(at, records.get(at).is_none())),
+                // Without the answer the step only times out as usual, which is no reason to fail
+                // the poll.
                 Err(error) => {
                     tracing::warn!(%error, "cannot check whether a transaction marker is blocking the group");
                     unread.iter().for_each(|at| self.classify(at, false));
@@ -62,7 +79,9 @@ impl MarkerWait {
     pub fn note(&self) -> Option<String> {
         let marker = self.waiting_for.as_ref()?;
         Some(format!(
-            "The consumers may not have acknowledged the transaction marker at {marker}: waiting up to {} s for Kafka to skip it. To avoid such waits, set share.isolation.level: read_committed in spec.groupConfig of the group's ShareGroupDLQ after this replay",
+            "The consumers may not have acknowledged the transaction marker at {marker}: waiting \
+             up to {} s for Kafka to skip it. To avoid such waits, set share.isolation.level: \
+             read_committed in spec.groupConfig of the group's ShareGroupDLQ after this replay",
             self.timeout / 1000
         ))
     }
@@ -71,11 +90,19 @@ impl MarkerWait {
     fn track(&mut self, possible_markers: Vec<Coordinates>, now: Millis) -> Vec<Coordinates> {
         let previous = std::mem::take(&mut self.suspects);
         for at in possible_markers {
-            let suspect = previous.get(&at).copied().unwrap_or(Suspect { since: now, is_marker: None });
+            let suspect = previous.get(&at).copied().unwrap_or(Suspect {
+                since: now,
+                is_marker: None,
+            });
             self.suspects.insert(at, suspect);
         }
-        let is_due = |suspect: &Suspect| suspect.is_marker.is_none() && now - suspect.since >= READ_AFTER;
-        self.suspects.iter().filter(|(_, suspect)| is_due(suspect)).map(|(at, _)| at.clone()).collect()
+        let is_due =
+            |suspect: &Suspect| suspect.is_marker.is_none() && now - suspect.since >= READ_AFTER;
+        self.suspects
+            .iter()
+            .filter(|(_, suspect)| is_due(suspect))
+            .map(|(at, _)| at.clone())
+            .collect()
     }
 
     fn classify(&mut self, at: &Coordinates, is_marker: bool) {
@@ -85,8 +112,13 @@ impl MarkerWait {
     }
 
     fn blocking_marker(&self, now: Millis) -> Option<Coordinates> {
-        let is_blocking = |suspect: &Suspect| suspect.is_marker == Some(true) && now - suspect.since < self.timeout;
-        self.suspects.iter().find(|(_, suspect)| is_blocking(suspect)).map(|(at, _)| at.clone())
+        let is_blocking = |suspect: &Suspect| {
+            suspect.is_marker == Some(true) && now - suspect.since < self.timeout
+        };
+        self.suspects
+            .iter()
+            .find(|(_, suspect)| is_blocking(suspect))
+            .map(|(at, _)| at.clone())
     }
 }
 
@@ -106,7 +138,11 @@ mod tests {
         assert_eq!(wait.track(vec![at(8)], 2000), [at(8)]);
         wait.classify(&at(8), false);
         assert_eq!(wait.track(vec![at(8)], 3000), []);
-        assert_eq!(wait.blocking_marker(3000), None, "a held record does not extend the step");
+        assert_eq!(
+            wait.blocking_marker(3000),
+            None,
+            "a held record does not extend the step"
+        );
     }
 
     #[test]

@@ -1,22 +1,27 @@
 //! Judges from a group's offsets whether the sent messages have settled. No I/O.
 //!
 //! The rules, with their reasons:
-//! - A share group's start offset trails by one state write, so `lag = 0` counts as well as `start > last offset`. The two
-//!   numbers are not read atomically, so lag 0 needs two equal samples.
-//! - Records below the log start offset were deleted, possibly unread. They are expired, not settled.
-//! - A recreated topic, or a changed isolation level, dead-letter topic or feature level, invalidates the offsets, because
-//!   messages may have been skipped or failures lost.
-//! - An unacknowledged record earlier in the partition holds back the start offset and the lag. The messages are then
-//!   blocked, not failed. The same goes for an unacknowledged transaction marker (see `marker_wait`).
-//! - A start offset that disappears may be reinitialized past the sent messages, so those unsettled at the time never settle.
-//! - Offsets can be altered while a group is empty. Messages that the start offset passes while the group stays empty are
-//!   skipped, not settled. If the group may have been empty for only part of the time between two samples, they settle, but
-//!   with a warning.
-//! - A start offset can be set past the end of the log, or the log can be truncated below it. Records appended below the
-//!   start offset are never read, so they do not settle.
-//! - A consumer group has only a committed offset, which takes the place of the start offset. It has no lag that would count
-//!   records processed out of order.
-//! - An application can commit a record that it will still fail on. Such messages are held back (see `hold`).
+//! - A share group's start offset trails by one state write, so `lag = 0` counts as well as
+//!   `start > last offset`. The two numbers are not read atomically, so lag 0 needs two equal
+//!   samples.
+//! - Records below the log start offset were deleted, possibly unread. They are expired, not
+//!   settled.
+//! - A recreated topic, or a changed isolation level, dead-letter topic or feature level,
+//!   invalidates the offsets, because messages may have been skipped or failures lost.
+//! - An unacknowledged record earlier in the partition holds back the start offset and the lag. The
+//!   messages are then blocked, not failed. The same goes for an unacknowledged transaction marker
+//!   (see `marker_wait`).
+//! - A start offset that disappears may be reinitialized past the sent messages, so those unsettled
+//!   at the time never settle.
+//! - Offsets can be altered while a group is empty. Messages that the start offset passes while the
+//!   group stays empty are skipped, not settled. If the group may have been empty for only part of
+//!   the time between two samples, they settle, but with a warning.
+//! - A start offset can be set past the end of the log, or the log can be truncated below it.
+//!   Records appended below the start offset are never read, so they do not settle.
+//! - A consumer group has only a committed offset, which takes the place of the start offset. It
+//!   has no lag that would count records processed out of order.
+//! - An application can commit a record that it will still fail on. Such messages are held back
+//!   (see `hold`).
 
 mod cause;
 mod markers;
@@ -36,10 +41,11 @@ pub enum SettlingKind {
     /// It has a start offset and a lag, and brokers write its dead letters.
     #[default]
     Share,
-    /// A consumer group of which only the committed offsets are known. Its consumers may assign their own partitions.
+    /// A consumer group of which only the committed offsets are known. Its consumers may assign
+    /// their own partitions.
     Consumer,
-    /// The consumer group of a ConsumerGroupDLQ. It writes its own dead letters, and its consumers are known to join it, so a
-    /// commit while it is empty is an offset reset.
+    /// The consumer group of a ConsumerGroupDLQ. It writes its own dead letters, and its consumers
+    /// are known to join it, so a commit while it is empty is an offset reset.
     Application,
 }
 
@@ -92,7 +98,8 @@ pub struct Settlement {
     pub skipped: u64,
     /// The group has certainly processed none of the messages, either in order or out of order.
     pub none_processed: bool,
-    /// Some messages settled although the group may have been empty, so its offsets may have been altered.
+    /// Some messages settled although the group may have been empty, so its offsets may have been
+    /// altered.
     pub group_was_empty: bool,
     /// Why the pending messages have not settled.
     pub cause: Cause,
@@ -105,8 +112,8 @@ fn count(offsets: &Offsets) -> u64 {
     offsets.values().map(OffsetSet::len).sum()
 }
 
-/// Messages that are watched until each has settled, expired or been skipped. A settled message stays settled, even if
-/// the target's retention deletes it later.
+/// Messages that are watched until each has settled, expired or been skipped. A settled message
+/// stays settled, even if the target's retention deletes it later.
 #[derive(Clone, Debug, Default)]
 pub struct WatchedMessages {
     /// The state of each partition before the first send to it.
@@ -115,7 +122,8 @@ pub struct WatchedMessages {
     settled: u64,
     expired: Offsets,
     skipped: Offsets,
-    /// An event that invalidated the offsets while messages were unsettled. It is permanent, because a failure may have been lost.
+    /// An event that invalidated the offsets while messages were unsettled. It is permanent,
+    /// because a failure may have been lost.
     invalidation: Option<Cause>,
     group_was_empty: bool,
 }
@@ -123,10 +131,15 @@ pub struct WatchedMessages {
 impl WatchedMessages {
     /// Starts watching the `unsettled` offsets.
     pub fn new(unsettled: Offsets, baseline: Sample) -> Self {
-        Self { baseline, unsettled, ..Self::default() }
+        Self {
+            baseline,
+            unsettled,
+            ..Self::default()
+        }
     }
 
-    /// Sets the baseline for the messages about to be sent. While earlier messages are unsettled, their baseline is kept.
+    /// Sets the baseline for the messages about to be sent. While earlier messages are unsettled,
+    /// their baseline is kept.
     pub fn set_baseline(&mut self, before: Sample) {
         if self.is_empty() {
             self.baseline.group = before.group;
@@ -143,7 +156,10 @@ impl WatchedMessages {
     }
 
     pub fn add(&mut self, partition: TopicPartition, offsets: &OffsetSet) {
-        self.unsettled.entry(partition).or_default().union_with(offsets);
+        self.unsettled
+            .entry(partition)
+            .or_default()
+            .union_with(offsets);
     }
 
     /// Stops watching a message that returned.
@@ -155,15 +171,21 @@ impl WatchedMessages {
         }
     }
 
-    /// Stops waiting for those of the messages that are unsettled, because nothing can confirm them any more. Returns them.
+    /// Stops waiting for those of the messages that are unsettled, because nothing can confirm them
+    /// any more. Returns them.
     pub fn skip(&mut self, messages: &Offsets) -> Offsets {
         let mut skipped = Offsets::new();
         for (partition, offsets) in messages {
-            let Some(unsettled) = self.unsettled.get_mut(partition) else { continue };
+            let Some(unsettled) = self.unsettled.get_mut(partition) else {
+                continue;
+            };
             let mut removed = unsettled.clone();
             unsettled.subtract(offsets);
             removed.subtract(unsettled);
-            self.skipped.entry(partition.clone()).or_default().union_with(&removed);
+            self.skipped
+                .entry(partition.clone())
+                .or_default()
+                .union_with(&removed);
             skipped.insert(partition.clone(), removed);
         }
         skipped
@@ -179,7 +201,10 @@ impl WatchedMessages {
         let mut judged = self.clone();
         judged.judge_with(before, current, hold);
         let mut settling = self.unsettled.clone();
-        for (partition, others) in [judged.unsettled, judged.expired, judged.skipped].into_iter().flatten() {
+        for (partition, others) in [judged.unsettled, judged.expired, judged.skipped]
+            .into_iter()
+            .flatten()
+        {
             settling.entry(partition).or_default().subtract(&others);
         }
         settling
@@ -192,16 +217,23 @@ impl WatchedMessages {
         }
         self.settled += other.settled;
         for (partition, offsets) in other.expired {
-            self.expired.entry(partition).or_default().union_with(&offsets);
+            self.expired
+                .entry(partition)
+                .or_default()
+                .union_with(&offsets);
         }
         for (partition, offsets) in other.skipped {
-            self.skipped.entry(partition).or_default().union_with(&offsets);
+            self.skipped
+                .entry(partition)
+                .or_default()
+                .union_with(&offsets);
         }
         self.invalidation = self.invalidation.take().or(other.invalidation);
         self.group_was_empty |= other.group_was_empty;
     }
 
-    /// Notes that failures may have been lost, so the messages that are unsettled now can never be confirmed as settled.
+    /// Notes that failures may have been lost, so the messages that are unsettled now can never be
+    /// confirmed as settled.
     pub fn invalidate(&mut self, cause: Cause) {
         if !self.is_empty() {
             self.invalidation.get_or_insert(cause);
@@ -241,18 +273,25 @@ impl WatchedMessages {
         &self.expired
     }
 
-    /// The messages that the group's offsets passed without showing that a consumer received them. They are neither settled
-    /// nor pending.
+    /// The messages that the group's offsets passed without showing that a consumer received them.
+    /// They are neither settled nor pending.
     pub fn skipped(&self) -> &Offsets {
         &self.skipped
     }
 
-    /// The unsettled messages below the group's start offset, which the group will not receive any more. Right after the start
-    /// offset moves, this includes messages that the next sample will settle.
+    /// The unsettled messages below the group's start offset, which the group will not receive any
+    /// more. Right after the start offset moves, this includes messages that the next sample will
+    /// settle.
     pub fn passed(&self, current: &Sample) -> Offsets {
         let mut passed = Offsets::new();
         for (partition, unsettled) in &self.unsettled {
-            let Some(start) = current.partitions.get(partition).and_then(|sampled| sampled.start) else { continue };
+            let Some(start) = current
+                .partitions
+                .get(partition)
+                .and_then(|sampled| sampled.start)
+            else {
+                continue;
+            };
             let offsets = unsettled.within(0, start);
             if !offsets.is_empty() {
                 passed.insert(partition.clone(), offsets);
@@ -272,22 +311,39 @@ impl WatchedMessages {
 
     /// Like [`Self::judge`], but the messages that `hold` names stay pending.
     pub fn judge_with(&mut self, before: &Sample, current: &Sample, hold: &Hold) -> Settlement {
-        let nothing_resolved = self.settled == 0 && count(&self.expired) == 0 && count(&self.skipped) == 0;
-        let mut settlement = Settlement { none_processed: nothing_resolved, ..Settlement::default() };
-        if let Some(subject) = self.baseline.group.find_change(&before.group, &current.group) {
+        let nothing_resolved =
+            self.settled == 0 && count(&self.expired) == 0 && count(&self.skipped) == 0;
+        let mut settlement = Settlement {
+            none_processed: nothing_resolved,
+            ..Settlement::default()
+        };
+        if let Some(subject) = self
+            .baseline
+            .group
+            .find_change(&before.group, &current.group)
+        {
             self.invalidate(Cause::Changed { subject });
         } else if self.start_was_deleted(before, current) {
-            self.invalidate(Cause::Changed { subject: START_OFFSET_DELETED });
+            self.invalidate(Cause::Changed {
+                subject: START_OFFSET_DELETED,
+            });
         }
         let invalidation = self.invalidation.clone();
         let may_have_been_empty = skipped::may_have_been_empty(&before.group, &current.group);
-        for (partition, unsettled) in self.unsettled.iter_mut().filter(|(_, unsettled)| !unsettled.is_empty()) {
+        for (partition, unsettled) in self
+            .unsettled
+            .iter_mut()
+            .filter(|(_, unsettled)| !unsettled.is_empty())
+        {
             let [baseline, previous, latest] =
                 [&self.baseline, before, current].map(|sample| sample.partitions.get(partition));
             let mut judgment = match (&invalidation, [baseline, previous, latest]) {
-                (None, [Some(baseline), Some(previous), Some(latest)]) => {
-                    judge_partition(partition, [baseline, previous, latest], unsettled, &current.group)
-                }
+                (None, [Some(baseline), Some(previous), Some(latest)]) => judge_partition(
+                    partition,
+                    [baseline, previous, latest],
+                    unsettled,
+                    &current.group,
+                ),
                 (Some(cause), _) => Judgment::undecided(cause.clone()),
                 (None, _) => Judgment::undecided(Cause::Waiting),
             };
@@ -295,52 +351,92 @@ impl WatchedMessages {
                 judgment.cause = cause;
             }
             // The first sample of a partition that was just added is compared with the baseline.
-            let earlier = if previous.is_some() { before } else { &self.baseline };
+            let earlier = if previous.is_some() {
+                before
+            } else {
+                &self.baseline
+            };
             let skipped = skipped::find(partition, earlier, current, unsettled);
             if !skipped.is_empty() && !judgment.cause.invalidates_offsets() {
                 unsettled.subtract(&skipped);
-                self.skipped.entry(partition.clone()).or_default().union_with(&skipped);
+                self.skipped
+                    .entry(partition.clone())
+                    .or_default()
+                    .union_with(&skipped);
             }
-            self.group_was_empty |= may_have_been_empty && start_passes(previous.or(baseline), latest, unsettled);
+            self.group_was_empty |=
+                may_have_been_empty && start_passes(previous.or(baseline), latest, unsettled);
             self.settled += judgment.settled.len();
-            self.expired.entry(partition.clone()).or_default().union_with(&judgment.expired);
+            self.expired
+                .entry(partition.clone())
+                .or_default()
+                .union_with(&judgment.expired);
             unsettled.subtract(&judgment.settled);
             unsettled.subtract(&judgment.expired);
             settlement.none_processed &= judgment.none_processed;
-            if (settlement.cause == Cause::Waiting || judgment.cause.invalidates_offsets()) && !unsettled.is_empty() {
+            if (settlement.cause == Cause::Waiting || judgment.cause.invalidates_offsets())
+                && !unsettled.is_empty()
+            {
                 settlement.cause = judgment.cause;
             }
         }
-        Settlement { none_processed: settlement.none_processed, cause: settlement.cause, ..self.settlement() }
+        Settlement {
+            none_processed: settlement.none_processed,
+            cause: settlement.cause,
+            ..self.settlement()
+        }
     }
 
-    /// Whether the group's members have left before it passed all messages, as when one of those kills the consumer.
+    /// Whether the group's members have left before it passed all messages, as when one of those
+    /// kills the consumer.
     pub fn has_lost_members(&self, before: &Sample, current: &Sample) -> bool {
         let had_members = !self.baseline.group.empty || !before.group.empty;
         had_members && current.group.empty && count(&self.passed(current)) < count(&self.unsettled)
     }
 
-    /// Whether the group's offsets were deleted, which is possible only while the group has no members.
+    /// Whether the group's offsets were deleted, which is possible only while the group has no
+    /// members.
     fn start_was_deleted(&self, before: &Sample, current: &Sample) -> bool {
-        let had_members = !before.group.empty && !current.group.empty && before.group.epoch == current.group.epoch;
+        let had_members = !before.group.empty
+            && !current.group.empty
+            && before.group.epoch == current.group.epoch;
         if had_members {
             return false;
         }
-        let has_start =
-            |sample: &Sample, partition| sample.partitions.get(partition).map(|sampled| sampled.start.is_some());
-        let mut unsettled = self.unsettled.iter().filter(|(_, unsettled)| !unsettled.is_empty());
+        let has_start = |sample: &Sample, partition| {
+            sample
+                .partitions
+                .get(partition)
+                .map(|sampled| sampled.start.is_some())
+        };
+        let mut unsettled = self
+            .unsettled
+            .iter()
+            .filter(|(_, unsettled)| !unsettled.is_empty());
         unsettled.any(|(partition, _)| {
             has_start(current, partition) == Some(false)
-                && [&self.baseline, before].iter().any(|earlier| has_start(earlier, partition) == Some(true))
+                && [&self.baseline, before]
+                    .iter()
+                    .any(|earlier| has_start(earlier, partition) == Some(true))
         })
     }
 }
 
 /// Whether the start offset moved past any of the `unsettled` offsets between the two samples.
-fn start_passes(before: Option<&PartitionSample>, current: Option<&PartitionSample>, unsettled: &OffsetSet) -> bool {
-    let (Some(before), Some(current)) = (before, current) else { return false };
-    let Some(start) = current.start else { return false };
-    !unsettled.within(before.start.unwrap_or(0), start).is_empty()
+fn start_passes(
+    before: Option<&PartitionSample>,
+    current: Option<&PartitionSample>,
+    unsettled: &OffsetSet,
+) -> bool {
+    let (Some(before), Some(current)) = (before, current) else {
+        return false;
+    };
+    let Some(start) = current.start else {
+        return false;
+    };
+    !unsettled
+        .within(before.start.unwrap_or(0), start)
+        .is_empty()
 }
 
 struct Judgment {
@@ -352,28 +448,47 @@ struct Judgment {
 
 impl Judgment {
     fn undecided(cause: Cause) -> Self {
-        Self { settled: OffsetSet::default(), expired: OffsetSet::default(), none_processed: false, cause }
+        Self {
+            settled: OffsetSet::default(),
+            expired: OffsetSet::default(),
+            none_processed: false,
+            cause,
+        }
     }
 }
 
 impl GroupSample {
     /// Names a relevant group or cluster setting that differs from this baseline in either sample.
     fn find_change(&self, before: &Self, current: &Self) -> Option<&'static str> {
-        let differs = |differ: fn(&Self, &Self) -> bool| differ(self, before) || differ(self, current);
+        let differs =
+            |differ: fn(&Self, &Self) -> bool| differ(self, before) || differ(self, current);
         let changes = [
-            (differs(|baseline, sample| baseline.isolation != sample.isolation), "group's share.isolation.level"),
+            (
+                differs(|baseline, sample| baseline.isolation != sample.isolation),
+                "group's share.isolation.level",
+            ),
             (
                 differs(|baseline, sample| baseline.dead_letter_topic != sample.dead_letter_topic),
                 "group's dead-letter topic",
             ),
-            (differs(|baseline, sample| baseline.share_version != sample.share_version), "cluster's share.version"),
-            // A group's epoch only grows, but a coordinator that has just started may report an older one once.
-            (self.epoch > before.epoch.max(current.epoch), "group (recreated)"),
+            (
+                differs(|baseline, sample| baseline.share_version != sample.share_version),
+                "cluster's share.version",
+            ),
+            // A group's epoch only grows, but a coordinator that has just started may report an
+            // older one once.
+            (
+                self.epoch > before.epoch.max(current.epoch),
+                "group (recreated)",
+            ),
         ];
-        changes.into_iter().find_map(|(has_changed, subject)| has_changed.then_some(subject))
+        changes
+            .into_iter()
+            .find_map(|(has_changed, subject)| has_changed.then_some(subject))
     }
 
-    /// Whether an open transaction blocks the group. A consumer group's isolation level is unknown, so it is assumed to.
+    /// Whether an open transaction blocks the group. A consumer group's isolation level is unknown,
+    /// so it is assumed to.
     fn awaits_transactions(&self) -> bool {
         self.kind != SettlingKind::Share || self.isolation == "read_committed"
     }
@@ -386,35 +501,60 @@ fn judge_partition(
     group: &GroupSample,
 ) -> Judgment {
     if baseline.topic_id != current.topic_id {
-        return Judgment::undecided(Cause::Changed { subject: "topic (recreated)" });
+        return Judgment::undecided(Cause::Changed {
+            subject: "topic (recreated)",
+        });
     }
     let cause = pending_cause(partition, current, unsettled, group);
     let (Some(previous_start), Some(start)) = (before.start, current.start) else {
         return match (baseline.start, current.start) {
-            (Some(_), None) => Judgment::undecided(Cause::Changed { subject: START_OFFSET_DELETED }),
-            (_, start) => Judgment { none_processed: start.is_none(), ..Judgment::undecided(cause) },
+            (Some(_), None) => Judgment::undecided(Cause::Changed {
+                subject: START_OFFSET_DELETED,
+            }),
+            (_, start) => Judgment {
+                none_processed: start.is_none(),
+                ..Judgment::undecided(cause)
+            },
         };
     };
     if start < previous_start || baseline.start.is_some_and(|first| start < first) {
-        return Judgment::undecided(Cause::Changed { subject: "group's start offset (moved back)" });
+        return Judgment::undecided(Cause::Changed {
+            subject: "group's start offset (moved back)",
+        });
     }
     if let Some(offset) = beyond_end(baseline, previous_start, current, unsettled) {
-        return Judgment::undecided(Cause::BeyondEnd { partition: partition.clone(), offset });
+        return Judgment::undecided(Cause::BeyondEnd {
+            partition: partition.clone(),
+            offset,
+        });
     }
-    // The broker advances the start offset along with the log start offset. A record was therefore processed, rather than
-    // deleted, only if the earlier sample saw it below the start offset and still in the log.
+    // The broker advances the start offset along with the log start offset. A record was therefore
+    // processed, rather than deleted, only if the earlier sample saw it below the start offset and
+    // still in the log.
     let in_order = unsettled.within(before.log_start, previous_start);
-    let settled = if all_processed(before, current, unsettled) { unsettled.clone() } else { in_order };
+    let settled = if all_processed(before, current, unsettled) {
+        unsettled.clone()
+    } else {
+        in_order
+    };
     let mut expired = unsettled.within(0, current.log_start);
     expired.subtract(&settled);
-    let is_blocked = group.isolation == "read_committed" && matches!(cause, Cause::OpenTransaction { .. });
-    let none_processed =
-        settled.is_empty() && !is_blocked && nothing_processed(baseline, current, start, unsettled, group.kind);
-    Judgment { settled, expired, none_processed, cause }
+    let is_blocked =
+        group.isolation == "read_committed" && matches!(cause, Cause::OpenTransaction { .. });
+    let none_processed = settled.is_empty()
+        && !is_blocked
+        && nothing_processed(baseline, current, start, unsettled, group.kind);
+    Judgment {
+        settled,
+        expired,
+        none_processed,
+        cause,
+    }
 }
 
-/// Returns the start offset if it is past the end of the log, or was before the messages were sent. The end comes from the
-/// later sample, because a consumer can advance while a single sample is being taken.
+/// Returns the start offset if it is past the end of the log, or was before the messages were sent.
+/// The end comes from the later sample, because a consumer can advance while a single sample is
+/// being taken.
 fn beyond_end(
     baseline: &PartitionSample,
     previous_start: i64,
@@ -423,18 +563,32 @@ fn beyond_end(
 ) -> Option<i64> {
     let first = unsettled.first()?;
     let skipped = |start: &i64| baseline.high_watermark <= first && first < *start;
-    baseline.start.filter(skipped).or(Some(previous_start).filter(|start| *start > current.high_watermark))
+    baseline
+        .start
+        .filter(skipped)
+        .or(Some(previous_start).filter(|start| *start > current.high_watermark))
 }
 
-/// Whether two identical samples show lag 0, the log extends past the last sent offset, and no sent record was deleted.
-fn all_processed(before: &PartitionSample, current: &PartitionSample, unsettled: &OffsetSet) -> bool {
-    let (Some(first), Some(last)) = (unsettled.first(), unsettled.last()) else { return true };
-    before == current && current.lag == Some(0) && current.high_watermark > last && current.log_start <= first
+/// Whether two identical samples show lag 0, the log extends past the last sent offset, and no sent
+/// record was deleted.
+fn all_processed(
+    before: &PartitionSample,
+    current: &PartitionSample,
+    unsettled: &OffsetSet,
+) -> bool {
+    let (Some(first), Some(last)) = (unsettled.first(), unsettled.last()) else {
+        return true;
+    };
+    before == current
+        && current.lag == Some(0)
+        && current.high_watermark > last
+        && current.log_start <= first
 }
 
-/// Whether the start offset has not reached the sent messages and no later record was processed out of order. The high
-/// watermark minus the lag counts the processed records. It must equal the start offset or, because the start offset trails
-/// by one write, be unchanged since the first send. For a consumer group, only committed work counts.
+/// Whether the start offset has not reached the sent messages and no later record was processed out
+/// of order. The high watermark minus the lag counts the processed records. It must equal the start
+/// offset or, because the start offset trails by one write, be unchanged since the first send. For
+/// a consumer group, only committed work counts.
 fn nothing_processed(
     baseline: &PartitionSample,
     current: &PartitionSample,
@@ -443,8 +597,11 @@ fn nothing_processed(
     kind: SettlingKind,
 ) -> bool {
     let not_reached = unsettled.first().is_some_and(|first| start <= first);
-    let none_out_of_order =
-        || current.processed().is_some_and(|count| count == start || baseline.processed() == Some(count));
+    let none_out_of_order = || {
+        current
+            .processed()
+            .is_some_and(|count| count == start || baseline.processed() == Some(count))
+    };
     not_reached && (kind != SettlingKind::Share || none_out_of_order())
 }
 
@@ -455,15 +612,23 @@ fn pending_cause(
     group: &GroupSample,
 ) -> Cause {
     let partition = partition.clone();
-    let (Some(start), Some(first)) = (current.start, unsettled.first()) else { return Cause::Waiting };
+    let (Some(start), Some(first)) = (current.start, unsettled.first()) else {
+        return Cause::Waiting;
+    };
     if current.log_start > start {
         Cause::LagUnreliable { partition }
     } else if current.last_stable < current.high_watermark && group.awaits_transactions() {
         Cause::OpenTransaction { partition }
     } else if group.kind == SettlingKind::Application && unsettled.last() >= Some(start) {
-        Cause::CommittedAt { partition, offset: start }
+        Cause::CommittedAt {
+            partition,
+            offset: start,
+        }
     } else if start < first {
-        Cause::BlockedAt { partition, offset: start }
+        Cause::BlockedAt {
+            partition,
+            offset: start,
+        }
     } else {
         Cause::Waiting
     }

@@ -1,4 +1,5 @@
-//! Polls Kafka while a replay is sending, and updates which messages have settled, returned or expired.
+//! Polls Kafka while a replay is sending, and updates which messages have settled, returned or
+//! expired.
 
 use super::offsets::{Cause, SettlingKind};
 use super::returns::{ReturnPoll, SentIndex};
@@ -13,7 +14,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A poll that takes longer than this observed nothing in the meantime, so it does not count against the step's deadline.
+/// A poll that takes longer than this observed nothing in the meantime, so it does not count
+/// against the step's deadline.
 const SLOW_POLL: Duration = Duration::from_secs(5);
 
 /// The parts of the run that a poll needs.
@@ -25,7 +27,8 @@ pub(in crate::engine) struct PollContext<'a> {
 }
 
 impl ActiveSteps {
-    /// Polls Kafka, unless the step is still sending and the previous observation is recent enough to reuse.
+    /// Polls Kafka, unless the step is still sending and the previous observation is recent enough
+    /// to reuse.
     pub async fn observe(&mut self, context: PollContext<'_>) -> Result<Observation, RunError> {
         if matches!(self.canary.phase(), Phase::Sending)
             && let Some((cached, polled_at)) = &self.last_observation
@@ -40,13 +43,28 @@ impl ActiveSteps {
         self.poll(context).await
     }
 
-    /// Reads the group's offsets first and the dead-letter topics second. A failed record leaves the lag only after its dead
-    /// letter is written, so in this order a failure is never mistaken for a settled message.
+    /// Reads the group's offsets first and the dead-letter topics second. A failed record leaves
+    /// the lag only after its dead letter is written, so in this order a failure is never mistaken
+    /// for a settled message.
     pub async fn poll(&mut self, context: PollContext<'_>) -> Result<Observation, RunError> {
-        let PollContext { job, account, index, requests } = context;
+        let PollContext {
+            job,
+            account,
+            index,
+            requests,
+        } = context;
         let started = Instant::now();
-        let partitions: BTreeSet<_> = self.watched.partitions().chain(self.earlier.partitions()).cloned().collect();
-        if let Some(cause) = self.loss_detector.check(job, requests.dlq, &self.last_sample).await? {
+        let partitions: BTreeSet<_> = self
+            .watched
+            .partitions()
+            .chain(self.earlier.partitions())
+            .cloned()
+            .collect();
+        if let Some(cause) = self
+            .loss_detector
+            .check(job, requests.dlq, &self.last_sample)
+            .await?
+        {
             self.watched.invalidate(cause.clone());
             self.earlier.invalidate(cause);
         }
@@ -55,7 +73,8 @@ impl ActiveSteps {
             let sample = sample(job, &partitions).await?;
             check_sample(job, &sample)?;
 
-            self.grace_period.update(&sample, &[&self.watched, &self.earlier], self.clock.now());
+            self.grace_period
+                .update(&sample, &[&self.watched, &self.earlier], self.clock.now());
             let poll = ReturnPoll {
                 job,
                 index,
@@ -74,15 +93,20 @@ impl ActiveSteps {
             if has_lost_members && !self.settlement.cause.invalidates_offsets() {
                 self.settlement.cause = Cause::MembersLeft;
             }
-            self.lag_meter.update(self.watched.unsettled(), &sample, self.clock.now());
+            self.lag_meter
+                .update(self.watched.unsettled(), &sample, self.clock.now());
             self.last_sample = sample;
             self.note_settled(job, account);
         }
-        self.consumer_wait.update(self.lacks_consumer(), self.clock.now());
+        self.consumer_wait
+            .update(self.lacks_consumer(), self.clock.now());
         let possible_markers = self.watched.possible_markers(&self.last_sample);
-        self.marker_wait.update(&job.queue.settings, possible_markers, self.clock.now()).await;
+        self.marker_wait
+            .update(&job.queue.settings, possible_markers, self.clock.now())
+            .await;
         let is_slow = started.elapsed() > SLOW_POLL;
-        // Only the first slow poll extends the deadline; otherwise a slow cluster would never time out.
+        // Only the first slow poll extends the deadline; otherwise a slow cluster would never time
+        // out.
         let is_first_slow_poll = !std::mem::replace(&mut self.was_slow, is_slow) && is_slow;
         let observation = Observation {
             returned: account.returned(),
@@ -101,7 +125,8 @@ impl ActiveSteps {
         Ok(observation)
     }
 
-    /// While no message is unsettled, dead letters that retention deleted since the last poll cannot be missed returns.
+    /// While no message is unsettled, dead letters that retention deleted since the last poll
+    /// cannot be missed returns.
     pub async fn skip_deleted_dead_letters(&mut self, job: &Job) -> Result<(), RunError> {
         if self.watched.is_empty() && self.earlier.is_empty() {
             self.returns.skip_deleted(&job.queue.admin).await?;
@@ -115,9 +140,13 @@ impl ActiveSteps {
         is_sent && self.last_sample.group.empty && !self.settlement.cause.invalidates_offsets()
     }
 
-    /// Nobody can give an automatic run a longer timeout, so it waits for as long as the group comes closer to its messages.
+    /// Nobody can give an automatic run a longer timeout, so it waits for as long as the group
+    /// comes closer to its messages.
     fn waits_for_progress(&self, job: &Job) -> bool {
-        job.start.automatic && self.lag_meter.has_progressed_since(self.clock.now() - job.policy.step_timeout)
+        job.start.automatic
+            && self
+                .lag_meter
+                .has_progressed_since(self.clock.now() - job.policy.step_timeout)
     }
 
     fn is_dlq_ready(&self, requests: Requests) -> bool {
@@ -130,10 +159,12 @@ impl ActiveSteps {
         returned.count()
     }
 
-    /// Advances the settled checkpoint if every sent message has settled or returned. Without a tolerance a return ends the
-    /// replay, so no checkpoint lists one, and the ledger stays readable for operators that know no tolerance.
+    /// Advances the settled checkpoint if every sent message has settled or returned. Without a
+    /// tolerance a return ends the replay, so no checkpoint lists one, and the ledger stays
+    /// readable for operators that know no tolerance.
     fn note_settled(&mut self, job: &Job, account: &Account) {
-        let is_resolved = self.watched.is_empty() && self.earlier.is_empty() && !self.has_unconfirmed();
+        let is_resolved =
+            self.watched.is_empty() && self.earlier.is_empty() && !self.has_unconfirmed();
         let may_continue = account.returned() == 0 || !job.policy.max_returned.is_zero();
         if is_resolved && may_continue && self.next_batch > 0 {
             self.settled = Some(Settled {

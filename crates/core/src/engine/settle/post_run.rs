@@ -1,7 +1,9 @@
-//! Keeps watching the sent messages after a replay has ended, until they can no longer settle or return.
+//! Keeps watching the sent messages after a replay has ended, until they can no longer settle or
+//! return.
 //!
-//! The watch has no transactional producer, so the next replay of the same dead-letter topic can run alongside it. All that it
-//! writes is the replay's `unconfirmed` entry, which holds its verdicts.
+//! The watch has no transactional producer, so the next replay of the same dead-letter topic can
+//! run alongside it. All that it writes is the replay's `unconfirmed` entry, which holds its
+//! verdicts.
 
 use super::checkpoint::{find_unobserved_loss, restore_return_watcher};
 use super::hold::GracePeriod;
@@ -10,7 +12,9 @@ use super::offsets::{Cause, Offsets, Sample, SettlingKind, WatchedMessages};
 use super::returns::{ReturnPoll, ReturnWatcher, SentIndex};
 use super::sampler::WatchError;
 use super::targets::{self, check_sample};
-use super::unconfirmed::{UnconfirmedMessages, deleted, finished, idle_epoch, may_have_skipped, skipped_since};
+use super::unconfirmed::{
+    UnconfirmedMessages, deleted, finished, idle_epoch, may_have_skipped, skipped_since,
+};
 use crate::api::outcome::Reason;
 use crate::api::{Kafka, SettlementReport};
 use crate::engine::accounting::Account;
@@ -24,15 +28,17 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{LedgerError, ReplayHistory};
 use crate::time::{Millis, now};
 
-/// The key, in the counts of the ledger's `End` entry, for messages whose settlement the group's offsets could not prove.
+/// The key, in the counts of the ledger's `End` entry, for messages whose settlement the group's
+/// offsets could not prove.
 pub const DOUBTED: &str = "doubted";
 /// The key, in the same counts, for the messages that had settled by the end.
 pub const SETTLED: &str = "settled";
-/// A consumer group has no epoch to show that its members stayed. Stopping them, resetting the offsets and starting them again
-/// takes longer than this.
+/// A consumer group has no epoch to show that its members stayed. Stopping them, resetting the
+/// offsets and starting them again takes longer than this.
 const MAX_TRUSTED_GAP: Millis = 10_000;
 const UNOBSERVED: &str = "the group's offsets passed them while nothing was watching";
-const SETTLEMENT_UNKNOWN: &str = "retention has deleted sent messages, and it is unknown which of them had settled";
+const SETTLEMENT_UNKNOWN: &str =
+    "retention has deleted sent messages, and it is unknown which of them had settled";
 
 #[derive(Debug, thiserror::Error)]
 pub enum PostRunError {
@@ -49,10 +55,12 @@ pub enum PostRunError {
 /// The state from which the watch continues, taken from the replay's status.
 pub struct Checkpoint {
     pub outstanding: Outstanding,
-    /// False if the status lists are truncated or missing, in which case every sent message is judged again.
+    /// False if the status lists are truncated or missing, in which case every sent message is
+    /// judged again.
     pub is_complete: bool,
     pub settled: u64,
-    /// The size of the last step if none of its messages had settled when the replay ended, and otherwise 0.
+    /// The size of the last step if none of its messages had settled when the replay ended, and
+    /// otherwise 0.
     pub unsettled_step: u64,
     pub ended_at: Millis,
     pub gap: Gap,
@@ -121,7 +129,8 @@ pub struct PostRunWatch {
     settled_at_end: u64,
     /// The group's epoch then, if it had members.
     active_epoch: Option<i32>,
-    /// The messages that have no final verdict in the ledger, and those that had one before this watch began.
+    /// The messages that have no final verdict in the ledger, and those that had one before this
+    /// watch began.
     awaited: PartitionSets,
     resolved_earlier: PartitionSets,
     checkpoint: Checkpoint,
@@ -143,14 +152,21 @@ impl PostRunWatch {
         }
         // The ledger is written before the status, so it may be ahead.
         outstanding.unsettled.subtract(&account.unconfirmed.all());
-        outstanding.unsettled.subtract(&account.unconfirmed.resolved);
-        outstanding.unsettled.subtract(&account.unconfirmed.taken_back);
+        outstanding
+            .unsettled
+            .subtract(&account.unconfirmed.resolved);
+        outstanding
+            .unsettled
+            .subtract(&account.unconfirmed.taken_back);
         let mut awaited = history.unsettled();
         if job.start.tracks_settlement {
             awaited.add(&account.unconfirmed.all());
         }
         Self {
-            watched: WatchedMessages::new(index.offsets_of(&outstanding.unsettled), Sample::default()),
+            watched: WatchedMessages::new(
+                index.offsets_of(&outstanding.unsettled),
+                Sample::default(),
+            ),
             uncertain: index.offsets_of(&account.uncertain),
             returns: restore_return_watcher(&job, history),
             grace_period: job.grace_period(),
@@ -158,8 +174,16 @@ impl PostRunWatch {
             has_read_returns: false,
             loss_detector: LossDetector::new(),
             last_sample: None,
-            unconfirmed: UnconfirmedMessages { expired: outstanding.expired.clone(), ..UnconfirmedMessages::default() },
-            settled_at_end: history.end.as_ref().and_then(|end| end.counts.get(SETTLED)).copied().unwrap_or(0),
+            unconfirmed: UnconfirmedMessages {
+                expired: outstanding.expired.clone(),
+                ..UnconfirmedMessages::default()
+            },
+            settled_at_end: history
+                .end
+                .as_ref()
+                .and_then(|end| end.counts.get(SETTLED))
+                .copied()
+                .unwrap_or(0),
             active_epoch: history.end.as_ref().and_then(|end| end.active_epoch),
             awaited,
             resolved_earlier: account.unconfirmed.resolved.clone(),
@@ -173,24 +197,44 @@ impl PostRunWatch {
     /// Takes the first sample, and accounts for what happened since the checkpoint.
     async fn take_baseline(&mut self) -> Result<Sample, WatchError> {
         let baseline = sample(&self.job, [self.watched.unsettled(), &self.uncertain]).await?;
-        let Checkpoint { outstanding, is_complete, settled, .. } = &mut self.checkpoint;
+        let Checkpoint {
+            outstanding,
+            is_complete,
+            settled,
+            ..
+        } = &mut self.checkpoint;
         let unsettled = self.watched.unsettled().clone();
-        if !*is_complete && *settled > self.account.checkpointed.count() && !deleted(&unsettled, &baseline).is_empty() {
-            outstanding.doubt.get_or_insert_with(|| SETTLEMENT_UNKNOWN.into());
+        if !*is_complete
+            && *settled > self.account.checkpointed.count()
+            && !deleted(&unsettled, &baseline).is_empty()
+        {
+            outstanding
+                .doubt
+                .get_or_insert_with(|| SETTLEMENT_UNKNOWN.into());
         }
         self.watched = WatchedMessages::new(unsettled, baseline.clone());
         if let Some(doubt) = &outstanding.doubt {
             self.watched.invalidate(Cause::Recorded(doubt.clone()));
         }
-        let skipped = outstanding.idle_epoch.map(|epoch| skipped_since(epoch, &self.watched, &baseline));
+        let skipped = outstanding
+            .idle_epoch
+            .map(|epoch| skipped_since(epoch, &self.watched, &baseline));
         match skipped.filter(|skipped| !skipped.is_empty()) {
-            Some(skipped) => self.unconfirmed.add(&UnconfirmedMessages::skipped(self.index.dead_letters_at(&skipped))),
-            None => outstanding.group_was_empty |= may_have_skipped(outstanding.idle_epoch, &self.watched, &baseline),
+            Some(skipped) => self.unconfirmed.add(&UnconfirmedMessages::skipped(
+                self.index.dead_letters_at(&skipped),
+            )),
+            None => {
+                outstanding.group_was_empty |=
+                    may_have_skipped(outstanding.idle_epoch, &self.watched, &baseline)
+            }
         }
         if !self.can_trust_gap(&baseline) {
             let skipped = self.watched.skip(&finished(&self.watched, &baseline));
             if skipped.values().any(|offsets| !offsets.is_empty()) {
-                self.checkpoint.outstanding.doubt.get_or_insert_with(|| UNOBSERVED.into());
+                self.checkpoint
+                    .outstanding
+                    .doubt
+                    .get_or_insert_with(|| UNOBSERVED.into());
             }
         }
         self.last_sample = Some(baseline.clone());
@@ -212,16 +256,23 @@ impl PostRunWatch {
         }
     }
 
-    /// Switches to the queue's current connection settings and credentials, provided they reach the same cluster.
+    /// Switches to the queue's current connection settings and credentials, provided they reach the
+    /// same cluster.
     pub fn reconnect(&mut self, connection: Option<(&str, &Kafka)>) {
-        if let Some((_, kafka)) = connection.filter(|(cluster, _)| *cluster == self.job.cluster_id) {
+        if let Some((_, kafka)) = connection.filter(|(cluster, _)| *cluster == self.job.cluster_id)
+        {
             self.job.queue.connector.spec.set(kafka);
         }
         self.job.queue.refresh_connection();
     }
 
-    /// Judges the messages again. If a topic or its dead letters are lost, they become unconfirmed and the watch ends.
-    pub async fn poll(&mut self, reason: Reason, dlq: DlqState) -> Result<PollResult<'_>, PostRunError> {
+    /// Judges the messages again. If a topic or its dead letters are lost, they become unconfirmed
+    /// and the watch ends.
+    pub async fn poll(
+        &mut self,
+        reason: Reason,
+        dlq: DlqState,
+    ) -> Result<PollResult<'_>, PostRunError> {
         match self.observe(dlq).await {
             Ok(can_return) => {
                 self.record_unconfirmed().await?;
@@ -234,21 +285,23 @@ impl PostRunWatch {
         }
     }
 
-    /// Reads the group's offsets first and the dead-letter topics second, because a failed record leaves the lag only after its
-    /// dead letter is written. Returns whether an uncertain message can still return.
+    /// Reads the group's offsets first and the dead-letter topics second, because a failed record
+    /// leaves the lag only after its dead letter is written. Returns whether an uncertain message
+    /// can still return.
     async fn observe(&mut self, dlq: DlqState) -> Result<bool, WatchError> {
         let before = match &self.last_sample {
             Some(sample) => sample.clone(),
             None => self.take_baseline().await?,
         };
         let dropped = self.loss_detector.check(&self.job, dlq, &before).await?;
-        if let Some(cause) =
-            dropped.or_else(|| find_unobserved_loss(&self.job, &self.returns, &before, self.checkpoint.ended_at))
-        {
+        if let Some(cause) = dropped.or_else(|| {
+            find_unobserved_loss(&self.job, &self.returns, &before, self.checkpoint.ended_at)
+        }) {
             self.watched.invalidate(cause);
         }
         let current = sample(&self.job, [self.watched.unsettled(), &self.uncertain]).await?;
-        self.grace_period.update(&current, &[&self.watched], self.clock.now());
+        self.grace_period
+            .update(&current, &[&self.watched], self.clock.now());
         self.read_returns(&before, &current).await?;
         self.judge(&before, &current);
         let can_return = has_pending(&self.uncertain, &before, &current);
@@ -257,14 +310,25 @@ impl PostRunWatch {
     }
 
     /// Ends the watch for a permanent `cause`. Nothing can confirm the unsettled messages any more.
-    async fn give_up(&mut self, reason: Reason, cause: String) -> Result<PollResult<'_>, PostRunError> {
+    async fn give_up(
+        &mut self,
+        reason: Reason,
+        cause: String,
+    ) -> Result<PollResult<'_>, PostRunError> {
         self.checkpoint.outstanding.doubt = Some(cause);
         self.mark_unsettled_as_unconfirmed();
         self.record_unconfirmed().await?;
         let result = self.result(reason, false);
         // A watch that never read the dead-letter topic would count late returns as settled.
-        let max_settled = if self.has_read_returns { u64::MAX } else { self.checkpoint.settled };
-        Ok(PollResult { settled: result.settled.min(max_settled), ..result })
+        let max_settled = if self.has_read_returns {
+            u64::MAX
+        } else {
+            self.checkpoint.settled
+        };
+        Ok(PollResult {
+            settled: result.settled.min(max_settled),
+            ..result
+        })
     }
 
     async fn read_returns(&mut self, before: &Sample, current: &Sample) -> Result<(), WatchError> {
@@ -278,7 +342,8 @@ impl PostRunWatch {
             current,
         };
         let mut taken_back = self.returns.poll(poll).await?;
-        // An earlier watch left these to another queue, which may have replayed them and been deleted since.
+        // An earlier watch left these to another queue, which may have replayed them and been
+        // deleted since.
         taken_back.subtract(&self.resolved_earlier);
         self.unconfirmed.taken_back.add(&taken_back);
         self.unconfirmed.ambiguous.add(self.returns.ambiguous());
@@ -287,12 +352,27 @@ impl PostRunWatch {
     }
 
     fn judge(&mut self, before: &Sample, current: &Sample) {
-        let settlement = self.watched.judge_with(before, current, &self.grace_period.hold(self.returns.retrying()));
+        let settlement = self.watched.judge_with(
+            before,
+            current,
+            &self.grace_period.hold(self.returns.retrying()),
+        );
         let is_in_doubt = settlement.cause.invalidates_offsets();
-        self.unconfirmed.add(&UnconfirmedMessages::find(&self.watched, is_in_doubt, current, &self.index));
-        // The offsets decide nothing while the group has no start offset, but a deleted message can never be received.
-        let expired = self.index.dead_letters_at(&deleted(self.watched.unsettled(), current));
-        self.unconfirmed.add(&UnconfirmedMessages { expired, ..UnconfirmedMessages::default() });
+        self.unconfirmed.add(&UnconfirmedMessages::find(
+            &self.watched,
+            is_in_doubt,
+            current,
+            &self.index,
+        ));
+        // The offsets decide nothing while the group has no start offset, but a deleted message can
+        // never be received.
+        let expired = self
+            .index
+            .dead_letters_at(&deleted(self.watched.unsettled(), current));
+        self.unconfirmed.add(&UnconfirmedMessages {
+            expired,
+            ..UnconfirmedMessages::default()
+        });
         if is_in_doubt && !has_pending(self.watched.unsettled(), before, current) {
             self.mark_unsettled_as_unconfirmed();
         }
@@ -301,14 +381,17 @@ impl PostRunWatch {
         outstanding.idle_epoch = idle_epoch(&self.watched, current);
         if is_in_doubt {
             outstanding.doubt = Some(settlement.cause.to_string());
-        } else if self.unconfirmed.skipped.is_empty() && self.account.unconfirmed.skipped.is_empty() {
+        } else if self.unconfirmed.skipped.is_empty() && self.account.unconfirmed.skipped.is_empty()
+        {
             outstanding.doubt = None;
         }
     }
 
     fn mark_unsettled_as_unconfirmed(&mut self) {
         for offsets in [self.watched.unsettled(), self.watched.skipped()] {
-            self.unconfirmed.add(&UnconfirmedMessages::skipped(self.index.dead_letters_at(offsets)));
+            self.unconfirmed.add(&UnconfirmedMessages::skipped(
+                self.index.dead_letters_at(offsets),
+            ));
         }
     }
 
@@ -326,37 +409,68 @@ impl PostRunWatch {
     /// Keeps what only the run or an earlier watch could observe.
     fn report(&self) -> Option<SettlementReport> {
         let current = self.returns.report(&self.job)?;
-        let Some(earlier) = self.checkpoint.report.clone() else { return Some(current) };
-        let ambiguous_topic = earlier.ambiguous_topic.clone().or(current.ambiguous_topic.clone());
+        let Some(earlier) = self.checkpoint.report.clone() else {
+            return Some(current);
+        };
+        let ambiguous_topic = earlier
+            .ambiguous_topic
+            .clone()
+            .or(current.ambiguous_topic.clone());
         let lag = earlier.lag;
-        let weaker = if current.blind_spot.is_none() && earlier.blind_spot.is_some() { earlier } else { current };
-        Some(SettlementReport { ambiguous_topic, lag, ..weaker })
+        let weaker = if current.blind_spot.is_none() && earlier.blind_spot.is_some() {
+            earlier
+        } else {
+            current
+        };
+        Some(SettlementReport {
+            ambiguous_topic,
+            lag,
+            ..weaker
+        })
     }
 
-    /// Appends the entry outside any transaction, because taking the transactional ID would fence a running replay. After an
-    /// error, the next poll tries again.
+    /// Appends the entry outside any transaction, because taking the transactional ID would fence a
+    /// running replay. After an error, the next poll tries again.
     async fn record_unconfirmed(&mut self) -> Result<(), PostRunError> {
         self.unconfirmed.resolved = self.resolved();
         let is_certain = self.has_read_returns && self.checkpoint.outstanding.is_certain();
-        if is_certain && self.report().is_some_and(|report| report.sees_all_failures()) {
+        if is_certain
+            && self
+                .report()
+                .is_some_and(|report| report.sees_all_failures())
+        {
             // The revised entry leaves out those that returned.
             self.unconfirmed.processed = self.unconfirmed.resolved.clone();
         }
-        if self.account.revised_unconfirmed(&self.unconfirmed).is_none() {
+        if self
+            .account
+            .revised_unconfirmed(&self.unconfirmed)
+            .is_none()
+        {
             return Ok(());
         }
-        // The entry replaces the previous one, which a former leader may have written after this watch began.
+        // The entry replaces the previous one, which a former leader may have written after this
+        // watch began.
         let queue = &self.job.queue;
         let uid = &self.job.start.uid;
         if let Some(replay) = queue.history_with(uid).await?.replay(uid) {
-            self.unconfirmed.add(&UnconfirmedMessages::recorded(&replay));
+            self.unconfirmed
+                .add(&UnconfirmedMessages::recorded(&replay));
         }
-        let Some(revised) = self.account.revised_unconfirmed(&self.unconfirmed) else { return Ok(()) };
+        let Some(revised) = self.account.revised_unconfirmed(&self.unconfirmed) else {
+            return Ok(());
+        };
         if !self.job.leadership.is_held() {
             return Err(PostRunError::LeaseLost);
         }
-        let record = revised.to_entry(uid).append(&queue.ledger, queue.dead_letter_topic_id, now());
-        queue.admin.append(record).await.map_err(PostRunError::AppendFailed)?;
+        let record = revised
+            .to_entry(uid)
+            .append(&queue.ledger, queue.dead_letter_topic_id, now());
+        queue
+            .admin
+            .append(record)
+            .await
+            .map_err(PostRunError::AppendFailed)?;
         self.account.unconfirmed = revised;
         Ok(())
     }
@@ -372,9 +486,19 @@ impl PostRunWatch {
         settled.subtract(&unconfirmed);
         let settled = settled.count();
         let has_unsettled = unsettled.count() > 0;
-        let have_all_returned = !has_unsettled && unconfirmed.is_empty() && settled <= self.settled_at_end;
-        let failed_step = if have_all_returned { self.checkpoint.unsettled_step } else { 0 };
-        let Outstanding { doubt, group_was_empty, idle_epoch, .. } = &self.checkpoint.outstanding;
+        let have_all_returned =
+            !has_unsettled && unconfirmed.is_empty() && settled <= self.settled_at_end;
+        let failed_step = if have_all_returned {
+            self.checkpoint.unsettled_step
+        } else {
+            0
+        };
+        let Outstanding {
+            doubt,
+            group_was_empty,
+            idle_epoch,
+            ..
+        } = &self.checkpoint.outstanding;
         let outstanding = Outstanding {
             unsettled,
             expired: account.unconfirmed.expired.clone(),
@@ -401,22 +525,42 @@ impl PostRunWatch {
 }
 
 async fn sample(job: &Job, offsets: [&Offsets; 2]) -> Result<Sample, WatchError> {
-    let non_empty = offsets.into_iter().flatten().filter(|(_, offsets)| !offsets.is_empty());
-    let mut sample = targets::sample(job, &non_empty.map(|(partition, _)| partition.clone()).collect()).await?;
+    let non_empty = offsets
+        .into_iter()
+        .flatten()
+        .filter(|(_, offsets)| !offsets.is_empty());
+    let mut sample = targets::sample(
+        job,
+        &non_empty.map(|(partition, _)| partition.clone()).collect(),
+    )
+    .await?;
     check_sample(job, &sample)?;
-    // The isolation level no longer matters, because everything that can settle is committed. Users may change it to unblock
-    // a stalled consumer.
+    // The isolation level no longer matters, because everything that can settle is committed. Users
+    // may change it to unblock a stalled consumer.
     sample.group.isolation.clear();
     Ok(sample)
 }
 
 fn recorded_doubt(history: &ReplayHistory) -> Option<String> {
-    let invalidation = history.intent.as_ref().and_then(|intent| intent.invalidation.as_ref());
-    let end = history.end.as_ref().filter(|end| end.counts.contains_key(DOUBTED));
-    invalidation.map(|invalidation| &invalidation.cause).or(end.map(|end| &end.message)).cloned()
+    let invalidation = history
+        .intent
+        .as_ref()
+        .and_then(|intent| intent.invalidation.as_ref());
+    let end = history
+        .end
+        .as_ref()
+        .filter(|end| end.counts.contains_key(DOUBTED));
+    invalidation
+        .map(|invalidation| &invalidation.cause)
+        .or(end.map(|end| &end.message))
+        .cloned()
 }
 
-/// Whether the group has yet to pass some of these offsets, regardless of whether passing them would prove settlement.
+/// Whether the group has yet to pass some of these offsets, regardless of whether passing them
+/// would prove settlement.
 fn has_pending(offsets: &Offsets, before: &Sample, current: &Sample) -> bool {
-    WatchedMessages::new(offsets.clone(), before.clone()).judge(before, current).pending > 0
+    WatchedMessages::new(offsets.clone(), before.clone())
+        .judge(before, current)
+        .pending
+        > 0
 }

@@ -1,7 +1,8 @@
 //! Follows replayed messages through an application's retry topics.
 //!
-//! A group commits a failed record only after writing it to the next topic. So if all commits are read before the topics are,
-//! a message that is still being retried shows in some retry topic, at an offset that its group has not passed.
+//! A group commits a failed record only after writing it to the next topic. So if all commits are
+//! read before the topics are, a message that is still being retried shows in some retry topic, at
+//! an offset that its group has not passed.
 
 use super::offsets::Offsets;
 use crate::api::RetryTopic;
@@ -26,39 +27,65 @@ struct Waiting {
 
 impl Retries {
     pub fn add(&mut self, job: &Job, retry: Coordinates, target: Coordinates, now: Millis) {
-        let topic = job.retry_topics().iter().find(|topic| topic.name == retry.topic);
+        let topic = job
+            .retry_topics()
+            .iter()
+            .find(|topic| topic.name == retry.topic);
         let grace_period = job.commit_rule().map_or(0, |rule| rule.grace_period);
-        let delayed_until =
-            topic.and_then(|topic| topic.delay_seconds).map(|delay| now + Millis::from(delay) * 1000 + grace_period);
-        self.0.insert(retry, Waiting { target, delayed_until });
+        let delayed_until = topic
+            .and_then(|topic| topic.delay_seconds)
+            .map(|delay| now + Millis::from(delay) * 1000 + grace_period);
+        self.0.insert(
+            retry,
+            Waiting {
+                target,
+                delayed_until,
+            },
+        );
     }
 
     pub fn remove_finished(&mut self, commits: &RetryCommits, now: Millis) {
         self.0.retain(|retry, waiting| {
             Some(now) < waiting.delayed_until
-                || commits.get(&retry.topic_partition()).is_none_or(|offset| *offset <= retry.offset)
+                || commits
+                    .get(&retry.topic_partition())
+                    .is_none_or(|offset| *offset <= retry.offset)
         });
     }
 
     pub fn waiting(&self) -> Offsets {
         let mut waiting = Offsets::new();
         for Waiting { target, .. } in self.0.values() {
-            waiting.entry(target.topic_partition()).or_default().insert(target.offset);
+            waiting
+                .entry(target.topic_partition())
+                .or_default()
+                .insert(target.offset);
         }
         waiting
     }
 }
 
 /// Reads each retry group's offsets on its own topic.
-pub async fn read_commits(admin: &Admin, topics: &[RetryTopic]) -> Result<RetryCommits, AdminError> {
+pub async fn read_commits(
+    admin: &Admin,
+    topics: &[RetryTopic],
+) -> Result<RetryCommits, AdminError> {
     let mut commits = RetryCommits::new();
     if topics.is_empty() {
         return Ok(commits);
     }
     let groups = topics.iter().map(|retry| retry.group_id.clone()).collect();
     for (group, offsets) in admin.consumer_groups_offsets(&groups).await? {
-        let is_own = |topic: &str| topics.iter().any(|retry| retry.name == topic && retry.group_id == group);
-        commits.extend(offsets?.into_iter().filter(|(partition, _)| is_own(&partition.topic)));
+        let is_own = |topic: &str| {
+            topics
+                .iter()
+                .any(|retry| retry.name == topic && retry.group_id == group)
+        };
+        commits.extend(
+            offsets?
+                .into_iter()
+                .filter(|(partition, _)| is_own(&partition.topic)),
+        );
     }
     Ok(commits)
 }

@@ -1,7 +1,8 @@
-//! Detects replayed messages that fail again. Every topic in which a failure can land is read from its end offset before the first
-//! send. An application's retry topics are read along with them.
+//! Detects replayed messages that fail again. Every topic in which a failure can land is read from
+//! its end offset before the first send. An application's retry topics are read along with them.
 //!
-//! The topics that failures are expected in must stay readable. The `other_topics` are watched as far as ACLs and retention allow.
+//! The topics that failures are expected in must stay readable. The `other_topics` are watched as
+//! far as ACLs and retention allow.
 
 mod contents;
 mod cursor;
@@ -81,7 +82,8 @@ pub struct ReturnWatcher {
     others: OtherTopics,
     retries: Retries,
     contents: SentContents,
-    /// The dead letters whose messages may or may not have returned, and a topic with such a record.
+    /// The dead letters whose messages may or may not have returned, and a topic with such a
+    /// record.
     ambiguous: PartitionSets,
     ambiguous_topic: Option<String>,
     /// Whether compaction may have removed a message that counts as settled.
@@ -89,11 +91,18 @@ pub struct ReturnWatcher {
 }
 
 impl ReturnWatcher {
-    /// Starts at the current end offsets. A topic that does not exist receives no dead letters and is skipped.
-    pub async fn start(admin: &Admin, group: &str, topics: &BTreeSet<String>) -> Result<Self, WatchError> {
+    /// Starts at the current end offsets. A topic that does not exist receives no dead letters and
+    /// is skipped.
+    pub async fn start(
+        admin: &Admin,
+        group: &str,
+        topics: &BTreeSet<String>,
+    ) -> Result<Self, WatchError> {
         let mut watcher = Self::from_starts(group, Vec::new());
         for topic in topics {
-            watcher.cursors.extend(TopicCursor::at_end(admin, topic).await?);
+            watcher
+                .cursors
+                .extend(TopicCursor::at_end(admin, topic).await?);
         }
         Ok(watcher)
     }
@@ -123,44 +132,75 @@ impl ReturnWatcher {
 
     /// The initial read positions in the other topics, for the ledger.
     pub fn other_starts(&self) -> Vec<WatchStart> {
-        self.others.cursors.iter().map(|cursor| cursor.start.clone()).collect()
+        self.others
+            .cursors
+            .iter()
+            .map(|cursor| cursor.start.clone())
+            .collect()
     }
 
-    /// Starts watching `topic` unless it is already watched, and returns whether it was added. The topic is read from its
-    /// beginning, because the group may have switched to it at any time since the last poll.
+    /// Starts watching `topic` unless it is already watched, and returns whether it was added. The
+    /// topic is read from its beginning, because the group may have switched to it at any time
+    /// since the last poll.
     pub async fn follow(&mut self, admin: &Admin, topic: &str) -> Result<bool, WatchError> {
-        if topic.is_empty() || self.cursors.iter().any(|cursor| cursor.start.topic == topic) {
+        if topic.is_empty()
+            || self
+                .cursors
+                .iter()
+                .any(|cursor| cursor.start.topic == topic)
+        {
             return Ok(false);
         }
-        let Some(mut cursor) = TopicCursor::at_end(admin, topic).await? else { return Ok(false) };
+        let Some(mut cursor) = TopicCursor::at_end(admin, topic).await? else {
+            return Ok(false);
+        };
         cursor.start.ends = cursor.log_starts(admin).await?;
         cursor.positions = cursor.start.ends.clone();
         self.cursors.push(cursor);
-        self.others.cursors.retain(|other| other.start.topic != topic);
+        self.others
+            .cursors
+            .retain(|other| other.start.topic != topic);
         Ok(true)
     }
 
     /// Skips what an earlier owner has already read.
     pub fn seek(&mut self, positions: &[WatchStart]) {
         for cursor in &mut self.cursors {
-            let is_same_topic =
-                |position: &&WatchStart| (&position.topic, position.id) == (&cursor.start.topic, cursor.start.id);
+            let is_same_topic = |position: &&WatchStart| {
+                (&position.topic, position.id) == (&cursor.start.topic, cursor.start.id)
+            };
             if let Some(position) = positions.iter().find(is_same_topic) {
                 cursor.positions = position.ends.clone();
             }
         }
     }
 
-    /// Skips dead letters that retention has deleted. This is safe only while no sent message could have returned.
+    /// Skips dead letters that retention has deleted. This is safe only while no sent message could
+    /// have returned.
     pub async fn skip_deleted(&mut self, admin: &Admin) -> Result<(), WatchError> {
         for cursor in &mut self.cursors {
             let topic = &cursor.start.topic;
-            let partitions = cursor.positions.keys().map(|partition| TopicPartition::new(topic, *partition)).collect();
-            let starts = admin.offsets(&partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?;
+            let partitions = cursor
+                .positions
+                .keys()
+                .map(|partition| TopicPartition::new(topic, *partition))
+                .collect();
+            let starts = admin
+                .offsets(
+                    &partitions,
+                    OffsetSpec::Earliest,
+                    Isolation::ReadUncommitted,
+                )
+                .await?;
             // A partition whose offset cannot be fetched is reported by the next `read`.
-            for (partition, start) in starts.into_iter().filter_map(|(partition, start)| Some((partition, start.ok()?)))
+            for (partition, start) in starts
+                .into_iter()
+                .filter_map(|(partition, start)| Some((partition, start.ok()?)))
             {
-                cursor.positions.entry(partition.partition).and_modify(|position| *position = start.max(*position));
+                cursor
+                    .positions
+                    .entry(partition.partition)
+                    .and_modify(|position| *position = start.max(*position));
             }
         }
         Ok(())
@@ -170,13 +210,19 @@ impl ReturnWatcher {
     pub fn positions(&self) -> Vec<WatchStart> {
         self.cursors
             .iter()
-            .map(|cursor| WatchStart { ends: cursor.positions.clone(), ..cursor.start.clone() })
+            .map(|cursor| WatchStart {
+                ends: cursor.positions.clone(),
+                ..cursor.start.clone()
+            })
             .collect()
     }
 
     /// The initial read positions, for the ledger.
     pub fn starts(&self) -> Vec<WatchStart> {
-        self.cursors.iter().map(|cursor| cursor.start.clone()).collect()
+        self.cursors
+            .iter()
+            .map(|cursor| cursor.start.clone())
+            .collect()
     }
 
     /// The sent messages that were waiting in a retry topic at the last read.
@@ -188,41 +234,71 @@ impl ReturnWatcher {
         &self.ambiguous
     }
 
-    /// Reads what is new, and stops watching the messages that have or may have returned. The group's offsets pass those too, so
-    /// this must come between taking a sample and judging by it. Returns the dead letters to take back.
+    /// Reads what is new, and stops watching the messages that have or may have returned. The
+    /// group's offsets pass those too, so this must come between taking a sample and judging by it.
+    /// Returns the dead letters to take back.
     pub async fn poll(&mut self, mut poll: ReturnPoll<'_>) -> Result<PartitionSets, WatchError> {
         let job = poll.job;
-        self.follow(&job.queue.admin, &poll.current.group.dead_letter_topic).await?;
+        self.follow(&job.queue.admin, &poll.current.group.dead_letter_topic)
+            .await?;
         let now = crate::time::now();
         let retry_commits = retries::read_commits(&job.queue.admin, job.retry_topics()).await?;
         let mut retries = self.retries.clone();
         retries.remove_finished(&retry_commits, now);
-        // Listing all topics is expensive, and a new one matters only if a message would settle without it.
+        // Listing all topics is expensive, and a new one matters only if a message would settle
+        // without it.
         let hold = poll.grace_period.hold(retries.waiting());
-        if poll.watched.iter().any(|watched| watched.would_settle(poll.before, poll.current, &hold)) {
-            self.others.discover(job, &self.cursors, Some(job.start.at)).boxed().await?;
+        if poll
+            .watched
+            .iter()
+            .any(|watched| watched.would_settle(poll.before, poll.current, &hold))
+        {
+            self.others
+                .discover(job, &self.cursors, Some(job.start.at))
+                .boxed()
+                .await?;
             self.check_compaction(&poll, &hold).boxed().await?;
         }
 
-        let Findings { mut returned, ambiguous, ambiguous_topic } = self.read(&poll).boxed().await?;
-        let retrying: Vec<_> = returned.extract_if(.., |found| self.is_retry_topic(job, &found.at.topic)).collect();
-        retrying.into_iter().for_each(|found| self.retries.add(job, found.at, found.target, now));
+        let Findings {
+            mut returned,
+            ambiguous,
+            ambiguous_topic,
+        } = self.read(&poll).boxed().await?;
+        let retrying: Vec<_> = returned
+            .extract_if(.., |found| self.is_retry_topic(job, &found.at.topic))
+            .collect();
+        retrying
+            .into_iter()
+            .for_each(|found| self.retries.add(job, found.at, found.target, now));
         self.retries.remove_finished(&retry_commits, now);
 
         for watched in &mut poll.watched {
-            returned.iter().for_each(|message| watched.forget(&message.target));
-            self.ambiguous.add(&poll.index.dead_letters_at(&watched.skip(&ambiguous)));
+            returned
+                .iter()
+                .for_each(|message| watched.forget(&message.target));
+            self.ambiguous
+                .add(&poll.index.dead_letters_at(&watched.skip(&ambiguous)));
         }
         self.ambiguous_topic = self.ambiguous_topic.take().or(ambiguous_topic);
         let taken_back = poll.account.add_returned(returned);
-        Ok(if job.start.closes_messages() { taken_back } else { PartitionSets::new() })
+        Ok(if job.start.closes_messages() {
+            taken_back
+        } else {
+            PartitionSets::new()
+        })
     }
 
-    async fn check_compaction(&mut self, poll: &ReturnPoll<'_>, hold: &Hold) -> Result<(), WatchError> {
+    async fn check_compaction(
+        &mut self,
+        poll: &ReturnPoll<'_>,
+        hold: &Hold,
+    ) -> Result<(), WatchError> {
         for watched in &poll.watched {
             if poll.job.start.has_compacted_target && !self.may_be_compacted {
                 let settling = watched.settling(poll.before, poll.current, hold);
-                self.may_be_compacted = compaction::is_any_removed(&poll.job.queue.settings, &settling).await?;
+                self.may_be_compacted =
+                    compaction::is_any_removed(&poll.job.queue.settings, &settling).await?;
             }
         }
         Ok(())
@@ -230,7 +306,8 @@ impl ReturnWatcher {
 
     async fn read(&mut self, poll: &ReturnPoll<'_>) -> Result<Findings, WatchError> {
         let queue = &poll.job.queue;
-        // Positions advance on a copy. If one topic fails, the returns found in the others must be found again.
+        // Positions advance on a copy. If one topic fails, the returns found in the others must be
+        // found again.
         let mut cursors = self.cursors.clone();
         let mut others = self.others.clone();
         let mut search = Search::new(poll, &self.group, &mut self.contents);
@@ -244,18 +321,25 @@ impl ReturnWatcher {
         Ok(search.findings)
     }
 
-    /// An application has one expected dead-letter topic, so any other is a retry topic, even if it is no longer known as one.
+    /// An application has one expected dead-letter topic, so any other is a retry topic, even if it
+    /// is no longer known as one.
     fn is_retry_topic(&self, job: &Job, topic: &str) -> bool {
         job.settling_kind() != Some(SettlingKind::Share)
             && topic != job.dead_letter_topic
-            && self.cursors.iter().any(|cursor| cursor.start.topic == topic)
+            && self
+                .cursors
+                .iter()
+                .any(|cursor| cursor.start.topic == topic)
     }
 
-    /// Says where the watch has looked, and what that proves. Returns `None` without a settling group.
+    /// Says where the watch has looked, and what that proves. Returns `None` without a settling
+    /// group.
     pub fn report(&self, job: &Job) -> Option<SettlementReport> {
         let kind = job.settling_kind()?;
         let visibility = Visibility {
-            order: job.commit_rule().map_or(CommitOrder::AfterDeadLetter, |rule| rule.order),
+            order: job
+                .commit_rule()
+                .map_or(CommitOrder::AfterDeadLetter, |rule| rule.order),
             are_returns_recognizable: kind == SettlingKind::Share
                 || job.route.provenance.format.are_returns_recognizable(),
             is_route_known: match kind {
@@ -264,16 +348,31 @@ impl ReturnWatcher {
                 SettlingKind::Consumer => false,
             },
         };
-        let blind_spot = self.others.unread.first().cloned().map(BlindSpot::Unread).or(visibility.blind_spot());
+        let blind_spot = self
+            .others
+            .unread
+            .first()
+            .cloned()
+            .map(BlindSpot::Unread)
+            .or(visibility.blind_spot());
         let blind_spot = blind_spot.or(self.may_be_compacted.then_some(BlindSpot::Compacted));
-        let topics = self.cursors.iter().chain(&self.others.cursors).map(|cursor| &cursor.start.topic);
-        let topics = topics.filter(|topic| !self.is_retry_topic(job, topic) && !self.others.unread.contains(*topic));
+        let topics = self
+            .cursors
+            .iter()
+            .chain(&self.others.cursors)
+            .map(|cursor| &cursor.start.topic);
+        let topics = topics.filter(|topic| {
+            !self.is_retry_topic(job, topic) && !self.others.unread.contains(*topic)
+        });
         Some(SettlementReport {
             strength: (kind != SettlingKind::Share || blind_spot.is_some())
                 .then(|| returns::strength(blind_spot.as_ref())),
             topics: topics.take(MAX_REPORTED_TOPICS).cloned().collect(),
             blind_spot: blind_spot.map(|cause| cause.to_string()),
-            ambiguous_topic: self.ambiguous_topic.clone().filter(|_| !self.ambiguous.is_empty()),
+            ambiguous_topic: self
+                .ambiguous_topic
+                .clone()
+                .filter(|_| !self.ambiguous.is_empty()),
             by_own_group: job.start.is_settled_by_own_group(),
             lag: None,
         })

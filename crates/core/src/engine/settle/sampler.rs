@@ -14,7 +14,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// During a sample that takes this long, a user could have stopped the consumers and reset the group's offsets.
+/// During a sample that takes this long, a user could have stopped the consumers and reset the
+/// group's offsets.
 const SLOW_SAMPLE: Duration = Duration::from_secs(1);
 
 #[derive(Debug, thiserror::Error)]
@@ -22,7 +23,10 @@ pub enum WatchError {
     #[error(transparent)]
     Admin(#[from] AdminError),
     #[error("cannot read the offsets of {partition}: {broker_error}")]
-    OffsetsUnavailable { partition: TopicPartition, broker_error: BrokerError },
+    OffsetsUnavailable {
+        partition: TopicPartition,
+        broker_error: BrokerError,
+    },
     #[error("not authorized to describe topic {topic}: grant Describe on it")]
     DescribeDenied { topic: String },
     #[error("topic {topic} was deleted or recreated since the replay was previewed")]
@@ -32,9 +36,14 @@ pub enum WatchError {
     #[error("cannot read the sent records, to check what became of them: {0}")]
     SentRecordsUnreadable(ReadError),
     #[error(
-        "dead letters of {partition} from offset {from} were deleted before they were read (the log now starts at {log_start}), so a returned message may have been missed"
+        "dead letters of {partition} from offset {from} were deleted before they were read (the \
+         log now starts at {log_start}), so a returned message may have been missed"
     )]
-    DeadLettersMissed { partition: TopicPartition, from: i64, log_start: i64 },
+    DeadLettersMissed {
+        partition: TopicPartition,
+        from: i64,
+        log_start: i64,
+    },
 }
 
 /// The group whose progress settles a message.
@@ -50,47 +59,92 @@ pub struct SettlingGroup {
 }
 
 impl SettlingGroup {
-    /// Looks up the group's type. A group that does not exist yet counts as one of the queue's own type; nothing settles until
-    /// it exists.
-    pub async fn find(queue: &Queue, group: &str, targets: &BTreeSet<String>) -> Result<Self, AdminError> {
+    /// Looks up the group's type. A group that does not exist yet counts as one of the queue's own
+    /// type; nothing settles until it exists.
+    pub async fn find(
+        queue: &Queue,
+        group: &str,
+        targets: &BTreeSet<String>,
+    ) -> Result<Self, AdminError> {
         let admin = &queue.admin;
         let rule = queue.settlement.commits();
         // Only a share group's queue is known to be on a cluster that can describe share groups.
-        let is_share =
-            rule.is_none() && admin.share_groups(&BTreeSet::from([group.into()])).await?.values().any(Option::is_some);
-        let default = if rule.is_some() { GroupKind::Classic } else { GroupKind::Share };
-        let protocol = if is_share { default } else { admin.group_kind(group).await?.unwrap_or(default) };
+        let is_share = rule.is_none()
+            && admin
+                .share_groups(&BTreeSet::from([group.into()]))
+                .await?
+                .values()
+                .any(Option::is_some);
+        let default = if rule.is_some() {
+            GroupKind::Classic
+        } else {
+            GroupKind::Share
+        };
+        let protocol = if is_share {
+            default
+        } else {
+            admin.group_kind(group).await?.unwrap_or(default)
+        };
         let (kind, commit_rule, retry_topics) = match rule {
             _ if protocol == GroupKind::Share => (SettlingKind::Share, None, Vec::new()),
-            Some(rule) if group == queue.group => {
-                (SettlingKind::Application, Some(rule.clone()), rule.retry_topics(admin, group, targets).await?)
-            }
+            Some(rule) if group == queue.group => (
+                SettlingKind::Application,
+                Some(rule.clone()),
+                rule.retry_topics(admin, group, targets).await?,
+            ),
             // Another group may be the same application under a new name.
-            Some(rule) => (SettlingKind::Consumer, Some(rule.clone()), rule.retry_topics(admin, group, targets).await?),
+            Some(rule) => (
+                SettlingKind::Consumer,
+                Some(rule.clone()),
+                rule.retry_topics(admin, group, targets).await?,
+            ),
             None => (SettlingKind::Consumer, None, Vec::new()),
         };
-        Ok(Self { group: group.into(), kind, protocol, commit_rule, retry_topics })
+        Ok(Self {
+            group: group.into(),
+            kind,
+            protocol,
+            commit_rule,
+            retry_topics,
+        })
     }
 
     /// Samples the group's membership and the settings that affect the meaning of its offsets.
     async fn sample_group(&self, admin: &Admin) -> Result<GroupSample, AdminError> {
         if self.kind != SettlingKind::Share {
             let empty = admin.group_size(&self.group, self.protocol).await? == Some(0);
-            return Ok(GroupSample { kind: self.kind, empty, ..GroupSample::default() });
+            return Ok(GroupSample {
+                kind: self.kind,
+                empty,
+                ..GroupSample::default()
+            });
         }
         let groups = BTreeSet::from([self.group.clone()]);
-        let (cluster, described, configs) =
-            tokio::try_join!(admin.cluster(), admin.share_groups(&groups), admin.group_configs(&groups))?;
+        let (cluster, described, configs) = tokio::try_join!(
+            admin.cluster(),
+            admin.share_groups(&groups),
+            admin.group_configs(&groups)
+        )?;
         let described = described.into_values().flatten().next();
         let rejected = |broker_error| {
             let action = format!("describe the configs of group {}", self.group);
-            AdminError::Rejected { action, broker_error }
+            AdminError::Rejected {
+                action,
+                broker_error,
+            }
         };
-        let configs = configs.into_values().next().transpose().map_err(rejected)?.unwrap_or_default();
+        let configs = configs
+            .into_values()
+            .next()
+            .transpose()
+            .map_err(rejected)?
+            .unwrap_or_default();
         let value = |name| configs.value(name).unwrap_or_default().to_string();
         Ok(GroupSample {
             kind: SettlingKind::Share,
-            empty: described.as_ref().is_none_or(|group| group.members.is_empty()),
+            empty: described
+                .as_ref()
+                .is_none_or(|group| group.members.is_empty()),
             members: described.as_ref().map(member_ids),
             epoch: described.as_ref().map_or(0, |group| group.epoch),
             isolation: value("share.isolation.level"),
@@ -99,9 +153,9 @@ impl SettlingGroup {
         })
     }
 
-    /// Samples the group and then its offsets. The group counts as empty only if it was empty throughout, because the last
-    /// acknowledgements of a departing consumer would otherwise look like altered offsets. After a slow sample, only the
-    /// members that stayed throughout are kept.
+    /// Samples the group and then its offsets. The group counts as empty only if it was empty
+    /// throughout, because the last acknowledgements of a departing consumer would otherwise look
+    /// like altered offsets. After a slow sample, only the members that stayed throughout are kept.
     async fn sample(
         &self,
         admin: &Admin,
@@ -114,7 +168,9 @@ impl SettlingGroup {
             group.empty = admin.group_size(&self.group, self.protocol).await? == Some(0);
         }
         if self.kind == SettlingKind::Share && (group.empty || began.elapsed() >= SLOW_SAMPLE) {
-            let described = admin.share_groups(&BTreeSet::from([self.group.clone()])).await?;
+            let described = admin
+                .share_groups(&BTreeSet::from([self.group.clone()]))
+                .await?;
             if let Some(after) = described.into_values().flatten().next() {
                 group.empty &= after.members.is_empty() && after.epoch == group.epoch;
                 group.members = group.members.map(|members| &members & &member_ids(&after));
@@ -123,18 +179,40 @@ impl SettlingGroup {
         Ok((group, offsets))
     }
 
-    async fn offsets(&self, admin: &Admin, partitions: &BTreeSet<TopicPartition>) -> Result<ShareOffsets, AdminError> {
+    async fn offsets(
+        &self,
+        admin: &Admin,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> Result<ShareOffsets, AdminError> {
         if self.kind == SettlingKind::Share {
-            return admin.share_group_offsets(&self.group, Some(partitions)).await;
+            return admin
+                .share_group_offsets(&self.group, Some(partitions))
+                .await;
         }
         let committed = admin.consumer_group_offsets(&self.group).await?;
-        let requested = committed.into_iter().filter(|(partition, _)| partitions.contains(partition));
-        Ok(requested.map(|(partition, offset)| (partition, ShareOffset { start: Some(offset), lag: None })).collect())
+        let requested = committed
+            .into_iter()
+            .filter(|(partition, _)| partitions.contains(partition));
+        Ok(requested
+            .map(|(partition, offset)| {
+                (
+                    partition,
+                    ShareOffset {
+                        start: Some(offset),
+                        lag: None,
+                    },
+                )
+            })
+            .collect())
     }
 }
 
 fn member_ids(group: &ShareGroup) -> BTreeSet<String> {
-    group.members.iter().map(|member| member.id.clone()).collect()
+    group
+        .members
+        .iter()
+        .map(|member| member.id.clone())
+        .collect()
 }
 
 /// Samples the settling group, if there is one, and the given target partitions.
@@ -143,14 +221,23 @@ pub async fn sample(
     settling_group: Option<&SettlingGroup>,
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<Sample, WatchError> {
-    let names: BTreeSet<String> = partitions.iter().map(|partition| partition.topic.clone()).collect();
-    // Retention moves the group's start offset too. With a log start read before it, deleted records would count as settled.
+    let names: BTreeSet<String> = partitions
+        .iter()
+        .map(|partition| partition.topic.clone())
+        .collect();
+    // Retention moves the group's start offset too. With a log start read before it, deleted
+    // records would count as settled.
     let group_and_log_starts = async {
         let group = match settling_group {
             Some(settling_group) => settling_group.sample(admin, partitions).await?,
             None => Default::default(),
         };
-        Ok((group, admin.offsets(partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?))
+        Ok((
+            group,
+            admin
+                .offsets(partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted)
+                .await?,
+        ))
     };
     let (topics, ((group, offsets), starts), ends, stable) = tokio::try_join!(
         admin.topics(&names),
@@ -163,9 +250,15 @@ pub async fn sample(
         let topic = match topics.get(&partition.topic) {
             Some(TopicLookup::Found(topic)) => topic,
             Some(TopicLookup::NotAuthorized) => {
-                return Err(WatchError::DescribeDenied { topic: partition.topic.clone() });
+                return Err(WatchError::DescribeDenied {
+                    topic: partition.topic.clone(),
+                });
             }
-            _ => return Err(WatchError::TopicLost { topic: partition.topic.clone() }),
+            _ => {
+                return Err(WatchError::TopicLost {
+                    topic: partition.topic.clone(),
+                });
+            }
         };
         let share = offsets.get(partition);
         let sampled = PartitionSample {
@@ -178,7 +271,10 @@ pub async fn sample(
         };
         samples.insert(partition.clone(), sampled);
     }
-    Ok(Sample { group, partitions: samples })
+    Ok(Sample {
+        group,
+        partitions: samples,
+    })
 }
 
 type Offsets = BTreeMap<TopicPartition, Result<i64, BrokerError>>;
@@ -186,15 +282,21 @@ type Offsets = BTreeMap<TopicPartition, Result<i64, BrokerError>>;
 fn offset(offsets: &Offsets, partition: &TopicPartition) -> Result<i64, WatchError> {
     match offsets.get(partition) {
         Some(Ok(offset)) => Ok(*offset),
-        Some(Err(broker_error)) => {
-            Err(WatchError::OffsetsUnavailable { partition: partition.clone(), broker_error: broker_error.clone() })
-        }
-        None => Err(WatchError::TopicLost { topic: partition.topic.clone() }),
+        Some(Err(broker_error)) => Err(WatchError::OffsetsUnavailable {
+            partition: partition.clone(),
+            broker_error: broker_error.clone(),
+        }),
+        None => Err(WatchError::TopicLost {
+            topic: partition.topic.clone(),
+        }),
     }
 }
 
 /// Fails if a topic was deleted or recreated, which changes its ID.
-pub async fn check_topics(admin: &Admin, expected: &BTreeMap<String, TopicId>) -> Result<(), WatchError> {
+pub async fn check_topics(
+    admin: &Admin,
+    expected: &BTreeMap<String, TopicId>,
+) -> Result<(), WatchError> {
     let lookups = admin.topics(&expected.keys().cloned().collect()).await?;
     for (topic, lookup) in lookups {
         match lookup {
@@ -211,6 +313,11 @@ pub async fn end_offsets(
     admin: &Admin,
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<BTreeMap<TopicPartition, i64>, WatchError> {
-    let ends = admin.offsets(partitions, OffsetSpec::Latest, Isolation::ReadUncommitted).await?;
-    partitions.iter().map(|partition| Ok((partition.clone(), offset(&ends, partition)?))).collect()
+    let ends = admin
+        .offsets(partitions, OffsetSpec::Latest, Isolation::ReadUncommitted)
+        .await?;
+    partitions
+        .iter()
+        .map(|partition| Ok((partition.clone(), offset(&ends, partition)?)))
+        .collect()
 }

@@ -6,15 +6,21 @@ use crate::engine::job::Job;
 use crate::kafka::TopicPartition;
 use std::collections::BTreeSet;
 
-pub async fn sample(job: &Job, partitions: &BTreeSet<TopicPartition>) -> Result<Sample, WatchError> {
+pub async fn sample(
+    job: &Job,
+    partitions: &BTreeSet<TopicPartition>,
+) -> Result<Sample, WatchError> {
     sampler::sample(&job.queue.admin, job.settling_group.as_ref(), partitions).await
 }
 
-/// Fails if a target was recreated. A transaction commits without an error in that case, but its records are lost.
+/// Fails if a target was recreated. A transaction commits without an error in that case, but its
+/// records are lost.
 pub fn check_sample(job: &Job, sample: &Sample) -> Result<(), WatchError> {
     for (partition, sampled) in &sample.partitions {
         if job.route.ids.get(&partition.topic) != Some(&sampled.topic_id) {
-            return Err(WatchError::TopicLost { topic: partition.topic.clone() });
+            return Err(WatchError::TopicLost {
+                topic: partition.topic.clone(),
+            });
         }
     }
     Ok(())

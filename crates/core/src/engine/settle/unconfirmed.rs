@@ -1,4 +1,5 @@
-//! Determines which sent messages may never have been processed. The ledger lists them, which makes them open again. No I/O.
+//! Determines which sent messages may never have been processed. The ledger lists them, which makes
+//! them open again. No I/O.
 
 use super::offsets::{Offsets, Sample, SettlingKind, WatchedMessages};
 use super::returns::SentIndex;
@@ -25,20 +26,46 @@ pub struct UnconfirmedMessages {
 
 impl UnconfirmedMessages {
     pub fn recorded(history: &ReplayHistory) -> Self {
-        let Some(entry) = &history.unconfirmed else { return Self::default() };
-        let Unconfirmed { expired, skipped, ambiguous, taken_back, resolved, processed, .. } = entry.clone();
-        Self { expired, skipped, ambiguous, taken_back, resolved, processed }
+        let Some(entry) = &history.unconfirmed else {
+            return Self::default();
+        };
+        let Unconfirmed {
+            expired,
+            skipped,
+            ambiguous,
+            taken_back,
+            resolved,
+            processed,
+            ..
+        } = entry.clone();
+        Self {
+            expired,
+            skipped,
+            ambiguous,
+            taken_back,
+            resolved,
+            processed,
+        }
     }
 
     pub fn skipped(skipped: PartitionSets) -> Self {
-        Self { skipped, ..Self::default() }
+        Self {
+            skipped,
+            ..Self::default()
+        }
     }
 
-    /// The unconfirmed ones among the `watched` messages. Returns must have been read after `sample` was taken.
+    /// The unconfirmed ones among the `watched` messages. Returns must have been read after
+    /// `sample` was taken.
     ///
-    /// If the group's offsets are in doubt, a message that they have passed can never settle: it may not have been delivered,
-    /// or its dead letter may have been lost.
-    pub fn find(watched: &WatchedMessages, is_in_doubt: bool, sample: &Sample, index: &SentIndex) -> Self {
+    /// If the group's offsets are in doubt, a message that they have passed can never settle: it
+    /// may not have been delivered, or its dead letter may have been lost.
+    pub fn find(
+        watched: &WatchedMessages,
+        is_in_doubt: bool,
+        sample: &Sample,
+        index: &SentIndex,
+    ) -> Self {
         let mut found = Self {
             expired: index.dead_letters_at(watched.expired()),
             skipped: index.dead_letters_at(watched.skipped()),
@@ -82,7 +109,14 @@ impl UnconfirmedMessages {
     }
 
     pub fn to_entry(&self, uid: &str) -> LedgerEntry {
-        let Self { expired, skipped, ambiguous, taken_back, resolved, processed } = self.clone();
+        let Self {
+            expired,
+            skipped,
+            ambiguous,
+            taken_back,
+            resolved,
+            processed,
+        } = self.clone();
         LedgerEntry::Unconfirmed(Unconfirmed {
             uid: uid.into(),
             expired,
@@ -108,15 +142,18 @@ pub fn deleted(offsets: &Offsets, sample: &Sample) -> Offsets {
     deleted
 }
 
-/// The epoch of a group that has no members and has passed none of the `watched` messages. For as long as the epoch
-/// stays the same, no consumer has joined, so a later watch can tell that any message passed in between was skipped. A consumer
-/// group's epoch is always 0, so a consumer that comes and goes in between leaves its messages unconfirmed.
+/// The epoch of a group that has no members and has passed none of the `watched` messages. For as
+/// long as the epoch stays the same, no consumer has joined, so a later watch can tell that any
+/// message passed in between was skipped. A consumer group's epoch is always 0, so a consumer that
+/// comes and goes in between leaves its messages unconfirmed.
 pub fn idle_epoch(watched: &WatchedMessages, sample: &Sample) -> Option<i32> {
-    let is_idle = has_no_consumer(sample) && !watched.is_empty() && watched.passed(sample).is_empty();
+    let is_idle =
+        has_no_consumer(sample) && !watched.is_empty() && watched.passed(sample).is_empty();
     is_idle.then_some(sample.group.epoch)
 }
 
-/// The `watched` messages that the group has skipped since it was idle at `epoch`. Deleted ones are expired instead.
+/// The `watched` messages that the group has skipped since it was idle at `epoch`. Deleted ones are
+/// expired instead.
 pub fn skipped_since(epoch: i32, watched: &WatchedMessages, sample: &Sample) -> Offsets {
     if !has_no_consumer(sample) || sample.group.epoch != epoch {
         return Offsets::new();
@@ -128,17 +165,29 @@ pub fn skipped_since(epoch: i32, watched: &WatchedMessages, sample: &Sample) -> 
     passed
 }
 
-/// Whether the group passed `watched` messages between two watches, and had no members at the start or the end of that gap.
-pub fn may_have_skipped(idle_epoch: Option<i32>, watched: &WatchedMessages, sample: &Sample) -> bool {
+/// Whether the group passed `watched` messages between two watches, and had no members at the start
+/// or the end of that gap.
+pub fn may_have_skipped(
+    idle_epoch: Option<i32>,
+    watched: &WatchedMessages,
+    sample: &Sample,
+) -> bool {
     (idle_epoch.is_some() || is_empty_share_group(sample)) && !watched.passed(sample).is_empty()
 }
 
-/// The `watched` messages that the group is done with, in order or not. Deleted ones are expired instead.
+/// The `watched` messages that the group is done with, in order or not. Deleted ones are expired
+/// instead.
 pub fn finished(watched: &WatchedMessages, sample: &Sample) -> Offsets {
     let mut finished = Offsets::new();
     for (partition, offsets) in watched.unsettled() {
-        let Some(sampled) = sample.partitions.get(partition) else { continue };
-        let until = if sampled.lag == Some(0) { sampled.high_watermark } else { sampled.start.unwrap_or(0) };
+        let Some(sampled) = sample.partitions.get(partition) else {
+            continue;
+        };
+        let until = if sampled.lag == Some(0) {
+            sampled.high_watermark
+        } else {
+            sampled.start.unwrap_or(0)
+        };
         if until > sampled.log_start {
             finished.insert(partition.clone(), offsets.within(sampled.log_start, until));
         }
@@ -179,27 +228,61 @@ mod tests {
             lag: Some(20 - start),
         };
         Sample {
-            group: GroupSample { empty: true, epoch, ..GroupSample::default() },
+            group: GroupSample {
+                empty: true,
+                epoch,
+                ..GroupSample::default()
+            },
             partitions: [(TopicPartition::new("orders", 0), partition)].into(),
         }
     }
 
     #[test]
     fn listed_message_keeps_its_cause() {
-        let mut messages = UnconfirmedMessages { expired: sets(0, 2), skipped: sets(2, 4), ..Default::default() };
+        let mut messages = UnconfirmedMessages {
+            expired: sets(0, 2),
+            skipped: sets(2, 4),
+            ..Default::default()
+        };
         messages.add(&UnconfirmedMessages::default());
-        messages.add(&UnconfirmedMessages { expired: sets(1, 3), skipped: sets(0, 6), ..Default::default() });
-        assert_eq!(messages, UnconfirmedMessages { expired: sets(0, 2), skipped: sets(2, 6), ..Default::default() });
+        messages.add(&UnconfirmedMessages {
+            expired: sets(1, 3),
+            skipped: sets(0, 6),
+            ..Default::default()
+        });
+        assert_eq!(
+            messages,
+            UnconfirmedMessages {
+                expired: sets(0, 2),
+                skipped: sets(2, 6),
+                ..Default::default()
+            }
+        );
     }
 
     #[test]
     fn reset_between_two_watches_is_noticed() {
         let watched = WatchedMessages::new(offsets(10, 20), Sample::default());
         assert_eq!(idle_epoch(&watched, &empty_group(4, 0, 10)), Some(4));
-        assert_eq!(idle_epoch(&watched, &empty_group(4, 0, 11)), None, "the next sample may settle the first message");
-        assert_eq!(skipped_since(4, &watched, &empty_group(4, 0, 15)), offsets(10, 15));
-        assert_eq!(skipped_since(4, &watched, &empty_group(4, 12, 15)), offsets(12, 15), "the others expired");
-        assert_eq!(skipped_since(4, &watched, &empty_group(6, 0, 15)), Offsets::new(), "a consumer came and went");
+        assert_eq!(
+            idle_epoch(&watched, &empty_group(4, 0, 11)),
+            None,
+            "the next sample may settle the first message"
+        );
+        assert_eq!(
+            skipped_since(4, &watched, &empty_group(4, 0, 15)),
+            offsets(10, 15)
+        );
+        assert_eq!(
+            skipped_since(4, &watched, &empty_group(4, 12, 15)),
+            offsets(12, 15),
+            "the others expired"
+        );
+        assert_eq!(
+            skipped_since(4, &watched, &empty_group(6, 0, 15)),
+            Offsets::new(),
+            "a consumer came and went"
+        );
     }
 
     #[test]

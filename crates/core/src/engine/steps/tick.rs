@@ -1,4 +1,5 @@
-//! One iteration of a sending replay: poll Kafka, let the canary decide, report the status, and act.
+//! One iteration of a sending replay: poll Kafka, let the canary decide, report the status, and
+//! act.
 
 use crate::api::outcome::Reason;
 use crate::engine::canary::{Action, Request, Verdict};
@@ -16,7 +17,8 @@ const SETTLING: &str = "the step is fully sent; waiting for the group to settle 
 const WAITING_FOR_MEMORY: &str =
     "taking turns with other replays and previews, to stay within the operator's memory limit";
 const HOLD_SUFFIX: &str = "so a failed message could be lost. Sending continues once that is fixed";
-const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset moved while it may have had no members, so the step size does not grow for now";
+const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset moved while it may have \
+                               had no members, so the step size does not grow for now";
 
 impl Run {
     pub async fn tick(&mut self) -> Result<(), RunError> {
@@ -26,14 +28,30 @@ impl Run {
             self.end_with(Reason::DLQGone, outcome::dlq_deleted_message(&self.account));
             return Ok(());
         }
-        let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
-        let operation = self.progress.begin_operation("checking the group's progress");
-        let context = PollContext { job: &self.job, account: &mut self.account, index: &self.index, requests };
+        let Some(steps) = self.phase.steps_mut() else {
+            return Ok(());
+        };
+        let operation = self
+            .progress
+            .begin_operation("checking the group's progress");
+        let context = PollContext {
+            job: &self.job,
+            account: &mut self.account,
+            index: &self.index,
+            requests,
+        };
         let polled = steps.observe(context).boxed().await;
         drop(operation);
-        let Some(observation) = self.unless_cancelled(polled, requests.cancel)? else { return Ok(()) };
-        let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
-        let request = Request { suspend: requests.suspend, cancel: requests.cancel };
+        let Some(observation) = self.unless_cancelled(polled, requests.cancel)? else {
+            return Ok(());
+        };
+        let Some(steps) = self.phase.steps_mut() else {
+            return Ok(());
+        };
+        let request = Request {
+            suspend: requests.suspend,
+            cancel: requests.cancel,
+        };
         let action = steps.canary.next(&observation, request, steps.clock.now());
         let poll_interval = steps.poll_interval();
         steps.archive_ended_step();
@@ -41,7 +59,8 @@ impl Run {
             steps.builder.release_memory();
         }
         self.record_watched_topics().await?;
-        self.record_checkpoint(matches!(action, Action::Pause | Action::Hold)).await?;
+        self.record_checkpoint(matches!(action, Action::Pause | Action::Hold))
+            .await?;
         // A replay that finishes records them together with its end.
         if !matches!(action, Action::Finish(_)) {
             self.record_with_unconfirmed(Vec::new()).await?;
@@ -56,42 +75,66 @@ impl Run {
         Ok(())
     }
 
-    /// Records a dead-letter topic that the group switched to during the replay, so that the next owner watches it too.
+    /// Records a dead-letter topic that the group switched to during the replay, so that the next
+    /// owner watches it too.
     async fn record_watched_topics(&mut self) -> Result<(), RunError> {
-        let Some(steps) = self.phase.steps() else { return Ok(()) };
+        let Some(steps) = self.phase.steps() else {
+            return Ok(());
+        };
         let starts = steps.returns.starts();
         if starts.len() <= self.job.start.watch_starts.len() {
             return Ok(());
         }
         self.job.start.watch_starts = starts;
-        self.record(vec![LedgerEntry::Start(self.job.start.clone())]).await
+        self.record(vec![LedgerEntry::Start(self.job.start.clone())])
+            .await
     }
 
-    /// Records what the next owner could not find out again: which batches settled, because a pause may outlast the target's
-    /// retention, and whether the group's offsets were invalidated. The intent lists no messages, because none is in flight
-    /// and the remaining ones get a new intent.
+    /// Records what the next owner could not find out again: which batches settled, because a pause
+    /// may outlast the target's retention, and whether the group's offsets were invalidated. The
+    /// intent lists no messages, because none is in flight and the remaining ones get a new intent.
     async fn record_checkpoint(&mut self, is_paused: bool) -> Result<(), RunError> {
-        let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
-        let has_new_settled =
-            steps.settled.as_ref().is_some_and(|settled| is_paused && settled.batches > steps.recorded.settled_batches);
+        let Some(steps) = self.phase.steps_mut() else {
+            return Ok(());
+        };
+        let has_new_settled = steps
+            .settled
+            .as_ref()
+            .is_some_and(|settled| is_paused && settled.batches > steps.recorded.settled_batches);
         let is_newly_invalidated = steps.invalidation().is_some() && !steps.recorded.invalidated;
-        // Messages sent after a pause must be judged and recovered from the offsets at that time, so they need a new intent.
+        // Messages sent after a pause must be judged and recovered from the offsets at that time,
+        // so they need a new intent.
         let has_unused_intent = is_paused && steps.intended > 0;
         if !has_new_settled && !is_newly_invalidated && !has_unused_intent {
             return Ok(());
         }
         steps.intended = 0;
-        let (step, size) = steps.canary.step().map_or((0, 0), |step| (step.number, step.size));
+        let (step, size) = steps
+            .canary
+            .step()
+            .map_or((0, 0), |step| (step.number, step.size));
         let uid = self.job.start.uid.clone();
         let (settled, invalidation) = steps.checkpoint();
-        let intent = Intent { uid, step, size, settled, invalidation, at: now(), ..Intent::default() };
-        // The next owner does not read the returns before the checkpoint, so it could not take their messages back.
-        self.record_with_unconfirmed(vec![LedgerEntry::Intent(intent)]).await
+        let intent = Intent {
+            uid,
+            step,
+            size,
+            settled,
+            invalidation,
+            at: now(),
+            ..Intent::default()
+        };
+        // The next owner does not read the returns before the checkpoint, so it could not take
+        // their messages back.
+        self.record_with_unconfirmed(vec![LedgerEntry::Intent(intent)])
+            .await
     }
 
     fn begin_step(&mut self, number: u32, size: u64) {
         if let Some(steps) = self.phase.steps_mut() {
-            steps.canary.record_step_started(number, size, steps.clock.now());
+            steps
+                .canary
+                .record_step_started(number, size, steps.clock.now());
             steps.intended = 0;
             steps.lag_meter = LagMeter::default();
             steps.before_step = self.account.sent.clone();
@@ -104,17 +147,28 @@ impl Run {
         let selected = self.account.selected.count();
         let throttled = self.job.queue.throttle_reason().map(String::from);
         let (reason, activity, mut notes) = match action {
-            Action::BeginStep { .. } | Action::Send { .. } => {
-                (Reason::Sending, "sending".into(), vec![throttled, self.memory_note()])
-            }
-            Action::Watch => (Reason::Settling, SETTLING.into(), vec![throttled, self.unsettled_note()]),
+            Action::BeginStep { .. } | Action::Send { .. } => (
+                Reason::Sending,
+                "sending".into(),
+                vec![throttled, self.memory_note()],
+            ),
+            Action::Watch => (
+                Reason::Settling,
+                SETTLING.into(),
+                vec![throttled, self.unsettled_note()],
+            ),
             Action::Pause => (Reason::Suspended, SUSPENDED_MESSAGE.into(), Vec::new()),
             Action::Hold => (Reason::DLQNotReady, self.hold_message(), Vec::new()),
             Action::Finish(_) => return,
         };
         let counts = self.step_counts();
         let step = counts.step.as_ref().map_or(0, |step| step.number);
-        notes.push(counts.step.is_some_and(|step| step.group_was_empty).then(|| GROUP_WAS_EMPTY.into()));
+        notes.push(
+            counts
+                .step
+                .is_some_and(|step| step.group_was_empty)
+                .then(|| GROUP_WAS_EMPTY.into()),
+        );
         let notes: Vec<_> = notes.into_iter().flatten().collect();
         let returned = match self.account.returned() {
             0 => String::new(),
@@ -123,7 +177,10 @@ impl Run {
         let routine = format!("step {step}{returned}, {sent} of {selected} sent: {activity}");
         let message = [&[routine][..], &notes].concat().join("; ");
         let note = matches!(reason, Reason::Sending | Reason::Settling).then(|| notes.join("; "));
-        self.progress.publish(crate::engine::Snapshot { note, ..self.snapshot(reason, message) });
+        self.progress.publish(crate::engine::Snapshot {
+            note,
+            ..self.snapshot(reason, message)
+        });
     }
 
     fn memory_note(&self) -> Option<String> {
@@ -148,7 +205,9 @@ impl Run {
             return Some(lag.describe(&self.job.start.settling_group));
         }
         match steps.watched.invalidation() {
-            Some(cause) => Some(format!("waiting for messages to return as dead letters ({cause})")),
+            Some(cause) => Some(format!(
+                "waiting for messages to return as dead letters ({cause})"
+            )),
             None if matches!(steps.settlement.cause, Cause::GracePeriod | Cause::Retrying) => {
                 Some(steps.settlement.cause.to_string())
             }
@@ -157,7 +216,11 @@ impl Run {
     }
 
     fn hold_message(&self) -> String {
-        match self.phase.steps().and_then(|steps| steps.loss_detector.loss()) {
+        match self
+            .phase
+            .steps()
+            .and_then(|steps| steps.loss_detector.loss())
+        {
             Some(loss) => format!("{}, {HOLD_SUFFIX}. {}", loss.description, loss.remedy),
             None => format!("the queue is not Ready, {HOLD_SUFFIX}"),
         }
@@ -165,12 +228,19 @@ impl Run {
 
     pub fn finish(&mut self, verdict: &Verdict) {
         let counts = self.step_counts();
-        let (reason, message) =
-            outcome::explain(verdict, Criteria::of(&self.job, counts.report.as_ref()), &self.account, &counts);
+        let (reason, message) = outcome::explain(
+            verdict,
+            Criteria::of(&self.job, counts.report.as_ref()),
+            &self.account,
+            &counts,
+        );
         self.end_with(reason, message);
     }
 
     pub fn step_counts(&self) -> StepCounts {
-        self.phase.steps().map(|steps| steps.counts(&self.job)).unwrap_or_default()
+        self.phase
+            .steps()
+            .map(|steps| steps.counts(&self.job))
+            .unwrap_or_default()
     }
 }

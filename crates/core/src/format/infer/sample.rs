@@ -38,20 +38,32 @@ impl Place {
                 text.push(' ');
             }
             follows_lowercase = c.is_ascii_lowercase();
-            text.push(if c.is_ascii_alphabetic() { c.to_ascii_lowercase() } else { ' ' });
+            text.push(if c.is_ascii_alphabetic() {
+                c.to_ascii_lowercase()
+            } else {
+                ' '
+            });
         }
         text.split_whitespace().map(str::to_owned).collect()
     }
 
     /// A long word also counts inside another, as in `originaltopic`.
     pub fn says(&self, wanted: &[&str]) -> bool {
-        let matches = |word: &String, wanted: &&str| word == wanted || (wanted.len() > 4 && word.contains(wanted));
-        self.words().iter().any(|word| wanted.iter().any(|wanted| matches(word, wanted)))
+        let matches = |word: &String, wanted: &&str| {
+            word == wanted || (wanted.len() > 4 && word.contains(wanted))
+        };
+        self.words()
+            .iter()
+            .any(|word| wanted.iter().any(|wanted| matches(word, wanted)))
     }
 
     pub fn encodings(&self) -> &'static [NumberEncoding] {
         match self {
-            Self::Header(_) => &[NumberEncoding::Text, NumberEncoding::BigEndian, NumberEncoding::LittleEndian],
+            Self::Header(_) => &[
+                NumberEncoding::Text,
+                NumberEncoding::BigEndian,
+                NumberEncoding::LittleEndian,
+            ],
             Self::Path(_) => &[NumberEncoding::Text],
         }
     }
@@ -71,7 +83,8 @@ pub enum Carrier {
 #[derive(Clone, Debug)]
 pub struct Sample {
     pub record: Record,
-    /// In the record's order. A string has lost its quotes. Objects are not listed, but their members are.
+    /// In the record's order. A string has lost its quotes. Objects are not listed, but their
+    /// members are.
     fields: Vec<(Place, Vec<u8>)>,
     /// The hash of everything that could be the message's value.
     contents: Vec<(Carrier, ContentHash)>,
@@ -85,7 +98,10 @@ pub struct Original {
 }
 
 pub fn neighbors(at: &Coordinates) -> [Coordinates; 2] {
-    [-1, 1].map(|step| Coordinates { offset: at.offset.saturating_add(step), ..at.clone() })
+    [-1, 1].map(|step| Coordinates {
+        offset: at.offset.saturating_add(step),
+        ..at.clone()
+    })
 }
 
 impl Sample {
@@ -95,10 +111,21 @@ impl Sample {
             contents: vec![(Carrier::Whole, ContentHash::of(&record))],
             record: record.clone(),
         };
-        for header in record.headers.iter().filter(|header| !header.key.starts_with(REDRIVE_PREFIX)).take(MAX_FIELDS) {
-            if let Some(name) = str::from_utf8(header.key).ok().filter(|name| is_plain(name) && !name.starts_with('.'))
+        for header in record
+            .headers
+            .iter()
+            .filter(|header| !header.key.starts_with(REDRIVE_PREFIX))
+            .take(MAX_FIELDS)
+        {
+            if let Some(name) = str::from_utf8(header.key)
+                .ok()
+                .filter(|name| is_plain(name) && !name.starts_with('.'))
             {
-                sample.fields.extend(header.value.map(|value| (Place::Header(name.into()), value.into())));
+                sample.fields.extend(
+                    header
+                        .value
+                        .map(|value| (Place::Header(name.into()), value.into())),
+                );
             }
         }
         if let Some(object) = record.value.as_deref().and_then(Object::from_bytes) {
@@ -107,16 +134,30 @@ impl Sample {
         sample
     }
 
-    fn add_members(&mut self, root: &Object<'_>, object: &Object<'_>, parent: &str, depth: usize, room: &mut usize) {
+    fn add_members(
+        &mut self,
+        root: &Object<'_>,
+        object: &Object<'_>,
+        parent: &str,
+        depth: usize,
+        room: &mut usize,
+    ) {
         // A large payload must not use up the room before the fields beside it are seen.
-        let members: Vec<_> = object.members.iter().filter(|(name, _)| is_plain(name)).take(*room).collect();
+        let members: Vec<_> = object
+            .members
+            .iter()
+            .filter(|(name, _)| is_plain(name))
+            .take(*room)
+            .collect();
         *room -= members.len();
         for (name, json) in members {
             let path = format!("{parent}.{name}");
             let encodings: &[_] = match json.as_bytes()[0] {
-                b'"' if depth == 1 && super::errors::is_error(&Place::Path(path.clone())) => {
-                    &[FieldEncoding::String, FieldEncoding::Base64, FieldEncoding::Surrounding]
-                }
+                b'"' if depth == 1 && super::errors::is_error(&Place::Path(path.clone())) => &[
+                    FieldEncoding::String,
+                    FieldEncoding::Base64,
+                    FieldEncoding::Surrounding,
+                ],
                 b'"' => &[FieldEncoding::String, FieldEncoding::Base64],
                 b'{' if depth == 1 => &[FieldEncoding::Inline, FieldEncoding::Surrounding],
                 b'{' | b'[' => &[FieldEncoding::Inline],
@@ -125,15 +166,22 @@ impl Sample {
             for &encoding in encodings {
                 if let Some(Some(bytes)) = root.decode(&path, encoding) {
                     self.contents.push((
-                        Carrier::Field(EnvelopeField { path: path.clone(), encoding }),
+                        Carrier::Field(EnvelopeField {
+                            path: path.clone(),
+                            encoding,
+                        }),
                         ContentHash::new(&bytes),
                     ));
                 }
             }
             match Object::parse(json) {
-                Some(inner) if depth < MAX_DEPTH => self.add_members(root, &inner, &path, depth + 1, room),
+                Some(inner) if depth < MAX_DEPTH => {
+                    self.add_members(root, &inner, &path, depth + 1, room)
+                }
                 Some(_) => {}
-                None => self.fields.extend(json::text(json).map(|text| (Place::Path(path), text.into_bytes()))),
+                None => self
+                    .fields
+                    .extend(json::text(json).map(|text| (Place::Path(path), text.into_bytes()))),
             }
         }
     }
@@ -143,8 +191,16 @@ impl Sample {
     }
 
     pub fn get(&self, place: &Place, pick: Pick) -> Option<&[u8]> {
-        let mut values = self.fields.iter().filter(|(other, _)| other == place).map(|(_, value)| value.as_slice());
-        if pick == Pick::First { values.next() } else { values.next_back() }
+        let mut values = self
+            .fields
+            .iter()
+            .filter(|(other, _)| other == place)
+            .map(|(_, value)| value.as_slice());
+        if pick == Pick::First {
+            values.next()
+        } else {
+            values.next_back()
+        }
     }
 
     pub fn text(&self, place: &Place) -> Option<&str> {
@@ -153,7 +209,9 @@ impl Sample {
 
     /// Whether some header or field holds exactly this text.
     pub fn mentions(&self, text: &str) -> bool {
-        self.fields.iter().any(|(_, value)| value == text.as_bytes())
+        self.fields
+            .iter()
+            .any(|(_, value)| value == text.as_bytes())
     }
 
     pub fn topic_in(&self, place: &Place) -> Option<&str> {
@@ -167,49 +225,80 @@ impl Sample {
     /// Returns the places that hold the original's value, perhaps written again.
     pub fn carriers(&self, original: &Record) -> impl Iterator<Item = &Carrier> {
         let hashes = Vec::from_iter(ContentHash::of_copies(original));
-        self.contents.iter().filter(move |(_, hash)| hashes.contains(hash)).map(|(carrier, _)| carrier)
+        self.contents
+            .iter()
+            .filter(move |(_, hash)| hashes.contains(hash))
+            .map(|(carrier, _)| carrier)
     }
 
     /// Returns the fields that could hold a value, each with every encoding that it can be read in.
     pub fn possible_values(&self) -> impl Iterator<Item = &EnvelopeField> {
-        self.contents.iter().filter_map(|(carrier, _)| match carrier {
-            Carrier::Field(field) => Some(field),
-            Carrier::Whole => None,
-        })
+        self.contents
+            .iter()
+            .filter_map(|(carrier, _)| match carrier {
+                Carrier::Field(field) => Some(field),
+                Carrier::Whole => None,
+            })
     }
 
     pub fn decode(&self, field: &EnvelopeField) -> Option<Option<Vec<u8>>> {
         Object::from_bytes(self.record.value.as_deref()?)?.decode(&field.path, field.encoding)
     }
 
-    /// Whether it has the original's key, or quotes its value. That confirms a position, but is too weak to find one.
+    /// Whether it has the original's key, or quotes its value. That confirms a position, but is too
+    /// weak to find one.
     fn resembles(&self, original: &Record) -> bool {
-        let quoted = original.value.as_deref().filter(|value| value.len() >= MIN_QUOTED_BYTES);
+        let quoted = original
+            .value
+            .as_deref()
+            .filter(|value| value.len() >= MIN_QUOTED_BYTES);
         let has_key = |key: &[u8]| {
             self.record.key.as_deref() == Some(key)
-                || self.fields.iter().any(|(place, value)| value == key && place.says(&["key"]))
+                || self
+                    .fields
+                    .iter()
+                    .any(|(place, value)| value == key && place.says(&["key"]))
         };
         original.key.as_deref().is_some_and(has_key)
             || quoted.is_some_and(|quoted| {
-                self.fields.iter().any(|(_, value)| memchr::memmem::find(value, quoted).is_some())
+                self.fields
+                    .iter()
+                    .any(|(_, value)| memchr::memmem::find(value, quoted).is_some())
             })
     }
 
-    /// Returns the claimed record that it resembles. An offset that is off by one names a neighbor, which must therefore differ.
+    /// Returns the claimed record that it resembles. An offset that is off by one names a neighbor,
+    /// which must therefore differ.
     pub fn confirmed<'r>(
         &self,
         claims: &[Coordinates],
         record_at: impl Fn(&Coordinates) -> Option<&'r Record>,
     ) -> Option<Original> {
-        let resembles = |at: &Coordinates| record_at(at).is_some_and(|record| self.resembles(record));
-        let at = claims.iter().find(|at| resembles(at) && !neighbors(at).iter().any(resembles))?;
-        Some(Original { topic: at.topic.clone(), record: record_at(at)?.clone() })
+        let resembles =
+            |at: &Coordinates| record_at(at).is_some_and(|record| self.resembles(record));
+        let at = claims
+            .iter()
+            .find(|at| resembles(at) && !neighbors(at).iter().any(resembles))?;
+        Some(Original {
+            topic: at.topic.clone(),
+            record: record_at(at)?.clone(),
+        })
     }
 
     /// Returns the sources that it names, or else all of them.
-    pub fn likely_sources<'s>(&self, sources: impl Iterator<Item = &'s String> + Clone) -> Vec<&'s String> {
-        let named: Vec<_> = sources.clone().filter(|source| self.mentions(source)).collect();
-        if named.is_empty() { sources.collect() } else { named }
+    pub fn likely_sources<'s>(
+        &self,
+        sources: impl Iterator<Item = &'s String> + Clone,
+    ) -> Vec<&'s String> {
+        let named: Vec<_> = sources
+            .clone()
+            .filter(|source| self.mentions(source))
+            .collect();
+        if named.is_empty() {
+            sources.collect()
+        } else {
+            named
+        }
     }
 
     /// Returns the positions in these topics that its headers and fields could name.
@@ -217,14 +306,26 @@ impl Sample {
         let numbers = |words| -> BTreeSet<i64> {
             let fields = self.fields.iter().filter(|(place, _)| place.says(words));
             fields
-                .flat_map(|(place, bytes)| place.encodings().iter().filter_map(|encoding| number(bytes, *encoding)))
+                .flat_map(|(place, bytes)| {
+                    place
+                        .encodings()
+                        .iter()
+                        .filter_map(|encoding| number(bytes, *encoding))
+                })
                 .collect()
         };
         let offsets = numbers(OFFSET);
         let mut claims = Vec::new();
-        for partition in numbers(PARTITION).into_iter().filter_map(|partition| i32::try_from(partition).ok()) {
+        for partition in numbers(PARTITION)
+            .into_iter()
+            .filter_map(|partition| i32::try_from(partition).ok())
+        {
             for topic in topics {
-                claims.extend(offsets.iter().map(|offset| Coordinates::new(*topic, partition, *offset)));
+                claims.extend(
+                    offsets
+                        .iter()
+                        .map(|offset| Coordinates::new(*topic, partition, *offset)),
+                );
             }
             if claims.len() >= MAX_CLAIMS {
                 break;

@@ -5,14 +5,23 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
 
-fn record(partition: i32, offset: i64, key: Option<&str>, value: &str, headers: &[(&str, Vec<u8>)]) -> Record {
+fn record(
+    partition: i32,
+    offset: i64,
+    key: Option<&str>,
+    value: &str,
+    headers: &[(&str, Vec<u8>)],
+) -> Record {
     Record {
         partition,
         offset,
         timestamp: 1_000,
         key: key.map(|key| key.to_owned().into()),
         value: Some(value.to_owned().into()),
-        headers: headers.iter().map(|(name, value)| Header::new(name, Some(value))).collect(),
+        headers: headers
+            .iter()
+            .map(|(name, value)| Header::new(name, Some(value)))
+            .collect(),
         codec: None,
     }
 }
@@ -20,8 +29,16 @@ fn record(partition: i32, offset: i64, key: Option<&str>, value: &str, headers: 
 /// Each order has fields that look like its own position, and happen to be right.
 fn orders() -> Vec<Record> {
     let order = |(partition, offset)| {
-        let value = json!({"id": offset, "topic": "orders", "partition": partition, "offset": offset}).to_string();
-        record(partition, offset, Some(&format!("k{offset}")), &value, &[("tenant", b"eu".into())])
+        let value =
+            json!({"id": offset, "topic": "orders", "partition": partition, "offset": offset})
+                .to_string();
+        record(
+            partition,
+            offset,
+            Some(&format!("k{offset}")),
+            &value,
+            &[("tenant", b"eu".into())],
+        )
     };
     [(0, 3), (1, 260), (0, 9)].map(order).into()
 }
@@ -31,40 +48,86 @@ fn value(original: &Record) -> &str {
 }
 
 fn bare(original: &Record, added: &[(&str, Vec<u8>)]) -> Record {
-    let added = added.iter().map(|(name, value)| Header::new(name, Some(value)));
-    Record { headers: original.headers.iter().chain(added).collect(), timestamp: 2_000, ..original.clone() }
+    let added = added
+        .iter()
+        .map(|(name, value)| Header::new(name, Some(value)));
+    Record {
+        headers: original.headers.iter().chain(added).collect(),
+        timestamp: 2_000,
+        ..original.clone()
+    }
 }
 
 fn wrapped(envelope: &Value) -> Record {
-    Record { timestamp: 2_000, ..record(0, 0, None, &envelope.to_string(), &[]) }
+    Record {
+        timestamp: 2_000,
+        ..record(0, 0, None, &envelope.to_string(), &[])
+    }
 }
 
 fn infer_with(sources: &[&str], located: &[Located]) -> Inference {
-    let log = BTreeMap::from([0, 1].map(|partition| (partition, LogRange { start: 2, end: 999, stable: 999 })));
-    let sources = sources.iter().map(|name| (name.to_string(), log.clone())).collect();
+    let log = BTreeMap::from([0, 1].map(|partition| {
+        (
+            partition,
+            LogRange {
+                start: 2,
+                end: 999,
+                stable: 999,
+            },
+        )
+    }));
+    let sources = sources
+        .iter()
+        .map(|name| (name.to_string(), log.clone()))
+        .collect();
     let all = ["billing", "audit"].map(String::from).into();
-    infer(&Group { id: "billing", sources: &sources, all: &all }, located)
+    infer(
+        &Group {
+            id: "billing",
+            sources: &sources,
+            all: &all,
+        },
+        located,
+    )
 }
 
 fn located(write: impl Fn(&Record) -> Record) -> Vec<Located> {
-    let locate = |record: Record| (Sample::new(write(&record)), Some(Original { topic: "orders".into(), record }));
+    let locate = |record: Record| {
+        (
+            Sample::new(write(&record)),
+            Some(Original {
+                topic: "orders".into(),
+                record,
+            }),
+        )
+    };
     orders().into_iter().map(locate).collect()
 }
 
 fn mapping(inference: Inference) -> InferredMapping {
-    let Inference::Mapping(inferred) = inference else { panic!("{inference:?}") };
+    let Inference::Mapping(inferred) = inference else {
+        panic!("{inference:?}")
+    };
     *inferred
 }
 
 #[test]
 fn fields_of_the_payload_are_no_position() {
-    let inferred = mapping(infer_with(&["orders"], &located(|original| bare(original, &[]))));
+    let inferred = mapping(infer_with(
+        &["orders"],
+        &located(|original| bare(original, &[])),
+    ));
     let expected = json!({"topic": {"value": "orders"}, "error": {}, "pick": "Last", "copy": "Exact", "timestamp": "Failure", "commit": "Unordered"});
     assert_eq!(json!(inferred.mapping), expected);
 
-    let inline = |original: &Record| wrapped(&json!({"body": serde_json::from_str::<Value>(value(original)).unwrap()}));
+    let inline = |original: &Record| {
+        wrapped(&json!({"body": serde_json::from_str::<Value>(value(original)).unwrap()}))
+    };
     let inferred = mapping(infer_with(&["orders"], &located(inline))).mapping;
-    assert_eq!(json!(inferred.envelope), json!({"value": {"path": ".body", "encoding": "Inline"}}));
+    assert_eq!(
+        json!(inferred.envelope),
+        json!({"value": {"path": ".body", "encoding": "Inline"}})
+    );
     assert_eq!(inferred.copy, CopyFidelity::ExactValue);
 }
 
@@ -73,11 +136,21 @@ fn copies_are_trusted_only_if_all_were_found_unchanged() {
     let mut samples = located(|original| bare(original, &[]));
     samples[0].1 = None;
     let inferred = mapping(infer_with(&["orders"], &samples));
-    assert_eq!((inferred.found, inferred.sampled, inferred.mapping.copy), (2, 3, CopyFidelity::Reserialized));
+    assert_eq!(
+        (inferred.found, inferred.sampled, inferred.mapping.copy),
+        (2, 3, CopyFidelity::Reserialized)
+    );
 
-    let spaced =
-        |original: &Record| Record { value: Some(value(original).replace(':', ": ").into()), ..bare(original, &[]) };
-    assert_eq!(mapping(infer_with(&["orders"], &located(spaced))).mapping.copy, CopyFidelity::Reserialized);
+    let spaced = |original: &Record| Record {
+        value: Some(value(original).replace(':', ": ").into()),
+        ..bare(original, &[])
+    };
+    assert_eq!(
+        mapping(infer_with(&["orders"], &located(spaced)))
+            .mapping
+            .copy,
+        CopyFidelity::Reserialized
+    );
 }
 
 #[test]
@@ -87,13 +160,25 @@ fn says_what_is_missing() {
         other => panic!("{other:?}"),
     };
     let unfound = |record| [(Sample::new(record), None)];
-    let no_partition = wrapped(&json!({"originalTopic": "orders", "originalOffset": 3, "errorMessage": "x"}));
-    assert!(refusal(&unfound(no_partition)).ends_with("an offset in .originalOffset, but no partition"));
-    assert!(refusal(&unfound(record(0, 0, None, "\0\0avro", &[]))).ends_with("only JSON envelopes can be unwrapped"));
+    let no_partition =
+        wrapped(&json!({"originalTopic": "orders", "originalOffset": 3, "errorMessage": "x"}));
+    assert!(
+        refusal(&unfound(no_partition)).ends_with("an offset in .originalOffset, but no partition")
+    );
+    assert!(
+        refusal(&unfound(record(0, 0, None, "\0\0avro", &[])))
+            .ends_with("only JSON envelopes can be unwrapped")
+    );
 
     let first = record(0, 0, Some("k"), "v", &[]);
     let zeros = bare(&first, &[("partition", vec![0; 4]), ("offset", vec![0; 8])]);
-    let cause = refusal(&[(Sample::new(zeros), Some(Original { topic: "orders".into(), record: first }))]);
+    let cause = refusal(&[(
+        Sample::new(zeros),
+        Some(Original {
+            topic: "orders".into(),
+            record: first,
+        }),
+    )]);
     assert!(cause.contains("byte order"), "{cause}");
 }
 
@@ -102,7 +187,10 @@ fn several_sources_need_a_topic_in_the_dead_letter() {
     let numbers = |original: &Record| {
         bare(
             original,
-            &[("partition", original.partition.to_string().into()), ("offset", original.offset.to_string().into())],
+            &[
+                ("partition", original.partition.to_string().into()),
+                ("offset", original.offset.to_string().into()),
+            ],
         )
     };
     let inferred = mapping(infer_with(&["orders", "refunds"], &located(numbers))).mapping;
@@ -111,37 +199,85 @@ fn several_sources_need_a_topic_in_the_dead_letter() {
 
 #[test]
 fn dead_letters_of_other_applications_are_left_out() {
-    let of_group = |group: &'static str| move |original: &Record| bare(original, &[("consumer-group", group.into())]);
-    assert_eq!(infer_with(&["orders"], &located(of_group("audit"))), Inference::OtherOwner);
-    let inferred =
-        mapping(infer_with(&["orders"], &[located(of_group("audit")), located(of_group("billing"))].concat()));
-    assert_eq!((inferred.sampled, inferred.mapping.owner.unwrap().header), (3, "consumer-group".into()));
+    let of_group = |group: &'static str| {
+        move |original: &Record| bare(original, &[("consumer-group", group.into())])
+    };
+    assert_eq!(
+        infer_with(&["orders"], &located(of_group("audit"))),
+        Inference::OtherOwner
+    );
+    let inferred = mapping(infer_with(
+        &["orders"],
+        &[located(of_group("audit")), located(of_group("billing"))].concat(),
+    ));
+    assert_eq!(
+        (inferred.sampled, inferred.mapping.owner.unwrap().header),
+        (3, "consumer-group".into())
+    );
 
     let mut samples = located(|original| bare(original, &[("source-topic", b"orders".into())]));
-    samples.push((Sample::new(record(0, 7, None, "x", &[("source-topic", b"invoices".into())])), None));
+    samples.push((
+        Sample::new(record(
+            0,
+            7,
+            None,
+            "x",
+            &[("source-topic", b"invoices".into())],
+        )),
+        None,
+    ));
     let inferred = mapping(infer_with(&["orders"], &samples));
-    assert_eq!((inferred.source_topics, inferred.mapping.copy), (vec!["orders".into()], CopyFidelity::Exact));
+    assert_eq!(
+        (inferred.source_topics, inferred.mapping.copy),
+        (vec!["orders".into()], CopyFidelity::Exact)
+    );
 }
 
 #[test]
 fn place_that_names_the_group_tells_other_owners_apart() {
-    let of_app = |app: &'static str| move |original: &Record| bare(original, &[("app", app.into())]);
-    let inferred = mapping(infer_with(&["orders"], &[located(of_app("mailer")), located(of_app("billing"))].concat()));
-    assert_eq!((inferred.sampled, inferred.mapping.owner.unwrap().header), (3, "app".into()));
+    let of_app =
+        |app: &'static str| move |original: &Record| bare(original, &[("app", app.into())]);
+    let inferred = mapping(infer_with(
+        &["orders"],
+        &[located(of_app("mailer")), located(of_app("billing"))].concat(),
+    ));
+    assert_eq!(
+        (inferred.sampled, inferred.mapping.owner.unwrap().header),
+        (3, "app".into())
+    );
 }
 
 #[test]
 fn key_that_a_neighbor_shares_confirms_no_position() {
-    let sample = Sample::new(record(0, 0, Some("a"), r#"{"partition": 0, "offset": 4}"#, &[]));
+    let sample = Sample::new(record(
+        0,
+        0,
+        Some("a"),
+        r#"{"partition": 0, "offset": 4}"#,
+        &[],
+    ));
     let confirmed = |keys: [&str; 3]| {
-        let log: Vec<_> = (3..).zip(keys).map(|(offset, key)| record(0, offset, Some(key), "v", &[])).collect();
+        let log: Vec<_> = (3..)
+            .zip(keys)
+            .map(|(offset, key)| record(0, offset, Some(key), "v", &[]))
+            .collect();
         let claims = sample.claims(&[&"orders".into()]);
-        let original = sample.confirmed(&claims, |at| log.iter().find(|record| record.offset == at.offset));
+        let original = sample.confirmed(&claims, |at| {
+            log.iter().find(|record| record.offset == at.offset)
+        });
         original.map(|original| original.record.offset)
     };
-    assert_eq!([["b", "a", "b"], ["a", "a", "b"], ["a", "b", "b"]].map(confirmed), [Some(4), None, None]);
-    let Inference::Refused(cause) = infer_with(&["orders"], &[(sample, None)]) else { panic!() };
-    assert!(cause.ends_with("tells the record there from its neighbors"), "{cause}");
+    assert_eq!(
+        [["b", "a", "b"], ["a", "a", "b"], ["a", "b", "b"]].map(confirmed),
+        [Some(4), None, None]
+    );
+    let Inference::Refused(cause) = infer_with(&["orders"], &[(sample, None)]) else {
+        panic!()
+    };
+    assert!(
+        cause.ends_with("tells the record there from its neighbors"),
+        "{cause}"
+    );
 }
 
 #[test]
@@ -149,11 +285,16 @@ fn older_format_ends_the_trust() {
     let mut samples = located(|original| bare(original, &[("error", b"boom".into())]));
     let newer: Vec<_> = samples.iter().map(|(sample, _)| sample.clone()).collect();
     let original = samples[0].1.clone().unwrap();
-    let older = Sample::new(wrapped(&json!({"payload": value(&original.record), "error": "boom"})));
+    let older = Sample::new(wrapped(
+        &json!({"payload": value(&original.record), "error": "boom"}),
+    ));
     assert!(has_other_shape(&older, &newer) && !has_other_shape(&newer[0], &newer[1..]));
     samples.push((older, Some(original)));
     let inferred = mapping(infer_with(&["orders"], &samples));
-    assert_eq!((inferred.unmatched.as_deref(), inferred.mapping.copy), (Some("0@0"), CopyFidelity::Reserialized));
+    assert_eq!(
+        (inferred.unmatched.as_deref(), inferred.mapping.copy),
+        (Some("0@0"), CopyFidelity::Reserialized)
+    );
 }
 
 #[test]
@@ -161,37 +302,66 @@ fn values_tell_a_trace_and_a_class_from_data() {
     let envelope = |class: fn(i64) -> String| {
         let write = |original: &Record| {
             let trace = "Traceback (most recent call last):";
-            wrapped(&json!({"body": value(original), "errorType": class(original.offset), "tb": trace}))
+            wrapped(
+                &json!({"body": value(original), "errorType": class(original.offset), "tb": trace}),
+            )
         };
-        mapping(infer_with(&["orders"], &located(write))).mapping.envelope.unwrap()
+        mapping(infer_with(&["orders"], &located(write)))
+            .mapping
+            .envelope
+            .unwrap()
     };
     let repeated = envelope(|_| "Timeout".into());
-    assert_eq!((repeated.error_class, repeated.error_trace), (Some(".errorType".into()), Some(".tb".into())));
-    assert_eq!(envelope(|offset| format!("jane.doe{offset}")).error_class, None);
+    assert_eq!(
+        (repeated.error_class, repeated.error_trace),
+        (Some(".errorType".into()), Some(".tb".into()))
+    );
+    assert_eq!(
+        envelope(|offset| format!("jane.doe{offset}")).error_class,
+        None
+    );
 }
 
 #[test]
 fn error_added_to_the_message_is_taken_off() {
     let write = |original: &Record| {
         let value = value(original).replace('}', r#","error":"boom"}"#);
-        Record { value: Some(value.into()), ..bare(original, &[]) }
+        Record {
+            value: Some(value.into()),
+            ..bare(original, &[])
+        }
     };
     let inferred = mapping(infer_with(&["orders"], &located(write))).mapping;
-    let expected = json!({"value": {"path": ".error", "encoding": "Surrounding"}, "errorMessage": ".error"});
+    let expected =
+        json!({"value": {"path": ".error", "encoding": "Surrounding"}, "errorMessage": ".error"});
     assert_eq!(json!(inferred.envelope), expected);
 }
 
 #[test]
 fn expired_originals_leave_a_position_but_no_trust() {
     let at = |offset: &str| {
-        let headers = [("dlq_topic", b"orders".into()), ("dlq_partition", b"0".into()), ("dlq_offset", offset.into())];
-        mapping(infer_with(&["orders"], &[(Sample::new(record(0, 0, None, "v", &headers)), None)]))
+        let headers = [
+            ("dlq_topic", b"orders".into()),
+            ("dlq_partition", b"0".into()),
+            ("dlq_offset", offset.into()),
+        ];
+        mapping(infer_with(
+            &["orders"],
+            &[(Sample::new(record(0, 0, None, "v", &headers)), None)],
+        ))
     };
     assert_eq!(
-        (at("1").found, at("1").mapping.has_position(), at("1").mapping.copy),
+        (
+            at("1").found,
+            at("1").mapping.has_position(),
+            at("1").mapping.copy
+        ),
         (0, true, CopyFidelity::Reserialized)
     );
-    assert!(!at("5").mapping.has_position(), "the record at that offset is another one");
+    assert!(
+        !at("5").mapping.has_position(),
+        "the record at that offset is another one"
+    );
 }
 
 /// Joins words as some programmer might.

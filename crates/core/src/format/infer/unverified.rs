@@ -1,4 +1,5 @@
-//! Maps dead letters whose originals have expired, by names alone. Nothing is trusted, so no copy is sent without consent. Pure.
+//! Maps dead letters whose originals have expired, by names alone. Nothing is trusted, so no copy
+//! is sent without consent. Pure.
 
 use super::sample::{Carrier, OFFSET, PARTITION, Place, Sample, TOPIC};
 use super::{Draft, Group, Position, context, errors};
@@ -6,16 +7,23 @@ use crate::api::{EnvelopeField, FieldEncoding, HeaderMapping, NumberEncoding, Pi
 use crate::format::mapped::number;
 
 /// The usual names of an envelope's value, the least ambiguous first.
-const VALUE: [&str; 8] = ["value", "payload", "body", "data", "event", "record", "message", "original"];
+const VALUE: [&str; 8] = [
+    "value", "payload", "body", "data", "event", "record", "message", "original",
+];
 
 pub fn mapping(group: &Group<'_>, samples: &[&Sample]) -> Option<HeaderMapping> {
-    let (headers, paths): (Vec<_>, Vec<_>) =
-        context(samples, None, &[]).into_iter().partition(|place| matches!(place, Place::Header(_)));
-    let is_envelope = paths.iter().any(|place| names_source(group, samples, place) || errors::is_error(place));
+    let (headers, paths): (Vec<_>, Vec<_>) = context(samples, None, &[])
+        .into_iter()
+        .partition(|place| matches!(place, Place::Header(_)));
+    let is_envelope = paths
+        .iter()
+        .any(|place| names_source(group, samples, place) || errors::is_error(place));
     let places = if is_envelope { &paths } else { &headers };
 
     let mut draft = Draft::default();
-    let topic = places.iter().find(|place| place.says(TOPIC) && names_source(group, samples, place))?;
+    let topic = places
+        .iter()
+        .find(|place| place.says(TOPIC) && names_source(group, samples, place))?;
     draft.set_topic(Some(topic), group, samples);
     match expired_position(group, samples, places, topic) {
         Some(position) => draft.set_position(&position),
@@ -27,8 +35,16 @@ pub fn mapping(group: &Group<'_>, samples: &[&Sample]) -> Option<HeaderMapping> 
     let mut added = headers.clone();
     if is_envelope {
         draft.envelope.value = value_field(samples, &draft);
-        added = context(samples, draft.envelope.value.clone().map(Carrier::Field).as_ref(), &[]);
-        draft.envelope.key = draft.envelope.value.as_ref().and_then(|value| key_field(samples, &added, value));
+        added = context(
+            samples,
+            draft.envelope.value.clone().map(Carrier::Field).as_ref(),
+            &[],
+        );
+        draft.envelope.key = draft
+            .envelope
+            .value
+            .as_ref()
+            .and_then(|value| key_field(samples, &added, value));
     }
     draft.set_owner(&added, samples, group.id);
     errors::add(&mut draft, &added, samples);
@@ -36,7 +52,11 @@ pub fn mapping(group: &Group<'_>, samples: &[&Sample]) -> Option<HeaderMapping> 
 }
 
 fn names_source(group: &Group<'_>, samples: &[&Sample], place: &Place) -> bool {
-    samples.iter().all(|sample| sample.text(place).is_some_and(|name| group.sources.contains_key(name)))
+    samples.iter().all(|sample| {
+        sample
+            .text(place)
+            .is_some_and(|name| group.sources.contains_key(name))
+    })
 }
 
 /// A position that is still in the log would have led to the original, so it must be wrong.
@@ -50,7 +70,10 @@ fn expired_position<'p>(
     let offset = places.iter().find(|place| place.says(OFFSET))?;
     for sample in samples {
         let read = |place| number(sample.get(place, Pick::Last)?, NumberEncoding::Text);
-        let log = group.sources.get(sample.text(topic)?)?.get(&read(partition)?.try_into().ok()?)?;
+        let log = group
+            .sources
+            .get(sample.text(topic)?)?
+            .get(&read(partition)?.try_into().ok()?)?;
         if read(offset)? >= log.start {
             return None;
         }
@@ -62,32 +85,66 @@ fn expired_position<'p>(
     })
 }
 
-/// Prefers the outermost field, and base64 to text. An object that holds the position is part of the envelope.
+/// Prefers the outermost field, and base64 to text. An object that holds the position is part of
+/// the envelope.
 fn value_field(samples: &[&Sample], draft: &Draft) -> Option<EnvelopeField> {
     let mut ranked = Vec::new();
     for field in samples.first()?.possible_values() {
         let place = Place::Path(field.path.clone());
         let is_context = errors::is_error(&place)
             || place.says(&["key", "headers", "id", "type", "time", "timestamp"])
-            || draft.mapped.iter().any(|other| format!("{}.", other.name()).starts_with(&format!("{}.", field.path)));
+            || draft
+                .mapped
+                .iter()
+                .any(|other| format!("{}.", other.name()).starts_with(&format!("{}.", field.path)));
         if let Some(rank) = VALUE.iter().position(|word| place.says(&[word]))
             && !is_context
             && field.encoding != FieldEncoding::Surrounding
             && is_in_all(samples, field)
         {
-            ranked.push(((field.path.matches('.').count(), rank, field.encoding != FieldEncoding::Base64), field));
+            ranked.push((
+                (
+                    field.path.matches('.').count(),
+                    rank,
+                    field.encoding != FieldEncoding::Base64,
+                ),
+                field,
+            ));
         }
     }
-    ranked.into_iter().min_by_key(|(rank, _)| *rank).map(|(_, field)| field.clone())
+    ranked
+        .into_iter()
+        .min_by_key(|(rank, _)| *rank)
+        .map(|(_, field)| field.clone())
 }
 
-fn key_field(samples: &[&Sample], places: &[Place], value: &EnvelopeField) -> Option<EnvelopeField> {
-    let place = places.iter().find(|place| matches!(place, Place::Path(_)) && place.says(&["key"]))?;
-    let encoded = EnvelopeField { path: place.name().into(), encoding: FieldEncoding::Base64 };
+fn key_field(
+    samples: &[&Sample],
+    places: &[Place],
+    value: &EnvelopeField,
+) -> Option<EnvelopeField> {
+    let place = places
+        .iter()
+        .find(|place| matches!(place, Place::Path(_)) && place.says(&["key"]))?;
+    let encoded = EnvelopeField {
+        path: place.name().into(),
+        encoding: FieldEncoding::Base64,
+    };
     // A short text often passes for base64, but then decodes to binary data.
-    let is_text = |sample: &&Sample| sample.decode(&encoded).is_some_and(|key| key.unwrap_or_default().is_ascii());
+    let is_text = |sample: &&Sample| {
+        sample
+            .decode(&encoded)
+            .is_some_and(|key| key.unwrap_or_default().is_ascii())
+    };
     let is_encoded = value.encoding == FieldEncoding::Base64 && samples.iter().all(is_text);
-    Some(if is_encoded { encoded } else { EnvelopeField { encoding: FieldEncoding::String, ..encoded } })
+    Some(if is_encoded {
+        encoded
+    } else {
+        EnvelopeField {
+            encoding: FieldEncoding::String,
+            ..encoded
+        }
+    })
 }
 
 fn is_in_all(samples: &[&Sample], field: &EnvelopeField) -> bool {

@@ -16,8 +16,19 @@ fn named(name: &str) -> Format {
 }
 
 fn record<K: AsRef<str>, V: AsRef<[u8]>>(headers: &[(K, V)]) -> Record {
-    let headers = headers.iter().map(|(key, value)| Header::new(key.as_ref(), Some(value.as_ref()))).collect();
-    Record { partition: 1, offset: 7, timestamp: 99, key: None, value: Some("v".into()), headers, codec: None }
+    let headers = headers
+        .iter()
+        .map(|(key, value)| Header::new(key.as_ref(), Some(value.as_ref())))
+        .collect();
+    Record {
+        partition: 1,
+        offset: 7,
+        timestamp: 99,
+        key: None,
+        value: Some("v".into()),
+        headers,
+        codec: None,
+    }
 }
 
 fn coordinates(prefix: &str, is_binary: bool, offset: i64) -> Vec<(String, Vec<u8>)> {
@@ -26,13 +37,20 @@ fn coordinates(prefix: &str, is_binary: bool, offset: i64) -> Vec<(String, Vec<u
     } else {
         (b"2".to_vec(), offset.to_string().into_bytes())
     };
-    [("topic", b"orders".to_vec()), ("partition", partition), ("offset", offset)]
-        .map(|(name, value)| (format!("{prefix}{name}"), value))
-        .into()
+    [
+        ("topic", b"orders".to_vec()),
+        ("partition", partition),
+        ("offset", offset),
+    ]
+    .map(|(name, value)| (format!("{prefix}{name}"), value))
+    .into()
 }
 
 fn source(format: &Format, record: &Record) -> Result<String, String> {
-    format.parse(record).map(|parsed| parsed.source.record().to_string()).map_err(|error| error.to_string())
+    format
+        .parse(record)
+        .map(|parsed| parsed.source.record().to_string())
+        .map_err(|error| error.to_string())
 }
 
 #[test]
@@ -46,9 +64,19 @@ fn presets_read_the_newest_coordinates_and_strip_only_their_headers() {
         ("SmallRye", "dead-letter-", false, 5),
     ] {
         let own = ["kafka_correlationId", "x-tenant"].map(|key| (key.to_owned(), b"a".to_vec()));
-        let record =
-            record(&[own.to_vec(), coordinates(prefix, is_binary, 5), coordinates(prefix, is_binary, 1234)].concat());
-        assert_eq!(source(&named(name), &record), Ok(format!("orders-2@{newest}")), "{name}");
+        let record = record(
+            &[
+                own.to_vec(),
+                coordinates(prefix, is_binary, 5),
+                coordinates(prefix, is_binary, 1234),
+            ]
+            .concat(),
+        );
+        assert_eq!(
+            source(&named(name), &record),
+            Ok(format!("orders-2@{newest}")),
+            "{name}"
+        );
         let copy = named(name).embedded(&record).unwrap();
         assert_eq!(
             Vec::from_iter(copy.headers.iter().map(|header| header.key)),
@@ -80,12 +108,28 @@ fn original_timestamp_is_read_only_if_it_belongs_to_the_position() {
             ([first.clone(), second].concat(), Some(2000)),
             ([first, coordinates(prefix, true, 9)].concat(), None),
             (coordinates(prefix, true, 5), None),
-            (timed_coordinates(prefix, &1000_i64.to_be_bytes(), "NoTimestampType"), None),
-            (timed_coordinates(prefix, &(-1_i64).to_be_bytes(), "CreateTime"), None),
-            (timed_coordinates(prefix, b"1798271629285", "CreateTime"), None),
+            (
+                timed_coordinates(prefix, &1000_i64.to_be_bytes(), "NoTimestampType"),
+                None,
+            ),
+            (
+                timed_coordinates(prefix, &(-1_i64).to_be_bytes(), "CreateTime"),
+                None,
+            ),
+            (
+                timed_coordinates(prefix, b"1798271629285", "CreateTime"),
+                None,
+            ),
         ];
         for (row, (headers, expected)) in rows.into_iter().enumerate() {
-            assert_eq!(named(name).parse(&record(&headers)).unwrap().original_timestamp, expected, "{name}, row {row}");
+            assert_eq!(
+                named(name)
+                    .parse(&record(&headers))
+                    .unwrap()
+                    .original_timestamp,
+                expected,
+                "{name}, row {row}"
+            );
         }
     }
 }
@@ -98,8 +142,15 @@ fn custom_mapping_of_spring_headers_reads_and_strips_the_timestamp() {
         "offset": {"header": "kafka_dlt-original-offset", "encoding": "BigEndian"},
     });
     let format = format("billing", json!({"format": "Custom", "custom": custom}));
-    let record = record(&timed_coordinates("kafka_dlt-original-", &1000_i64.to_be_bytes(), "CreateTime"));
-    assert_eq!(format.parse(&record).unwrap().original_timestamp, Some(1000));
+    let record = record(&timed_coordinates(
+        "kafka_dlt-original-",
+        &1000_i64.to_be_bytes(),
+        "CreateTime",
+    ));
+    assert_eq!(
+        format.parse(&record).unwrap().original_timestamp,
+        Some(1000)
+    );
     assert_eq!(format.embedded(&record).unwrap().headers.iter().count(), 0);
 }
 
@@ -107,10 +158,27 @@ fn custom_mapping_of_spring_headers_reads_and_strips_the_timestamp() {
 fn only_connect_accepts_a_record_without_coordinates() {
     for name in DeadLetterFormat::named() {
         let parsed = source(&named(&name.to_string()), &record(&[("tenant", "a")]));
-        assert_eq!(parsed.ok(), (name == DeadLetterFormat::Connect).then(|| "dlt-1@7".into()), "{name}");
+        assert_eq!(
+            parsed.ok(),
+            (name == DeadLetterFormat::Connect).then(|| "dlt-1@7".into()),
+            "{name}"
+        );
     }
-    assert_eq!(named("Connect").parse(&record(&[("tenant", "a")])).unwrap().source.position(), None);
-    assert!(named("Connect").parse(&record(&coordinates("__connect.errors.", false, 5))).unwrap().source.is_known());
+    assert_eq!(
+        named("Connect")
+            .parse(&record(&[("tenant", "a")]))
+            .unwrap()
+            .source
+            .position(),
+        None
+    );
+    assert!(
+        named("Connect")
+            .parse(&record(&coordinates("__connect.errors.", false, 5)))
+            .unwrap()
+            .source
+            .is_known()
+    );
 }
 
 #[test]
@@ -135,7 +203,11 @@ fn owner_separates_groups_and_connectors() {
     assert!(is_own("connect-s3", connect.clone(), "s3"));
     assert!(!is_own("connect-s3", connect.clone(), "connect-s3"));
     assert!(is_own("overridden", connect, "s3"));
-    assert!(!is_own("overridden", json!({"format": "Connect", "connector": "jdbc"}), "overridden"));
+    assert!(!is_own(
+        "overridden",
+        json!({"format": "Connect", "connector": "jdbc"}),
+        "overridden"
+    ));
 }
 
 #[test]
@@ -157,12 +229,26 @@ fn custom_mapping_trims_the_topic_and_strips_what_it_names() {
     ]);
     let parsed = format.parse(&record).unwrap();
     assert_eq!(
-        (parsed.source.record().to_string().as_str(), &*parsed.message, parsed.is_exact),
+        (
+            parsed.source.record().to_string().as_str(),
+            &*parsed.message,
+            parsed.is_exact
+        ),
         ("orders-0@3", "System.Exception", false)
     );
-    assert_eq!(Vec::from_iter(format.error_texts(&record)), [&b"System.Exception"[..], b"no iban"]);
     assert_eq!(
-        Vec::from_iter(format.embedded(&record).unwrap().headers.iter().map(|header| header.key)),
+        Vec::from_iter(format.error_texts(&record)),
+        [&b"System.Exception"[..], b"no iban"]
+    );
+    assert_eq!(
+        Vec::from_iter(
+            format
+                .embedded(&record)
+                .unwrap()
+                .headers
+                .iter()
+                .map(|header| header.key)
+        ),
         [b"failed-at-all"]
     );
 }

@@ -1,7 +1,9 @@
-//! Finds the dead letters that a script has resent. The copy keeps their headers, so its own dead letter names them.
+//! Finds the dead letters that a script has resent. The copy keeps their headers, so its own dead
+//! letter names them.
 //!
-//! Records with one key that name each other, directly or not, are a *family*, and its latest copy stands for the others. That
-//! depends only on which dead letters exist, so every queue of the group chooses the same one, in whatever order it reads.
+//! Records with one key that name each other, directly or not, are a *family*, and its latest copy
+//! stands for the others. That depends only on which dead letters exist, so every queue of the
+//! group chooses the same one, in whatever order it reads.
 
 use super::{Need, Redelivery, any_id};
 use crate::api::dlq_query::RedeliveryCause;
@@ -62,7 +64,8 @@ impl CopyLog {
         if self.copies.len() < MAX_COPIES {
             self.copies.insert(copy.id, copy.into());
         } else {
-            copy.records().for_each(|record| _ = self.past_limit.insert(any_id(record)));
+            copy.records()
+                .for_each(|record| _ = self.past_limit.insert(any_id(record)));
         }
     }
 
@@ -78,7 +81,10 @@ impl CopyLog {
         if !std::mem::take(&mut self.has_changed) {
             return None;
         }
-        Some(Copies { past_limit: self.past_limit.clone(), ..Copies::new(self.copies.values().cloned().collect()) })
+        Some(Copies {
+            past_limit: self.past_limit.clone(),
+            ..Copies::new(self.copies.values().cloned().collect())
+        })
     }
 }
 
@@ -92,7 +98,9 @@ impl Copies {
         for (index, copy) in list.iter().enumerate() {
             for record in copy.records() {
                 let members = latest.get_or_default(any_id(record).partition());
-                let mut member = *members.entry((record.offset, copy.key_hash)).or_insert(index);
+                let mut member = *members
+                    .entry((record.offset, copy.key_hash))
+                    .or_insert(index);
                 while member != index {
                     member = std::mem::replace(&mut later[member], index);
                 }
@@ -102,8 +110,15 @@ impl Copies {
         for index in (0..later.len()).rev() {
             later[index] = later[later[index]];
         }
-        latest.values_mut().flat_map(BTreeMap::values_mut).for_each(|index| *index = later[*index]);
-        Self { list, latest, past_limit: PositionSet::default() }
+        latest
+            .values_mut()
+            .flat_map(BTreeMap::values_mut)
+            .for_each(|index| *index = later[*index]);
+        Self {
+            list,
+            latest,
+            past_limit: PositionSet::default(),
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -118,7 +133,10 @@ impl Copies {
     pub(super) fn need(&self, message: &Message) -> Option<Need> {
         let source = message.dead_letter.source.record();
         let key_hash = message.dead_letter.key_hash;
-        if let Some(copy) = self.latest_of(source, key_hash).filter(|copy| copy.stands_for(message)) {
+        if let Some(copy) = self
+            .latest_of(source, key_hash)
+            .filter(|copy| copy.stands_for(message))
+        {
             return Some(copy.compare(message));
         }
         if self.past_limit.contains(any_id(source)) {
@@ -126,9 +144,13 @@ impl Copies {
         }
 
         let origin = &message.replayed.as_ref()?.origin.at;
-        let copy = self.latest_of(origin, key_hash).filter(|copy| copy.source != *origin)?;
-        // A copy from before the message's last replay may be closed already, so it cannot stand for the message.
-        let is_later = copy.source.partition == source.partition && copy.source.offset > source.offset;
+        let copy = self
+            .latest_of(origin, key_hash)
+            .filter(|copy| copy.source != *origin)?;
+        // A copy from before the message's last replay may be closed already, so it cannot stand
+        // for the message.
+        let is_later =
+            copy.source.partition == source.partition && copy.source.offset > source.offset;
         Some(if is_later && !message.is_from_replay_topic() {
             copy.compare(message)
         } else {
@@ -138,19 +160,39 @@ impl Copies {
 
     /// Whether a copy may stand for this record, whatever its key and its topic's ID.
     pub fn may_replace(&self, record: Position<'_>) -> bool {
-        let record = Position { id: TopicId::nil(), ..record };
+        let record = Position {
+            id: TopicId::nil(),
+            ..record
+        };
         let keys = (record.offset, None)..=(record.offset, Some(u64::MAX));
-        let families = self.latest.get(record.partition()).map(|members| members.range(keys));
-        let mut copies = families.into_iter().flatten().map(|(_, index)| &self.list[*index]);
-        copies.any(|copy| any_id(&copy.source) != record || copy.names_itself()) || self.past_limit.contains(record)
+        let families = self
+            .latest
+            .get(record.partition())
+            .map(|members| members.range(keys));
+        let mut copies = families
+            .into_iter()
+            .flatten()
+            .map(|(_, index)| &self.list[*index]);
+        copies.any(|copy| any_id(&copy.source) != record || copy.names_itself())
+            || self.past_limit.contains(record)
     }
 
-    /// Returns the selected dead letter of each latest copy. It is another one than the copy's own if that failed twice.
-    pub fn selected(&self, dlq_id: TopicId, selection: &PartitionSets) -> BTreeMap<CopyId, DeadLetterId> {
+    /// Returns the selected dead letter of each latest copy. It is another one than the copy's own
+    /// if that failed twice.
+    pub fn selected(
+        &self,
+        dlq_id: TopicId,
+        selection: &PartitionSets,
+    ) -> BTreeMap<CopyId, DeadLetterId> {
         let mut selected = BTreeMap::new();
-        for copy in self.list.iter().filter(|copy| copy.id.dlq_id == dlq_id && copy.id.dead_letter.is_in(selection)) {
-            if let Some(latest) =
-                self.latest_of(&copy.source, copy.key_hash).filter(|latest| latest.source == copy.source)
+        for copy in self
+            .list
+            .iter()
+            .filter(|copy| copy.id.dlq_id == dlq_id && copy.id.dead_letter.is_in(selection))
+        {
+            if let Some(latest) = self
+                .latest_of(&copy.source, copy.key_hash)
+                .filter(|latest| latest.source == copy.source)
             {
                 selected.insert(latest.id, copy.id.dead_letter);
             }
@@ -163,7 +205,10 @@ impl Copies {
         let mut differing = self.past_limit.symmetric_difference(&other.past_limit);
         for (partition, members) in self.latest.iter() {
             for (member, index) in members {
-                let known = other.latest.get(partition).and_then(|members| members.get(member));
+                let known = other
+                    .latest
+                    .get(partition)
+                    .and_then(|members| members.get(member));
                 if known.is_none_or(|known| other.list[*known].id != self.list[*index].id) {
                     differing.insert(partition.at(member.0));
                 }
@@ -173,24 +218,38 @@ impl Copies {
     }
 
     fn latest_of(&self, record: &Coordinates, key_hash: Option<u64>) -> Option<&FailedCopy> {
-        let index = self.latest.get(any_id(record).partition())?.get(&(record.offset, key_hash))?;
+        let index = self
+            .latest
+            .get(any_id(record).partition())?
+            .get(&(record.offset, key_hash))?;
         Some(&self.list[*index])
     }
 }
 
-/// A copy that another one names is older than that. The rest of the order only has to be the same for every reader.
+/// A copy that another one names is older than that. The rest of the order only has to be the same
+/// for every reader.
 fn sort_oldest_first(list: &mut [Arc<FailedCopy>]) {
     let mut named = PartitionMap::<BTreeSet<_>>::default();
     for copy in &*list {
         for record in copy.named.iter().filter(|record| **record != copy.source) {
-            named.get_or_default(any_id(record).partition()).insert((record.offset, copy.key_hash));
+            named
+                .get_or_default(any_id(record).partition())
+                .insert((record.offset, copy.key_hash));
         }
     }
     list.sort_by_cached_key(|copy| {
         let source = any_id(&copy.source);
-        let is_named =
-            named.get(source.partition()).is_some_and(|named| named.contains(&(source.offset, copy.key_hash)));
-        (!is_named, copy.replayed_at, copy.named.len(), source.partition, source.offset, copy.id)
+        let is_named = named
+            .get(source.partition())
+            .is_some_and(|named| named.contains(&(source.offset, copy.key_hash)));
+        (
+            !is_named,
+            copy.replayed_at,
+            copy.named.len(),
+            source.partition,
+            source.offset,
+            copy.id,
+        )
     });
 }
 
@@ -216,12 +275,19 @@ impl FailedCopy {
 
     /// After a migration, a replayed record can land on a position that older headers name.
     fn predates_replayed_record(&self, message: &Message) -> bool {
-        let Some(replay) = message.returned_from() else { return false };
+        let Some(replay) = message.returned_from() else {
+            return false;
+        };
         let DeadLetterId { partition, offset } = self.id.dead_letter;
-        replay.dlq_id == self.id.dlq_id && replay.dlq_ends.get(&partition).is_some_and(|end| offset < *end)
+        replay.dlq_id == self.id.dlq_id
+            && replay
+                .dlq_ends
+                .get(&partition)
+                .is_some_and(|end| offset < *end)
     }
 
-    /// Applications also forward headers to new events, so only an equal value makes it the same message.
+    /// Applications also forward headers to new events, so only an equal value makes it the same
+    /// message.
     fn compare(&self, message: &Message) -> Need {
         if message.embedded == Some(self.content) {
             Need::No(DuplicateOf::Copy(self.id))
@@ -232,7 +298,11 @@ impl FailedCopy {
 }
 
 pub(super) fn doubt(record: Coordinates) -> Need {
-    Need::Unknown(Redelivery { cause: RedeliveryCause::Resent, record, replay: None })
+    Need::Unknown(Redelivery {
+        cause: RedeliveryCause::Resent,
+        record,
+        replay: None,
+    })
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! The messages that reached the group through another queue's replay, or through a replay to another topic.
+//! The messages that reached the group through another queue's replay, or through a replay to
+//! another topic.
 
 use super::{Redelivery, any_id};
 use crate::api::dlq_query::RedeliveryCause;
@@ -20,7 +21,10 @@ impl Deliveries {
         for delivery in list {
             let (partition, origins) = delivery.sent.origins_or_sources();
             deliveries.origins.add(partition, origins);
-            deliveries.by_partition.get_or_default(partition).push(delivery);
+            deliveries
+                .by_partition
+                .get_or_default(partition)
+                .push(delivery);
         }
         deliveries
     }
@@ -29,22 +33,33 @@ impl Deliveries {
         self.origins.is_empty()
     }
 
-    /// Only the latest delivery counts, because a message that failed on that one is open whatever came before.
-    /// `last_sent_at` is the start of the replay whose record failed, if any.
-    pub fn of(&self, origin: Position<'_>, failed: &PositionSet, last_sent_at: Option<Millis>) -> Option<Redelivery> {
+    /// Only the latest delivery counts, because a message that failed on that one is open whatever
+    /// came before. `last_sent_at` is the start of the replay whose record failed, if any.
+    pub fn of(
+        &self,
+        origin: Position<'_>,
+        failed: &PositionSet,
+        last_sent_at: Option<Millis>,
+    ) -> Option<Redelivery> {
         if origin.id.is_nil() || !self.origins.contains(origin) {
             return None;
         }
         let mut deliveries = self.by_partition.get(origin.partition())?.iter();
-        let Delivery { replay, sent } =
-            deliveries.rfind(|delivery| delivery.sent.origins_or_sources().1.contains(origin.offset))?;
-        let offset = sent.target_offsets.nth(sent.origins_or_sources().1.rank_of(origin.offset)?)?;
+        let Delivery { replay, sent } = deliveries
+            .rfind(|delivery| delivery.sent.origins_or_sources().1.contains(origin.offset))?;
+        let offset = sent
+            .target_offsets
+            .nth(sent.origins_or_sources().1.rank_of(origin.offset)?)?;
         let record = Coordinates::new(&sent.target.topic, sent.target.partition, offset);
 
         if failed.contains(any_id(&record)) || last_sent_at >= Some(replay.started_at) {
             return None;
         }
-        Some(Redelivery { cause: RedeliveryCause::Replayed, record, replay: Some(replay.name.clone()) })
+        Some(Redelivery {
+            cause: RedeliveryCause::Replayed,
+            record,
+            replay: Some(replay.name.clone()),
+        })
     }
 
     /// Returns the origins of the messages that were delivered as these records.
@@ -54,8 +69,13 @@ impl Deliveries {
             let (partition, origins) = sent.origins_or_sources();
             for (_, offsets) in records.of_any_id(&sent.target.topic, sent.target.partition) {
                 let delivered = offsets.intersection(&sent.target_offsets);
-                let ranks = delivered.iter().filter_map(|offset| sent.target_offsets.rank_of(offset));
-                found.add(partition, &ranks.filter_map(|rank| origins.nth(rank)).collect());
+                let ranks = delivered
+                    .iter()
+                    .filter_map(|offset| sent.target_offsets.rank_of(offset));
+                found.add(
+                    partition,
+                    &ranks.filter_map(|rank| origins.nth(rank)).collect(),
+                );
             }
         }
         found
@@ -66,7 +86,8 @@ impl Deliveries {
         let mut known = other.origins_by_replay();
         let mut differing = PositionSet::default();
         for (uid, origins) in self.origins_by_replay() {
-            differing.add_all(&origins.symmetric_difference(&known.remove(uid).unwrap_or_default()));
+            differing
+                .add_all(&origins.symmetric_difference(&known.remove(uid).unwrap_or_default()));
         }
         differing
     }
@@ -75,12 +96,17 @@ impl Deliveries {
         let mut by_replay = BTreeMap::<&str, PositionSet>::new();
         for Delivery { replay, sent } in self.iter() {
             let (partition, origins) = sent.origins_or_sources();
-            by_replay.entry(&replay.uid).or_default().add(partition, origins);
+            by_replay
+                .entry(&replay.uid)
+                .or_default()
+                .add(partition, origins);
         }
         by_replay
     }
 
     fn iter(&self) -> impl Iterator<Item = &Delivery> {
-        self.by_partition.iter().flat_map(|(_, deliveries)| deliveries)
+        self.by_partition
+            .iter()
+            .flat_map(|(_, deliveries)| deliveries)
     }
 }

@@ -25,7 +25,8 @@ pub struct Index {
     copies: CopyLog,
     /// The ledger's evidence, as of the last time that it was added.
     recorded: (Arc<RewindSet>, Arc<Copied>),
-    /// The number of deliveries in the ledger and the lowest failures, as of the last time that those were matched.
+    /// The number of deliveries in the ledger and the lowest failures, as of the last time that
+    /// those were matched.
     matched: (u64, Vec<Option<i64>>),
     reads_dead_letters: bool,
     /// The range that has been read, by dead-letter topic and partition.
@@ -42,24 +43,51 @@ impl Index {
         recorded: &Recorded,
         log: &BTreeMap<i32, LogRange>,
     ) -> Result<(), ScanError> {
-        if self.deleted > MAX_DELETED + log.values().map(|range| range.end - range.start).sum::<i64>() {
-            *self = Self { redeliveries: self.redeliveries.without_failures().into(), ..Self::default() };
+        if self.deleted
+            > MAX_DELETED
+                + log
+                    .values()
+                    .map(|range| range.end - range.start)
+                    .sum::<i64>()
+        {
+            *self = Self {
+                redeliveries: self.redeliveries.without_failures().into(),
+                ..Self::default()
+            };
         }
         let history = &recorded.history;
-        let evidence = (history.rewinds.get(&queue.group).cloned().unwrap_or_default(), history.copied.clone());
+        let evidence = (
+            history
+                .rewinds
+                .get(&queue.group)
+                .cloned()
+                .unwrap_or_default(),
+            history.copied.clone(),
+        );
         if evidence != self.recorded {
             self.add_evidence(recorded.dlq_id, &evidence.0, &evidence.1);
         }
         self.recorded = evidence;
 
         let topics = sources.iter().map(String::as_str).collect();
-        let recipient = Recipient { dlq_id: recorded.dlq_id, group: &queue.group, topics };
+        let recipient = Recipient {
+            dlq_id: recorded.dlq_id,
+            group: &queue.group,
+            topics,
+        };
         let delivery_count = recorded.lineage.delivery_count(&recipient);
         let is_application = queue.format.name().is_some();
-        // A broker's dead letter keeps no headers, so it can only show that a known redelivery failed.
-        self.reads_dead_letters |= is_application || !self.redeliveries.rewinds().is_empty() || delivery_count > 0;
+        // A broker's dead letter keeps no headers, so it can only show that a known redelivery
+        // failed.
+        self.reads_dead_letters |=
+            is_application || !self.redeliveries.rewinds().is_empty() || delivery_count > 0;
         if self.reads_dead_letters {
-            self.catch_up(queue, recorded, &GroupTopic::own(queue, recorded.dlq_id, log.clone())).await?;
+            self.catch_up(
+                queue,
+                recorded,
+                &GroupTopic::own(queue, recorded.dlq_id, log.clone()),
+            )
+            .await?;
         }
         if is_application {
             self.read_other_queues(queue, recorded).await?;
@@ -69,18 +97,22 @@ impl Index {
             if copies.is_past_limit() && !self.redeliveries.copies.is_past_limit() {
                 tracing::warn!(
                     queue.group,
-                    "too many dead letters were resent to match them all, so the rest are unconfirmed"
+                    "too many dead letters were resent to match them all, so the rest are \
+                     unconfirmed"
                 );
             }
             Arc::make_mut(&mut self.redeliveries).copies = copies.into();
         }
-        self.update_deliveries(&recorded.lineage, &recipient, delivery_count).await
+        self.update_deliveries(&recorded.lineage, &recipient, delivery_count)
+            .await
     }
 
     pub fn add_evidence(&mut self, dlq_id: TopicId, rewinds: &RewindSet, copied: &Copied) {
         for rewind in rewinds.missing_from(self.redeliveries.rewinds()) {
             for (partition, read) in self.read.entry(dlq_id).or_default() {
-                read.until = read.until.min(rewind.dead_letter_ends.get(partition).copied().unwrap_or(0));
+                read.until = read
+                    .until
+                    .min(rewind.dead_letter_ends.get(partition).copied().unwrap_or(0));
             }
             Arc::make_mut(&mut self.redeliveries).add_rewind(&rewind);
         }
@@ -89,12 +121,23 @@ impl Index {
         }
     }
 
-    pub fn add_counted(&mut self, dlq_id: TopicId, log: &BTreeMap<i32, LogRange>, failed: &PositionSet) {
+    pub fn add_counted(
+        &mut self,
+        dlq_id: TopicId,
+        log: &BTreeMap<i32, LogRange>,
+        failed: &PositionSet,
+    ) {
         if self.reads_dead_letters {
             return;
         }
         Arc::make_mut(&mut self.redeliveries).failed = failed.clone();
-        self.read.insert(dlq_id, full_spans(log).into_iter().map(|span| (span.partition, span)).collect());
+        self.read.insert(
+            dlq_id,
+            full_spans(log)
+                .into_iter()
+                .map(|span| (span.partition, span))
+                .collect(),
+        );
     }
 
     async fn update_deliveries(
@@ -104,7 +147,14 @@ impl Index {
         count: u64,
     ) -> Result<(), ScanError> {
         let failed = &self.redeliveries.failed;
-        let current = (count, failed.iter().filter(|_| count > 0).map(|(_, offsets)| offsets.first()).collect());
+        let current = (
+            count,
+            failed
+                .iter()
+                .filter(|_| count > 0)
+                .map(|(_, offsets)| offsets.first())
+                .collect(),
+        );
         if current != self.matched {
             let deliveries = lineage.load_deliveries(recipient, failed).await?;
             Arc::make_mut(&mut self.redeliveries).set_deliveries(deliveries);
@@ -113,7 +163,11 @@ impl Index {
         Ok(())
     }
 
-    async fn read_other_queues(&mut self, queue: &Queue, recorded: &Recorded) -> Result<(), ScanError> {
+    async fn read_other_queues(
+        &mut self,
+        queue: &Queue,
+        recorded: &Recorded,
+    ) -> Result<(), ScanError> {
         let mut current = BTreeSet::from([recorded.dlq_id]);
         for topic in GroupTopic::others(queue).await? {
             current.insert(topic.id);
@@ -126,12 +180,22 @@ impl Index {
         Ok(())
     }
 
-    async fn catch_up(&mut self, queue: &Queue, recorded: &Recorded, topic: &GroupTopic) -> Result<(), ScanError> {
+    async fn catch_up(
+        &mut self,
+        queue: &Queue,
+        recorded: &Recorded,
+        topic: &GroupTopic,
+    ) -> Result<(), ScanError> {
         let spans = self.unread(topic);
         let scope = topic.scope(queue);
         let mut stream = DeadLetterStream::new(&scope, spans.clone(), Order::ByPartition);
         // The open count reports the records that are not dead letters.
-        let own = |record, parsed: Parsed| Some((parsed.ok().filter(|parsed| parsed.group == queue.group)?, record));
+        let own = |record, parsed: Parsed| {
+            Some((
+                parsed.ok().filter(|parsed| parsed.group == queue.group)?,
+                record,
+            ))
+        };
 
         while let Some(batch) = stream.next_batch(own).await? {
             for (dead_letter, record) in batch {
@@ -139,12 +203,15 @@ impl Index {
                     Arc::make_mut(&mut self.redeliveries).add_failure(&dead_letter);
                 }
                 if topic.format.has_repeated_headers(&record) {
-                    self.copies.add(read_copy(&recorded.lineage, topic, &dead_letter, &record).await?);
+                    self.copies
+                        .add(read_copy(&recorded.lineage, topic, &dead_letter, &record).await?);
                 }
                 self.mark_read(topic.id, record.partition, record.offset + 1);
             }
         }
-        spans.iter().for_each(|span| self.mark_read(topic.id, span.partition, span.until));
+        spans
+            .iter()
+            .for_each(|span| self.mark_read(topic.id, span.partition, span.until));
         Ok(())
     }
 
@@ -152,23 +219,47 @@ impl Index {
     fn unread(&mut self, topic: &GroupTopic) -> Vec<Span> {
         let mut spans = Vec::new();
         for (&partition, range) in &topic.log {
-            let unread = Span { partition, from: range.start, until: range.start };
-            let read = self.read.entry(topic.id).or_default().entry(partition).or_insert(unread);
+            let unread = Span {
+                partition,
+                from: range.start,
+                until: range.start,
+            };
+            let read = self
+                .read
+                .entry(topic.id)
+                .or_default()
+                .entry(partition)
+                .or_insert(unread);
             if read.from < range.start {
                 self.deleted += range.start - read.from;
                 read.from = range.start;
-                self.copies.forget(|CopyId { dlq_id, dead_letter }| {
-                    dlq_id == topic.id && dead_letter.partition == partition && dead_letter.offset < range.start
-                });
+                self.copies.forget(
+                    |CopyId {
+                         dlq_id,
+                         dead_letter,
+                     }| {
+                        dlq_id == topic.id
+                            && dead_letter.partition == partition
+                            && dead_letter.offset < range.start
+                    },
+                );
             }
             let from = read.until.max(read.from);
-            spans.extend((from < range.end).then_some(Span { partition, from, until: range.end }));
+            spans.extend((from < range.end).then_some(Span {
+                partition,
+                from,
+                until: range.end,
+            }));
         }
         spans
     }
 
     fn mark_read(&mut self, id: TopicId, partition: i32, until: i64) {
-        self.read.entry(id).or_default().entry(partition).and_modify(|read| read.until = until);
+        self.read
+            .entry(id)
+            .or_default()
+            .entry(partition)
+            .and_modify(|read| read.until = until);
     }
 }
 
@@ -187,10 +278,20 @@ async fn read_copy(
 
     let mut replayed_at = None;
     if let Some(first) = named.last().filter(|first| *first != source).cloned() {
-        for link in lineage.load(&[Position::new(&first, TopicId::nil())]).await?.of_any_id(&first) {
+        for link in lineage
+            .load(&[Position::new(&first, TopicId::nil())])
+            .await?
+            .of_any_id(&first)
+        {
             // After a migration, a replayed record can land on a position that older headers name.
-            let end = link.replay.dlq_ends.get(&dead_letter.partition).filter(|_| link.replay.dlq_id == topic.id);
-            if link.replay.group == dead_letter.group && end.is_none_or(|end| *end <= dead_letter.offset) {
+            let end = link
+                .replay
+                .dlq_ends
+                .get(&dead_letter.partition)
+                .filter(|_| link.replay.dlq_id == topic.id);
+            if link.replay.group == dead_letter.group
+                && end.is_none_or(|end| *end <= dead_letter.offset)
+            {
                 named.extend(link.origin().map(|origin| Origin::from(origin).at));
                 replayed_at = replayed_at.max(Some(link.replay.started_at));
             }
@@ -199,7 +300,10 @@ async fn read_copy(
 
     named.retain(|named| named.topic == source.topic);
     Ok(FailedCopy {
-        id: CopyId { dlq_id: topic.id, dead_letter: dead_letter.id() },
+        id: CopyId {
+            dlq_id: topic.id,
+            dead_letter: dead_letter.id(),
+        },
         source: source.clone(),
         named: named.into(),
         replayed_at,

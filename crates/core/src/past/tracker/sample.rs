@@ -11,7 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 type Samples = BTreeMap<TopicPartition, PartitionSample>;
 
-/// Also returns the offsets that the group has certainly passed. There is no sample while the dead-letter topic is unavailable.
+/// Also returns the offsets that the group has certainly passed. There is no sample while the
+/// dead-letter topic is unavailable.
 pub async fn read(
     queue: &Queue,
     mut names: BTreeSet<String>,
@@ -21,55 +22,107 @@ pub async fn read(
     names.insert(queue.dead_letter_topic.clone());
     let mut topics = admin.topics(&names).await?;
     let dlq = topics.remove(&queue.dead_letter_topic);
-    let dlq: BTreeSet<_> = dlq.iter().filter_map(|lookup| lookup.found()).flat_map(partitions).collect();
-    let sources = topics.values().filter_map(|lookup| lookup.found()).flat_map(partitions).collect();
+    let dlq: BTreeSet<_> = dlq
+        .iter()
+        .filter_map(|lookup| lookup.found())
+        .flat_map(partitions)
+        .collect();
+    let sources = topics
+        .values()
+        .filter_map(|lookup| lookup.found())
+        .flat_map(partitions)
+        .collect();
     let samples = match queue.settlement.commits() {
         Some(_) => consumer_group(queue, &sources).await?,
         None => share_group(queue, &sources).await?,
     };
-    // A position from before a migration can lie beyond the log's end, where it would look like a failure that is never committed.
+    // A position from before a migration can lie beyond the log's end, where it would look like a
+    // failure that is never committed.
     let behind = samples.iter().filter(|(at, sample)| {
         let committed = sample.progress.map_or(0, |progress| progress.at_least);
-        queue.settlement.commits().is_some() && known.highest_failure(at, i64::MAX) >= Some(committed)
+        queue.settlement.commits().is_some()
+            && known.highest_failure(at, i64::MAX) >= Some(committed)
     });
     let behind = behind.map(|(at, _)| at.clone()).collect();
-    let (dlq_ends, source_ends, ids) =
-        tokio::try_join!(ends(admin, &dlq), ends(admin, &behind), admin.topic_ids(&names))?;
+    let (dlq_ends, source_ends, ids) = tokio::try_join!(
+        ends(admin, &dlq),
+        ends(admin, &behind),
+        admin.topic_ids(&names)
+    )?;
 
-    let dead_letter_ends = dlq_ends.iter().map(|(at, end)| (at.partition, *end)).collect();
+    let dead_letter_ends = dlq_ends
+        .iter()
+        .map(|(at, end)| (at.partition, *end))
+        .collect();
     let topic_names = ids.iter().map(|(name, id)| (*id, name.clone())).collect();
-    let mut sample = GroupSample { at: now(), dead_letter_ends, topic_names, partitions: BTreeMap::new() };
+    let mut sample = GroupSample {
+        at: now(),
+        dead_letter_ends,
+        topic_names,
+        partitions: BTreeMap::new(),
+    };
     let mut passed = ShareOffsets::new();
     for (at, partition) in samples {
-        passed
-            .insert(at.clone(), ShareOffset { start: partition.progress.map(|progress| progress.at_least), lag: None });
+        passed.insert(
+            at.clone(),
+            ShareOffset {
+                start: partition.progress.map(|progress| progress.at_least),
+                lag: None,
+            },
+        );
         // The offsets of a topic that was recreated during the sample would look like a rewind.
         if let Some(topic) = topics.get(&at.topic).and_then(|lookup| lookup.found())
             && ids.get(&at.topic) == Some(&topic.id)
         {
             let end = source_ends.get(&at).copied().unwrap_or(i64::MAX);
-            let partition = PartitionSample { highest_failure: known.highest_failure(&at, end), ..partition };
-            sample.partitions.insert((topic.id, at.partition), partition);
+            let partition = PartitionSample {
+                highest_failure: known.highest_failure(&at, end),
+                ..partition
+            };
+            sample
+                .partitions
+                .insert((topic.id, at.partition), partition);
         }
     }
-    Ok(((!dlq.is_empty() && dlq_ends.len() == dlq.len()).then_some(sample), passed))
+    Ok((
+        (!dlq.is_empty() && dlq_ends.len() == dlq.len()).then_some(sample),
+        passed,
+    ))
 }
 
-async fn consumer_group(queue: &Queue, sources: &BTreeSet<TopicPartition>) -> Result<Samples, AdminError> {
-    // The members come second, so that a new member's first commit is never attributed to its predecessor.
+async fn consumer_group(
+    queue: &Queue,
+    sources: &BTreeSet<TopicPartition>,
+) -> Result<Samples, AdminError> {
+    // The members come second, so that a new member's first commit is never attributed to its
+    // predecessor.
     let committed = queue.admin.consumer_group_offsets(&queue.group).await?;
     let (kind, mut owners) = queue.admin.kind_and_owners(&queue.group).await?;
     let mut samples = Samples::new();
-    for at in sources.iter().chain(committed.keys().filter(|at| !sources.contains(at))) {
+    for at in sources
+        .iter()
+        .chain(committed.keys().filter(|at| !sources.contains(at)))
+    {
         let progress = committed.get(at).copied().map(Progress::committed);
         let members = Vec::from_iter(owners.remove(at));
         let is_revoked = members.is_empty() && kind == GroupKind::Consumer;
-        samples.insert(at.clone(), PartitionSample { progress, members, is_revoked, highest_failure: None });
+        samples.insert(
+            at.clone(),
+            PartitionSample {
+                progress,
+                members,
+                is_revoked,
+                highest_failure: None,
+            },
+        );
     }
     Ok(samples)
 }
 
-async fn share_group(queue: &Queue, sources: &BTreeSet<TopicPartition>) -> Result<Samples, AdminError> {
+async fn share_group(
+    queue: &Queue,
+    sources: &BTreeSet<TopicPartition>,
+) -> Result<Samples, AdminError> {
     let admin = &queue.admin;
     // The broker measures the lag against a log end between these two.
     let before = ends(admin, sources).await?;
@@ -80,25 +133,44 @@ async fn share_group(queue: &Queue, sources: &BTreeSet<TopicPartition>) -> Resul
         admin.offsets(sources, OffsetSpec::Earliest, Isolation::ReadUncommitted),
         admin.share_groups(&groups)
     )?;
-    let members: Vec<_> =
-        described.into_values().flatten().flat_map(|group| group.members).map(|member| member.id).collect();
+    let members: Vec<_> = described
+        .into_values()
+        .flatten()
+        .flat_map(|group| group.members)
+        .map(|member| member.id)
+        .collect();
 
     let mut samples = Samples::new();
     for (at, ShareOffset { start, lag }) in offsets {
-        // Deleted records inflate the lag for good, so it bounds the progress only from a start offset within the log.
-        let is_in_log = matches!(log_starts.get(&at), Some(Ok(log_start)) if start >= Some(*log_start));
+        // Deleted records inflate the lag for good, so it bounds the progress only from a start
+        // offset within the log.
+        let is_in_log =
+            matches!(log_starts.get(&at), Some(Ok(log_start)) if start >= Some(*log_start));
         let progress = start.map(|start| Progress {
             start,
-            at_least: before.get(&at).filter(|_| lag == Some(0)).map_or(start, |end| *end),
+            at_least: before
+                .get(&at)
+                .filter(|_| lag == Some(0))
+                .map_or(start, |end| *end),
             at_most: if is_in_log {
-                after.get(&at).zip(lag).map_or(start, |(end, lag)| start.max(end - lag))
+                after
+                    .get(&at)
+                    .zip(lag)
+                    .map_or(start, |(end, lag)| start.max(end - lag))
             } else {
                 i64::MAX
             },
         });
         // Without the log end, a trailing start offset cannot be told from a reset.
         if after.contains_key(&at) {
-            samples.insert(at, PartitionSample { progress, members: members.clone(), ..PartitionSample::default() });
+            samples.insert(
+                at,
+                PartitionSample {
+                    progress,
+                    members: members.clone(),
+                    ..PartitionSample::default()
+                },
+            );
         }
     }
     Ok(samples)
@@ -109,10 +181,18 @@ async fn ends(
     admin: &Admin,
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
-    let ends = admin.offsets(partitions, OffsetSpec::Latest, Isolation::ReadUncommitted).await?;
-    Ok(ends.into_iter().filter_map(|(at, end)| Some((at, end.ok()?))).collect())
+    let ends = admin
+        .offsets(partitions, OffsetSpec::Latest, Isolation::ReadUncommitted)
+        .await?;
+    Ok(ends
+        .into_iter()
+        .filter_map(|(at, end)| Some((at, end.ok()?)))
+        .collect())
 }
 
 fn partitions(topic: &Topic) -> impl Iterator<Item = TopicPartition> {
-    topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id))
+    topic
+        .partitions
+        .iter()
+        .map(|partition| TopicPartition::new(&topic.name, partition.id))
 }

@@ -1,6 +1,7 @@
 //! Turns samples of a group's offsets into the failure rate between them. Pure.
 //!
-//! An interval is measured only once a count has read all its dead letters, so a failure never passes for a success.
+//! An interval is measured only once a count has read all its dead letters, so a failure never
+//! passes for a success.
 
 use super::{Rate, Traffic};
 use crate::kafka::TopicPartition;
@@ -71,8 +72,20 @@ impl Intervals {
 
     /// Yields the offset in each partition from which the traffic has yet to be measured.
     pub fn first_unmeasured(&self) -> impl Iterator<Item = (&TopicPartition, i64)> {
-        let partitions = self.samples.back().into_iter().flat_map(|last| last.passed.keys());
-        partitions.filter_map(|at| Some((at, *self.samples.iter().find_map(|sample| sample.passed.get(at))?)))
+        let partitions = self
+            .samples
+            .back()
+            .into_iter()
+            .flat_map(|last| last.passed.keys());
+        partitions.filter_map(|at| {
+            Some((
+                at,
+                *self
+                    .samples
+                    .iter()
+                    .find_map(|sample| sample.passed.get(at))?,
+            ))
+        })
     }
 
     /// Returns `None` unless the intervals are up to date and cover the `recent` window.
@@ -84,7 +97,8 @@ impl Intervals {
         let mut traffic = Traffic::default();
         for Interval { until, rate, .. } in self.measured.iter().rev() {
             let age = end - *until;
-            if age >= recent && (age >= sustained || traffic.sustained.records >= SUSTAINED_RECORDS) {
+            if age >= recent && (age >= sustained || traffic.sustained.records >= SUSTAINED_RECORDS)
+            {
                 break;
             }
             traffic.sustained.records += rate.records;
@@ -97,23 +111,35 @@ impl Intervals {
     }
 
     fn measure_counted(&mut self) {
-        let Some(counted_at) = self.samples.iter().rfind(|sample| self.count.covers(sample)).map(|sample| sample.at)
+        let Some(counted_at) = self
+            .samples
+            .iter()
+            .rfind(|sample| self.count.covers(sample))
+            .map(|sample| sample.at)
         else {
             return;
         };
         while let Some((from, until)) = self.samples.front().zip(self.samples.get(1))
             && until.at + until.grace_period <= counted_at
         {
-            self.measured.push_back(Interval { from: from.at, until: until.at, rate: self.count.rate(from, until) });
+            self.measured.push_back(Interval {
+                from: from.at,
+                until: until.at,
+                rate: self.count.rate(from, until),
+            });
             self.samples.pop_front();
         }
-        self.measured.retain(|interval| counted_at - interval.until < KEPT_FOR);
+        self.measured
+            .retain(|interval| counted_at - interval.until < KEPT_FOR);
     }
 }
 
 impl Count {
     fn covers(&self, sample: &Sample) -> bool {
-        sample.dead_letter_ends.iter().all(|(partition, end)| self.dead_letter_ends.get(partition) >= Some(end))
+        sample
+            .dead_letter_ends
+            .iter()
+            .all(|(partition, end)| self.dead_letter_ends.get(partition) >= Some(end))
     }
 
     fn rate(&self, from: &Sample, until: &Sample) -> Rate {
@@ -121,17 +147,29 @@ impl Count {
         let mut replays = 0;
         let none = OffsetSet::new();
         for (at, &end) in &until.passed {
-            let Some(&start) = from.passed.get(at).filter(|start| **start < end) else { continue };
+            let Some(&start) = from.passed.get(at).filter(|start| **start < end) else {
+                continue;
+            };
             let replayed = self.replayed.get(at).unwrap_or(&none);
-            let failed = self.failed.of_any_id(&at.topic, at.partition).next().map_or(&none, |(_, offsets)| offsets);
+            let failed = self
+                .failed
+                .of_any_id(&at.topic, at.partition)
+                .next()
+                .map_or(&none, |(_, offsets)| offsets);
             // A transaction marker follows each batch of a replay.
-            let markers = replayed.ranges().filter(|batch| (start..end).contains(&(batch.end() + 1))).count() as u64;
+            let markers = replayed
+                .ranges()
+                .filter(|batch| (start..end).contains(&(batch.end() + 1)))
+                .count() as u64;
 
             rate.records += start.abs_diff(end) - replayed.len_within(start, end) - markers;
             rate.failed += failed.within(start, end).len_without(replayed);
             replays += replayed.len_within(start, end);
         }
-        rate.failed = rate.failed.max(retried(from, until).saturating_sub(replays)).min(rate.records);
+        rate.failed = rate
+            .failed
+            .max(retried(from, until).saturating_sub(replays))
+            .min(rate.records);
         rate
     }
 }
@@ -155,10 +193,17 @@ mod tests {
     const WINDOW: Duration = Duration::from_secs(10);
 
     /// The group passes 100 offsets, while the dead-letter topic grows to 20.
-    fn measure(counted: i64, failed: Range<i64>, replayed: Range<i64>, retried: i64) -> Option<(u64, u64)> {
+    fn measure(
+        counted: i64,
+        failed: Range<i64>,
+        replayed: Range<i64>,
+        retried: i64,
+    ) -> Option<(u64, u64)> {
         let (start, source) = (Instant::now(), TopicPartition::new("orders", 0));
         let mut intervals = Intervals::default();
-        for (at, passed, retried, dead_letters) in [(start, 0, 0, 0), (start + WINDOW, 100, retried, 20)] {
+        for (at, passed, retried, dead_letters) in
+            [(start, 0, 0, 0), (start + WINDOW, 100, retried, 20)]
+        {
             intervals.add_sample(Sample {
                 at,
                 grace_period: Duration::ZERO,
@@ -167,22 +212,37 @@ mod tests {
                 dead_letter_ends: [(0, dead_letters)].into(),
             });
         }
-        let mut count = Count { dead_letter_ends: [(0, counted)].into(), ..Count::default() };
+        let mut count = Count {
+            dead_letter_ends: [(0, counted)].into(),
+            ..Count::default()
+        };
         count.replayed.insert(source, replayed.collect());
         for offset in failed {
-            count.failed.insert(Position::new(&Coordinates::new("orders", 0, offset), TopicId::nil()));
+            count.failed.insert(Position::new(
+                &Coordinates::new("orders", 0, offset),
+                TopicId::nil(),
+            ));
         }
         intervals.add_count(count);
 
-        assert_eq!(intervals.measure(WINDOW, WINDOW, start + KEPT_FOR), None, "the samples are stale");
-        intervals.measure(WINDOW, WINDOW, start + WINDOW).map(|traffic| (traffic.recent.records, traffic.recent.failed))
+        assert_eq!(
+            intervals.measure(WINDOW, WINDOW, start + KEPT_FOR),
+            None,
+            "the samples are stale"
+        );
+        intervals
+            .measure(WINDOW, WINDOW, start + WINDOW)
+            .map(|traffic| (traffic.recent.records, traffic.recent.failed))
     }
 
     #[test]
     fn traffic_is_unknown_once_too_many_samples_await_a_count() {
         let start = Instant::now();
         let mut intervals = Intervals::default();
-        intervals.add_count(Count { dead_letter_ends: [(0, 1)].into(), ..Count::default() });
+        intervals.add_count(Count {
+            dead_letter_ends: [(0, 1)].into(),
+            ..Count::default()
+        });
         for second in 0..=MAX_SAMPLES + 1 {
             let at = start + Duration::from_secs(second as u64);
             intervals.add_sample(Sample {
@@ -193,15 +253,31 @@ mod tests {
                 dead_letter_ends: [(0, second as i64)].into(),
             });
             let is_known = intervals.measure(MIN_SAMPLE_INTERVAL, WINDOW, at).is_some();
-            assert_eq!(is_known, (1..=MAX_SAMPLES).contains(&second), "after {second} s");
+            assert_eq!(
+                is_known,
+                (1..=MAX_SAMPLES).contains(&second),
+                "after {second} s"
+            );
         }
     }
 
     #[test]
     fn only_live_and_counted_traffic_is_measured() {
         assert_eq!(measure(20, 0..20, 0..0, 0), Some((100, 20)));
-        assert_eq!(measure(19, 0..19, 0..0, 0), None, "a dead letter has not been read");
-        assert_eq!(measure(20, 0..20, 0..15, 0), Some((84, 5)), "a replay and its marker");
-        assert_eq!(measure(20, 0..20, 0..0, 90), Some((100, 90)), "a record in a retry topic is no success");
+        assert_eq!(
+            measure(19, 0..19, 0..0, 0),
+            None,
+            "a dead letter has not been read"
+        );
+        assert_eq!(
+            measure(20, 0..20, 0..15, 0),
+            Some((84, 5)),
+            "a replay and its marker"
+        );
+        assert_eq!(
+            measure(20, 0..20, 0..0, 90),
+            Some((100, 90)),
+            "a record in a retry topic is no success"
+        );
     }
 }

@@ -11,7 +11,8 @@ pub struct TargetLimits {
     pub max_batch_bytes: usize,
     /// A compacted topic rejects records without a key.
     pub requires_key: bool,
-    /// False if the broker decompresses what it receives, so that compression does not help a record fit.
+    /// False if the broker decompresses what it receives, so that compression does not help a
+    /// record fit.
     pub keeps_compression: bool,
 }
 
@@ -19,7 +20,11 @@ pub struct TargetLimits {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LimitViolation {
     #[error("it is {bytes} bytes, and {topic} accepts at most {limit} (max.message.bytes)")]
-    TooLarge { topic: String, bytes: usize, limit: usize },
+    TooLarge {
+        topic: String,
+        bytes: usize,
+        limit: usize,
+    },
     #[error("it has no key, and {topic} is compacted")]
     MissingKey { topic: String },
     #[error("it only fits compressed, and compression failed: {0}")]
@@ -29,7 +34,9 @@ pub enum LimitViolation {
 impl TargetLimits {
     /// `default_max_bytes` applies if the configs have no `max.message.bytes`.
     pub fn new(configs: &Configs, default_max_bytes: usize) -> Self {
-        let max_bytes = configs.number(config::MAX_MESSAGE).and_then(|bytes| usize::try_from(bytes).ok());
+        let max_bytes = configs
+            .number(config::MAX_MESSAGE)
+            .and_then(|bytes| usize::try_from(bytes).ok());
         Self {
             max_batch_bytes: max_bytes.unwrap_or(default_max_bytes),
             requires_key: configs.value(config::CLEANUP).is_some_and(config::compacts),
@@ -41,7 +48,8 @@ impl TargetLimits {
         batch_bytes <= self.max_batch_bytes
     }
 
-    /// Returns the record in a form that the topic accepts, compressing it if it is too large otherwise.
+    /// Returns the record in a form that the topic accepts, compressing it if it is too large
+    /// otherwise.
     pub fn fit(
         &self,
         mut record: OutgoingRecord,
@@ -57,7 +65,9 @@ impl TargetLimits {
                 max_bytes,
             );
             record.compressed =
-                Some(Box::new(compressed.map_err(|error| LimitViolation::CompressionFailed(error.to_string()))?));
+                Some(Box::new(compressed.map_err(|error| {
+                    LimitViolation::CompressionFailed(error.to_string())
+                })?));
         }
         self.check(&record)?;
         Ok(record)
@@ -67,10 +77,16 @@ impl TargetLimits {
         let topic = &record.to.topic;
         let bytes = record.batch_bytes();
         if !self.fits(bytes) {
-            return Err(LimitViolation::TooLarge { topic: topic.clone(), bytes, limit: self.max_batch_bytes });
+            return Err(LimitViolation::TooLarge {
+                topic: topic.clone(),
+                bytes,
+                limit: self.max_batch_bytes,
+            });
         }
         if self.requires_key && record.key.is_none() {
-            return Err(LimitViolation::MissingKey { topic: topic.clone() });
+            return Err(LimitViolation::MissingKey {
+                topic: topic.clone(),
+            });
         }
         Ok(())
     }
@@ -93,20 +109,37 @@ mod tests {
 
     #[test]
     fn rejects_oversized_and_keyless_records() {
-        let configs = fixtures::configs(&[(config::MAX_MESSAGE, "100"), (config::CLEANUP, "compact,delete")]);
+        let configs = fixtures::configs(&[
+            (config::MAX_MESSAGE, "100"),
+            (config::CLEANUP, "compact,delete"),
+        ]);
         let limits = TargetLimits::new(&configs, usize::MAX);
         assert_eq!(limits.check(&record(Some("k"), 10)), Ok(()));
-        assert_eq!(limits.check(&record(None, 10)), Err(LimitViolation::MissingKey { topic: "small".into() }));
-        assert!(matches!(limits.check(&record(Some("k"), 60)), Err(LimitViolation::TooLarge { limit: 100, .. })));
+        assert_eq!(
+            limits.check(&record(None, 10)),
+            Err(LimitViolation::MissingKey {
+                topic: "small".into()
+            })
+        );
+        assert!(matches!(
+            limits.check(&record(Some("k"), 60)),
+            Err(LimitViolation::TooLarge { limit: 100, .. })
+        ));
     }
 
     #[test]
     fn compresses_to_fit_unless_the_broker_decompresses() {
         let fit = |compression| {
-            let limits = TargetLimits::new(&fixtures::configs(&[(config::COMPRESSION, compression)]), 2000);
+            let limits = TargetLimits::new(
+                &fixtures::configs(&[(config::COMPRESSION, compression)]),
+                2000,
+            );
             limits.fit(record(None, 10_000), None)
         };
         assert!(fit("producer").is_ok_and(|record| record.compressed.is_some()));
-        assert!(matches!(fit("uncompressed"), Err(LimitViolation::TooLarge { limit: 2000, .. })));
+        assert!(matches!(
+            fit("uncompressed"),
+            Err(LimitViolation::TooLarge { limit: 2000, .. })
+        ));
     }
 }

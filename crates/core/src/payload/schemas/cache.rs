@@ -13,9 +13,13 @@ const NOT_FOUND_TTL: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Key {
-    /// A client stands for a URL and its credentials, so a queue never sees a schema that its own login cannot read. The
-    /// subject, whose digest this holds, selects the context of the ID.
-    Registered { client: u64, id: SchemaId, subject: [u8; 32] },
+    /// A client stands for a URL and its credentials, so a queue never sees a schema that its own
+    /// login cannot read. The subject, whose digest this holds, selects the context of the ID.
+    Registered {
+        client: u64,
+        id: SchemaId,
+        subject: [u8; 32],
+    },
     /// The digest of a ConfigMap's files and the type that was chosen from them.
     Local([u8; 32]),
 }
@@ -35,7 +39,10 @@ impl Lookup {
         compile: impl FnOnce() -> Result<Schema, SchemaError> + Send + 'static,
     ) -> Self {
         match tokio::task::spawn_blocking(compile).await {
-            Ok(Ok(schema)) => Self::Found { schema, source_bytes },
+            Ok(Ok(schema)) => Self::Found {
+                schema,
+                source_bytes,
+            },
             Ok(Err(error)) => Self::Invalid(error),
             Err(_) => Self::Invalid(SchemaError::new("the schema compiler crashed")),
         }
@@ -57,7 +64,8 @@ impl Default for SchemaCache {
         let builder = moka::sync::Cache::builder()
             .max_capacity(MAX_BYTES)
             .weigher(|_: &Key, lookup: &Lookup| u32::try_from(lookup.size()).unwrap_or(u32::MAX))
-            // The default policy may refuse a new schema, which a scan would then fetch again for each batch.
+            // The default policy may refuse a new schema, which a scan would then fetch again for
+            // each batch.
             .eviction_policy(EvictionPolicy::lru())
             .expire_after(TimeToLive);
         Self(builder.build())
@@ -80,10 +88,20 @@ struct TimeToLive;
 
 impl Expiry<Key, Lookup> for TimeToLive {
     fn expire_after_create(&self, _: &Key, lookup: &Lookup, _: Instant) -> Option<Duration> {
-        Some(if matches!(lookup, Lookup::Found { .. }) { FOUND_TTL } else { NOT_FOUND_TTL })
+        Some(if matches!(lookup, Lookup::Found { .. }) {
+            FOUND_TTL
+        } else {
+            NOT_FOUND_TTL
+        })
     }
 
-    fn expire_after_update(&self, key: &Key, lookup: &Lookup, now: Instant, _: Option<Duration>) -> Option<Duration> {
+    fn expire_after_update(
+        &self,
+        key: &Key,
+        lookup: &Lookup,
+        now: Instant,
+        _: Option<Duration>,
+    ) -> Option<Duration> {
         self.expire_after_create(key, lookup, now)
     }
 }
@@ -94,19 +112,32 @@ mod tests {
     use redrive_payload::SchemaKind;
 
     fn key(id: u32) -> Key {
-        Key::Registered { client: 0, id: SchemaId::Id(id), subject: [0; 32] }
+        Key::Registered {
+            client: 0,
+            id: SchemaId::Id(id),
+            subject: [0; 32],
+        }
     }
 
     fn found(source_bytes: usize) -> Lookup {
-        Lookup::Found { schema: Schema::compile(SchemaKind::Avro, r#""int""#, &[]).unwrap(), source_bytes }
+        Lookup::Found {
+            schema: Schema::compile(SchemaKind::Avro, r#""int""#, &[]).unwrap(),
+            source_bytes,
+        }
     }
 
     #[test]
     fn missing_ids_expire_sooner() {
         let now = Instant::now();
         for (lookup, ttl) in [(found(10), FOUND_TTL), (Lookup::Missing, NOT_FOUND_TTL)] {
-            assert_eq!(TimeToLive.expire_after_create(&key(1), &lookup, now), Some(ttl));
-            assert_eq!(TimeToLive.expire_after_update(&key(1), &lookup, now, Some(Duration::ZERO)), Some(ttl));
+            assert_eq!(
+                TimeToLive.expire_after_create(&key(1), &lookup, now),
+                Some(ttl)
+            );
+            assert_eq!(
+                TimeToLive.expire_after_update(&key(1), &lookup, now, Some(Duration::ZERO)),
+                Some(ttl)
+            );
         }
     }
 
@@ -116,7 +147,14 @@ mod tests {
         for id in 0..500 {
             cache.insert(key(id), found(id as usize * 1000));
             assert!(cache.get(key(0)).is_some(), "evicted by {id}");
-            assert!(cache.0.iter().map(|(_, lookup)| lookup.size() as u64).sum::<u64>() <= MAX_BYTES);
+            assert!(
+                cache
+                    .0
+                    .iter()
+                    .map(|(_, lookup)| lookup.size() as u64)
+                    .sum::<u64>()
+                    <= MAX_BYTES
+            );
         }
         assert!(cache.get(key(1)).is_none());
     }

@@ -18,15 +18,26 @@ enum Format {
 impl Format {
     /// Returns `None` for a file that is not a schema, such as a README.
     fn detect(key: &str, bytes: &[u8]) -> Option<Self> {
-        static MESSAGE: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\bmessage\s+\w+\s*\{").expect("a valid regex"));
-        match key.rsplit('.').next().unwrap_or_default().to_ascii_lowercase().as_str() {
+        static MESSAGE: LazyLock<Regex> =
+            LazyLock::new(|| Regex::new(r"\bmessage\s+\w+\s*\{").expect("a valid regex"));
+        match key
+            .rsplit('.')
+            .next()
+            .unwrap_or_default()
+            .to_ascii_lowercase()
+            .as_str()
+        {
             "avsc" => return Some(Self::Avro),
             "proto" => return Some(Self::Proto),
             "md" => return None,
             _ => {}
         }
-        // A descriptor set starts with the tag of its first file, and has control characters that no text has.
-        if bytes.starts_with(&[0x0a]) && bytes.iter().any(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace())
+        // A descriptor set starts with the tag of its first file, and has control characters that
+        // no text has.
+        if bytes.starts_with(&[0x0a])
+            && bytes
+                .iter()
+                .any(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace())
         {
             return Some(Self::DescriptorSet);
         }
@@ -41,9 +52,18 @@ impl Format {
 /// The input of the compiler.
 #[derive(Debug, PartialEq)]
 pub enum Source {
-    Avro { main: SchemaFile, others: Vec<SchemaFile> },
-    Proto { files: Vec<SchemaFile>, message_type: Option<String> },
-    DescriptorSet { bytes: Vec<u8>, message_type: Option<String> },
+    Avro {
+        main: SchemaFile,
+        others: Vec<SchemaFile>,
+    },
+    Proto {
+        files: Vec<SchemaFile>,
+        message_type: Option<String>,
+    },
+    DescriptorSet {
+        bytes: Vec<u8>,
+        message_type: Option<String>,
+    },
 }
 
 impl Source {
@@ -52,32 +72,57 @@ impl Source {
         let key = spec.config_map.key.as_deref();
         let format = choose_format(&files, key)?;
         files.retain(|key, bytes| Format::detect(key, bytes) == Some(format));
-        let message_type = spec.message_type.as_deref().map(|name| name.trim().trim_start_matches('.').to_owned());
+        let message_type = spec
+            .message_type
+            .as_deref()
+            .map(|name| name.trim().trim_start_matches('.').to_owned());
         match format {
             Format::Avro => {
                 let mut others = text_files(&files)?;
                 let main = others.remove(main_avro_file(&others, key, message_type.as_deref())?);
                 Ok(Self::Avro { main, others })
             }
-            Format::Proto => Ok(Self::Proto { files: with_import_paths(text_files(&files)?), message_type }),
+            Format::Proto => Ok(Self::Proto {
+                files: with_import_paths(text_files(&files)?),
+                message_type,
+            }),
             Format::DescriptorSet => {
                 files.retain(|name, _| key.is_none_or(|key| key == name));
                 if files.len() > 1 {
-                    return Err(format!("has several descriptor sets ({}); set configMap.key", list(files.keys())));
+                    return Err(format!(
+                        "has several descriptor sets ({}); set configMap.key",
+                        list(files.keys())
+                    ));
                 }
-                Ok(Self::DescriptorSet { bytes: files.into_values().next().unwrap_or_default(), message_type })
+                Ok(Self::DescriptorSet {
+                    bytes: files.into_values().next().unwrap_or_default(),
+                    message_type,
+                })
             }
         }
     }
 
     pub fn compile(&self) -> Result<Schema, SchemaError> {
         match self {
-            Self::Avro { main, others } => Schema::compile(SchemaKind::Avro, &main.text, others).map_err(|error| {
-                let names_file = others.iter().any(|other| error.to_string().starts_with(&format!("{}:", other.name)));
-                if names_file { error } else { SchemaError::new(format!("{}: {error}", main.name)) }
-            }),
-            Self::Proto { files, message_type } => Schema::from_proto_files(files, message_type.as_deref()),
-            Self::DescriptorSet { bytes, message_type } => Schema::from_descriptor_set(bytes, message_type.as_deref()),
+            Self::Avro { main, others } => Schema::compile(SchemaKind::Avro, &main.text, others)
+                .map_err(|error| {
+                    let names_file = others
+                        .iter()
+                        .any(|other| error.to_string().starts_with(&format!("{}:", other.name)));
+                    if names_file {
+                        error
+                    } else {
+                        SchemaError::new(format!("{}: {error}", main.name))
+                    }
+                }),
+            Self::Proto {
+                files,
+                message_type,
+            } => Schema::from_proto_files(files, message_type.as_deref()),
+            Self::DescriptorSet {
+                bytes,
+                message_type,
+            } => Schema::from_descriptor_set(bytes, message_type.as_deref()),
         }
     }
 
@@ -103,13 +148,22 @@ impl Source {
             message_type.as_deref().unwrap_or_default().as_bytes()
         }
         match self {
-            Self::Avro { main, others } => {
-                [&b"avro"[..]].into_iter().chain(file(main)).chain(others.iter().flat_map(file)).collect()
-            }
-            Self::Proto { files, message_type } => {
-                [&b"proto"[..], name(message_type)].into_iter().chain(files.iter().flat_map(file)).collect()
-            }
-            Self::DescriptorSet { bytes, message_type } => vec![b"descriptors", name(message_type), bytes],
+            Self::Avro { main, others } => [&b"avro"[..]]
+                .into_iter()
+                .chain(file(main))
+                .chain(others.iter().flat_map(file))
+                .collect(),
+            Self::Proto {
+                files,
+                message_type,
+            } => [&b"proto"[..], name(message_type)]
+                .into_iter()
+                .chain(files.iter().flat_map(file))
+                .collect(),
+            Self::DescriptorSet {
+                bytes,
+                message_type,
+            } => vec![b"descriptors", name(message_type), bytes],
         }
     }
 }
@@ -117,33 +171,56 @@ impl Source {
 fn choose_format(files: &BTreeMap<String, Vec<u8>>, key: Option<&str>) -> Result<Format, String> {
     const FORMATS: &str = "an .avsc file, a .proto file or a descriptor set";
     if let Some(key) = key {
-        let missing = || format!("has no key {key} (it has {}); add it, or change configMap.key", list(files.keys()));
+        let missing = || {
+            format!(
+                "has no key {key} (it has {}); add it, or change configMap.key",
+                list(files.keys())
+            )
+        };
         let bytes = files.get(key).ok_or_else(missing)?;
         return Format::detect(key, bytes)
             .ok_or_else(|| format!("has no schema in key {key}, which must hold {FORMATS}"));
     }
-    let mut formats = files.iter().filter_map(|(key, bytes)| Format::detect(key, bytes));
-    let first = formats.next().ok_or_else(|| format!("has no schema; add {FORMATS}"))?;
+    let mut formats = files
+        .iter()
+        .filter_map(|(key, bytes)| Format::detect(key, bytes));
+    let first = formats
+        .next()
+        .ok_or_else(|| format!("has no schema; add {FORMATS}"))?;
     if formats.any(|format| format != first) {
-        return Err(format!("has schemas in several formats ({}); set configMap.key", list(files.keys())));
+        return Err(format!(
+            "has schemas in several formats ({}); set configMap.key",
+            list(files.keys())
+        ));
     }
     Ok(first)
 }
 
 fn text_files(files: &BTreeMap<String, Vec<u8>>) -> Result<Vec<SchemaFile>, String> {
     let file = |(key, bytes): (&String, &Vec<u8>)| {
-        let text = decode_text(bytes).ok_or_else(|| format!("has a file {key} that is not text; save it as UTF-8"))?;
-        Ok(SchemaFile { name: key.clone(), text })
+        let text = decode_text(bytes)
+            .ok_or_else(|| format!("has a file {key} that is not text; save it as UTF-8"))?;
+        Ok(SchemaFile {
+            name: key.clone(),
+            text,
+        })
     };
     files.iter().map(file).collect()
 }
 
 /// Returns the index of the file that describes the record.
-fn main_avro_file(files: &[SchemaFile], key: Option<&str>, message_type: Option<&str>) -> Result<usize, String> {
+fn main_avro_file(
+    files: &[SchemaFile],
+    key: Option<&str>,
+    message_type: Option<&str>,
+) -> Result<usize, String> {
     let is_chosen = |file: &SchemaFile| {
-        key.is_none_or(|key| key == file.name) && message_type.is_none_or(|name| defines_avro_type(&file.text, name))
+        key.is_none_or(|key| key == file.name)
+            && message_type.is_none_or(|name| defines_avro_type(&file.text, name))
     };
-    let chosen: Vec<_> = (0..files.len()).filter(|index| is_chosen(&files[*index])).collect();
+    let chosen: Vec<_> = (0..files.len())
+        .filter(|index| is_chosen(&files[*index]))
+        .collect();
     match chosen[..] {
         [index] => Ok(index),
         [] => Err(format!(
@@ -159,8 +236,12 @@ fn main_avro_file(files: &[SchemaFile], key: Option<&str>, message_type: Option<
 
 /// `wanted` is a full name, or a name without its namespace.
 fn defines_avro_type(text: &str, wanted: &str) -> bool {
-    let Ok(schema) = serde_json::from_str::<serde_json::Value>(text) else { return false };
-    let Some(name) = schema["name"].as_str() else { return false };
+    let Ok(schema) = serde_json::from_str::<serde_json::Value>(text) else {
+        return false;
+    };
+    let Some(name) = schema["name"].as_str() else {
+        return false;
+    };
     let full_name = match schema["namespace"].as_str() {
         Some(namespace) if !name.contains('.') => format!("{namespace}.{name}"),
         _ => name.into(),
@@ -168,21 +249,33 @@ fn defines_avro_type(text: &str, wanted: &str) -> bool {
     full_name == wanted || full_name.rsplit('.').next() == Some(wanted)
 }
 
-/// A key cannot contain a slash, so this names each file after the import that refers to it. `shop/money.proto` is found
-/// under the key `shop_money.proto`, or else under `money.proto`.
+/// A key cannot contain a slash, so this names each file after the import that refers to it.
+/// `shop/money.proto` is found under the key `shop_money.proto`, or else under `money.proto`.
 fn with_import_paths(mut files: Vec<SchemaFile>) -> Vec<SchemaFile> {
-    static IMPORT: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r#"\bimport\s*(?:public|weak)?\s*["']([^"'\n]+)["']"#).expect("a valid regex"));
-    let imports: BTreeSet<String> =
-        files.iter().flat_map(|file| IMPORT.captures_iter(&file.text)).map(|import| import[1].to_owned()).collect();
-    let mut unclaimed: BTreeMap<String, usize> = files.iter().map(|file| file.name.clone()).zip(0..).collect();
+    static IMPORT: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"\bimport\s*(?:public|weak)?\s*["']([^"'\n]+)["']"#).expect("a valid regex")
+    });
+    let imports: BTreeSet<String> = files
+        .iter()
+        .flat_map(|file| IMPORT.captures_iter(&file.text))
+        .map(|import| import[1].to_owned())
+        .collect();
+    let mut unclaimed: BTreeMap<String, usize> = files
+        .iter()
+        .map(|file| file.name.clone())
+        .zip(0..)
+        .collect();
     unclaimed.retain(|key, _| !imports.contains(key));
     for path in imports {
-        let Some((folder, file_name)) = path.rsplit_once('/') else { continue };
+        let Some((folder, file_name)) = path.rsplit_once('/') else {
+            continue;
+        };
         let mut index = unclaimed.remove(&path.replace('/', "_"));
         // A user's own `money.proto` must not replace the built-in `google/type/money.proto`.
         let is_vendored = |index: &usize| files[*index].text.contains("package google.");
-        if index.is_none() && (!folder.starts_with("google/") || unclaimed.get(file_name).is_some_and(is_vendored)) {
+        if index.is_none()
+            && (!folder.starts_with("google/") || unclaimed.get(file_name).is_some_and(is_vendored))
+        {
             index = unclaimed.remove(file_name);
         }
         if let Some(index) = index {
@@ -209,21 +302,31 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    const ORDER: &[u8] = br#"{"type": "record", "name": "Order", "namespace": "shop", "fields": []}"#;
+    const ORDER: &[u8] =
+        br#"{"type": "record", "name": "Order", "namespace": "shop", "fields": []}"#;
     const MONEY: &[u8] = br#"{"type": "record", "name": "shop.Money", "fields": []}"#;
     const PROTO: &[u8] = b"\nsyntax = 'proto3';\nmessage Order {}";
     const DESCRIPTORS: &[u8] = b"\x0a\x09\x0a\x01a\x12\x04shop";
 
-    fn choose(files: &[(&str, &[u8])], key: Option<&str>, message_type: Option<&str>) -> Result<Source, String> {
-        let spec =
-            json!({"topic": "orders", "configMap": {"name": "schemas", "key": key}, "messageType": message_type});
-        let files = files.iter().map(|(key, bytes)| (key.to_string(), bytes.to_vec())).collect();
+    fn choose(
+        files: &[(&str, &[u8])],
+        key: Option<&str>,
+        message_type: Option<&str>,
+    ) -> Result<Source, String> {
+        let spec = json!({"topic": "orders", "configMap": {"name": "schemas", "key": key}, "messageType": message_type});
+        let files = files
+            .iter()
+            .map(|(key, bytes)| (key.to_string(), bytes.to_vec()))
+            .collect();
         Source::choose(files, &serde_json::from_value(spec).unwrap())
     }
 
     #[test]
     fn format_is_detected_without_an_extension() {
-        let utf16: Vec<u8> = [0xff, 0xfe].into_iter().chain(ORDER.iter().flat_map(|byte| [*byte, 0])).collect();
+        let utf16: Vec<u8> = [0xff, 0xfe]
+            .into_iter()
+            .chain(ORDER.iter().flat_map(|byte| [*byte, 0]))
+            .collect();
         for (bytes, expected) in [
             (ORDER, Some(Format::Avro)),
             (&utf16[..], Some(Format::Avro)),
@@ -251,28 +354,60 @@ mod tests {
     fn ambiguous_or_missing_files_are_named() {
         for (result, expected) in [
             (choose(&[], None, None), "has no schema"),
-            (choose(&[("a.avsc", ORDER)], Some("b.avsc"), None), "has no key b.avsc (it has a.avsc)"),
-            (choose(&[("a.avsc", ORDER)], None, Some("shop.Refund")), "top-level type is shop.Refund"),
-            (choose(&[("a.avsc", ORDER), ("b.avsc", MONEY)], None, None), "several Avro files (a.avsc, b.avsc)"),
-            (choose(&[("a.avsc", ORDER), ("b.proto", PROTO)], None, None), "several formats"),
-            (choose(&[("a.pb", DESCRIPTORS), ("b.pb", DESCRIPTORS)], None, None), "several descriptor sets"),
+            (
+                choose(&[("a.avsc", ORDER)], Some("b.avsc"), None),
+                "has no key b.avsc (it has a.avsc)",
+            ),
+            (
+                choose(&[("a.avsc", ORDER)], None, Some("shop.Refund")),
+                "top-level type is shop.Refund",
+            ),
+            (
+                choose(&[("a.avsc", ORDER), ("b.avsc", MONEY)], None, None),
+                "several Avro files (a.avsc, b.avsc)",
+            ),
+            (
+                choose(&[("a.avsc", ORDER), ("b.proto", PROTO)], None, None),
+                "several formats",
+            ),
+            (
+                choose(&[("a.pb", DESCRIPTORS), ("b.pb", DESCRIPTORS)], None, None),
+                "several descriptor sets",
+            ),
         ] {
-            assert!(result.as_ref().is_err_and(|error| error.contains(expected)), "{result:?}");
+            assert!(
+                result.as_ref().is_err_and(|error| error.contains(expected)),
+                "{result:?}"
+            );
         }
     }
 
     #[test]
     fn imports_find_keys_without_folders() {
         let main = br#"import "shop/money.proto"; import public 'a/id.proto'; import "google/protobuf/type.proto";"#;
-        let files = [("a_id.proto", PROTO), ("main.proto", &main[..]), ("money.proto", PROTO), ("type.proto", PROTO)];
-        let Ok(Source::Proto { files, .. }) = choose(&files, None, None) else { panic!("expected .proto files") };
+        let files = [
+            ("a_id.proto", PROTO),
+            ("main.proto", &main[..]),
+            ("money.proto", PROTO),
+            ("type.proto", PROTO),
+        ];
+        let Ok(Source::Proto { files, .. }) = choose(&files, None, None) else {
+            panic!("expected .proto files")
+        };
         let names: Vec<_> = files.iter().map(|file| file.name.as_str()).collect();
-        assert_eq!(names, ["a/id.proto", "main.proto", "shop/money.proto", "type.proto"]);
+        assert_eq!(
+            names,
+            ["a/id.proto", "main.proto", "shop/money.proto", "type.proto"]
+        );
     }
 
     #[test]
     fn digest_covers_files_and_type() {
-        let digest = |text, message_type| choose(&[("a.proto", text)], None, message_type).unwrap().digest();
+        let digest = |text, message_type| {
+            choose(&[("a.proto", text)], None, message_type)
+                .unwrap()
+                .digest()
+        };
         assert_eq!(digest(PROTO, None), digest(PROTO, None));
         assert_ne!(digest(PROTO, None), digest(PROTO, Some("Order")));
         assert_ne!(digest(PROTO, None), digest(b"message Other {}", None));

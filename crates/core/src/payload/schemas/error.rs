@@ -14,8 +14,14 @@ pub enum PayloadError {
     #[error("the schema registry at {url} {error}. {}", error.remedy())]
     Registry { url: String, error: RegistryError },
     #[error("spec.payload.schemas, topic {topic}: ConfigMap {config_map} {problem}")]
-    ConfigMap { topic: String, config_map: String, problem: String },
-    #[error("these messages use more schemas than Redrive can hold in memory; select fewer messages")]
+    ConfigMap {
+        topic: String,
+        config_map: String,
+        problem: String,
+    },
+    #[error(
+        "these messages use more schemas than Redrive can hold in memory; select fewer messages"
+    )]
     TooManySchemas,
 }
 
@@ -75,7 +81,10 @@ impl RegistryError {
     pub fn is_transient(&self) -> bool {
         matches!(
             self,
-            Self::Unreachable(_) | Self::TimedOut | Self::Failing(_) | Self::Token(TokenError::Unreachable { .. })
+            Self::Unreachable(_)
+                | Self::TimedOut
+                | Self::Failing(_)
+                | Self::Token(TokenError::Unreachable { .. })
         )
     }
 
@@ -85,20 +94,23 @@ impl RegistryError {
                 "Check that it is running and that the operator can reach it"
             }
             Self::Untrusted(_) => {
-                "Check that spec.payload.schemaRegistry.caSecret holds the CA that signed the certificate, and that the \
-                 certificate covers the host"
+                "Check that spec.payload.schemaRegistry.caSecret holds the CA that signed the \
+                 certificate, and that the certificate covers the host"
             }
             Self::LoginRequired(_) => {
                 "Put the credentials in a Secret and name it in spec.payload.schemaRegistry.secret"
             }
             Self::Denied(_) => {
-                "Check that spec.payload.schemaRegistry.secret holds valid credentials that may read schemas and subjects"
+                "Check that spec.payload.schemaRegistry.secret holds valid credentials that may \
+                 read schemas and subjects"
             }
-            Self::Token(_) => "Check spec.payload.schemaRegistry.oauth, and the client in its secret",
+            Self::Token(_) => {
+                "Check spec.payload.schemaRegistry.oauth, and the client in its secret"
+            }
             Self::Redirected(_) => "Set spec.payload.schemaRegistry.url to the final address",
             Self::UnexpectedResponse(_) | Self::ResponseTooLarge => {
-                "Set spec.payload.schemaRegistry.url to the base URL of its API. For Apicurio, that ends with \
-                 /apis/registry/v2 or /apis/registry/v3"
+                "Set spec.payload.schemaRegistry.url to the base URL of its API. For Apicurio, \
+                 that ends with /apis/registry/v2 or /apis/registry/v3"
             }
         }
     }

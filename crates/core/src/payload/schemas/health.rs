@@ -17,19 +17,33 @@ pub struct SchemaHealth {
 }
 
 impl SchemaStore {
-    /// Compiles the ConfigMaps' schemas and contacts the registry, but does not wait for a slow one.
+    /// Compiles the ConfigMaps' schemas and contacts the registry, but does not wait for a slow
+    /// one.
     pub async fn health(&self, namespace: &str, spec: &PayloadSpec) -> SchemaHealth {
         let registry = async {
-            let Some(registry) = &spec.schema_registry else { return Some(Ok(())) };
+            let Some(registry) = &spec.schema_registry else {
+                return Some(Ok(()));
+            };
             match self.registry(namespace, registry).await {
                 Ok(client) => client.health().await,
                 Err(error) => Some(Err(error)),
             }
         };
-        let local = join_all(spec.schemas.iter().map(|schema| self.check_local_schema(namespace, schema)));
+        let local = join_all(
+            spec.schemas
+                .iter()
+                .map(|schema| self.check_local_schema(namespace, schema)),
+        );
         let (registry, local) = tokio::join!(registry, local);
         let is_pending = registry.is_none();
-        let errors = registry.and_then(Result::err).into_iter().chain(local.into_iter().filter_map(Result::err));
-        SchemaHealth { errors: errors.collect(), is_pending, ..SchemaHealth::default() }
+        let errors = registry
+            .and_then(Result::err)
+            .into_iter()
+            .chain(local.into_iter().filter_map(Result::err));
+        SchemaHealth {
+            errors: errors.collect(),
+            is_pending,
+            ..SchemaHealth::default()
+        }
     }
 }

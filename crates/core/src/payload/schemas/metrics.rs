@@ -33,7 +33,10 @@ pub struct RegistryMetrics {
 
 impl RegistryMetrics {
     pub fn register(registry: &mut Registry) -> Self {
-        let metrics = Self { requests: Family::default(), seconds: Counter::default() };
+        let metrics = Self {
+            requests: Family::default(),
+            seconds: Counter::default(),
+        };
         registry.register(
             "schema_registry_requests",
             "Requests to schema registries, by outcome",
@@ -48,7 +51,9 @@ impl RegistryMetrics {
     }
 
     pub(super) fn record(&self, outcome: RegistryOutcome, duration: Duration) {
-        self.requests.get_or_create(&RegistryLabels { outcome }).inc();
+        self.requests
+            .get_or_create(&RegistryLabels { outcome })
+            .inc();
         self.seconds.inc_by(duration.as_secs_f64());
     }
 }

@@ -1,4 +1,5 @@
-//! Fetches a schema and everything that it refers to from a Confluent-compatible or Apicurio registry.
+//! Fetches a schema and everything that it refers to from a Confluent-compatible or Apicurio
+//! registry.
 
 mod api;
 mod subjects;
@@ -25,7 +26,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-/// After a transient failure, lookups fail at once for this long. Otherwise each of them would wait for its own timeout.
+/// After a transient failure, lookups fail at once for this long. Otherwise each of them would wait
+/// for its own timeout.
 const FAIL_FAST: Duration = Duration::from_secs(2);
 /// How long a reconcile waits for a health check before it uses the previous result.
 const HEALTH_WAIT: Duration = Duration::from_secs(1);
@@ -35,8 +37,10 @@ const MAX_REFERENCES: usize = 500;
 /// For a registry that limits the rate, or fails behind its load balancer.
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(1000)];
 /// Confluent Cloud takes as headers what its brokers take as SASL extensions.
-const EXTENSION_HEADERS: [(&str, &str); 2] =
-    [("logicalCluster", "target-sr-cluster"), ("identityPoolId", "Confluent-Identity-Pool-Id")];
+const EXTENSION_HEADERS: [(&str, &str); 2] = [
+    ("logicalCluster", "target-sr-cluster"),
+    ("identityPoolId", "Confluent-Identity-Pool-Id"),
+];
 
 pub struct RegistryClient {
     id: u64,
@@ -68,11 +72,15 @@ impl RegistryClient {
         self.id
     }
 
-    /// Returns `None` while the first check is still running. A slow check continues in the background.
+    /// Returns `None` while the first check is still running. A slow check continues in the
+    /// background.
     pub async fn health(self: Arc<Self>) -> Option<Result<(), PayloadError>> {
         let client = self.clone();
         let mut check = task::spawn(async move {
-            let health = client.health_checks.get_or_fetch((), client.check_health()).await;
+            let health = client
+                .health_checks
+                .get_or_fetch((), client.check_health())
+                .await;
             *client.last_health.lock() = Some(health);
         });
         if timeout(HEALTH_WAIT, &mut check).await.is_err() {
@@ -84,16 +92,26 @@ impl RegistryClient {
 
     async fn check_health(&self) -> Result<(), RegistryError> {
         let response = self.get_json::<IgnoredAny>(self.api.health_path()).await?;
-        response.map(drop).ok_or(RegistryError::UnexpectedResponse(StatusCode::NOT_FOUND))
+        response
+            .map(drop)
+            .ok_or(RegistryError::UnexpectedResponse(StatusCode::NOT_FOUND))
     }
 
-    pub async fn look_up(&self, id: SchemaId, subject: &str, deadline: Instant) -> Result<Lookup, PayloadError> {
+    pub async fn look_up(
+        &self,
+        id: SchemaId,
+        subject: &str,
+        deadline: Instant,
+    ) -> Result<Lookup, PayloadError> {
         if let Some((failed_at, error)) = &*self.last_failure.lock()
             && failed_at.elapsed() < FAIL_FAST
         {
             return Err(self.with_url(error.clone()));
         }
-        match timeout_at(deadline, self.fetch_and_compile(id, subject)).await.unwrap_or(Err(RegistryError::TimedOut)) {
+        match timeout_at(deadline, self.fetch_and_compile(id, subject))
+            .await
+            .unwrap_or(Err(RegistryError::TimedOut))
+        {
             Ok(lookup) => Ok(lookup),
             Err(RegistryError::ResponseTooLarge) => Ok(too_large()),
             Err(error) => {
@@ -105,7 +123,11 @@ impl RegistryClient {
         }
     }
 
-    async fn fetch_and_compile(&self, id: SchemaId, subject: &str) -> Result<Lookup, RegistryError> {
+    async fn fetch_and_compile(
+        &self,
+        id: SchemaId,
+        subject: &str,
+    ) -> Result<Lookup, RegistryError> {
         let location = match self.api.locate(id) {
             Ok(Some(location)) => location,
             Ok(None) => return Ok(Lookup::Missing),
@@ -114,17 +136,23 @@ impl RegistryClient {
         let main = match self.fetch_for_subject(&location, subject).await {
             Ok(Some(main)) => main,
             Ok(None) if self.may_hide(subject).await? => {
-                return Ok(invalid("the registry does not have it, or does not let this login read its subject"));
+                return Ok(invalid(
+                    "the registry does not have it, or does not let this login read its subject",
+                ));
             }
             Ok(None) => return Ok(Lookup::Missing),
             // Registries before Confluent 8 have no endpoint for GUIDs.
-            Err(RegistryError::UnexpectedResponse(StatusCode::NOT_FOUND)) if matches!(id, SchemaId::Guid(_)) => {
+            Err(RegistryError::UnexpectedResponse(StatusCode::NOT_FOUND))
+                if matches!(id, SchemaId::Guid(_)) =>
+            {
                 self.check_health().await?;
                 return Ok(invalid("this registry does not support GUIDs"));
             }
             Err(error) => return Err(error),
         };
-        let Some(kind) = main.kind else { return Ok(invalid("it is not Avro, Protobuf or JSON Schema")) };
+        let Some(kind) = main.kind else {
+            return Ok(invalid("it is not Avro, Protobuf or JSON Schema"));
+        };
         let mut pending = VecDeque::from(main.references);
         let mut names = HashSet::new();
         let mut files = Vec::new();
@@ -140,22 +168,38 @@ impl RegistryClient {
                 }
                 return Ok(invalid("it refers to a schema that is not in the registry"));
             };
-            source_bytes += document.text.len() + document.references.iter().map(Reference::size).sum::<usize>();
+            source_bytes += document.text.len()
+                + document
+                    .references
+                    .iter()
+                    .map(Reference::size)
+                    .sum::<usize>();
             if source_bytes > MAX_SCHEMA_BYTES || files.len() == MAX_REFERENCES {
                 return Ok(too_large());
             }
             pending.extend(document.references);
-            files.push(SchemaFile { name: reference.name, text: document.text });
+            files.push(SchemaFile {
+                name: reference.name,
+                text: document.text,
+            });
         }
         let compile = move || {
-            let texts = files.iter().map(|file| file.text.as_str()).chain([main.text.as_str()]);
+            let texts = files
+                .iter()
+                .map(|file| file.text.as_str())
+                .chain([main.text.as_str()]);
             Ok(Schema::compile(kind, &main.text, &files)?.with_encryption(&main.encryption, texts))
         };
         Ok(Lookup::compile(source_bytes, compile).await)
     }
 
-    /// The subject selects the context that the ID belongs to. A schema may also be registered under another name.
-    async fn fetch_for_subject(&self, location: &Location, subject: &str) -> Result<Option<Document>, RegistryError> {
+    /// The subject selects the context that the ID belongs to. A schema may also be registered
+    /// under another name.
+    async fn fetch_for_subject(
+        &self,
+        location: &Location,
+        subject: &str,
+    ) -> Result<Option<Document>, RegistryError> {
         if let Some(location) = location.with_subject(subject)
             && let Some(document) = self.fetch(&location).await?
         {
@@ -166,7 +210,9 @@ impl RegistryClient {
 
     /// Karapace reports a schema as missing if the login may not read its subject.
     async fn may_hide(&self, subject: &str) -> Result<bool, RegistryError> {
-        let Some(path) = self.api.subject_path(subject).filter(|_| self.has_login()) else { return Ok(false) };
+        let Some(path) = self.api.subject_path(subject).filter(|_| self.has_login()) else {
+            return Ok(false);
+        };
         match self.get_json::<IgnoredAny>(&path).await {
             Err(RegistryError::Denied(_)) => Ok(true),
             versions => Ok(versions?.is_none()),
@@ -177,20 +223,37 @@ impl RegistryClient {
         self.settings.authorization.is_some() || self.settings.tokens.is_some()
     }
 
-    async fn fetch_reference(&self, reference: &Reference) -> Result<Option<Document>, RegistryError> {
+    async fn fetch_reference(
+        &self,
+        reference: &Reference,
+    ) -> Result<Option<Document>, RegistryError> {
         match self.api.locate_reference(reference) {
-            Some(location) => Ok(self.fetch(&location).await?.map(|document| document.in_context_of(reference))),
+            Some(location) => Ok(self
+                .fetch(&location)
+                .await?
+                .map(|document| document.in_context_of(reference))),
             None => Ok(None),
         }
     }
 
     async fn fetch(&self, location: &Location) -> Result<Option<Document>, RegistryError> {
         match location {
-            Location::Confluent(path) => Ok(self.get_json::<api::ConfluentSchema>(path).await?.map(Document::from)),
-            Location::Apicurio { content, references } => {
-                // The content may be any text, so only the list of references shows that a registry is responding.
-                let Some(references) = self.get_json(references).await? else { return Ok(None) };
-                let Some(content) = self.get(content, Some).await? else { return Ok(None) };
+            Location::Confluent(path) => Ok(self
+                .get_json::<api::ConfluentSchema>(path)
+                .await?
+                .map(Document::from)),
+            Location::Apicurio {
+                content,
+                references,
+            } => {
+                // The content may be any text, so only the list of references shows that a registry
+                // is responding.
+                let Some(references) = self.get_json(references).await? else {
+                    return Ok(None);
+                };
+                let Some(content) = self.get(content, Some).await? else {
+                    return Ok(None);
+                };
                 let text = String::from_utf8_lossy(&content).into_owned();
                 Ok(Some(Document {
                     kind: Some(SchemaKind::detect(&text)),
@@ -202,12 +265,20 @@ impl RegistryClient {
         }
     }
 
-    async fn get_json<T: DeserializeOwned + Send>(&self, path: &str) -> Result<Option<T>, RegistryError> {
-        self.get(path, |body| serde_json::from_slice(&body).ok()).await
+    async fn get_json<T: DeserializeOwned + Send>(
+        &self,
+        path: &str,
+    ) -> Result<Option<T>, RegistryError> {
+        self.get(path, |body| serde_json::from_slice(&body).ok())
+            .await
     }
 
     /// Returns `None` if the registry says that it has no such schema.
-    async fn get<T: Send>(&self, path: &str, parse: impl Fn(Bytes) -> Option<T>) -> Result<Option<T>, RegistryError> {
+    async fn get<T: Send>(
+        &self,
+        path: &str,
+        parse: impl Fn(Bytes) -> Option<T>,
+    ) -> Result<Option<T>, RegistryError> {
         for delay in RETRY_DELAYS {
             match self.get_once(path, &parse).await {
                 Err(RegistryError::Failing(_)) => sleep(delay).await,
@@ -223,10 +294,16 @@ impl RegistryClient {
         parse: impl Fn(Bytes) -> Option<T>,
     ) -> Result<Option<T>, RegistryError> {
         let started_at = Instant::now();
-        let response = timeout(REQUEST_TIMEOUT, self.send(path)).await.unwrap_or(Err(RegistryError::TimedOut));
-        let result = response.and_then(|(status, body)| match api::interpret(status, body, self.has_login())? {
-            Some(body) => parse(body).map(Some).ok_or(RegistryError::UnexpectedResponse(status)),
-            None => Ok(None),
+        let response = timeout(REQUEST_TIMEOUT, self.send(path))
+            .await
+            .unwrap_or(Err(RegistryError::TimedOut));
+        let result = response.and_then(|(status, body)| {
+            match api::interpret(status, body, self.has_login())? {
+                Some(body) => parse(body)
+                    .map(Some)
+                    .ok_or(RegistryError::UnexpectedResponse(status)),
+                None => Ok(None),
+            }
         });
         self.metrics.record(outcome(&result), started_at.elapsed());
         if let (Err(RegistryError::Denied(StatusCode::UNAUTHORIZED)), Some(tokens)) =
@@ -238,7 +315,12 @@ impl RegistryClient {
     }
 
     async fn send(&self, path: &str) -> Result<(StatusCode, Bytes), RegistryError> {
-        let RegistrySettings { endpoint, tls, authorization, tokens } = &self.settings;
+        let RegistrySettings {
+            endpoint,
+            tls,
+            authorization,
+            tokens,
+        } = &self.settings;
         let base = endpoint.path_and_query().trim_end_matches('/');
         let mut request = endpoint
             .request(Method::GET, &format!("{base}/{path}"))
@@ -256,15 +338,21 @@ impl RegistryClient {
                 }
             }
         }
-        endpoint.send(tls, request, Bytes::new(), MAX_SCHEMA_BYTES).await.map_err(|error| match error {
-            EndpointError::Unreachable(reason) => RegistryError::Unreachable(reason),
-            EndpointError::Untrusted(reason) => RegistryError::Untrusted(reason),
-            EndpointError::ResponseTooLarge => RegistryError::ResponseTooLarge,
-        })
+        endpoint
+            .send(tls, request, Bytes::new(), MAX_SCHEMA_BYTES)
+            .await
+            .map_err(|error| match error {
+                EndpointError::Unreachable(reason) => RegistryError::Unreachable(reason),
+                EndpointError::Untrusted(reason) => RegistryError::Untrusted(reason),
+                EndpointError::ResponseTooLarge => RegistryError::ResponseTooLarge,
+            })
     }
 
     fn with_url(&self, error: RegistryError) -> PayloadError {
-        PayloadError::Registry { url: self.settings.endpoint.to_string(), error }
+        PayloadError::Registry {
+            url: self.settings.endpoint.to_string(),
+            error,
+        }
     }
 }
 
@@ -273,7 +361,10 @@ fn invalid(reason: &str) -> Lookup {
 }
 
 fn too_large() -> Lookup {
-    invalid(&format!("it exceeds {} MiB or {MAX_REFERENCES} references", MAX_SCHEMA_BYTES >> 20))
+    invalid(&format!(
+        "it exceeds {} MiB or {MAX_REFERENCES} references",
+        MAX_SCHEMA_BYTES >> 20
+    ))
 }
 
 fn outcome<T>(result: &Result<Option<T>, RegistryError>) -> RegistryOutcome {

@@ -21,7 +21,8 @@ struct Shared {
     metrics: RegistryMetrics,
     registries: IdleCache<RegistrySettings, Arc<RegistryClient>>,
     schemas: SchemaCache,
-    /// Merges the checks of queues that are reconciled together, by namespace and entry of `spec.payload.schemas`.
+    /// Merges the checks of queues that are reconciled together, by namespace and entry of
+    /// `spec.payload.schemas`.
     local_checks: Cache<(String, TopicSchema), Result<(), PayloadError>>,
 }
 
@@ -42,9 +43,16 @@ impl SchemaStore {
         namespace: &str,
         spec: &SchemaRegistry,
     ) -> Result<Arc<RegistryClient>, PayloadError> {
-        let Shared { resolver, metrics, registries, .. } = &*self.0;
+        let Shared {
+            resolver,
+            metrics,
+            registries,
+            ..
+        } = &*self.0;
         let settings = resolver.registry(namespace, spec).await?;
-        Ok(registries.get_or_insert_with(settings.clone(), || Arc::new(RegistryClient::new(settings, metrics.clone()))))
+        Ok(registries.get_or_insert_with(settings.clone(), || {
+            Arc::new(RegistryClient::new(settings, metrics.clone()))
+        }))
     }
 
     pub(super) async fn registered_schema(
@@ -54,7 +62,11 @@ impl SchemaStore {
         subject: &str,
         deadline: tokio::time::Instant,
     ) -> Result<Lookup, PayloadError> {
-        let key = Key::Registered { client: registry.id(), id, subject: Sha256::digest(subject).into() };
+        let key = Key::Registered {
+            client: registry.id(),
+            id,
+            subject: Sha256::digest(subject).into(),
+        };
         if let Some(lookup) = self.0.schemas.get(key) {
             return Ok(lookup);
         }
@@ -64,16 +76,25 @@ impl SchemaStore {
     }
 
     /// Reads the ConfigMap, and compiles its files unless they are unchanged.
-    pub(super) async fn local_schema(&self, namespace: &str, spec: &TopicSchema) -> Result<Schema, PayloadError> {
+    pub(super) async fn local_schema(
+        &self,
+        namespace: &str,
+        spec: &TopicSchema,
+    ) -> Result<Schema, PayloadError> {
         let name = &spec.config_map.name;
-        let invalid =
-            |problem| PayloadError::ConfigMap { topic: spec.topic.clone(), config_map: name.clone(), problem };
+        let invalid = |problem| PayloadError::ConfigMap {
+            topic: spec.topic.clone(),
+            config_map: name.clone(),
+            problem,
+        };
         let files = self
             .0
             .resolver
             .config_map(namespace, name)
             .await?
-            .ok_or_else(|| invalid("does not exist in this namespace; create it, or name another one".into()))?;
+            .ok_or_else(|| {
+                invalid("does not exist in this namespace; create it, or name another one".into())
+            })?;
         let source = Source::choose(files, spec).map_err(invalid)?;
         let key = Key::Local(source.digest());
         let lookup = match self.0.schemas.get(key) {
@@ -91,8 +112,15 @@ impl SchemaStore {
         }
     }
 
-    pub(super) async fn check_local_schema(&self, namespace: &str, spec: &TopicSchema) -> Result<(), PayloadError> {
+    pub(super) async fn check_local_schema(
+        &self,
+        namespace: &str,
+        spec: &TopicSchema,
+    ) -> Result<(), PayloadError> {
         let check = async { self.local_schema(namespace, spec).await.map(drop) };
-        self.0.local_checks.get_or_fetch((namespace.into(), spec.clone()), check).await
+        self.0
+            .local_checks
+            .get_or_fetch((namespace.into(), spec.clone()), check)
+            .await
     }
 }

@@ -27,19 +27,32 @@ impl Adoption {
     }
 }
 
-async fn observe(queue: &Queue, past: &Past, scan: &ScanResult) -> Result<Option<Adoption>, ScanError> {
-    let (Some(declared_at), Some(oldest)) = (queue.declared_at, scan.oldest_before_queue) else { return Ok(None) };
+async fn observe(
+    queue: &Queue,
+    past: &Past,
+    scan: &ScanResult,
+) -> Result<Option<Adoption>, ScanError> {
+    let (Some(declared_at), Some(oldest)) = (queue.declared_at, scan.oldest_before_queue) else {
+        return Ok(None);
+    };
     let topic = &queue.dead_letter_topic;
     let readers = queue.admin.readers(&[topic.clone()].into()).await?;
     Ok(Some(Adoption {
         declared_at,
-        history: topic_history(topic, &queue.group, scan.before_queue.count(), oldest, &readers),
+        history: topic_history(
+            topic,
+            &queue.group,
+            scan.before_queue.count(),
+            oldest,
+            &readers,
+        ),
         has_resent: past.redeliveries.has_resent(),
     }))
 }
 
-/// Also searches for copies if the queue replays automatically. A script may have run just before the queue was declared. Automatic
-/// replay must find out, and so must a user who takes over what it has parked.
+/// Also searches for copies if the queue replays automatically. A script may have run just before
+/// the queue was declared. Automatic replay must find out, and so must a user who takes over what
+/// it has parked.
 pub async fn observe_with_copies(
     queue: &Queue,
     scope: &Scope<'_>,
@@ -48,7 +61,10 @@ pub async fn observe_with_copies(
     (matcher, spans): (Matcher, &[Span]),
 ) -> Result<Option<Adoption>, ScanError> {
     let mut adoption = observe(queue, past, scan).await?;
-    if let Some(adoption) = adoption.as_mut().filter(|adoption| queue.auto_replay.is_some() && !adoption.is_suspect()) {
+    if let Some(adoption) = adoption
+        .as_mut()
+        .filter(|adoption| queue.auto_replay.is_some() && !adoption.is_suspect())
+    {
         let copies = Box::pin(Scanner::new(scope, matcher, past)?.find_republished(spans)).await?;
         adoption.has_resent = !copies.dead_letters.is_empty();
     }

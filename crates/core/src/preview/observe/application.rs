@@ -27,17 +27,34 @@ pub async fn observe(
     readers: &[Reader],
     targets: &BTreeSet<String>,
 ) -> Result<Option<Application>, ScanError> {
-    let Some(rule) = queue.settlement.commits() else { return Ok(None) };
+    let Some(rule) = queue.settlement.commits() else {
+        return Ok(None);
+    };
     let are_sources_declared = !queue.declared_sources.is_empty();
     let mut sources: BTreeSet<_> = queue.declared_sources.iter().cloned().collect();
     if !are_sources_declared {
         // A new group is subscribed for a while before its first commit.
-        let subscribed = readers.iter().filter(|reader| reader.group == queue.group).flat_map(|reader| &reader.topics);
-        sources.extend(committed.keys().map(|partition| &partition.topic).chain(subscribed).cloned());
+        let subscribed = readers
+            .iter()
+            .filter(|reader| reader.group == queue.group)
+            .flat_map(|reader| &reader.topics);
+        sources.extend(
+            committed
+                .keys()
+                .map(|partition| &partition.topic)
+                .chain(subscribed)
+                .cloned(),
+        );
     }
     let main_sources = main_sources(queue, &sources).await?;
-    let retry_topics = rule.retry_topics(&queue.admin, &queue.group, targets).await?;
-    let retry_topics = look_up(&queue.admin, &retry_topics.into_iter().map(|retry| retry.name).collect()).await?;
+    let retry_topics = rule
+        .retry_topics(&queue.admin, &queue.group, targets)
+        .await?;
+    let retry_topics = look_up(
+        &queue.admin,
+        &retry_topics.into_iter().map(|retry| retry.name).collect(),
+    )
+    .await?;
     Ok(Some(Application {
         rule: rule.clone(),
         sources,
@@ -48,14 +65,27 @@ pub async fn observe(
     }))
 }
 
-async fn main_sources(queue: &Queue, sources: &BTreeSet<String>) -> Result<BTreeSet<String>, ScanError> {
+async fn main_sources(
+    queue: &Queue,
+    sources: &BTreeSet<String>,
+) -> Result<BTreeSet<String>, ScanError> {
     let mut topics = sources.clone();
     if queue.declared_sources.is_empty() {
-        // A consumer that commits only its successes has no offset on a topic whose messages all fail.
-        topics.extend(queue.admin.partition_owners(&queue.group).await?.into_keys().map(|partition| partition.topic));
+        // A consumer that commits only its successes has no offset on a topic whose messages all
+        // fail.
+        topics.extend(
+            queue
+                .admin
+                .partition_owners(&queue.group)
+                .await?
+                .into_keys()
+                .map(|partition| partition.topic),
+        );
     }
     topics.retain(|topic| {
-        *topic != queue.dead_letter_topic && !queue.is_replay_topic(topic) && !queue.settlement.is_retry_topic(topic)
+        *topic != queue.dead_letter_topic
+            && !queue.is_replay_topic(topic)
+            && !queue.settlement.is_retry_topic(topic)
     });
     Ok(topics)
 }

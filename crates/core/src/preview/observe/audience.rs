@@ -29,7 +29,13 @@ impl Audience {
         partitions: &BTreeSet<TopicPartition>,
     ) -> Result<Self, ScanError> {
         let admin = scope.admin;
-        let readers = async { if targets.is_empty() { Ok(Vec::new()) } else { admin.readers(targets).await } };
+        let readers = async {
+            if targets.is_empty() {
+                Ok(Vec::new())
+            } else {
+                admin.readers(targets).await
+            }
+        };
         let (readers, listed) = tokio::try_join!(readers, admin.groups())?;
         let committed = scope.committed.cloned().unwrap_or_default();
         let (groups, application, dormant, group_visibility) = tokio::try_join!(
@@ -38,8 +44,19 @@ impl Audience {
             async { Ok(dormant::find(admin, &readers, partitions).await?) },
             async { Ok(admin.group_visibility(&listed).await?) },
         )?;
-        let names = groups.values().filter_map(dead_letter_topic_of).map(str::to_string).collect();
+        let names = groups
+            .values()
+            .filter_map(dead_letter_topic_of)
+            .map(str::to_string)
+            .collect();
         let dead_letter_topics = look_up(admin, &names).await?;
-        Ok(Self { readers, dormant, groups, group_visibility, dead_letter_topics, application })
+        Ok(Self {
+            readers,
+            dormant,
+            groups,
+            group_visibility,
+            dead_letter_topics,
+            application,
+        })
     }
 }

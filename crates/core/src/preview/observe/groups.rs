@@ -20,35 +20,52 @@ pub struct GroupInfo {
     pub losses: Vec<Loss>,
     /// Set for a share group that exists.
     pub share: Option<ShareGroup>,
-    /// The group's start or committed offset in each target partition. For the queue's own group this covers every
-    /// partition that it reads, because those are the only possible sources of its dead letters.
+    /// The group's start or committed offset in each target partition. For the queue's own group
+    /// this covers every partition that it reads, because those are the only possible sources of
+    /// its dead letters.
     pub offsets: BTreeMap<TopicPartition, Option<i64>>,
-    /// The partitions that a consumer group's members are assigned. They are read only if a target partition has no commit.
+    /// The partitions that a consumer group's members are assigned. They are read only if a target
+    /// partition has no commit.
     pub assigned: BTreeSet<TopicPartition>,
 }
 
 impl GroupInfo {
     /// Whether the group tracks progress with committed offsets, as a consumer group does.
     pub fn commits_offsets(&self) -> bool {
-        matches!(self.kind, Some(GroupKind::Consumer | GroupKind::Classic | GroupKind::Streams))
+        matches!(
+            self.kind,
+            Some(GroupKind::Consumer | GroupKind::Classic | GroupKind::Streams)
+        )
     }
 
-    /// Whether a share group would read a record of this age in a partition where it has no start offset yet.
+    /// Whether a share group would read a record of this age in a partition where it has no start
+    /// offset yet.
     pub fn offset_reset_covers(&self, age: SignedDuration) -> bool {
-        let reset = self.configs.value(config::OFFSET_RESET).unwrap_or_default().trim();
-        let span = reset.strip_prefix("by_duration:").and_then(|span| span.parse::<jiff::Span>().ok());
-        let lookback = span.and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
+        let reset = self
+            .configs
+            .value(config::OFFSET_RESET)
+            .unwrap_or_default()
+            .trim();
+        let span = reset
+            .strip_prefix("by_duration:")
+            .and_then(|span| span.parse::<jiff::Span>().ok());
+        let lookback =
+            span.and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
         reset == "earliest" || lookback.is_some_and(|lookback| lookback > age)
     }
 }
 
 /// The dead-letter topic that a share group is configured with, if any.
 pub fn dead_letter_topic_of(group: &GroupInfo) -> Option<&str> {
-    group.configs.value(config::TOPIC_NAME).filter(|name| !name.is_empty())
+    group
+        .configs
+        .value(config::TOPIC_NAME)
+        .filter(|name| !name.is_empty())
 }
 
-/// Describes the queue's own group and the candidates for settling: the named group, or else the live readers of the
-/// target topic. The other readers may be many and belong to other teams, so they are not queried.
+/// Describes the queue's own group and the candidates for settling: the named group, or else the
+/// live readers of the target topic. The other readers may be many and belong to other teams, so
+/// they are not queried.
 pub async fn observe(
     scope: &Scope<'_>,
     settling_group: Option<&str>,
@@ -61,32 +78,66 @@ pub async fn observe(
     if let Some(group) = settling_group {
         names.insert(group.to_string());
     } else if matches!(scope.routing(), Routing::Topic(_)) {
-        names.extend(readers.iter().filter(|reader| reader.members > 0).map(|reader| reader.group.clone()));
+        names.extend(
+            readers
+                .iter()
+                .filter(|reader| reader.members > 0)
+                .map(|reader| reader.group.clone()),
+        );
     }
     let kinds: BTreeMap<_, _> = listed.iter().map(|group| (&group.id, group.kind)).collect();
-    // A group that does not exist yet is taken for one of the queue's own type. The cluster may not have share groups at all.
+    // A group that does not exist yet is taken for one of the queue's own type. The cluster may not
+    // have share groups at all.
     let default_kind = scope.settlement.commits().map(|_| GroupKind::Classic);
     let kind = |name: &String| kinds.get(name).copied().or(default_kind);
-    let share_group_names: BTreeSet<String> =
-        names.iter().filter(|name| kind(name).is_none_or(|kind| kind == GroupKind::Share)).cloned().collect();
-    let (mut described, configs) =
-        tokio::try_join!(admin.share_groups(&share_group_names), admin.group_configs(&share_group_names))?;
+    let share_group_names: BTreeSet<String> = names
+        .iter()
+        .filter(|name| kind(name).is_none_or(|kind| kind == GroupKind::Share))
+        .cloned()
+        .collect();
+    let (mut described, configs) = tokio::try_join!(
+        admin.share_groups(&share_group_names),
+        admin.group_configs(&share_group_names)
+    )?;
     let mut configs = require_configs(configs)?;
-    let brokers = if share_group_names.is_empty() { None } else { Some(read_broker_state(admin).await?) };
+    let brokers = if share_group_names.is_empty() {
+        None
+    } else {
+        Some(read_broker_state(admin).await?)
+    };
     let mut groups = BTreeMap::new();
     for name in names {
-        let mut group = GroupInfo { kind: kind(&name), ..GroupInfo::default() };
-        if let Some(brokers) = brokers.as_ref().filter(|_| share_group_names.contains(&name)) {
+        let mut group = GroupInfo {
+            kind: kind(&name),
+            ..GroupInfo::default()
+        };
+        if let Some(brokers) = brokers
+            .as_ref()
+            .filter(|_| share_group_names.contains(&name))
+        {
             group.configs = configs.remove(&name).unwrap_or_default();
             group.losses = losses(admin, brokers, &name).await?;
             group.share = described.remove(&name).flatten();
-            let partition_filter = if name == scope.group { None } else { Some(partitions) };
+            let partition_filter = if name == scope.group {
+                None
+            } else {
+                Some(partitions)
+            };
             let offsets = admin.share_group_offsets(&name, partition_filter).await?;
-            group.offsets = offsets.into_iter().map(|(partition, offset)| (partition, offset.start)).collect();
+            group.offsets = offsets
+                .into_iter()
+                .map(|(partition, offset)| (partition, offset.start))
+                .collect();
         } else if group.commits_offsets() {
             let offsets = admin.consumer_group_offsets(&name).await?;
-            group.offsets = offsets.into_iter().map(|(partition, offset)| (partition, Some(offset))).collect();
-            if partitions.iter().any(|partition| !group.offsets.contains_key(partition)) {
+            group.offsets = offsets
+                .into_iter()
+                .map(|(partition, offset)| (partition, Some(offset)))
+                .collect();
+            if partitions
+                .iter()
+                .any(|partition| !group.offsets.contains_key(partition))
+            {
                 group.assigned = admin.partition_owners(&name).await?.into_keys().collect();
             }
         }
@@ -95,9 +146,14 @@ pub async fn observe(
     Ok(groups)
 }
 
-async fn losses(admin: &Admin, brokers: &BrokerState, group: &str) -> Result<Vec<Loss>, AdminError> {
+async fn losses(
+    admin: &Admin,
+    brokers: &BrokerState,
+    group: &str,
+) -> Result<Vec<Loss>, AdminError> {
     match losses_with_broker_state(admin, brokers, group).await {
-        // The plan detects the missing ACL from the topic's own metadata and reports it where it matters.
+        // The plan detects the missing ACL from the topic's own metadata and reports it where it
+        // matters.
         Err(error) if error.is_not_authorized() => Ok(Vec::new()),
         result => result,
     }

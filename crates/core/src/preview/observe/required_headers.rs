@@ -1,5 +1,6 @@
-//! Finds out whether consumers need headers to read a topic's records. An embedded payload has none, and its own are gone with the
-//! original record, so the evidence is the oldest records that the topic still has.
+//! Finds out whether consumers need headers to read a topic's records. An embedded payload has
+//! none, and its own are gone with the original record, so the evidence is the oldest records that
+//! the topic still has.
 
 use crate::kafka::Coordinates;
 use crate::kafka::reader::{Fetcher, ReadError};
@@ -26,18 +27,29 @@ pub async fn find(
 ) -> Result<BTreeMap<String, RequiredHeaders>, ReadError> {
     let mut oldest = Vec::new();
     for name in embedded_by_topic.keys().take(MAX_TOPICS) {
-        let Some(topic) = topics.get(name).filter(|topic| topic.is_readable()) else { continue };
-        let filled = topic.log_ranges.iter().filter(|(_, range)| range.start < range.end);
+        let Some(topic) = topics.get(name).filter(|topic| topic.is_readable()) else {
+            continue;
+        };
+        let filled = topic
+            .log_ranges
+            .iter()
+            .filter(|(_, range)| range.start < range.end);
         for (partition, range) in filled.take(MAX_PARTITIONS) {
             let offsets = (range.start..range.end).take(OFFSETS_PER_PARTITION);
-            oldest.extend(offsets.map(|offset| Coordinates::new(name.as_str(), *partition, offset)));
+            oldest
+                .extend(offsets.map(|offset| Coordinates::new(name.as_str(), *partition, offset)));
         }
     }
     if oldest.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let fetched = Fetcher::new(settings).fetch_as(&oldest, |record, _| required_by(&record)).await?;
-    Ok(fetched.iter().filter_map(|(at, required)| Some((at.topic, (*required)?))).collect())
+    let fetched = Fetcher::new(settings)
+        .fetch_as(&oldest, |record, _| required_by(&record))
+        .await?;
+    Ok(fetched
+        .iter()
+        .filter_map(|(at, required)| Some((at.topic, (*required)?)))
+        .collect())
 }
 
 fn required_by(record: &Record) -> Option<RequiredHeaders> {

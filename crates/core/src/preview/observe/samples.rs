@@ -10,7 +10,8 @@ use crate::scan::result::ScanResult;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// An observation of group `orders` without any problems. `selected` lists dead-letter offsets by source topic.
+/// An observation of group `orders` without any problems. `selected` lists dead-letter offsets by
+/// source topic.
 pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
     let mut scan = ScanResult::default();
     let mut topics = BTreeMap::new();
@@ -25,8 +26,16 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
     }
     scan.messages = scan.selected.count();
     scan.dead_letters = scan.messages;
-    let configs = configs(&[(config::TOPIC_NAME, "dlq.orders"), (config::OFFSET_RESET, "earliest")]);
-    let group = GroupInfo { kind: Some(GroupKind::Share), configs, offsets, ..GroupInfo::default() };
+    let configs = configs(&[
+        (config::TOPIC_NAME, "dlq.orders"),
+        (config::OFFSET_RESET, "earliest"),
+    ]);
+    let group = GroupInfo {
+        kind: Some(GroupKind::Share),
+        configs,
+        offsets,
+        ..GroupInfo::default()
+    };
     PreviewObservation {
         cluster_id: "c".into(),
         dead_letter_topic: topic("dlq.orders"),

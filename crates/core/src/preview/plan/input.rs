@@ -16,7 +16,8 @@ pub struct PreviewRequest<'a> {
     pub now: Timestamp,
     /// The preview that is being re-evaluated, if any.
     pub earlier: Option<&'a Preview>,
-    /// True if the new preview replaces the earlier one, false if it verifies the earlier one before a replay.
+    /// True if the new preview replaces the earlier one, false if it verifies the earlier one
+    /// before a replay.
     pub replaces_earlier: bool,
     /// The replay that is running on the same dead-letter topic, if any.
     pub running_replay: Option<&'a str>,
@@ -25,24 +26,34 @@ pub struct PreviewRequest<'a> {
 }
 
 impl PreviewRequest<'_> {
-    /// Whether the token includes the ledger's ID. It does not if the earlier preview was taken before the ledger existed.
+    /// Whether the token includes the ledger's ID. It does not if the earlier preview was taken
+    /// before the ledger existed.
     pub(super) fn token_includes_ledger(&self) -> bool {
-        self.earlier.is_none_or(|preview| preview.ledger_as_of.is_some())
+        self.earlier
+            .is_none_or(|preview| preview.ledger_as_of.is_some())
     }
 
-    /// Whether the preview being verified reported the topic as missing. That preview told the user to create the topic, so
-    /// doing so must not invalidate its token. A replacement preview does include the new topic.
+    /// Whether the preview being verified reported the topic as missing. That preview told the user
+    /// to create the topic, so doing so must not invalidate its token. A replacement preview does
+    /// include the new topic.
     pub(super) fn was_missing(&self, topic: &str) -> bool {
         if self.replaces_earlier {
             return false;
         }
-        self.earlier.is_some_and(|preview| preview.targets.iter().any(|target| target.topic == topic && !target.exists))
+        self.earlier.is_some_and(|preview| {
+            preview
+                .targets
+                .iter()
+                .any(|target| target.topic == topic && !target.exists)
+        })
     }
 }
 
 /// Returns `spec.target.topic`.
 pub fn target_topic(spec: &api::DLQReplaySpec) -> Option<&String> {
-    spec.target.as_ref().and_then(|target| target.topic.as_ref())
+    spec.target
+        .as_ref()
+        .and_then(|target| target.topic.as_ref())
 }
 
 pub fn key_hash(spec: &api::DLQReplaySpec) -> Option<KeyHash> {

@@ -1,5 +1,6 @@
-//! Finds what would go wrong in a replay, with one small rule per problem. The type of a problem normally decides whether it
-//! blocks, but `onUnsendable: Skip` turns problems with specific messages into warnings.
+//! Finds what would go wrong in a replay, with one small rule per problem. The type of a problem
+//! normally decides whether it blocks, but `onUnsendable: Skip` turns problems with specific
+//! messages into warnings.
 
 mod applications;
 mod automatic;
@@ -61,7 +62,8 @@ const MESSAGE_RULES: &[fn(&RuleInput<'_>) -> Vec<MessageProblem>] = &[
     edits::other_version_sent,
 ];
 
-/// Rules for warnings about specific messages. A user may send those, but an automatic replay does not.
+/// Rules for warnings about specific messages. A user may send those, but an automatic replay does
+/// not.
 const MESSAGE_WARNINGS: &[fn(&RuleInput<'_>) -> Vec<MessageProblem>] = &[
     warnings::newer_record_same_key,
     warnings::superseded,
@@ -79,7 +81,8 @@ const MESSAGE_WARNINGS: &[fn(&RuleInput<'_>) -> Vec<MessageProblem>] = &[
     groups::no_live_consumers,
 ];
 
-/// Rules for problems with the replay as a whole. They run only if at least one message is selected.
+/// Rules for problems with the replay as a whole. They run only if at least one message is
+/// selected.
 const REPLAY_RULES: &[fn(&RuleInput<'_>) -> Vec<Problem>] = &[
     safety::target_is_dead_letter_topic,
     readers::other_readers,
@@ -116,7 +119,8 @@ const REPLAY_RULES: &[fn(&RuleInput<'_>) -> Vec<Problem>] = &[
 pub fn find(input: &RuleInput<'_>) -> Evaluation {
     let messages = input.observed.scan.messages;
     let spec = input.request.spec;
-    let message_problems: Vec<MessageProblem> = MESSAGE_RULES.iter().flat_map(|rule| rule(input)).collect();
+    let message_problems: Vec<MessageProblem> =
+        MESSAGE_RULES.iter().flat_map(|rule| rule(input)).collect();
     let mut replay_problems = Vec::new();
     if messages > 0 {
         replay_problems.extend(REPLAY_RULES.iter().flat_map(|rule| rule(input)));
@@ -127,7 +131,11 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     replay_problems.extend(history::republished(input));
     let warnings = MESSAGE_WARNINGS.iter().flat_map(|rule| rule(input));
     if input.request.is_automatic {
-        return automatic::evaluate(input, message_problems.into_iter().chain(warnings).collect(), replay_problems);
+        return automatic::evaluate(
+            input,
+            message_problems.into_iter().chain(warnings).collect(),
+            replay_problems,
+        );
     }
     replay_problems.extend(warnings.map(|warning| warning.problem));
     let always_skipped = always_skipped(input);
@@ -135,7 +143,8 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     for entry in &message_problems {
         unsendable.add(&entry.dead_letters);
     }
-    // Skipping does not help if nothing would be left to send, and a dismissal sends nothing anyway.
+    // Skipping does not help if nothing would be left to send, and a dismissal sends nothing
+    // anyway.
     let sendable = messages.saturating_sub(unsendable.count());
     let can_skip = !message_problems.is_empty() && sendable > 0 && spec.action != Action::Dismiss;
     let skips = can_skip && spec.on_unsendable == OnUnsendable::Skip;
@@ -145,26 +154,44 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
             problem = as_skipped(&problem);
         } else if can_skip {
             let description = format!("replay the {sendable} that can be sent");
-            problem = problem.with_remedy(Remedy::set(description, [SpecField::OnUnsendable.to("Skip")]));
+            problem = problem.with_remedy(Remedy::set(
+                description,
+                [SpecField::OnUnsendable.to("Skip")],
+            ));
         } else if sendable == 0 && spec.action != Action::Dismiss && is_payload_gone(&problem) {
-            problem = problem
-                .with_remedy(Remedy::manual("dismiss <it|them> instead, because no selected message can be sent"));
+            problem = problem.with_remedy(Remedy::manual(
+                "dismiss <it|them> instead, because no selected message can be sent",
+            ));
         }
         problems.push(problem);
     }
     problems.extend(replay_problems);
-    Evaluation { problems, skipped: if skips { unsendable } else { always_skipped }, sendable, holds: Holds::default() }
+    Evaluation {
+        problems,
+        skipped: if skips { unsendable } else { always_skipped },
+        sendable,
+        holds: Holds::default(),
+    }
 }
 
-/// Turns a problem into a warning, without the remedies that would only leave its messages out in another way.
+/// Turns a problem into a warning, without the remedies that would only leave its messages out in
+/// another way.
 fn as_skipped(problem: &Problem) -> Problem {
     let mut warning = Problem::new(problem.type_, problem.messages, problem.cause());
     for remedy in &problem.remedies {
-        if !remedy.settings.iter().any(|setting| setting.field == SpecField::ExcludeOffsets) {
+        if !remedy
+            .settings
+            .iter()
+            .any(|setting| setting.field == SpecField::ExcludeOffsets)
+        {
             warning = warning.with_remedy(remedy.clone());
         }
     }
-    Problem { blocking: false, subtype: problem.subtype.clone(), ..warning }
+    Problem {
+        blocking: false,
+        subtype: problem.subtype.clone(),
+        ..warning
+    }
 }
 
 /// The dead letters that are skipped whatever `onUnsendable` says.

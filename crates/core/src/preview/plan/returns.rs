@@ -6,11 +6,22 @@ use crate::preview::observe::{Application, PreviewObservation};
 use crate::queue::returns::{self, BlindSpot, Visibility};
 use crate::queue::routing::Routing;
 
-/// Whether the selected dead letters show that the group's failures on the target go to the queue's topic.
+/// Whether the selected dead letters show that the group's failures on the target go to the queue's
+/// topic.
 pub fn is_route_known(routing: Routing<'_>, observed: &PreviewObservation) -> bool {
-    let Some(application) = observed.application.as_ref().filter(|_| routing != Routing::Source) else { return true };
+    let Some(application) = observed
+        .application
+        .as_ref()
+        .filter(|_| routing != Routing::Source)
+    else {
+        return true;
+    };
     observed.scan.by_target(routing).keys().all(|target| {
-        let is_named = observed.scan.selected_by_source.keys().any(|source| source.topic == *target)
+        let is_named = observed
+            .scan
+            .selected_by_source
+            .keys()
+            .any(|source| source.topic == *target)
             || observed.scan.with_topic_only.contains_key(target);
         is_named || (observed.is_source(target) && application.sources.len() == 1)
     })
@@ -31,7 +42,8 @@ pub(super) fn strength(
 
 pub(super) fn returns_unrecognized(input: &RuleInput<'_>) -> Vec<Problem> {
     let messages = input.observed.scan.messages;
-    let sends_only_originals = input.observed.lookups.is_some() && !input.request.spec.allow_inexact_copies;
+    let sends_only_originals =
+        input.observed.lookups.is_some() && !input.request.spec.allow_inexact_copies;
     if messages == 0
         || sends_only_originals
         || input.settling_group.is_none()
@@ -40,7 +52,9 @@ pub(super) fn returns_unrecognized(input: &RuleInput<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     let cause = format!(
-        "{}, so any new one that cannot be identified stops the replay and leaves its step unconfirmed. If the application copies the value unchanged, set custom.copy of the ConsumerGroupDLQ to PayloadOnly",
+        "{}, so any new one that cannot be identified stops the replay and leaves its step \
+         unconfirmed. If the application copies the value unchanged, set custom.copy of the \
+         ConsumerGroupDLQ to PayloadOnly",
         BlindSpot::Unrecognizable
     );
     vec![

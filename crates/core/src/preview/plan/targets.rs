@@ -8,11 +8,19 @@ use crate::preview::observe::{GroupInfo, PreviewObservation};
 use crate::queue::topics::TopicInfo;
 use crate::signed;
 
-/// Chooses the group whose progress shows that a message has settled. `spec.target.groupId` takes precedence. Otherwise a
-/// source or replay topic uses the queue's group, even if it is named as the target. Another topic uses its only active share
-/// group or, if it has none, its only active consumer group.
-pub fn settling_group(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Option<String> {
-    let explicit = request.spec.target.as_ref().and_then(|target| target.settling_group());
+/// Chooses the group whose progress shows that a message has settled. `spec.target.groupId` takes
+/// precedence. Otherwise a source or replay topic uses the queue's group, even if it is named as
+/// the target. Another topic uses its only active share group or, if it has none, its only active
+/// consumer group.
+pub fn settling_group(
+    request: &PreviewRequest<'_>,
+    observed: &PreviewObservation,
+) -> Option<String> {
+    let explicit = request
+        .spec
+        .target
+        .as_ref()
+        .and_then(|target| target.settling_group());
     match (explicit, target_topic(request.spec)) {
         (Some(explicit), _) => Some(explicit.into()),
         (None, None) => Some(request.group.into()),
@@ -27,9 +35,14 @@ pub fn settling_group(request: &PreviewRequest<'_>, observed: &PreviewObservatio
     }
 }
 
-fn active_readers<'s>(observed: &'s PreviewObservation, topic: &str, kinds: &[GroupKind]) -> Vec<&'s Reader> {
-    let is_active =
-        |reader: &&Reader| kinds.contains(&reader.kind) && reader.members > 0 && reader.topics.contains(topic);
+fn active_readers<'s>(
+    observed: &'s PreviewObservation,
+    topic: &str,
+    kinds: &[GroupKind],
+) -> Vec<&'s Reader> {
+    let is_active = |reader: &&Reader| {
+        kinds.contains(&reader.kind) && reader.members > 0 && reader.topics.contains(topic)
+    };
     observed.readers.iter().filter(is_active).collect()
 }
 
@@ -47,12 +60,17 @@ pub fn targets(
 ) -> Vec<PreviewTarget> {
     let by_target = observed.scan.by_target(request.routing).into_iter();
     by_target
-        .map(|(topic, dead_letters)| preview_target(observed, settling_group, &topic, dead_letters.count()))
+        .map(|(topic, dead_letters)| {
+            preview_target(observed, settling_group, &topic, dead_letters.count())
+        })
         .collect()
 }
 
 pub fn has_share_group(targets: &[PreviewTarget]) -> bool {
-    targets.iter().flat_map(|target| &target.groups).any(|group| group.type_ == GroupType::Share)
+    targets
+        .iter()
+        .flat_map(|target| &target.groups)
+        .any(|group| group.type_ == GroupType::Share)
 }
 
 fn preview_target(
@@ -62,7 +80,10 @@ fn preview_target(
     messages: u64,
 ) -> PreviewTarget {
     let metadata = observed.topics.get(topic).and_then(TopicInfo::found);
-    let readers = observed.readers.iter().filter(|reader| reader.topics.contains(topic));
+    let readers = observed
+        .readers
+        .iter()
+        .filter(|reader| reader.topics.contains(topic));
     PreviewTarget {
         topic: topic.into(),
         exists: metadata.is_some(),
@@ -70,38 +91,62 @@ fn preview_target(
         messages: signed(messages),
         live_consumers: settling_group.map_or(0, |group| live_consumers(observed, group, topic)),
         groups: readers
-            .map(|reader| target_group(reader, will_receive(reader, observed.groups.get(&reader.group), topic)))
+            .map(|reader| {
+                target_group(
+                    reader,
+                    will_receive(reader, observed.groups.get(&reader.group), topic),
+                )
+            })
             .collect(),
     }
 }
 
-/// Counts the share group members that are assigned a partition of the topic. For other groups the assignment is unknown, so
-/// all members count.
+/// Counts the share group members that are assigned a partition of the topic. For other groups the
+/// assignment is unknown, so all members count.
 fn live_consumers(observed: &PreviewObservation, group: &str, topic: &str) -> i32 {
     let info = observed.groups.get(group);
     let live = match info.and_then(|info| info.share.as_ref()) {
         Some(share) => {
-            let reads = |partitions: &[TopicPartition]| partitions.iter().any(|partition| partition.topic == topic);
-            share.members.iter().filter(|member| reads(&member.partitions)).count()
+            let reads = |partitions: &[TopicPartition]| {
+                partitions.iter().any(|partition| partition.topic == topic)
+            };
+            share
+                .members
+                .iter()
+                .filter(|member| reads(&member.partitions))
+                .count()
         }
         None => {
             let reads = |reader: &&Reader| reader.group == group && reader.topics.contains(topic);
-            observed.readers.iter().find(reads).map_or(0, |reader| reader.members)
+            observed
+                .readers
+                .iter()
+                .find(reads)
+                .map_or(0, |reader| reader.members)
         }
     };
     i32::try_from(live).unwrap_or(i32::MAX)
 }
 
-/// An empty group with offsets on the topic receives the messages when its consumers return. Without offsets, it starts at the
-/// latest offset and misses them, unless its offset reset policy starts earlier.
+/// An empty group with offsets on the topic receives the messages when its consumers return.
+/// Without offsets, it starts at the latest offset and misses them, unless its offset reset policy
+/// starts earlier.
 fn will_receive(reader: &Reader, info: Option<&GroupInfo>, topic: &str) -> bool {
-    // Kafka Streams starts at the earliest offset by default, and the position of other kinds of group is unknown.
-    let is_known =
-        |info: &&GroupInfo| matches!(info.kind, Some(GroupKind::Share | GroupKind::Consumer | GroupKind::Classic));
+    // Kafka Streams starts at the earliest offset by default, and the position of other kinds of
+    // group is unknown.
+    let is_known = |info: &&GroupInfo| {
+        matches!(
+            info.kind,
+            Some(GroupKind::Share | GroupKind::Consumer | GroupKind::Classic)
+        )
+    };
     let Some(info) = info.filter(is_known) else {
         return true;
     };
-    let has_offset = info.offsets.iter().any(|(partition, offset)| partition.topic == topic && offset.is_some());
+    let has_offset = info
+        .offsets
+        .iter()
+        .any(|(partition, offset)| partition.topic == topic && offset.is_some());
     reader.members > 0 || has_offset || info.offset_reset_covers(jiff::SignedDuration::ZERO)
 }
 
@@ -114,7 +159,12 @@ fn target_group(reader: &Reader, will_receive: bool) -> TargetGroup {
         GroupKind::Other => GroupType::Other,
     };
     let members = i32::try_from(reader.members).unwrap_or(i32::MAX);
-    TargetGroup { group_id: reader.group.clone(), type_, members, will_receive }
+    TargetGroup {
+        group_id: reader.group.clone(),
+        type_,
+        members,
+        will_receive,
+    }
 }
 
 #[cfg(test)]
@@ -126,12 +176,24 @@ mod tests {
     fn empty_group_without_offsets_receives_nothing() {
         let reader = |members| {
             let topics = ["orders".to_string()].into();
-            Reader { group: "g".into(), kind: GroupKind::Share, members, has_unsubscribed: false, topics }
+            Reader {
+                group: "g".into(),
+                kind: GroupKind::Share,
+                members,
+                has_unsubscribed: false,
+                topics,
+            }
         };
         let info = |kind, offset| {
-            let offsets =
-                BTreeMap::from([(TopicPartition::new("orders", 0), offset), (TopicPartition::new("x", 0), Some(1))]);
-            GroupInfo { kind: Some(kind), offsets, ..GroupInfo::default() }
+            let offsets = BTreeMap::from([
+                (TopicPartition::new("orders", 0), offset),
+                (TopicPartition::new("x", 0), Some(1)),
+            ]);
+            GroupInfo {
+                kind: Some(kind),
+                offsets,
+                ..GroupInfo::default()
+            }
         };
         let rows = [
             (1, GroupKind::Share, None, true),
@@ -142,7 +204,10 @@ mod tests {
         ];
         for (members, kind, offset, expected) in rows {
             let received = will_receive(&reader(members), Some(&info(kind, offset)), "orders");
-            assert_eq!(received, expected, "{members} members, {kind:?}, at {offset:?}");
+            assert_eq!(
+                received, expected,
+                "{members} members, {kind:?}, at {offset:?}"
+            );
         }
     }
 }

@@ -15,9 +15,17 @@ fn planned(overrides: &Value, observed: &PreviewObservation) -> PreviewPlan {
     planned_for(false, overrides, observed)
 }
 
-fn planned_for(is_automatic: bool, overrides: &Value, observed: &PreviewObservation) -> PreviewPlan {
+fn planned_for(
+    is_automatic: bool,
+    overrides: &Value,
+    observed: &PreviewObservation,
+) -> PreviewPlan {
     let mut spec = json!({"dlqRef": {"name": "orders"}});
-    overrides.as_object().into_iter().flatten().for_each(|(name, value)| spec[name] = value.clone());
+    overrides
+        .as_object()
+        .into_iter()
+        .flatten()
+        .for_each(|(name, value)| spec[name] = value.clone());
     let spec: api::DLQReplaySpec = serde_json::from_value(spec).expect("a spec");
     let group = "orders";
     let now = Timestamp::UNIX_EPOCH;
@@ -40,7 +48,11 @@ fn planned_for(is_automatic: bool, overrides: &Value, observed: &PreviewObservat
 }
 
 fn problem(planned: &PreviewPlan, type_: ProblemType) -> Option<&Problem> {
-    planned.preview.problems.iter().find(|problem| problem.type_ == type_)
+    planned
+        .preview
+        .problems
+        .iter()
+        .find(|problem| problem.type_ == type_)
 }
 
 fn sets(offsets: std::ops::Range<i64>) -> PartitionSets {
@@ -49,15 +61,31 @@ fn sets(offsets: std::ops::Range<i64>) -> PartitionSets {
 
 #[test]
 fn unreadable_keys_block_even_without_matches() {
-    let rows = [(0, "Fail", true), (0, "Skip", true), (3, "Fail", true), (3, "Skip", false)];
+    let rows = [
+        (0, "Fail", true),
+        (0, "Skip", true),
+        (3, "Fail", true),
+        (3, "Skip", false),
+    ];
     for (others, unsendable, blocks) in rows {
         let mut observed = samples::observed(&[("orders", 0..others)]);
-        observed.topics.insert("closed".into(), samples::deny_read(samples::topic_info("closed", 0..100, &[])));
+        observed.topics.insert(
+            "closed".into(),
+            samples::deny_read(samples::topic_info("closed", 0..100, &[])),
+        );
         observed.scan.skipped.read_denied.insert("closed".into(), 4);
         let planned = planned(&json!({"onUnsendable": unsendable}), &observed);
         let reported = problem(&planned, ProblemType::NotAuthorized).expect("a missing ACL");
-        assert_eq!((reported.blocking, reported.messages), (blocks, 4), "{others} others, {unsendable}");
-        assert!(reported.message.contains("grant Read on topic closed"), "{}", reported.message);
+        assert_eq!(
+            (reported.blocking, reported.messages),
+            (blocks, 4),
+            "{others} others, {unsendable}"
+        );
+        assert!(
+            reported.message.contains("grant Read on topic closed"),
+            "{}",
+            reported.message
+        );
         assert!(planned.skipped.is_empty() && !planned.preview.summary.contains("nothing to do"));
     }
 }
@@ -74,30 +102,65 @@ fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
         ("Preview", "Fail", PartitionSets::new(), true),
     ];
     for (action, unsendable, skipped, is_offered) in rows {
-        let planned = planned(&json!({"action": action, "onUnsendable": unsendable}), &observed);
+        let planned = planned(
+            &json!({"action": action, "onUnsendable": unsendable}),
+            &observed,
+        );
         assert_eq!(planned.skipped, skipped, "{action}");
         let offer = "to replay the 2 that can be sent, set spec.onUnsendable: Skip";
-        assert_eq!(planned.preview.summary.contains(offer), is_offered, "{}", planned.preview.summary);
+        assert_eq!(
+            planned.preview.summary.contains(offer),
+            is_offered,
+            "{}",
+            planned.preview.summary
+        );
     }
     observed.scan.records.too_large = sets(0..5);
-    assert!(!planned(&json!({}), &observed).preview.summary.contains("Skip"), "nothing would be left");
+    assert!(
+        !planned(&json!({}), &observed)
+            .preview
+            .summary
+            .contains("Skip"),
+        "nothing would be left"
+    );
     observed.scan.records.too_large = sets(0..3);
     observed.verification = [(1, Verification::Off)].into();
     let skipping = planned(&json!({"onUnsendable": "Skip"}), &observed);
-    assert!(skipping.preview.problems.iter().any(|problem| problem.blocking), "skipping is not enough");
+    assert!(
+        skipping
+            .preview
+            .problems
+            .iter()
+            .any(|problem| problem.blocking),
+        "skipping is not enough"
+    );
 }
 
 #[test]
 fn wrong_positions_warn_and_suspect_ones_block() {
     let mut observed = samples::observed(&[("orders", 0..5)]);
     observed.scan.positions.misplaced = sets(0..2);
-    observed.scan.positions.suspected_shifts.insert("orders".into(), sets(2..3));
+    observed
+        .scan
+        .positions
+        .suspected_shifts
+        .insert("orders".into(), sets(2..3));
     let problems = planned(&json!({}), &observed).preview.problems;
-    for (name, expected) in [("PositionsDiffer", (false, 2)), ("PositionsSuspect", (true, 1))] {
+    for (name, expected) in [
+        ("PositionsDiffer", (false, 2)),
+        ("PositionsSuspect", (true, 1)),
+    ] {
         let found = problems.iter().find(|problem| problem.name() == name);
-        assert_eq!(found.map(|problem| (problem.blocking, problem.messages)), Some(expected), "{name}");
+        assert_eq!(
+            found.map(|problem| (problem.blocking, problem.messages)),
+            Some(expected),
+            "{name}"
+        );
     }
-    assert_eq!(planned(&json!({"onUnsendable": "Skip"}), &observed).skipped, sets(2..3));
+    assert_eq!(
+        planned(&json!({"onUnsendable": "Skip"}), &observed).skipped,
+        sets(2..3)
+    );
 }
 
 #[test]
@@ -106,7 +169,9 @@ fn hidden_verification_warns_and_disabled_blocks() {
     for (second_broker, is_blocking) in [(Verification::On, false), (Verification::Off, true)] {
         observed.verification = [(1, Verification::Hidden), (2, second_broker)].into();
         let problems = planned(&json!({}), &observed).preview.problems;
-        let found = problems.iter().find(|problem| problem.type_ == ProblemType::NotFenceable);
+        let found = problems
+            .iter()
+            .find(|problem| problem.type_ == ProblemType::NotFenceable);
         assert_eq!(found.map(|problem| problem.blocking), Some(is_blocking));
     }
 }
@@ -117,16 +182,31 @@ fn other_readers_counts_only_topics_they_read() {
     let group = "analytics".into();
     let kind = GroupKind::Consumer;
     let topics = ["payments".to_owned()].into();
-    observed.readers.push(Reader { group, kind, members: 1, has_unsubscribed: false, topics });
+    observed.readers.push(Reader {
+        group,
+        kind,
+        members: 1,
+        has_unsubscribed: false,
+        topics,
+    });
     let planned = planned(&json!({}), &observed);
-    assert_eq!(problem(&planned, ProblemType::OtherReaders).map(|problem| problem.messages), Some(2));
+    assert_eq!(
+        problem(&planned, ProblemType::OtherReaders).map(|problem| problem.messages),
+        Some(2)
+    );
 }
 
 #[test]
 fn unknown_source_is_allowed_with_explicit_source_and_target() {
     let mut observed = samples::observed(&[("orders", 0..5)]);
-    observed.groups.values_mut().for_each(|group| group.offsets.clear());
-    observed.topics.insert("scratch".into(), samples::topic_info("scratch", 0..100, &[]));
+    observed
+        .groups
+        .values_mut()
+        .for_each(|group| group.offsets.clear());
+    observed.topics.insert(
+        "scratch".into(),
+        samples::topic_info("scratch", 0..100, &[]),
+    );
     let target = json!({"topic": "scratch"});
     let selection = json!({"sourceTopics": ["orders"]});
     let rows = [
@@ -136,43 +216,107 @@ fn unknown_source_is_allowed_with_explicit_source_and_target() {
     ];
     for (spec, is_unknown) in rows {
         let planned = planned(&spec, &observed);
-        assert_eq!(problem(&planned, ProblemType::UnknownSource).is_some(), is_unknown, "{spec}");
+        assert_eq!(
+            problem(&planned, ProblemType::UnknownSource).is_some(),
+            is_unknown,
+            "{spec}"
+        );
     }
 }
 
 #[test]
 fn missing_acl_on_other_dead_letter_topic_is_not_authorized() {
-    let topic_info = || samples::topic_info("dlq.testers", 0..100, &[(config::DLQ_ENABLED, "true")]);
-    let hidden = TopicInfo { lookup: TopicLookup::NotAuthorized, configs: None, log_ranges: BTreeMap::new() };
+    let topic_info =
+        || samples::topic_info("dlq.testers", 0..100, &[(config::DLQ_ENABLED, "true")]);
+    let hidden = TopicInfo {
+        lookup: TopicLookup::NotAuthorized,
+        configs: None,
+        log_ranges: BTreeMap::new(),
+    };
     let rows = [
         (topic_info(), "Canary", None),
-        (hidden, "Canary", Some("grant Describe, DescribeConfigs and Read on topic dlq.testers")),
-        (samples::deny_read(topic_info()), "AllAtOnce", Some("grant Read on topic dlq.testers")),
-        (TopicInfo { configs: None, ..topic_info() }, "Canary", Some("grant DescribeConfigs on topic dlq.testers")),
-        (TopicInfo { configs: None, ..topic_info() }, "AllAtOnce", None),
+        (
+            hidden,
+            "Canary",
+            Some("grant Describe, DescribeConfigs and Read on topic dlq.testers"),
+        ),
+        (
+            samples::deny_read(topic_info()),
+            "AllAtOnce",
+            Some("grant Read on topic dlq.testers"),
+        ),
+        (
+            TopicInfo {
+                configs: None,
+                ..topic_info()
+            },
+            "Canary",
+            Some("grant DescribeConfigs on topic dlq.testers"),
+        ),
+        (
+            TopicInfo {
+                configs: None,
+                ..topic_info()
+            },
+            "AllAtOnce",
+            None,
+        ),
     ];
     for (topic, strategy, expected) in rows {
         let mut observed = samples::observed(&[("orders", 0..5)]);
-        observed.topics.insert("scratch".into(), samples::topic_info("scratch", 0..100, &[]));
-        let configs = samples::configs(&[(config::TOPIC_NAME, "dlq.testers"), (config::OFFSET_RESET, "earliest")]);
-        let testers = GroupInfo { kind: Some(GroupKind::Share), configs, ..GroupInfo::default() };
+        observed.topics.insert(
+            "scratch".into(),
+            samples::topic_info("scratch", 0..100, &[]),
+        );
+        let configs = samples::configs(&[
+            (config::TOPIC_NAME, "dlq.testers"),
+            (config::OFFSET_RESET, "earliest"),
+        ]);
+        let testers = GroupInfo {
+            kind: Some(GroupKind::Share),
+            configs,
+            ..GroupInfo::default()
+        };
         observed.groups.insert("testers".into(), testers);
-        observed.dead_letter_topics.insert("dlq.testers".into(), topic);
+        observed
+            .dead_letter_topics
+            .insert("dlq.testers".into(), topic);
         let target = json!({"topic": "scratch", "groupId": "testers"});
         let planned = planned(&json!({"strategy": strategy, "target": target}), &observed);
-        let reported = problem(&planned, ProblemType::NotAuthorized).map(|problem| problem.message.as_str());
-        assert_eq!(reported.is_some(), expected.is_some(), "{strategy}: {reported:?}");
-        assert!(reported.unwrap_or_default().contains(expected.unwrap_or_default()), "{strategy}: {reported:?}");
-        assert!(problem(&planned, ProblemType::DeadLettersWouldBeLost).is_none(), "{strategy}");
+        let reported =
+            problem(&planned, ProblemType::NotAuthorized).map(|problem| problem.message.as_str());
+        assert_eq!(
+            reported.is_some(),
+            expected.is_some(),
+            "{strategy}: {reported:?}"
+        );
+        assert!(
+            reported
+                .unwrap_or_default()
+                .contains(expected.unwrap_or_default()),
+            "{strategy}: {reported:?}"
+        );
+        assert!(
+            problem(&planned, ProblemType::DeadLettersWouldBeLost).is_none(),
+            "{strategy}"
+        );
     }
 }
 
 #[test]
 fn batch_limit_applies_if_any_share_group_reads_target() {
-    let batch_limit = |spec: &Value, observed: &PreviewObservation| planned(spec, observed).policy.max_per_partition;
+    let batch_limit = |spec: &Value, observed: &PreviewObservation| {
+        planned(spec, observed).policy.max_per_partition
+    };
     let mut observed = samples::observed(&[("orders", 0..3)]);
     let other_target = json!({"target": {"topic": "scratch"}});
-    assert_eq!((batch_limit(&json!({}), &observed), batch_limit(&other_target, &observed)), (Some(900), None));
+    assert_eq!(
+        (
+            batch_limit(&json!({}), &observed),
+            batch_limit(&other_target, &observed)
+        ),
+        (Some(900), None)
+    );
     observed.readers.push(Reader {
         has_unsubscribed: false,
         group: "idle".into(),
@@ -188,38 +332,85 @@ fn batch_limit_applies_if_any_share_group_reads_target() {
 fn problem_holds_only_its_messages_in_an_automatic_replay() {
     type Change = fn(&mut PreviewObservation);
     let changes: [(Change, &str); 5] = [
-        (|observed| observed.superseded.dead_letters = sets(0..2), "NewerRecordSameKey"),
-        (|observed| observed.scan.payloads.embedded = sets(0..2), "NewerRecordSameKey"),
-        (|observed| observed.scan.records.too_large = sets(0..2), "TooLarge"),
-        (|observed| observed.scan.records.aborted = sets(0..2), "AbortedOriginal"),
-        (|observed| observed.scan.positions.misplaced = sets(0..2), "PositionsDiffer"),
+        (
+            |observed| observed.superseded.dead_letters = sets(0..2),
+            "NewerRecordSameKey",
+        ),
+        (
+            |observed| observed.scan.payloads.embedded = sets(0..2),
+            "NewerRecordSameKey",
+        ),
+        (
+            |observed| observed.scan.records.too_large = sets(0..2),
+            "TooLarge",
+        ),
+        (
+            |observed| observed.scan.records.aborted = sets(0..2),
+            "AbortedOriginal",
+        ),
+        (
+            |observed| observed.scan.positions.misplaced = sets(0..2),
+            "PositionsDiffer",
+        ),
     ];
     for (change, name) in changes {
         let mut observed = compacted_with_consumer();
         change(&mut observed);
-        let PreviewPlan { preview, skipped, .. } = planned_for(true, &json!({}), &observed);
-        let holds: Vec<_> = preview.holds.iter().map(|hold| (hold.problem.as_str(), hold.messages)).collect();
-        assert_eq!((holds, skipped), (vec![(name, 2)], sets(0..2)), "{}", preview.summary);
-        assert!(preview.problems.iter().all(|problem| !problem.blocking), "{}", preview.summary);
-        assert!(planned(&json!({}), &observed).skipped.is_empty(), "a user decides about {name}");
+        let PreviewPlan {
+            preview, skipped, ..
+        } = planned_for(true, &json!({}), &observed);
+        let holds: Vec<_> = preview
+            .holds
+            .iter()
+            .map(|hold| (hold.problem.as_str(), hold.messages))
+            .collect();
+        assert_eq!(
+            (holds, skipped),
+            (vec![(name, 2)], sets(0..2)),
+            "{}",
+            preview.summary
+        );
+        assert!(
+            preview.problems.iter().all(|problem| !problem.blocking),
+            "{}",
+            preview.summary
+        );
+        assert!(
+            planned(&json!({}), &observed).skipped.is_empty(),
+            "a user decides about {name}"
+        );
     }
 }
 
 #[test]
 fn passing_problem_postpones_its_messages_and_blocks_if_none_is_left() {
     let mut observed = compacted_with_consumer();
-    for (uncommitted, is_unchecked, is_blocked) in [(3..5, false, false), (0..5, false, true), (3..5, true, true)] {
+    for (uncommitted, is_unchecked, is_blocked) in [
+        (3..5, false, false),
+        (0..5, false, true),
+        (3..5, true, true),
+    ] {
         observed.scan.records.not_committed = sets(uncommitted.clone());
         observed.superseded.is_incomplete = is_unchecked;
-        let PreviewPlan { preview, skipped, .. } = planned_for(true, &json!({}), &observed);
+        let PreviewPlan {
+            preview, skipped, ..
+        } = planned_for(true, &json!({}), &observed);
         assert_eq!((preview.holds.len(), skipped), (0, sets(uncommitted)));
-        assert_eq!(preview.problems.iter().any(|problem| problem.blocking), is_blocked, "{}", preview.summary);
+        assert_eq!(
+            preview.problems.iter().any(|problem| problem.blocking),
+            is_blocked,
+            "{}",
+            preview.summary
+        );
     }
 }
 
 fn compacted_with_consumer() -> PreviewObservation {
     let mut observed = samples::observed(&[("orders", 0..5)]);
-    observed.topics.insert("orders".into(), samples::topic_info("orders", 0..100, &[(config::CLEANUP, "compact")]));
+    observed.topics.insert(
+        "orders".into(),
+        samples::topic_info("orders", 0..100, &[(config::CLEANUP, "compact")]),
+    );
     let topics = ["orders".to_owned()].into();
     observed.readers.push(Reader {
         group: "orders".into(),

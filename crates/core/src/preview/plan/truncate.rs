@@ -1,5 +1,5 @@
-//! Truncates a preview's lists so that they fit in a status. Anyone with write access to the dead-letter topic can forge dead
-//! letters that name any number of topics.
+//! Truncates a preview's lists so that they fit in a status. Anyone with write access to the
+//! dead-letter topic can forge dead letters that name any number of topics.
 
 use crate::api::{PreviewTarget, Problem, ProblemType, clip};
 use serde::Serialize;
@@ -14,11 +14,15 @@ const MAX_TARGETS_BYTES: usize = 12 << 10;
 /// The JSON size budget for the groups of one target.
 const MAX_GROUPS_BYTES: usize = 4 << 10;
 
-/// Keeps the largest problems of each type. The last one kept says how many were omitted, and includes their message counts.
+/// Keeps the largest problems of each type. The last one kept says how many were omitted, and
+/// includes their message counts.
 pub fn problems(all: Vec<Problem>) -> Vec<Problem> {
     let mut by_type: BTreeMap<(bool, ProblemType), Vec<Problem>> = BTreeMap::new();
     for problem in all {
-        by_type.entry((!problem.blocking, problem.type_)).or_default().push(problem);
+        by_type
+            .entry((!problem.blocking, problem.type_))
+            .or_default()
+            .push(problem);
     }
     by_type.into_values().flat_map(truncate_problems).collect()
 }
@@ -28,21 +32,30 @@ fn truncate_problems(mut problems: Vec<Problem>) -> Vec<Problem> {
     let omitted = problems.split_off(problems.len().min(MAX_PROBLEMS_PER_TYPE));
     for problem in &mut problems {
         problem.message = clip(&problem.message, MAX_PROBLEM_CHARS);
-        problem.cause = problem.cause.as_ref().map(|cause| clip(cause, MAX_PROBLEM_CHARS));
+        problem.cause = problem
+            .cause
+            .as_ref()
+            .map(|cause| clip(cause, MAX_PROBLEM_CHARS));
     }
     if !omitted.is_empty()
         && let Some(last) = problems.last_mut()
     {
-        let more = format!("; and {} more problems of this type that affect fewer messages", omitted.len());
+        let more = format!(
+            "; and {} more problems of this type that affect fewer messages",
+            omitted.len()
+        );
         last.message += &more;
         last.cause.iter_mut().for_each(|cause| *cause += &more);
-        last.messages = omitted.iter().fold(last.messages, |sum, problem| sum.saturating_add(problem.messages));
+        last.messages = omitted.iter().fold(last.messages, |sum, problem| {
+            sum.saturating_add(problem.messages)
+        });
     }
     problems
 }
 
-/// Keeps the targets with the most messages, sorted by name, and for each the groups with the most members. Missing topics take
-/// priority, because verifying the token later relies on this list to know that they were missing.
+/// Keeps the targets with the most messages, sorted by name, and for each the groups with the most
+/// members. Missing topics take priority, because verifying the token later relies on this list to
+/// know that they were missing.
 pub fn targets(all: Vec<PreviewTarget>) -> Vec<PreviewTarget> {
     let mut targets: Vec<_> = all.into_iter().map(truncate_groups).collect();
     targets.sort_by_key(|target| (target.exists, -target.messages));
@@ -66,7 +79,12 @@ fn take_within<T: Serialize>(items: Vec<T>, max_bytes: usize) -> Vec<T> {
         bytes_left = bytes_left.saturating_sub(size);
         fits
     };
-    items.into_iter().enumerate().take_while(fits).map(|(_, item)| item).collect()
+    items
+        .into_iter()
+        .enumerate()
+        .take_while(fits)
+        .map(|(_, item)| item)
+        .collect()
 }
 
 #[cfg(test)]
@@ -101,11 +119,23 @@ mod tests {
         );
         assert_eq!(kept.last().map(|target| target.messages), Some(999));
         assert!(kept.iter().all(|target| target.groups[0].members == 99));
-        let few: Vec<_> = (0..2).map(|n| PreviewTarget { groups: vec![], ..target(n) }).collect();
+        let few: Vec<_> = (0..2)
+            .map(|n| PreviewTarget {
+                groups: vec![],
+                ..target(n)
+            })
+            .collect();
         assert_eq!(targets(few.clone()), few);
-        let existing = (1..1000).map(|n| PreviewTarget { exists: true, ..target(n) });
+        let existing = (1..1000).map(|n| PreviewTarget {
+            exists: true,
+            ..target(n)
+        });
         let missing = target(0);
-        assert!(targets(existing.chain([missing.clone()]).collect()).iter().any(|kept| kept.topic == missing.topic));
+        assert!(
+            targets(existing.chain([missing.clone()]).collect())
+                .iter()
+                .any(|kept| kept.topic == missing.topic)
+        );
     }
 
     #[test]
@@ -113,14 +143,23 @@ mod tests {
         let missing = |n: i64| Problem::new(ProblemType::TargetMissing, n, "m".repeat(5000));
         let warning = Problem::new(ProblemType::HeadersLost, 3, "headers");
         let kept = problems((0..1000).map(missing).chain([warning.clone()]).collect());
-        assert_eq!((kept.len(), kept.last()), (MAX_PROBLEMS_PER_TYPE + 1, Some(&warning)));
         assert_eq!(
-            kept.iter().take(MAX_PROBLEMS_PER_TYPE).map(|problem| problem.messages).sum::<i64>(),
+            (kept.len(), kept.last()),
+            (MAX_PROBLEMS_PER_TYPE + 1, Some(&warning))
+        );
+        assert_eq!(
+            kept.iter()
+                .take(MAX_PROBLEMS_PER_TYPE)
+                .map(|problem| problem.messages)
+                .sum::<i64>(),
             999 * 1000 / 2
         );
         let suffix = "; and 995 more problems of this type that affect fewer messages";
         assert!(kept[MAX_PROBLEMS_PER_TYPE - 1].message.ends_with(suffix));
-        assert!(kept.iter().all(|problem| problem.message.chars().count() < 3000));
+        assert!(
+            kept.iter()
+                .all(|problem| problem.message.chars().count() < 3000)
+        );
         assert_eq!(problems(vec![warning.clone()]), [warning]);
     }
 }

@@ -1,4 +1,5 @@
-//! Finds the dead-letter topics whose records may have been handled already. It reads offsets, and no records.
+//! Finds the dead-letter topics whose records may have been handled already. It reads offsets, and
+//! no records.
 
 use crate::api::dlq_query::{DiscoveredGroup, TopicContent};
 use crate::kafka::TopicPartition;
@@ -7,11 +8,20 @@ use crate::queue::adoption::{may_have_been_handled, topic_history};
 use crate::time::{Millis, now};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A share group counts only if it is `named`, because `create --all` skips those that already have a topic.
-pub async fn add(admin: &Admin, groups: &mut [DiscoveredGroup], named: bool) -> Result<(), AdminError> {
+/// A share group counts only if it is `named`, because `create --all` skips those that already have
+/// a topic.
+pub async fn add(
+    admin: &Admin,
+    groups: &mut [DiscoveredGroup],
+    named: bool,
+) -> Result<(), AdminError> {
     let backlogs = backlogs(
         admin,
-        &groups.iter().filter(|group| named || group.configured_topic.is_none()).flat_map(dead_letter_topics).collect(),
+        &groups
+            .iter()
+            .filter(|group| named || group.configured_topic.is_none())
+            .flat_map(dead_letter_topics)
+            .collect(),
     )
     .await?;
     if backlogs.is_empty() {
@@ -20,27 +30,50 @@ pub async fn add(admin: &Admin, groups: &mut [DiscoveredGroup], named: bool) -> 
     let readers = admin.readers(&backlogs.keys().cloned().collect()).await?;
     for group in groups {
         for topic in dead_letter_topics(group) {
-            let history =
-                backlogs.get(&topic).map(|(count, oldest)| topic_history(&topic, &group.id, *count, *oldest, &readers));
-            group.histories.extend(history.filter(|history| may_have_been_handled(history, now())));
+            let history = backlogs
+                .get(&topic)
+                .map(|(count, oldest)| topic_history(&topic, &group.id, *count, *oldest, &readers));
+            group
+                .histories
+                .extend(history.filter(|history| may_have_been_handled(history, now())));
         }
     }
     Ok(())
 }
 
 fn dead_letter_topics(group: &DiscoveredGroup) -> Vec<String> {
-    let found = group
-        .topics
-        .iter()
-        .filter(|topic| matches!(topic.content, TopicContent::DeadLetters(_) | TopicContent::Unknown));
-    found.map(|topic| &topic.name).chain(&group.configured_topic).cloned().collect()
+    let found = group.topics.iter().filter(|topic| {
+        matches!(
+            topic.content,
+            TopicContent::DeadLetters(_) | TopicContent::Unknown
+        )
+    });
+    found
+        .map(|topic| &topic.name)
+        .chain(&group.configured_topic)
+        .cloned()
+        .collect()
 }
 
-/// Returns the number of records and the oldest time of each topic that has any. Unavailable partitions do not count.
-async fn backlogs(admin: &Admin, names: &BTreeSet<String>) -> Result<BTreeMap<String, (u64, Millis)>, AdminError> {
+/// Returns the number of records and the oldest time of each topic that has any. Unavailable
+/// partitions do not count.
+async fn backlogs(
+    admin: &Admin,
+    names: &BTreeSet<String>,
+) -> Result<BTreeMap<String, (u64, Millis)>, AdminError> {
     let mut partitions = BTreeSet::new();
-    for topic in admin.topics(names).await?.values().filter_map(|lookup| lookup.found()) {
-        partitions.extend(topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id)));
+    for topic in admin
+        .topics(names)
+        .await?
+        .values()
+        .filter_map(|lookup| lookup.found())
+    {
+        partitions.extend(
+            topic
+                .partitions
+                .iter()
+                .map(|partition| TopicPartition::new(&topic.name, partition.id)),
+        );
     }
     let (firsts, ends) = tokio::try_join!(
         admin.batched_positions(partitions.clone(), OffsetSpec::AtTime(0)),

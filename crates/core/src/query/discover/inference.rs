@@ -1,4 +1,5 @@
-//! Samples a topic of home-made dead letters, and looks for their originals. The rules are in [`infer`].
+//! Samples a topic of home-made dead letters, and looks for their originals. The rules are in
+//! [`infer`].
 
 use super::names::says_retry;
 use super::retry_topics;
@@ -39,31 +40,51 @@ type Logs = BTreeMap<String, BTreeMap<i32, LogRange>>;
 type Topics = BTreeMap<String, TopicInfo>;
 
 impl Inspector<'_> {
-    pub async fn infer(&self, topic: &str, spans: &[Span]) -> Result<(Inference, Vec<RetryTopic>), ScanError> {
+    pub async fn infer(
+        &self,
+        topic: &str,
+        spans: &[Span],
+    ) -> Result<(Inference, Vec<RetryTopic>), ScanError> {
         let mut topics = look_up(self.admin, self.sources).await?;
         // A retry topic holds copies, so the originals are in the others.
-        let has_main_source = self.sources.iter().any(|name| !says_retry(name) && name != topic);
+        let has_main_source = self
+            .sources
+            .iter()
+            .any(|name| !says_retry(name) && name != topic);
         topics.retain(|name, info| info.is_readable() && !(has_main_source && says_retry(name)));
-        let logs: Logs = topics.iter().map(|(name, info)| (name.clone(), info.log_ranges.clone())).collect();
+        let logs: Logs = topics
+            .iter()
+            .map(|(name, info)| (name.clone(), info.log_ranges.clone()))
+            .collect();
         if logs.is_empty() {
             let cause = match self.sources.first() {
                 Some(source) => {
-                    format!("they cannot be compared with their originals. Grant the Kafka user Read on topic {source}")
+                    format!(
+                        "they cannot be compared with their originals. Grant the Kafka user Read \
+                         on topic {source}"
+                    )
                 }
-                None => {
-                    "the group has no offsets and no members, so their source is unknown. Start its consumers".into()
-                }
+                None => "the group has no offsets and no members, so their source is unknown. \
+                         Start its consumers"
+                    .into(),
             };
             return Ok((Inference::Refused(cause), Vec::new()));
         }
-        let group = Group { id: self.group, sources: &logs, all: self.all_groups };
+        let group = Group {
+            id: self.group,
+            sources: &logs,
+            all: self.all_groups,
+        };
         let samples = self.sample(topic, spans).await?;
         let mut located = self.locate(samples.clone(), &topics).await?;
         let mut inference = infer::infer(&group, &located);
         if inference == Inference::OtherOwner {
             // The group's own may be anywhere between those of a busier one.
             let names_group = |record: &Record| Sample::new(record.clone()).mentions(self.group);
-            let names_source = |record: &Record| logs.keys().any(|source| Sample::new(record.clone()).mentions(source));
+            let names_source = |record: &Record| {
+                logs.keys()
+                    .any(|source| Sample::new(record.clone()).mentions(source))
+            };
             let mut own = search(self.settings, topic, spans, names_group).await?.0;
             if own.is_empty() {
                 own = search(self.settings, topic, spans, names_source).await?.0;
@@ -73,17 +94,30 @@ impl Inspector<'_> {
             inference = infer::infer(&group, &located);
         }
 
-        let Inference::Mapping(inferred) = &mut inference else { return Ok((inference, Vec::new())) };
+        let Inference::Mapping(inferred) = &mut inference else {
+            return Ok((inference, Vec::new()));
+        };
         let sources = logs.into_keys().collect();
         if !inferred.mapping.has_owner() {
-            let readers = self.admin.readers(&sources).await?.into_iter().map(|reader| reader.group);
-            inferred.other_readers = readers.filter(|reader| reader != self.group).take(3).collect();
+            let readers = self
+                .admin
+                .readers(&sources)
+                .await?
+                .into_iter()
+                .map(|reader| reader.group);
+            inferred.other_readers = readers
+                .filter(|reader| reader != self.group)
+                .take(3)
+                .collect();
         }
-        Ok((inference, retry_topics::home_made(self, topic, &sources, &located).await?))
+        Ok((
+            inference,
+            retry_topics::home_made(self, topic, &sources, &located).await?,
+        ))
     }
 
-    /// The newest records show today's format, and are the likeliest to still have their originals. The mapping applies
-    /// to the oldest too, so those count if they look different.
+    /// The newest records show today's format, and are the likeliest to still have their originals.
+    /// The mapping applies to the oldest too, so those count if they look different.
     async fn sample(&self, topic: &str, spans: &[Span]) -> Result<Vec<Sample>, ScanError> {
         let mut spans: Vec<_> = spans.iter().filter(|span| span.from < span.until).collect();
         spans.sort_by_key(|span| Reverse(span.until - span.from));
@@ -96,9 +130,19 @@ impl Inspector<'_> {
             newest.extend((recent..span.until).map(at));
             oldest.extend((span.from..recent).take(per_partition as usize).map(at));
         }
-        let mut fetched = Fetcher::read_committed(self.settings).fetch(&[&oldest[..], &newest].concat()).await?;
-        let mut samples: Vec<_> = newest.iter().filter_map(|at| fetched.take(at)).map(Sample::new).collect();
-        for older in oldest.iter().filter_map(|at| fetched.take(at)).map(Sample::new) {
+        let mut fetched = Fetcher::read_committed(self.settings)
+            .fetch(&[&oldest[..], &newest].concat())
+            .await?;
+        let mut samples: Vec<_> = newest
+            .iter()
+            .filter_map(|at| fetched.take(at))
+            .map(Sample::new)
+            .collect();
+        for older in oldest
+            .iter()
+            .filter_map(|at| fetched.take(at))
+            .map(Sample::new)
+        {
             if infer::has_other_shape(&older, &samples) {
                 samples.push(older);
             }
@@ -106,8 +150,13 @@ impl Inspector<'_> {
         Ok(samples)
     }
 
-    /// Prefers a position with the same content, then the same content anywhere, then a position with the same key.
-    async fn locate(&self, samples: Vec<Sample>, topics: &Topics) -> Result<Vec<Located>, ScanError> {
+    /// Prefers a position with the same content, then the same content anywhere, then a position
+    /// with the same key.
+    async fn locate(
+        &self,
+        samples: Vec<Sample>,
+        topics: &Topics,
+    ) -> Result<Vec<Located>, ScanError> {
         let fetcher = Fetcher::read_committed(self.settings);
         let mut located = Vec::new();
         let mut similar = Vec::new();
@@ -119,47 +168,85 @@ impl Inspector<'_> {
         };
         for sample in samples {
             let claims = sample.claims(&sample.likely_sources(topics.keys()));
-            let wanted = BTreeSet::from_iter(claims.iter().flat_map(infer::neighbors).chain(claims.iter().cloned()));
-            let fetched = fetcher.fetch(&Vec::from_iter(wanted.into_iter().filter(is_in_log))).await?;
+            let wanted = BTreeSet::from_iter(
+                claims
+                    .iter()
+                    .flat_map(infer::neighbors)
+                    .chain(claims.iter().cloned()),
+            );
+            let fetched = fetcher
+                .fetch(&Vec::from_iter(wanted.into_iter().filter(is_in_log)))
+                .await?;
             let records: BTreeMap<_, _> = fetched.iter().collect();
             similar.push(sample.confirmed(&claims, |at| records.get(at).copied()));
             let original = claims.iter().find_map(|at| {
-                let record = records.get(at).filter(|record| sample.carriers(record).next().is_some())?;
-                Some(Original { topic: at.topic.clone(), record: (*record).clone() })
+                let record = records
+                    .get(at)
+                    .filter(|record| sample.carriers(record).next().is_some())?;
+                Some(Original {
+                    topic: at.topic.clone(),
+                    record: (*record).clone(),
+                })
             });
             located.push((sample, original));
         }
         self.find_by_content(&mut located, topics).await?;
-        let with_similar = |((sample, original), similar): (Located, _)| (sample, original.or(similar));
+        let with_similar =
+            |((sample, original), similar): (Located, _)| (sample, original.or(similar));
         Ok(located.into_iter().zip(similar).map(with_similar).collect())
     }
 
-    async fn find_by_content(&self, located: &mut [Located], topics: &Topics) -> Result<(), ScanError> {
-        let missing =
-            Vec::from_iter(located.iter().filter(|(_, original)| original.is_none()).map(|(sample, _)| sample));
+    async fn find_by_content(
+        &self,
+        located: &mut [Located],
+        topics: &Topics,
+    ) -> Result<(), ScanError> {
+        let missing = Vec::from_iter(
+            located
+                .iter()
+                .filter(|(_, original)| original.is_none())
+                .map(|(sample, _)| sample),
+        );
         let search = self.find_copies(&missing, topics).await?;
 
         let fetcher = Fetcher::new(self.settings);
         for (sample, original) in located {
-            let (sources, key) = (sample.likely_sources(topics.keys()), KeyDigest::from_record(&sample.record));
+            let (sources, key) = (
+                sample.likely_sources(topics.keys()),
+                KeyDigest::from_record(&sample.record),
+            );
             // Many records can have one value, so one that also has the key is the better match.
             let best = (sample.hashes().flat_map(|hash| search.candidates(hash)))
                 .filter(|record| sources.contains(&&record.at.topic))
                 .min_by_key(|record| {
-                    (record.key != key, record.seems_replayed, record.timestamp.abs_diff(sample.record.timestamp))
+                    (
+                        record.key != key,
+                        record.seems_replayed,
+                        record.timestamp.abs_diff(sample.record.timestamp),
+                    )
                 });
             if let (None, Some(best)) = (&original, best) {
                 let record = fetcher.fetch([&best.at]).await?.take(&best.at);
-                *original = record.map(|record| Original { topic: best.at.topic.clone(), record });
+                *original = record.map(|record| Original {
+                    topic: best.at.topic.clone(),
+                    record,
+                });
             }
         }
         Ok(())
     }
 
     /// Searches the topics for anything that could be the value of one of the samples.
-    pub async fn find_copies<'s>(&'s self, samples: &[&Sample], topics: &'s Topics) -> Result<Search<'s>, ScanError> {
-        let failures =
-            Vec::from_iter(samples.iter().map(|sample| (sample.record.timestamp, sample.hashes().collect())));
+    pub async fn find_copies<'s>(
+        &'s self,
+        samples: &[&Sample],
+        topics: &'s Topics,
+    ) -> Result<Search<'s>, ScanError> {
+        let failures = Vec::from_iter(
+            samples
+                .iter()
+                .map(|sample| (sample.record.timestamp, sample.hashes().collect())),
+        );
         let contents = Vec::from_iter(samples.iter().flat_map(|sample| sample.hashes()));
         let mut search = Search::new(self.admin, self.settings, topics, self.committed, contents);
         search.find_likely(&failures, SEARCH_TIMEOUT).await?;
@@ -167,7 +254,8 @@ impl Inspector<'_> {
     }
 }
 
-/// Reads a whole topic until a few records are wanted. Also returns whether it got that far in time.
+/// Reads a whole topic until a few records are wanted. Also returns whether it got that far in
+/// time.
 pub async fn search(
     settings: &Settings,
     topic: &str,
@@ -175,12 +263,23 @@ pub async fn search(
     is_wanted: impl Fn(&Record) -> bool,
 ) -> Result<(Vec<Record>, bool), ScanError> {
     let deadline = Instant::now() + SEARCH_TIMEOUT;
-    let mut reader = Reader::open(settings, topic, spans.to_vec(), Isolation::ReadCommitted, Order::ByPartition);
+    let mut reader = Reader::open(
+        settings,
+        topic,
+        spans.to_vec(),
+        Isolation::ReadCommitted,
+        Order::ByPartition,
+    );
     let mut found = Vec::new();
     while found.len() < MAX_SAMPLES {
-        let Ok(batch) = timeout_at(deadline, reader.next_batch()).await else { return Ok((found, false)) };
+        let Ok(batch) = timeout_at(deadline, reader.next_batch()).await else {
+            return Ok((found, false));
+        };
         let Some(batch) = batch else { break };
-        let wanted = batch?.into_iter().filter(&is_wanted).take(MAX_SAMPLES - found.len());
+        let wanted = batch?
+            .into_iter()
+            .filter(&is_wanted)
+            .take(MAX_SAMPLES - found.len());
         found.extend(wanted.map(|record| record.detached(&mut BytesMut::new())));
         if Instant::now() >= deadline {
             return Ok((found, false));

@@ -23,10 +23,16 @@ impl DeadLetterNames {
         for topic in topics {
             let words = words(&topic);
             let words: Vec<_> = words.iter().map(String::as_str).collect();
-            let stem =
-                MARKERS.iter().find_map(|marker| words.strip_suffix(*marker).or_else(|| words.strip_prefix(*marker)));
+            let stem = MARKERS.iter().find_map(|marker| {
+                words
+                    .strip_suffix(*marker)
+                    .or_else(|| words.strip_prefix(*marker))
+            });
             if let Some(stem) = stem {
-                by_stem.entry(stem.iter().map(ToString::to_string).collect()).or_default().push(topic);
+                by_stem
+                    .entry(stem.iter().map(ToString::to_string).collect())
+                    .or_default()
+                    .push(topic);
             }
         }
         Self(by_stem)
@@ -38,28 +44,56 @@ impl DeadLetterNames {
         let group = words(group);
         let mut stems = vec![Vec::new(), group.clone(), connector];
         for source in sources.iter().map(|source| words(source)) {
-            stems.extend([[group.clone(), source.clone()].concat(), [source.clone(), group.clone()].concat(), source]);
+            stems.extend([
+                [group.clone(), source.clone()].concat(),
+                [source.clone(), group.clone()].concat(),
+                source,
+            ]);
         }
-        stems.iter().filter_map(|stem| self.0.get(stem)).flatten().cloned().collect()
+        stems
+            .iter()
+            .filter_map(|stem| self.0.get(stem))
+            .flatten()
+            .cloned()
+            .collect()
     }
 }
 
-/// Returns the names that Spring Kafka, Spring Kafka before 3.3, and Spring Cloud Stream use. Connect and Streams have no
-/// default, and SmallRye's does not show which group a topic belongs to.
+/// Returns the names that Spring Kafka, Spring Kafka before 3.3, and Spring Cloud Stream use.
+/// Connect and Streams have no default, and SmallRye's does not show which group a topic belongs
+/// to.
 pub fn framework_defaults(source: &str, group: &str) -> [String; 3] {
-    [format!("{source}-dlt"), format!("{source}.DLT"), format!("error.{source}.{group}")]
+    [
+        format!("{source}-dlt"),
+        format!("{source}.DLT"),
+        format!("error.{source}.{group}"),
+    ]
 }
 
 /// Whether the topic's name has the group's in it, beyond any source of the same name.
 pub fn names_group(topic: &str, group: &str, sources: &BTreeSet<String>) -> bool {
-    let (topic, group) = (words(topic), words(group.strip_prefix("connect-").unwrap_or(group)));
-    let count = |words: &[String]| words.windows(group.len().max(1)).filter(|window| *window == group).count();
-    let in_source = sources.iter().map(|source| count(&words(source))).max().unwrap_or(0);
+    let (topic, group) = (
+        words(topic),
+        words(group.strip_prefix("connect-").unwrap_or(group)),
+    );
+    let count = |words: &[String]| {
+        words
+            .windows(group.len().max(1))
+            .filter(|window| *window == group)
+            .count()
+    };
+    let in_source = sources
+        .iter()
+        .map(|source| count(&words(source)))
+        .max()
+        .unwrap_or(0);
     count(&topic) > in_source
 }
 
 pub fn says_retry(topic: &str) -> bool {
-    words(topic).iter().any(|word| word.starts_with("retry") || word == "retries")
+    words(topic)
+        .iter()
+        .any(|word| word.starts_with("retry") || word == "retries")
 }
 
 pub fn says_dead_letters(topic: &str) -> bool {
@@ -67,7 +101,10 @@ pub fn says_dead_letters(topic: &str) -> bool {
 }
 
 fn words(name: &str) -> Vec<String> {
-    name.split(['.', '-', '_']).filter(|word| !word.is_empty()).map(str::to_lowercase).collect()
+    name.split(['.', '-', '_'])
+        .filter(|word| !word.is_empty())
+        .map(str::to_lowercase)
+        .collect()
 }
 
 #[cfg(test)]
@@ -76,7 +113,8 @@ mod tests {
 
     #[test]
     fn finds_the_usual_names() {
-        let usual = "orders.dlq orders.DLQ orders-dlq orders.dead-letter dlq.orders billing-dlq billing.orders.dlq orders_billing_dlt dlq";
+        let usual = "orders.dlq orders.DLQ orders-dlq orders.dead-letter dlq.orders billing-dlq \
+                     billing.orders.dlq orders_billing_dlt dlq";
         let others = "orders refunds.dlq audit.orders.dlq orders.dlq.archive ordersdlq";
         let set = |names: &str| BTreeSet::from_iter(names.split(' ').map(str::to_owned));
         let names = DeadLetterNames::new(set(&format!("{usual} {others}")));

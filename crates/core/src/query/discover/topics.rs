@@ -20,8 +20,8 @@ const PAGE_TIMEOUT: Duration = Duration::from_secs(4);
 
 type Offsets = BTreeMap<TopicPartition, i64>;
 
-/// Adds the `named` topic to each group that is not a share group. Without one, adds those that have a usual name. Drops the
-/// groups that it has no time for.
+/// Adds the `named` topic to each group that is not a share group. Without one, adds those that
+/// have a usual name. Drops the groups that it has no time for.
 pub async fn add(
     admin: &Admin,
     settings: &Settings,
@@ -43,10 +43,19 @@ pub async fn add(
             continue;
         }
         let committed = offsets.remove(&group.id).unwrap_or_default();
-        let mut sources: BTreeSet<_> = committed.keys().map(|partition| partition.topic.clone()).collect();
+        let mut sources: BTreeSet<_> = committed
+            .keys()
+            .map(|partition| partition.topic.clone())
+            .collect();
         if named.is_some() && group.kind.is_some() && group.error.is_none() {
             // A consumer that commits only its successes may have no offsets yet.
-            sources.extend(admin.partition_owners(&group.id).await?.into_keys().map(|partition| partition.topic));
+            sources.extend(
+                admin
+                    .partition_owners(&group.id)
+                    .await?
+                    .into_keys()
+                    .map(|partition| partition.topic),
+            );
         }
         let inspector = Inspector {
             admin,
@@ -70,10 +79,21 @@ async fn with_usual_names(
     inspector: &Inspector<'_>,
     names: &DeadLetterNames,
 ) -> Result<Vec<DiscoveredTopic>, AdminError> {
-    let Inspector { admin, group, sources, .. } = *inspector;
-    let defaults: BTreeSet<_> = sources.iter().flat_map(|source| framework_defaults(source, group)).collect();
+    let Inspector {
+        admin,
+        group,
+        sources,
+        ..
+    } = *inspector;
+    let defaults: BTreeSet<_> = sources
+        .iter()
+        .flat_map(|source| framework_defaults(source, group))
+        .collect();
     let mut topics = Vec::new();
-    for (name, lookup) in admin.topics(&(&defaults | &names.of(group, sources))).await? {
+    for (name, lookup) in admin
+        .topics(&(&defaults | &names.of(group, sources)))
+        .await?
+    {
         if lookup.found().is_none() {
             continue;
         }
@@ -83,10 +103,12 @@ async fn with_usual_names(
         {
             inferred.other_readers.clear();
         }
-        // A preset that names no owner accepts the dead letters of any application, so only its own default name counts.
+        // A preset that names no owner accepts the dead letters of any application, so only its own
+        // default name counts.
         let has_evidence = match &topic.content {
             TopicContent::DeadLetters(format) => {
-                format.preset().is_some_and(|preset| preset.has_owner()) || names_group(&name, group, sources)
+                format.preset().is_some_and(|preset| preset.has_owner())
+                    || names_group(&name, group, sources)
             }
             content => *content == TopicContent::Unknown,
         };
@@ -111,15 +133,21 @@ async fn inspect(inspector: &Inspector<'_>, name: &str, lookup: &TopicLookup) ->
             }
         }
         TopicLookup::NotAuthorized => {
-            found.content =
-                TopicContent::Unreadable(format!("the Kafka user needs {}", required_acl("Read", "topic", name)));
+            found.content = TopicContent::Unreadable(format!(
+                "the Kafka user needs {}",
+                required_acl("Read", "topic", name)
+            ));
         }
         _ => {}
     }
     found
 }
 
-async fn describe(inspector: &Inspector<'_>, topic: &Topic, found: &mut DiscoveredTopic) -> Result<(), ScanError> {
+async fn describe(
+    inspector: &Inspector<'_>,
+    topic: &Topic,
+    found: &mut DiscoveredTopic,
+) -> Result<(), ScanError> {
     let log = log_ranges(inspector.admin, topic).await?;
     let spans = full_spans(&log);
     let stable = full_spans(&readable(log, Isolation::ReadCommitted));
@@ -138,8 +166,12 @@ async fn committed_offsets(
     admin: &Admin,
     groups: &mut [DiscoveredGroup],
 ) -> Result<BTreeMap<String, Offsets>, AdminError> {
-    let consumer_groups = groups.iter().filter(|group| group.kind == Some(QueueKind::ConsumerGroupDLQ));
-    let mut results = admin.consumer_groups_offsets(&consumer_groups.map(|group| group.id.clone()).collect()).await?;
+    let consumer_groups = groups
+        .iter()
+        .filter(|group| group.kind == Some(QueueKind::ConsumerGroupDLQ));
+    let mut results = admin
+        .consumer_groups_offsets(&consumer_groups.map(|group| group.id.clone()).collect())
+        .await?;
     let mut offsets = BTreeMap::new();
     for group in groups {
         match results.remove(&group.id) {
@@ -160,7 +192,12 @@ async fn detect(
     spans: &[Span],
     stable: &[Span],
 ) -> Result<TopicContent, ScanError> {
-    let Inspector { settings, group, sources, .. } = *inspector;
+    let Inspector {
+        settings,
+        group,
+        sources,
+        ..
+    } = *inspector;
     let spec = |format| ConsumerGroupDLQSpec::new(Kafka::default(), group, &topic.name, format);
     // Any format serves as the first guess, because a mismatch names the right one.
     let mut format = DeadLetterFormat::Spring;
@@ -181,7 +218,11 @@ async fn detect(
     }
     // The group's own may be anywhere between those of a busier one.
     let parser = Format::of_application(&spec(format));
-    let is_own = |record: &_| parser.parse(record).is_ok_and(|dead_letter| dead_letter.group == group);
+    let is_own = |record: &_| {
+        parser
+            .parse(record)
+            .is_ok_and(|dead_letter| dead_letter.group == group)
+    };
     let content = match search(settings, &topic.name, stable, is_own).await? {
         (found, _) if !found.is_empty() => TopicContent::DeadLetters(format),
         (_, true) => TopicContent::OtherOwner(format),

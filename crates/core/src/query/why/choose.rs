@@ -1,6 +1,8 @@
-//! Chooses the failed messages to compare: all that are selected, or a sample that is spread evenly over the queue.
+//! Chooses the failed messages to compare: all that are selected, or a sample that is spread evenly
+//! over the queue.
 //!
-//! The sample consists of blocks of consecutive dead letters, because each separate record costs a request to Kafka.
+//! The sample consists of blocks of consecutive dead letters, because each separate record costs a
+//! request to Kafka.
 
 use crate::api::Selection;
 use crate::backlog::OpenMessages;
@@ -14,10 +16,12 @@ use crate::scan::scanner::incremental::IncrementalScanner;
 use tokio::time::{Duration, Instant, timeout_at};
 
 const MAX_MESSAGES: usize = 1000;
-/// Dead letters are scanned in blocks of this size, and the matches are thinned out in groups of this size.
+/// Dead letters are scanned in blocks of this size, and the matches are thinned out in groups of
+/// this size.
 const SCAN_BLOCK: u64 = 64;
 const SAMPLE_BLOCK: usize = 16;
-/// This many dead letters are scanned however long it takes, so that the answer for most queues never depends on timing.
+/// This many dead letters are scanned however long it takes, so that the answer for most queues
+/// never depends on timing.
 const ROUND: usize = 4096;
 /// After that, the scan for matches of a narrow selection ends at this time.
 const SCAN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -42,7 +46,8 @@ pub async fn choose(
     let candidates = Candidates::new(spans, open, selection);
     let total = candidates.len();
     let blocks = spread(total.div_ceil(SCAN_BLOCK));
-    let mut ranks = blocks.flat_map(|block| block * SCAN_BLOCK..total.min((block + 1) * SCAN_BLOCK));
+    let mut ranks =
+        blocks.flat_map(|block| block * SCAN_BLOCK..total.min((block + 1) * SCAN_BLOCK));
     scanner.load_exclusions(&snapshot.spans).await?;
 
     let deadline = Instant::now() + SCAN_TIMEOUT;
@@ -52,15 +57,32 @@ pub async fn choose(
     let mut round = Vec::new();
     while scanned < total && (scanned < ROUND as u64 || matches.len() < MAX_MESSAGES) {
         let more = ranks.by_ref().take(round_size.saturating_sub(round.len()));
-        round.extend(more.filter_map(|rank| candidates.nth(rank)).map(|(at, offset)| snapshot.coordinates(at, offset)));
+        round.extend(
+            more.filter_map(|rank| candidates.nth(rank))
+                .map(|(at, offset)| snapshot.coordinates(at, offset)),
+        );
         let offsets = &round[..round_size.min(round.len())];
         let scan = async {
-            let max_bytes = if offsets.len() == 1 { usize::MAX } else { MAX_EMBEDDED_BYTES };
-            let Some(slots) = scanner.read(offsets, max_bytes).await? else { return Ok::<_, ScanError>(None) };
+            let max_bytes = if offsets.len() == 1 {
+                usize::MAX
+            } else {
+                MAX_EMBEDDED_BYTES
+            };
+            let Some(slots) = scanner.read(offsets, max_bytes).await? else {
+                return Ok::<_, ScanError>(None);
+            };
             let mut batch = scanner.classify(slots).await?;
-            Ok(Some(Vec::from_iter(offsets.iter().filter_map(|_| scanner.evaluate_next(&mut batch)))))
+            Ok(Some(Vec::from_iter(
+                offsets
+                    .iter()
+                    .filter_map(|_| scanner.evaluate_next(&mut batch)),
+            )))
         };
-        let result = if scanned == 0 { Ok(scan.await) } else { timeout_at(deadline, scan).await };
+        let result = if scanned == 0 {
+            Ok(scan.await)
+        } else {
+            timeout_at(deadline, scan).await
+        };
         let Ok(found) = result else { break };
         match found? {
             Some(found) => {
@@ -79,13 +101,22 @@ pub async fn choose(
     } else {
         (matches.len() as u64 * total).div_ceil(scanned)
     };
-    Ok(Choice { messages: thin_out(matches), matching, is_estimate: scanned < total && !is_unfiltered, scanned })
+    Ok(Choice {
+        messages: thin_out(matches),
+        matching,
+        is_estimate: scanned < total && !is_unfiltered,
+        scanned,
+    })
 }
 
 fn thin_out(mut messages: Vec<Message>) -> Vec<Message> {
     messages.sort_by_key(|message| (message.dead_letter.partition, message.dead_letter.offset));
     let blocks: Vec<_> = messages.chunks(SAMPLE_BLOCK).collect();
-    spread(blocks.len() as u64).flat_map(|index| blocks[index as usize]).take(MAX_MESSAGES).cloned().collect()
+    spread(blocks.len() as u64)
+        .flat_map(|index| blocks[index as usize])
+        .take(MAX_MESSAGES)
+        .cloned()
+        .collect()
 }
 
 /// The dead letters that the selection can match. `None` stands for the whole span.
@@ -93,10 +124,17 @@ struct Candidates(Vec<(Span, Option<OffsetSet>)>);
 
 impl Candidates {
     fn new(spans: Vec<Span>, open: &OpenMessages, selection: &Selection) -> Self {
-        let open = if selection.unconfirmed { &open.unconfirmed_dead_letters } else { &open.dead_letters };
+        let open = if selection.unconfirmed {
+            &open.unconfirmed_dead_letters
+        } else {
+            &open.dead_letters
+        };
         let in_span = |span: Span| {
-            let offsets =
-                || open.get(&span.partition).map(|open| open.within(span.from, span.until)).unwrap_or_default();
+            let offsets = || {
+                open.get(&span.partition)
+                    .map(|open| open.within(span.from, span.until))
+                    .unwrap_or_default()
+            };
             (span, (!selection.includes_closed()).then(offsets))
         };
         Self(spans.into_iter().map(in_span).collect())
@@ -104,7 +142,9 @@ impl Candidates {
 
     fn lengths(&self) -> impl Iterator<Item = u64> {
         let length = |(span, offsets): &(Span, Option<OffsetSet>)| {
-            offsets.as_ref().map_or(span.until.abs_diff(span.from), OffsetSet::len)
+            offsets
+                .as_ref()
+                .map_or(span.until.abs_diff(span.from), OffsetSet::len)
         };
         self.0.iter().map(length)
     }
@@ -117,7 +157,11 @@ impl Candidates {
     fn nth(&self, mut rank: u64) -> Option<(i32, i64)> {
         for ((span, offsets), length) in self.0.iter().zip(self.lengths()) {
             if rank < length {
-                let offset = offsets.as_ref().map_or(Some(span.from + rank.cast_signed()), |offsets| offsets.nth(rank));
+                let offset = offsets
+                    .as_ref()
+                    .map_or(Some(span.from + rank.cast_signed()), |offsets| {
+                        offsets.nth(rank)
+                    });
                 return Some((span.partition, offset?));
             }
             rank -= length;
@@ -126,19 +170,26 @@ impl Candidates {
     }
 }
 
-/// Yields `0..count` in a fixed order of which every prefix is spread evenly. Both ends come first, because they date an
-/// outage. The rest follows in steps of the golden ratio.
+/// Yields `0..count` in a fixed order of which every prefix is spread evenly. Both ends come first,
+/// because they date an outage. The rest follows in steps of the golden ratio.
 fn spread(count: u64) -> impl Iterator<Item = u64> {
     let rest = count.saturating_sub(1);
     let golden = (rest as f64 * 0.618) as u64;
     // A step that shares no factor with the length visits every index once.
-    let step = (golden..).find(|step| greatest_common_divisor(*step, rest) == 1).unwrap_or(1);
-    let stepped = (0..rest).map(move |index| (u128::from(index) * u128::from(step) % u128::from(rest)) as u64);
+    let step = (golden..)
+        .find(|step| greatest_common_divisor(*step, rest) == 1)
+        .unwrap_or(1);
+    let stepped = (0..rest)
+        .map(move |index| (u128::from(index) * u128::from(step) % u128::from(rest)) as u64);
     count.checked_sub(1).into_iter().chain(stepped)
 }
 
 fn greatest_common_divisor(a: u64, b: u64) -> u64 {
-    if b == 0 { a } else { greatest_common_divisor(b, a % b) }
+    if b == 0 {
+        a
+    } else {
+        greatest_common_divisor(b, a % b)
+    }
 }
 
 #[cfg(test)]
@@ -159,6 +210,10 @@ mod tests {
         let mut indexes: Vec<_> = spread(15_625).take(64).collect();
         indexes.sort_unstable();
         assert_eq!((indexes[0], indexes[63]), (0, 15_624));
-        assert!(indexes.windows(2).all(|pair| pair[1] - pair[0] < 15_625 / 20));
+        assert!(
+            indexes
+                .windows(2)
+                .all(|pair| pair[1] - pair[0] < 15_625 / 20)
+        );
     }
 }

@@ -10,7 +10,9 @@ use crate::api::dlq_query::{
 use crate::api::{PartitionRanges, Period, Selection};
 use crate::kafka::offset_set::PartitionSets;
 use crate::query::time;
-use redrive_payload::explain::{self, Cause, Explanation, Failed, Neighbor, Pattern, RecoveryCheck, Sample};
+use redrive_payload::explain::{
+    self, Cause, Explanation, Failed, Neighbor, Pattern, RecoveryCheck, Sample,
+};
 use std::collections::BTreeSet;
 
 pub struct Comparison {
@@ -31,7 +33,10 @@ impl Comparison {
             error: self.exceptions.group_of(failed.failure.dead_letter),
             has_returned: failed.failure.has_returned,
         });
-        let others = loaded.others.iter().map(|(&position, payload)| Neighbor { message: payload.message(), position });
+        let others = loaded.others.iter().map(|(&position, payload)| Neighbor {
+            message: payload.message(),
+            position,
+        });
         let sample = Sample {
             failed: failed.collect(),
             others: others.collect(),
@@ -45,9 +50,15 @@ impl Comparison {
     }
 
     /// `recoveries` has an item for each cause.
-    pub fn answer(&self, explanation: Explanation, recoveries: Vec<explain::Recovery>) -> WhyAnswer {
+    pub fn answer(
+        &self,
+        explanation: Explanation,
+        recoveries: Vec<explain::Recovery>,
+    ) -> WhyAnswer {
         let Self { choice, loaded, .. } = self;
-        let in_partitions = explanation.failing_partitions.map(|found| self.failing_partitions(found));
+        let in_partitions = explanation
+            .failing_partitions
+            .map(|found| self.failing_partitions(found));
         WhyAnswer {
             messages: choice.matching,
             estimated: choice.is_estimate,
@@ -59,12 +70,19 @@ impl Comparison {
             causes: self.causes(explanation.causes, recoveries),
             exceptions: self.exceptions.groups.clone(),
             findings: explanation.findings.into_iter().map(finding).collect(),
-            outages: explanation.outages.into_iter().map(|found| self.outage(found)).chain(in_partitions).collect(),
-            duplicates: explanation.duplicates.map(|explain::Duplicates { path, failed }| Duplicates {
-                path,
-                failed: failed.len() as u64,
-                offsets: offsets(&self.failures(&failed)),
-            }),
+            outages: explanation
+                .outages
+                .into_iter()
+                .map(|found| self.outage(found))
+                .chain(in_partitions)
+                .collect(),
+            duplicates: explanation
+                .duplicates
+                .map(|explain::Duplicates { path, failed }| Duplicates {
+                    path,
+                    failed: failed.len() as u64,
+                    offsets: offsets(&self.failures(&failed)),
+                }),
             hints: explanation.hints.into_iter().map(finding).collect(),
             unexplained: explanation.unexplained.len() as u64,
             unexplained_offsets: offsets(&self.failures(&explanation.unexplained)),
@@ -83,7 +101,9 @@ impl Comparison {
     }
 
     fn failures<'r>(&self, rows: impl IntoIterator<Item = &'r usize>) -> Vec<Failure> {
-        rows.into_iter().map(|row| self.loaded.failed[*row].failure).collect()
+        rows.into_iter()
+            .map(|row| self.loaded.failed[*row].failure)
+            .collect()
     }
 
     fn causes(&self, found: Vec<Cause>, recoveries: Vec<explain::Recovery>) -> Vec<FailureCause> {
@@ -93,8 +113,12 @@ impl Comparison {
         }
         let unexplained = [self.failures(&unexplained), self.loaded.unreadable.clone()].concat();
 
-        let mut causes =
-            Vec::from_iter(found.into_iter().zip(recoveries).map(|(cause, recovery)| self.cause(cause, recovery)));
+        let mut causes = Vec::from_iter(
+            found
+                .into_iter()
+                .zip(recoveries)
+                .map(|(cause, recovery)| self.cause(cause, recovery)),
+        );
         causes.extend((!unexplained.is_empty()).then(|| self.count(&unexplained, &unexplained)));
 
         // Estimates are rounded down, and the largest takes the difference.
@@ -107,7 +131,10 @@ impl Comparison {
 
     /// The times are those of the `certain` members.
     fn count(&self, members: &[Failure], certain: &[Failure]) -> FailureCause {
-        let returned = members.iter().filter(|failure| failure.has_returned).count();
+        let returned = members
+            .iter()
+            .filter(|failure| failure.has_returned)
+            .count();
         let times = certain.iter().map(|failure| failure.time);
         FailureCause {
             messages: (members.len() as f64 * self.weight()) as u64,
@@ -124,39 +151,80 @@ impl Comparison {
         let newest = certain.iter().max_by_key(|failure| failure.time);
         let exception = newest.and_then(|failure| self.exceptions.example(failure.dead_letter));
         let mut cause = FailureCause {
-            exception: exception.map(|group| ExceptionGroup { failed: members.len() as u64, ..group }),
+            exception: exception.map(|group| ExceptionGroup {
+                failed: members.len() as u64,
+                ..group
+            }),
             neighbors: found.neighbors as u64,
             recovery: Some(recovery(judged)),
-            also_matches: offsets(&self.failures(found.matching.difference(&found.members.iter().copied().collect()))),
+            also_matches: offsets(
+                &self.failures(
+                    found
+                        .matching
+                        .difference(&found.members.iter().copied().collect()),
+                ),
+            ),
             ..self.count(&members, &certain)
         };
         match found.pattern {
             Pattern::Condition(condition) => cause.condition = Some(finding(condition)),
             Pattern::Duplicates(path) => cause.duplicate_of = Some(path),
             Pattern::Outage(outage) => cause.outage = Some(self.outage(outage)),
-            Pattern::FailingPartitions(outage) => cause.outage = Some(self.failing_partitions(outage)),
+            Pattern::FailingPartitions(outage) => {
+                cause.outage = Some(self.failing_partitions(outage))
+            }
             Pattern::None => {}
         }
-        FailureCause { selection: self.selection(&cause), ..cause }
+        FailureCause {
+            selection: self.selection(&cause),
+            ..cause
+        }
     }
 
     fn selection(&self, cause: &FailureCause) -> Option<Selection> {
         let mut selection = Selection {
-            error_contains: cause.exception.as_ref().and_then(|group| self.exceptions.search_term(group)),
-            r#where: cause.condition.iter().map(|finding| finding.expression.clone()).collect(),
+            error_contains: cause
+                .exception
+                .as_ref()
+                .and_then(|group| self.exceptions.search_term(group)),
+            r#where: cause
+                .condition
+                .iter()
+                .map(|finding| finding.expression.clone())
+                .collect(),
             ..Selection::default()
         };
-        if let Some(Outage { from, until, partitions, .. }) = &cause.outage {
-            selection.source_topics = Vec::from_iter(BTreeSet::from_iter(partitions.iter().map(|at| at.topic.clone())));
-            selection.source_partitions = Vec::from_iter(BTreeSet::from_iter(partitions.iter().map(|at| at.partition)));
+        if let Some(Outage {
+            from,
+            until,
+            partitions,
+            ..
+        }) = &cause.outage
+        {
+            selection.source_topics = Vec::from_iter(BTreeSet::from_iter(
+                partitions.iter().map(|at| at.topic.clone()),
+            ));
+            selection.source_partitions = Vec::from_iter(BTreeSet::from_iter(
+                partitions.iter().map(|at| at.partition),
+            ));
             // The filters take whole seconds, and `until` is exclusive.
-            let [from, until] = [from.0.as_second(), until.0.as_second() + 1].map(|second| Some(time(second * 1000)));
+            let [from, until] = [from.0.as_second(), until.0.as_second() + 1]
+                .map(|second| Some(time(second * 1000)));
             selection.dead_lettered = partitions.is_empty().then_some(Period { from, until });
         }
         (selection != Selection::default() && cause.duplicate_of.is_none()).then_some(selection)
     }
 
-    fn outage(&self, explain::Outage { from, until, last_offsets, failed, hints }: explain::Outage) -> Outage {
+    fn outage(
+        &self,
+        explain::Outage {
+            from,
+            until,
+            last_offsets,
+            failed,
+            hints,
+        }: explain::Outage,
+    ) -> Outage {
         Outage {
             from: time(from),
             until: time(until),
@@ -170,22 +238,55 @@ impl Comparison {
     }
 
     fn failing_partitions(&self, found: explain::Outage) -> Outage {
-        let partitions = found.last_offsets.keys().map(|index| self.logs.source_partition(*index)).collect();
-        Outage { partitions, ..self.outage(found) }
+        let partitions = found
+            .last_offsets
+            .keys()
+            .map(|index| self.logs.source_partition(*index))
+            .collect();
+        Outage {
+            partitions,
+            ..self.outage(found)
+        }
     }
 }
 
 fn offsets(failures: &[Failure]) -> Vec<PartitionRanges> {
     let mut sets = PartitionSets::new();
-    failures.iter().for_each(|failure| failure.dead_letter.add_to(&mut sets));
-    sets.iter().map(|(&partition, offsets)| PartitionRanges { partition, ranges: offsets.to_ranges() }).collect()
+    failures
+        .iter()
+        .for_each(|failure| failure.dead_letter.add_to(&mut sets));
+    sets.iter()
+        .map(|(&partition, offsets)| PartitionRanges {
+            partition,
+            ranges: offsets.to_ranges(),
+        })
+        .collect()
 }
 
-fn finding(explain::Finding { expression, failed, others, note }: explain::Finding) -> Finding {
-    Finding { expression, failed: failed as u64, others: others as u64, note }
+fn finding(
+    explain::Finding {
+        expression,
+        failed,
+        others,
+        note,
+    }: explain::Finding,
+) -> Finding {
+    Finding {
+        expression,
+        failed: failed as u64,
+        others: others as u64,
+        note,
+    }
 }
 
-fn recovery(explain::Recovery { state, since, checked, successes }: explain::Recovery) -> Recovery {
+fn recovery(
+    explain::Recovery {
+        state,
+        since,
+        checked,
+        successes,
+    }: explain::Recovery,
+) -> Recovery {
     let state = match state {
         explain::RecoveryState::LooksFixed => RecoveryState::LooksFixed,
         explain::RecoveryState::StillFailing => RecoveryState::StillFailing,
@@ -193,5 +294,10 @@ fn recovery(explain::Recovery { state, since, checked, successes }: explain::Rec
         explain::RecoveryState::Lagging => RecoveryState::Lagging,
         explain::RecoveryState::Unknown => RecoveryState::Unknown,
     };
-    Recovery { state, since: time(since), checked: checked as u64, successes: successes as u64 }
+    Recovery {
+        state,
+        since: time(since),
+        checked: checked as u64,
+        successes: successes as u64,
+    }
 }

@@ -1,4 +1,5 @@
-//! Groups failed messages by the root exception that their application reported, and by the error's wording.
+//! Groups failed messages by the root exception that their application reported, and by the error's
+//! wording.
 
 use super::wording::{self, Error, Group};
 use crate::api::dlq_query::{Content, ExceptionGroup};
@@ -20,7 +21,8 @@ const MAX_RARE_WORDINGS: usize = 3;
 pub struct Exceptions {
     /// The largest groups, each with the message of one exception.
     pub groups: Vec<ExceptionGroup>,
-    /// The index of each message's group, unless that says nothing about its cause, and its own exception's message.
+    /// The index of each message's group, unless that says nothing about its cause, and its own
+    /// exception's message.
     members: BTreeMap<DeadLetterId, (usize, Option<Content>)>,
 }
 
@@ -32,15 +34,27 @@ impl Exceptions {
     /// Returns the message's group, with that message as its example.
     pub fn example(&self, dead_letter: DeadLetterId) -> Option<ExceptionGroup> {
         let (group, text) = self.members.get(&dead_letter)?;
-        Some(ExceptionGroup { example: text.clone(), ..self.groups[*group].clone() })
+        Some(ExceptionGroup {
+            example: text.clone(),
+            ..self.groups[*group].clone()
+        })
     }
 
-    /// The value of `errorContains` that selects a group. `None` if every value would select another group too.
+    /// The value of `errorContains` that selects a group. `None` if every value would select
+    /// another group too.
     pub fn search_term(&self, group: &ExceptionGroup) -> Option<String> {
         let class = group.class.trim_end_matches('…');
-        let is_whole_class =
-            !class.is_empty() && self.groups.iter().filter(|other| other.class.contains(class)).count() == 1;
-        group.wording.clone().or(is_whole_class.then(|| class.into()))
+        let is_whole_class = !class.is_empty()
+            && self
+                .groups
+                .iter()
+                .filter(|other| other.class.contains(class))
+                .count()
+                == 1;
+        group
+            .wording
+            .clone()
+            .or(is_whole_class.then(|| class.into()))
     }
 }
 
@@ -49,37 +63,65 @@ pub async fn group(snapshot: &Snapshot<'_>, messages: &[Message]) -> Result<Exce
     if format.name().is_none() {
         return Ok(Exceptions::default());
     }
-    let at = |message: &Message| snapshot.coordinates(message.dead_letter.partition, message.dead_letter.offset);
+    let at = |message: &Message| {
+        snapshot.coordinates(message.dead_letter.partition, message.dead_letter.offset)
+    };
     let fetcher = format.fetcher(Fetcher::new(snapshot.scope.settings));
     let mut texts = fetcher
         .fetch_as(&Vec::from_iter(messages.iter().map(at)), |record, _| {
-            let text = format.error_message(&record).filter(|_| snapshot.scope.masks.is_empty());
+            let text = format
+                .error_message(&record)
+                .filter(|_| snapshot.scope.masks.is_empty());
             text.map(|text| Content::excerpt(text, MAX_ERROR_MESSAGE_BYTES))
         })
         .await?;
-    let errors = messages
-        .iter()
-        .map(|message| Error { class: &message.dead_letter.message, text: texts.take(&at(message)).flatten() });
+    let errors = messages.iter().map(|message| Error {
+        class: &message.dead_letter.message,
+        text: texts.take(&at(message)).flatten(),
+    });
     let errors = Vec::from_iter(errors);
     let groups = wording::group(&errors);
 
-    // A filter also searches the stack trace, in which a word from another group's error may be part of a class name.
+    // A filter also searches the stack trace, in which a word from another group's error may be
+    // part of a class name.
     let example = |group: &Group| at(&messages[group.members[0]]);
     let mut searched = fetcher
         .fetch_as(&Vec::from_iter(groups.iter().map(example)), |record, _| {
-            let bytes = Vec::from_iter(format.error_texts(&record).flatten().copied().take(MAX_SEARCHED_BYTES));
+            let bytes = Vec::from_iter(
+                format
+                    .error_texts(&record)
+                    .flatten()
+                    .copied()
+                    .take(MAX_SEARCHED_BYTES),
+            );
             String::from_utf8_lossy(&bytes).into_owned()
         })
         .await?;
-    let searched = Vec::from_iter(groups.iter().map(|group| searched.take(&example(group)).unwrap_or_default()));
+    let searched = Vec::from_iter(
+        groups
+            .iter()
+            .map(|group| searched.take(&example(group)).unwrap_or_default()),
+    );
 
-    let is_rare = |group: &Group| group.members.len() < MIN_SUPPORT && errors[group.members[0]].class.is_empty();
+    let is_rare = |group: &Group| {
+        group.members.len() < MIN_SUPPORT && errors[group.members[0]].class.is_empty()
+    };
     let keeps_rare = groups.iter().filter(|group| is_rare(group)).count() <= MAX_RARE_WORDINGS;
     let mut members = BTreeMap::new();
-    for (index, group) in groups.iter().enumerate().filter(|(_, group)| keeps_rare || !is_rare(group)) {
-        members.extend(
-            group.members.iter().map(|row| (messages[*row].dead_letter.id(), (index, errors[*row].text.clone()))),
-        );
+    for (index, group) in groups
+        .iter()
+        .enumerate()
+        .filter(|(_, group)| keeps_rare || !is_rare(group))
+    {
+        members.extend(group.members.iter().map(|row| {
+            (
+                messages[*row].dead_letter.id(),
+                (index, errors[*row].text.clone()),
+            )
+        }));
     }
-    Ok(Exceptions { groups: wording::describe(&errors, &groups, &searched), members })
+    Ok(Exceptions {
+        groups: wording::describe(&errors, &groups, &searched),
+        members,
+    })
 }

@@ -24,7 +24,8 @@ const FIRST_ROUND: usize = 16;
 const MAX_ROUND: usize = 336;
 /// No round starts after this time, once a full round's worth of messages is loaded.
 const LOAD_TIMEOUT: Duration = Duration::from_millis(900);
-/// Some offsets hold transaction markers or aborted records, so a few more are fetched than are needed.
+/// Some offsets hold transaction markers or aborted records, so a few more are fetched than are
+/// needed.
 const SPARE_OFFSETS: usize = 2;
 const MAX_HEALTHY_PARTITIONS: usize = 64;
 /// With filters on the payload, only some of the neighbors qualify.
@@ -47,12 +48,18 @@ pub struct Loaded {
 impl Loaded {
     /// How many records fit one fetch, judging by the failed ones.
     pub fn records_per_fetch(&self) -> usize {
-        let bytes: usize = self.failed.iter().map(|failed| failed.payload.record.size()).sum();
+        let bytes: usize = self
+            .failed
+            .iter()
+            .map(|failed| failed.payload.record.size())
+            .sum();
         (MAX_FETCHED_BYTES / (1 + bytes / self.failed.len().max(1))).max(1)
     }
 
     pub fn has_success_after(&self, partition: usize, offset: i64) -> bool {
-        self.last_processed.get(&partition).is_some_and(|last| *last > offset)
+        self.last_processed
+            .get(&partition)
+            .is_some_and(|last| *last > offset)
     }
 }
 
@@ -112,12 +119,22 @@ impl<'a> Loader<'a> {
         scanner: &mut IncrementalScanner<'_>,
         messages: &[Message],
     ) -> Result<Loaded, ScanError> {
-        let runs: BTreeSet<_> = messages.iter().map(|message| self.logs.sides(self.logs.position(message))).collect();
+        let runs: BTreeSet<_> = messages
+            .iter()
+            .map(|message| self.logs.sides(self.logs.position(message)))
+            .collect();
         let per_side = neighbors_per_side(runs.len());
         let deadline = Instant::now() + LOAD_TIMEOUT;
         let mut done = 0;
-        while done < messages.len() && self.has_room() && (done < MAX_ROUND || Instant::now() < deadline) {
-            let size = if done == 0 { FIRST_ROUND } else { self.loaded.records_per_fetch().div_ceil(8).min(MAX_ROUND) };
+        while done < messages.len()
+            && self.has_room()
+            && (done < MAX_ROUND || Instant::now() < deadline)
+        {
+            let size = if done == 0 {
+                FIRST_ROUND
+            } else {
+                self.loaded.records_per_fetch().div_ceil(8).min(MAX_ROUND)
+            };
             let round = &messages[done..messages.len().min(done + size)];
             let first_new = self.loaded.failed.len();
             self.load_failed(scanner, round).await?;
@@ -128,21 +145,38 @@ impl<'a> Loader<'a> {
         Ok(self.loaded)
     }
 
-    /// An idle partition has no failures either, so only one with a record as recent as the failed ones counts.
+    /// An idle partition has no failures either, so only one with a record as recent as the failed
+    /// ones counts.
     async fn count_healthy_partitions(&self) -> Result<usize, ScanError> {
-        let Some(since) = self.loaded.failed.iter().map(|failed| failed.payload.record.timestamp).min() else {
+        let Some(since) = self
+            .loaded
+            .failed
+            .iter()
+            .map(|failed| failed.payload.record.timestamp)
+            .min()
+        else {
             return Ok(0);
         };
-        let newest = self.logs.without_failures.iter().take(MAX_HEALTHY_PARTITIONS).flat_map(|(at, processed)| {
-            processed
-                .clone()
-                .rev()
-                .take(1 + SPARE_OFFSETS)
-                .map(|offset| Coordinates::new(&at.topic, at.partition, offset))
-        });
+        let newest = self
+            .logs
+            .without_failures
+            .iter()
+            .take(MAX_HEALTHY_PARTITIONS)
+            .flat_map(|(at, processed)| {
+                processed
+                    .clone()
+                    .rev()
+                    .take(1 + SPARE_OFFSETS)
+                    .map(|offset| Coordinates::new(&at.topic, at.partition, offset))
+            });
         let newest = Vec::from_iter(newest);
-        let mut times = self.fetcher.fetch_as(&newest, |record, _| record.timestamp).await?;
-        let recent = newest.iter().filter(|at| times.take(at).is_some_and(|time| time >= since));
+        let mut times = self
+            .fetcher
+            .fetch_as(&newest, |record, _| record.timestamp)
+            .await?;
+        let recent = newest
+            .iter()
+            .filter(|at| times.take(at).is_some_and(|time| time >= since));
         Ok(BTreeSet::from_iter(recent.map(Coordinates::topic_partition)).len())
     }
 
@@ -155,15 +189,27 @@ impl<'a> Loader<'a> {
         scanner: &mut IncrementalScanner<'_>,
         messages: &[Message],
     ) -> Result<(), ScanError> {
-        let dead_letter = |message: &Message| (message.dead_letter.partition, message.dead_letter.offset);
-        let offsets = messages.iter().map(dead_letter).map(|(at, offset)| self.snapshot.coordinates(at, offset));
+        let dead_letter =
+            |message: &Message| (message.dead_letter.partition, message.dead_letter.offset);
+        let offsets = messages
+            .iter()
+            .map(dead_letter)
+            .map(|(at, offset)| self.snapshot.coordinates(at, offset));
         let budget = FetchBudget::default();
-        let resolved = scanner.resolve(&Vec::from_iter(offsets), |record| budget.copy(record)).await?;
+        let resolved = scanner
+            .resolve(&Vec::from_iter(offsets), |record| budget.copy(record))
+            .await?;
         // What a copy has lost, such as its key, would set it apart from the source's records.
         let logs = self.logs;
-        let located: Vec<_> = messages.iter().filter_map(|message| logs.located(message)).collect();
+        let located: Vec<_> = messages
+            .iter()
+            .filter_map(|message| logs.located(message))
+            .collect();
         let budget = FetchBudget::default();
-        let mut originals = self.fetcher.fetch_as(located, |record, _| budget.copy(&record)).await?;
+        let mut originals = self
+            .fetcher
+            .fetch_as(located, |record, _| budget.copy(&record))
+            .await?;
         let mut records = Vec::new();
         for (message, resolved) in messages.iter().zip(resolved) {
             let original = logs.located(message).and_then(|at| originals.take(at));
@@ -172,13 +218,20 @@ impl<'a> Loader<'a> {
                 None => self.loaded.unreadable.push(Failure::of(message)),
             }
         }
-        let references = records.iter().map(|(message, record)| RecordRef::new(message.main_topic(), record));
+        let references = records
+            .iter()
+            .map(|(message, record)| RecordRef::new(message.main_topic(), record));
         let decoder = self.snapshot.scope.payloads.decoder(references).await?;
         for (message, record) in records {
             if self.failed_bytes >= MAX_DECODED_BYTES / 2 {
                 break;
             }
-            let payload = Payload::decode(&decoder, self.snapshot.scope.masks, message.main_topic(), record);
+            let payload = Payload::decode(
+                &decoder,
+                self.snapshot.scope.masks,
+                message.main_topic(),
+                record,
+            );
             self.failed_bytes += payload.memory();
             self.loaded.failed.push(FailedMessage {
                 payload,
@@ -193,23 +246,47 @@ impl<'a> Loader<'a> {
     /// Loads the neighbors of the failed messages from index `first` on.
     async fn load_neighbors(&mut self, first: usize, per_side: usize) -> Result<(), ScanError> {
         let logs = self.logs;
-        let sides_by_message: Vec<_> =
-            self.loaded.failed[first..].iter().map(|failed| logs.sides(failed.position)).collect();
-        let sides: BTreeSet<_> =
-            sides_by_message.iter().flatten().filter(|side| !self.sides.contains_key(side)).collect();
-        let factor = if self.matcher.needs_content() { FILTERED_OFFSETS_FACTOR } else { 1 };
-        let reach =
-            (per_side * factor + SPARE_OFFSETS).min(self.loaded.records_per_fetch().div_ceil(sides.len().max(1)));
-        let walks: Vec<Vec<_>> = sides.iter().map(|side| logs.walk(**side).take(reach).collect()).collect();
-        let mut records = self.fetch(walks.iter().flatten().copied().collect()).await?;
-        let topics: Vec<_> = records.keys().map(|position| logs.coordinates(*position).topic).collect();
-        let references = topics.iter().zip(records.values()).map(|(topic, record)| RecordRef::new(topic, record));
+        let sides_by_message: Vec<_> = self.loaded.failed[first..]
+            .iter()
+            .map(|failed| logs.sides(failed.position))
+            .collect();
+        let sides: BTreeSet<_> = sides_by_message
+            .iter()
+            .flatten()
+            .filter(|side| !self.sides.contains_key(side))
+            .collect();
+        let factor = if self.matcher.needs_content() {
+            FILTERED_OFFSETS_FACTOR
+        } else {
+            1
+        };
+        let reach = (per_side * factor + SPARE_OFFSETS)
+            .min(self.loaded.records_per_fetch().div_ceil(sides.len().max(1)));
+        let walks: Vec<Vec<_>> = sides
+            .iter()
+            .map(|side| logs.walk(**side).take(reach).collect())
+            .collect();
+        let mut records = self
+            .fetch(walks.iter().flatten().copied().collect())
+            .await?;
+        let topics: Vec<_> = records
+            .keys()
+            .map(|position| logs.coordinates(*position).topic)
+            .collect();
+        let references = topics
+            .iter()
+            .zip(records.values())
+            .map(|(topic, record)| RecordRef::new(topic, record));
         let decoder = self.snapshot.scope.payloads.decoder(references).await?;
 
         // All sides get their nearest neighbor before any gets its second, in case memory runs out.
         let mut counts = vec![0; walks.len()];
         for distance in 0..reach {
-            for (walk, count) in walks.iter().zip(&mut counts).filter(|(_, count)| **count < per_side) {
+            for (walk, count) in walks
+                .iter()
+                .zip(&mut counts)
+                .filter(|(_, count)| **count < per_side)
+            {
                 let position = walk[distance];
                 if let Some(record) = records.remove(&position) {
                     self.add_neighbor(&decoder, position, record);
@@ -217,25 +294,49 @@ impl<'a> Loader<'a> {
                 *count += usize::from(self.loaded.others.contains_key(&position));
             }
         }
-        self.sides.extend(sides.into_iter().copied().zip(counts.into_iter().map(|count| count > 0)));
-        for (failed, sides) in self.loaded.failed[first..].iter_mut().zip(&sides_by_message) {
+        self.sides.extend(
+            sides
+                .into_iter()
+                .copied()
+                .zip(counts.into_iter().map(|count| count > 0)),
+        );
+        for (failed, sides) in self.loaded.failed[first..]
+            .iter_mut()
+            .zip(&sides_by_message)
+        {
             failed.has_neighbors = sides.iter().any(|side| self.sides[side]);
         }
         Ok(())
     }
 
-    /// Returns the records that the group has processed at these positions, and notes which positions interrupt a run.
-    async fn fetch(&mut self, positions: BTreeSet<Position>) -> Result<BTreeMap<Position, Record>, ScanError> {
-        let (processed, unknown): (Vec<_>, Vec<_>) = positions.into_iter().partition(|at| self.logs.is_comparable(*at));
+    /// Returns the records that the group has processed at these positions, and notes which
+    /// positions interrupt a run.
+    async fn fetch(
+        &mut self,
+        positions: BTreeSet<Position>,
+    ) -> Result<BTreeMap<Position, Record>, ScanError> {
+        let (processed, unknown): (Vec<_>, Vec<_>) = positions
+            .into_iter()
+            .partition(|at| self.logs.is_comparable(*at));
         self.loaded.passed.extend(unknown);
-        let coordinates: Vec<_> = processed.iter().map(|position| self.logs.coordinates(*position)).collect();
+        let coordinates: Vec<_> = processed
+            .iter()
+            .map(|position| self.logs.coordinates(*position))
+            .collect();
         let budget = FetchBudget::default();
-        let mut fetched = self.fetcher.fetch_as(&coordinates, |record, _| budget.copy(&record)).await?;
+        let mut fetched = self
+            .fetcher
+            .fetch_as(&coordinates, |record, _| budget.copy(&record))
+            .await?;
         let mut records = BTreeMap::new();
         for (position, coordinates) in processed.into_iter().zip(&coordinates) {
             if let Some(copy) = fetched.take(coordinates) {
                 self.loaded.passed.insert(position);
-                let last = self.loaded.last_processed.entry(position.partition).or_default();
+                let last = self
+                    .loaded
+                    .last_processed
+                    .entry(position.partition)
+                    .or_default();
                 *last = position.offset.max(*last);
                 records.extend(copy.map(|record| (position, record)));
             }
@@ -244,7 +345,8 @@ impl<'a> Loader<'a> {
     }
 
     fn add_neighbor(&mut self, decoder: &Decoder, position: Position, record: Record) {
-        if self.others_bytes >= MAX_DECODED_BYTES / 2 || self.loaded.others.contains_key(&position) {
+        if self.others_bytes >= MAX_DECODED_BYTES / 2 || self.loaded.others.contains_key(&position)
+        {
             return;
         }
         let topic = self.logs.coordinates(position).topic;

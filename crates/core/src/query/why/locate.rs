@@ -1,4 +1,5 @@
-//! Gives the messages without a position that of a likely original, so that they have neighbors to be compared with.
+//! Gives the messages without a position that of a likely original, so that they have neighbors to
+//! be compared with.
 
 use super::progress::GroupProgress;
 use crate::error::ScanError;
@@ -17,7 +18,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_millis(1500);
-/// The failures that are this close to a chosen one in the dead-letter topic must not pass for processed neighbors.
+/// The failures that are this close to a chosen one in the dead-letter topic must not pass for
+/// processed neighbors.
 const NEARBY_DEAD_LETTERS: i64 = 200;
 const MAX_BYTES: usize = 256 << 20;
 
@@ -40,54 +42,103 @@ pub async fn locate(
     progress: &GroupProgress,
 ) -> Result<Located, ScanError> {
     let messages = Vec::from_iter(messages.iter().filter(|message| {
-        matches!(message.dead_letter.source, Source::Found { .. } | Source::Unknown { topic: Some(_), .. })
+        matches!(
+            message.dead_letter.source,
+            Source::Found { .. } | Source::Unknown { topic: Some(_), .. }
+        )
     }));
     if messages.is_empty() {
         return Ok(Located::default());
     }
     let by_dead_letter = read_contents(snapshot, &messages).await?;
-    let mut located = Located { contents: by_dead_letter.values().copied().collect(), ..Located::default() };
-    let chosen = Vec::from_iter(
+    let mut located = Located {
+        contents: by_dead_letter.values().copied().collect(),
+        ..Located::default()
+    };
+    let chosen = Vec::from_iter(messages.iter().filter_map(|message| {
+        Some((
+            &message.dead_letter,
+            *by_dead_letter.get(&message.dead_letter.id())?,
+        ))
+    }));
+
+    let topics = BTreeMap::from_iter(
         messages
             .iter()
-            .filter_map(|message| Some((&message.dead_letter, *by_dead_letter.get(&message.dead_letter.id())?))),
+            .filter_map(|message| sources.topics.get_key_value(message.main_topic())),
     );
-
-    let topics =
-        BTreeMap::from_iter(messages.iter().filter_map(|message| sources.topics.get_key_value(message.main_topic())));
-    let Scope { admin, settings, .. } = snapshot.scope;
-    let mut search = Search::new(admin, settings, topics, &progress.passed, located.contents.clone());
-    let failures = Vec::from_iter(chosen.iter().map(|(dead_letter, content)| (dead_letter.timestamp, vec![*content])));
+    let Scope {
+        admin, settings, ..
+    } = snapshot.scope;
+    let mut search = Search::new(
+        admin,
+        settings,
+        topics,
+        &progress.passed,
+        located.contents.clone(),
+    );
+    let failures = Vec::from_iter(
+        chosen
+            .iter()
+            .map(|(dead_letter, content)| (dead_letter.timestamp, vec![*content])),
+    );
     search.find_likely(&failures, TIMEOUT).await?;
 
-    let candidates = search.by_content.values().flat_map(|candidates| &candidates.list).map(|record| &record.at);
+    let candidates = search
+        .by_content
+        .values()
+        .flat_map(|candidates| &candidates.list)
+        .map(|record| &record.at);
     for at in candidates.chain(snapshot.past.lookups.originals()) {
         located.failed.insert(Position::new(at, TopicId::nil()));
     }
     let mut taken = BTreeSet::new();
     for (dead_letter, content) in chosen {
-        let Some(topic) = dead_letter.source.topic_alone() else { continue };
+        let Some(topic) = dead_letter.source.topic_alone() else {
+            continue;
+        };
         // A replayed record is an old message in a new place.
-        let mut live =
-            search.candidates(content).iter().filter(|record| !record.seems_replayed && record.at.topic == topic);
-        located
-            .originals
-            .extend(live.find(|record| taken.insert(&record.at)).map(|record| (dead_letter.id(), record.at.clone())));
+        let mut live = search
+            .candidates(content)
+            .iter()
+            .filter(|record| !record.seems_replayed && record.at.topic == topic);
+        located.originals.extend(
+            live.find(|record| taken.insert(&record.at))
+                .map(|record| (dead_letter.id(), record.at.clone())),
+        );
     }
     Ok(located)
 }
 
-async fn read_contents(snapshot: &Snapshot<'_>, messages: &[&Message]) -> Result<Contents, ScanError> {
-    let Scope { settings, dead_letter_topic, format, .. } = snapshot.scope;
-    let chosen = messages.iter().map(|message| (message.dead_letter.partition, message.dead_letter.offset));
+async fn read_contents(
+    snapshot: &Snapshot<'_>,
+    messages: &[&Message],
+) -> Result<Contents, ScanError> {
+    let Scope {
+        settings,
+        dead_letter_topic,
+        format,
+        ..
+    } = snapshot.scope;
+    let chosen = messages
+        .iter()
+        .map(|message| (message.dead_letter.partition, message.dead_letter.offset));
     let chosen = PartitionSets::from_pairs(chosen);
     let mut nearby = PartitionSets::new();
     for span in &snapshot.spans {
         let mut offsets = OffsetSet::new();
-        for offset in chosen.get(&span.partition).into_iter().flat_map(OffsetSet::iter).chain([span.until]) {
-            offsets.insert_range((offset - NEARBY_DEAD_LETTERS).max(0)..=offset + NEARBY_DEAD_LETTERS);
+        for offset in chosen
+            .get(&span.partition)
+            .into_iter()
+            .flat_map(OffsetSet::iter)
+            .chain([span.until])
+        {
+            offsets
+                .insert_range((offset - NEARBY_DEAD_LETTERS).max(0)..=offset + NEARBY_DEAD_LETTERS);
         }
-        nearby.partition_mut(span.partition).union_with(&offsets.within(span.from, span.until));
+        nearby
+            .partition_mut(span.partition)
+            .union_with(&offsets.within(span.from, span.until));
     }
     let mut reader = Reader::open(
         settings,
@@ -103,8 +154,13 @@ async fn read_contents(snapshot: &Snapshot<'_>, messages: &[&Message]) -> Result
     {
         for record in batch?.into_iter().map(|record| format.unwrap(record)) {
             bytes += record.size();
-            contents
-                .insert(DeadLetterId { partition: record.partition, offset: record.offset }, ContentHash::of(&record));
+            contents.insert(
+                DeadLetterId {
+                    partition: record.partition,
+                    offset: record.offset,
+                },
+                ContentHash::of(&record),
+            );
         }
     }
     Ok(contents)

@@ -24,7 +24,8 @@ pub struct SourceLogs {
     indexes: BTreeMap<LogKey, usize>,
     located: Located,
     attempt: Attempt,
-    /// The other partitions of these topics in which nothing has failed, each with the offsets that the group has finished with.
+    /// The other partitions of these topics in which nothing has failed, each with the offsets that
+    /// the group has finished with.
     pub without_failures: Vec<(TopicPartition, Range<i64>)>,
 }
 
@@ -33,7 +34,8 @@ pub struct SourceLogs {
 enum Attempt {
     /// At their origin, with live traffic.
     First,
-    /// Where they were replayed, with the replayed messages that succeeded. Those shared their first cause, which then cancels out.
+    /// Where they were replayed, with the replayed messages that succeeded. Those shared their
+    /// first cause, which then cancels out.
     Replay,
 }
 
@@ -52,7 +54,8 @@ struct SourceLog {
     lag: i64,
 }
 
-/// The nearest eligible offset on one side of a run of failures, and the direction that leads away from the run.
+/// The nearest eligible offset on one side of a run of failures, and the direction that leads away
+/// from the run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Side {
     nearest: Position,
@@ -67,13 +70,20 @@ impl SourceLogs {
         located: Located,
         progress: &GroupProgress,
     ) -> Self {
-        let logs_at = |attempt, located| Self::at(attempt, messages, sources, failed, located, progress);
+        let logs_at =
+            |attempt, located| Self::at(attempt, messages, sources, failed, located, progress);
         if messages.iter().any(|message| message.returns() == 0) {
             return logs_at(Attempt::First, located);
         }
         let logs = logs_at(Attempt::Replay, located);
-        let singled_out = messages.iter().filter(|message| logs.did_replay_succeed_around(logs.position(message)));
-        if singled_out.count() * 2 > messages.len() { logs } else { logs_at(Attempt::First, logs.located) }
+        let singled_out = messages
+            .iter()
+            .filter(|message| logs.did_replay_succeed_around(logs.position(message)));
+        if singled_out.count() * 2 > messages.len() {
+            logs
+        } else {
+            logs_at(Attempt::First, logs.located)
+        }
     }
 
     fn at(
@@ -84,7 +94,10 @@ impl SourceLogs {
         located: Located,
         progress: &GroupProgress,
     ) -> Self {
-        let keys: BTreeSet<_> = messages.iter().map(|message| attempt.key(message, &located)).collect();
+        let keys: BTreeSet<_> = messages
+            .iter()
+            .map(|message| attempt.key(message, &located))
+            .collect();
         let logs = keys.iter().map(|(partition, is_replaced)| {
             let mut log = SourceLog {
                 partition: partition.clone(),
@@ -95,36 +108,58 @@ impl SourceLogs {
                 lag: 0,
             };
             if !is_replaced {
-                let TopicPartition { topic, partition: number } = partition;
-                let failures = [failed, &located.failed].into_iter().chain(&progress.retrying);
+                let TopicPartition {
+                    topic,
+                    partition: number,
+                } = partition;
+                let failures = [failed, &located.failed]
+                    .into_iter()
+                    .chain(&progress.retrying);
                 for (_, offsets) in failures.flat_map(|failed| failed.of_any_id(topic, *number)) {
                     log.failed.union_with(offsets);
                 }
                 log.ineligible = log.failed.clone();
-                sources.past.lineage.offsets_of_any_id(topic, *number).for_each(|sent| log.replayed.union_with(sent));
-                log.ineligible.union_with(&attempt.other_records(&log.replayed));
+                sources
+                    .past
+                    .lineage
+                    .offsets_of_any_id(topic, *number)
+                    .for_each(|sent| log.replayed.union_with(sent));
+                log.ineligible
+                    .union_with(&attempt.other_records(&log.replayed));
                 log.processed = processed(partition, sources, progress).unwrap_or_default();
-                let range = sources.topics.get(topic).and_then(|topic| topic.log_ranges.get(number));
+                let range = sources
+                    .topics
+                    .get(topic)
+                    .and_then(|topic| topic.log_ranges.get(number));
                 log.lag = range.map_or(0, |range| range.stable - log.processed.end);
             }
             log
         });
         let logs = logs.collect();
         let without_failures = progress.passed.keys().filter(|at| {
-            let failures =
-                failed.of_any_id(&at.topic, at.partition).chain(located.failed.of_any_id(&at.topic, at.partition));
+            let failures = failed
+                .of_any_id(&at.topic, at.partition)
+                .chain(located.failed.of_any_id(&at.topic, at.partition));
             keys.iter().any(|(other, _)| other.topic == at.topic) && failures.count() == 0
         });
-        let without_failures =
-            without_failures.filter_map(|at| Some((at.clone(), processed(at, sources, progress)?))).collect();
-        Self { logs, indexes: keys.into_iter().zip(0..).collect(), located, attempt, without_failures }
+        let without_failures = without_failures
+            .filter_map(|at| Some((at.clone(), processed(at, sources, progress)?)))
+            .collect();
+        Self {
+            logs,
+            indexes: keys.into_iter().zip(0..).collect(),
+            located,
+            attempt,
+            without_failures,
+        }
     }
 
     fn did_replay_succeed_around(&self, Position { partition, offset }: Position) -> bool {
         let log = &self.logs[partition];
-        let nearby = log
-            .replayed
-            .within((offset - REPLAY_REACH).max(0), offset.saturating_add(REPLAY_REACH).min(log.processed.end));
+        let nearby = log.replayed.within(
+            (offset - REPLAY_REACH).max(0),
+            offset.saturating_add(REPLAY_REACH).min(log.processed.end),
+        );
         let successes = nearby.len_without(&log.failed);
         nearby.contains(offset) && successes >= MIN_REPLAY_SUCCESSES && successes * 2 > nearby.len()
     }
@@ -152,9 +187,12 @@ impl SourceLogs {
         SourcePartition { topic, partition }
     }
 
-    /// Whether the group has finished with the offset, and its record is of the attempt that is compared.
+    /// Whether the group has finished with the offset, and its record is of the attempt that is
+    /// compared.
     pub fn is_comparable(&self, position: Position) -> bool {
-        self.logs[position.partition].processed.contains(&position.offset)
+        self.logs[position.partition]
+            .processed
+            .contains(&position.offset)
             && self.is_replayed(position) == (self.attempt == Attempt::Replay)
     }
 
@@ -162,38 +200,59 @@ impl SourceLogs {
         self.logs[partition].lag
     }
 
-    /// Yields each partition in which the group has finished with any offsets, with its index and those offsets.
+    /// Yields each partition in which the group has finished with any offsets, with its index and
+    /// those offsets.
     pub fn processed(&self) -> impl Iterator<Item = (usize, &TopicPartition, Range<i64>)> {
-        let logs = self.logs.iter().enumerate().filter(|(_, log)| !log.processed.is_empty());
+        let logs = self
+            .logs
+            .iter()
+            .enumerate()
+            .filter(|(_, log)| !log.processed.is_empty());
         logs.map(|(index, log)| (index, &log.partition, log.processed.clone()))
     }
 
     pub fn is_replayed(&self, position: Position) -> bool {
-        self.logs[position.partition].replayed.contains(position.offset)
+        self.logs[position.partition]
+            .replayed
+            .contains(position.offset)
     }
 
     pub fn has_failed(&self, position: Position, record: &Record) -> bool {
         let contents = &self.located.contents;
-        self.logs[position.partition].failed.contains(position.offset)
-            || (!contents.is_empty() && ContentHash::of_copies(record).any(|content| contents.contains(&content)))
+        self.logs[position.partition]
+            .failed
+            .contains(position.offset)
+            || (!contents.is_empty()
+                && ContentHash::of_copies(record).any(|content| contents.contains(&content)))
     }
 
     pub fn count_failures(&self, partition: usize, offsets: Range<i64>) -> u64 {
-        self.logs[partition].failed.len_within(offsets.start, offsets.end)
+        self.logs[partition]
+            .failed
+            .len_within(offsets.start, offsets.end)
     }
 
     /// All failures of one run have the same sides.
     pub fn sides(&self, failure: Position) -> [Side; 2] {
-        [-1, 1].map(|step| Side { nearest: self.next_eligible(failure, step), step })
+        [-1, 1].map(|step| Side {
+            nearest: self.next_eligible(failure, step),
+            step,
+        })
     }
 
-    /// Yields the eligible offsets of a side, nearest first. It never ends, even where the log does.
+    /// Yields the eligible offsets of a side, nearest first. It never ends, even where the log
+    /// does.
     pub fn walk(&self, side: Side) -> impl Iterator<Item = Position> {
-        std::iter::successors(Some(side.nearest), move |last| Some(self.next_eligible(*last, side.step)))
+        std::iter::successors(Some(side.nearest), move |last| {
+            Some(self.next_eligible(*last, side.step))
+        })
     }
 
     fn next_eligible(&self, from: Position, step: i64) -> Position {
-        Position { offset: next_outside(&self.logs[from.partition].ineligible, from.offset, step), ..from }
+        Position {
+            offset: next_outside(&self.logs[from.partition].ineligible, from.offset, step),
+            ..from
+        }
     }
 }
 
@@ -203,18 +262,24 @@ impl Attempt {
             Self::First => first_failure(message, located),
             Self::Replay => {
                 let record = message.returned.as_ref().map(|returned| &returned.record);
-                record.filter(|record| record.topic == message.main_topic()).unwrap_or(message.main_source())
+                record
+                    .filter(|record| record.topic == message.main_topic())
+                    .unwrap_or(message.main_source())
             }
         }
     }
 
     fn key(self, message: &Message, located: &Located) -> LogKey {
-        (self.record(message, located).topic_partition(), message.resolution.replaced)
+        (
+            self.record(message, located).topic_partition(),
+            message.resolution.replaced,
+        )
     }
 
     /// Returns the offsets of the other attempt that lie between those of this one.
     fn other_records(self, replayed: &OffsetSet) -> OffsetSet {
-        let (Self::Replay, Some(first), Some(last)) = (self, replayed.first(), replayed.last()) else {
+        let (Self::Replay, Some(first), Some(last)) = (self, replayed.first(), replayed.last())
+        else {
             return replayed.clone();
         };
         let mut live = OffsetSet::new();
@@ -241,20 +306,31 @@ fn first_failure<'a>(message: &'a Message, located: &'a Located) -> &'a Coordina
     }
 }
 
-fn processed(partition: &TopicPartition, sources: Sources<'_>, progress: &GroupProgress) -> Option<Range<i64>> {
-    let topic = sources.topics.get(&partition.topic).filter(|topic| topic.is_readable())?;
+fn processed(
+    partition: &TopicPartition,
+    sources: Sources<'_>,
+    progress: &GroupProgress,
+) -> Option<Range<i64>> {
+    let topic = sources
+        .topics
+        .get(&partition.topic)
+        .filter(|topic| topic.is_readable())?;
     let log = topic.log_ranges.get(&partition.partition)?;
     Some(log.start..log.stable.min(*progress.passed.get(partition)?))
 }
 
-/// Returns the nearest offset beyond `from` that is not in the set. `step` is 1 or -1. A run may hold millions of offsets,
-/// so this doubles its stride while it stays inside one.
+/// Returns the nearest offset beyond `from` that is not in the set. `step` is 1 or -1. A run may
+/// hold millions of offsets, so this doubles its stride while it stays inside one.
 fn next_outside(set: &OffsetSet, from: i64, step: i64) -> i64 {
     let mut last_inside = from;
     let mut stride = 1;
     while set.contains(last_inside.saturating_add(step)) && last_inside < i64::MAX {
         let target = last_inside.saturating_add(step * stride);
-        let (low, high) = if step > 0 { (last_inside + 1, target) } else { (target, last_inside - 1) };
+        let (low, high) = if step > 0 {
+            (last_inside + 1, target)
+        } else {
+            (target, last_inside - 1)
+        };
         if stride == 1 || set.len_within(low, high.saturating_add(1)) == stride.cast_unsigned() {
             last_inside = target;
             stride *= 2;

@@ -20,13 +20,24 @@ pub struct Payload {
 
 impl Payload {
     pub fn decode(decoder: &Decoder, masks: &Masks, topic: &str, record: Record) -> Self {
-        let headers: Vec<_> = record.headers.iter().map(|header| (header.key, header.value)).collect();
+        let headers: Vec<_> = record
+            .headers
+            .iter()
+            .map(|header| (header.key, header.value))
+            .collect();
         let decode = |part, bytes: Option<&[u8]>| {
-            bytes.map_or_else(Decoded::null, |bytes| decoder.decode(topic, part, bytes, &headers))
+            bytes.map_or_else(Decoded::null, |bytes| {
+                decoder.decode(topic, part, bytes, &headers)
+            })
         };
         let key = decode(Part::Key, record.key.as_deref());
         let value = decode(Part::Value, record.value.as_deref());
-        let mut payload = Self { record, key, value, masked: None };
+        let mut payload = Self {
+            record,
+            key,
+            value,
+            masked: None,
+        };
         if !masks.is_empty() {
             let masked = masks.apply(&payload.message());
             payload.masked = masked;
@@ -38,25 +49,37 @@ impl Payload {
         if let Some(masked) = &self.masked {
             return masked.message();
         }
-        let headers = self.record.headers.iter().map(|header| (header.key, header.value));
-        DecodedMessage::new(self.record.key.as_deref(), self.record.value.as_deref(), headers)
-            .with_decoded(Part::Key, self.key.clone())
-            .with_decoded(Part::Value, self.value.clone())
+        let headers = self
+            .record
+            .headers
+            .iter()
+            .map(|header| (header.key, header.value));
+        DecodedMessage::new(
+            self.record.key.as_deref(),
+            self.record.value.as_deref(),
+            headers,
+        )
+        .with_decoded(Part::Key, self.key.clone())
+        .with_decoded(Part::Value, self.value.clone())
     }
 
-    /// Other records must pass the filters on the payload too, or the filters themselves would be the finding.
+    /// Other records must pass the filters on the payload too, or the filters themselves would be
+    /// the finding.
     pub fn matches(&self, matcher: &Matcher) -> bool {
         let content = matcher.content();
         if content.is_empty() {
             return true;
         }
         let message = self.message();
-        content.exact_miss(&message, false).is_none() && content.verdict(&message, false) == Verdict::Match
+        content.exact_miss(&message, false).is_none()
+            && content.verdict(&message, false) == Verdict::Match
     }
 
     /// An estimate. A few bytes of Avro can decode to a large tree.
     pub fn memory(&self) -> usize {
-        let trees = [&self.key, &self.value].into_iter().filter_map(|decoded| decoded.value.as_ref().ok());
+        let trees = [&self.key, &self.value]
+            .into_iter()
+            .filter_map(|decoded| decoded.value.as_ref().ok());
         self.record.size() + trees.map(tree_memory).sum::<usize>()
     }
 }
@@ -65,7 +88,10 @@ fn tree_memory(value: &Value) -> usize {
     let contents = match value {
         Value::String(text) => text.len(),
         Value::Array(items) => items.iter().map(tree_memory).sum(),
-        Value::Object(object) => object.iter().map(|(name, value)| name.len() + tree_memory(value)).sum(),
+        Value::Object(object) => object
+            .iter()
+            .map(|(name, value)| name.len() + tree_memory(value))
+            .sum(),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::Hidden(_) => 0,
     };
     // Fields have a name as well, and `Payload::message` copies the tree.

@@ -1,4 +1,5 @@
-//! Reads the source backward from where the group is, until it is clear which causes are fixed or a limit is reached.
+//! Reads the source backward from where the group is, until it is clear which causes are fixed or a
+//! limit is reached.
 
 use super::neighbors::SourceLogs;
 use super::payload::{FetchBudget, Payload};
@@ -39,7 +40,9 @@ impl RecentTraffic<'_> {
         let group = self.snapshot.scope.group;
         match timeout(TIMEOUT, self.read(check)).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::warn!(%error, group, "cannot read the newest source records"),
+            Ok(Err(error)) => {
+                tracing::warn!(%error, group, "cannot read the newest source records")
+            }
             Err(_) => tracing::warn!(group, "timed out reading the newest source records"),
         }
     }
@@ -47,21 +50,37 @@ impl RecentTraffic<'_> {
     async fn read(&self, check: &mut RecoveryCheck) -> Result<(), ScanError> {
         let fetcher = Fetcher::read_committed(self.snapshot.scope.settings);
         let mut unread = self.settled().await?;
-        for partition in unread.keys().take(MAX_PARTITIONS).filter(|partition| self.logs.lag(**partition) >= MIN_LAG) {
+        for partition in unread
+            .keys()
+            .take(MAX_PARTITIONS)
+            .filter(|partition| self.logs.lag(**partition) >= MIN_LAG)
+        {
             check.add_lag(*partition);
         }
         let deadline = Instant::now() + LAST_ROUND;
         for _ in 0..MAX_RECORDS / ROUND {
             unread.retain(|partition, offsets| {
-                offsets.start = offsets.start.max(check.first_needed(*partition).unwrap_or(offsets.end));
+                offsets.start = offsets
+                    .start
+                    .max(check.first_needed(*partition).unwrap_or(offsets.end));
                 !offsets.is_empty()
             });
-            let each = ROUND.min(self.records_per_fetch.div_ceil(2)).div_ceil(unread.len().clamp(1, MAX_PARTITIONS));
+            let each = ROUND
+                .min(self.records_per_fetch.div_ceil(2))
+                .div_ceil(unread.len().clamp(1, MAX_PARTITIONS));
             let mut positions = Vec::new();
             for (&partition, offsets) in unread.iter_mut().take(MAX_PARTITIONS) {
-                positions.extend(offsets.rev().take(each).map(|offset| Position { partition, offset }));
+                positions.extend(
+                    offsets
+                        .rev()
+                        .take(each)
+                        .map(|offset| Position { partition, offset }),
+                );
             }
-            if positions.is_empty() || !self.add_round(&fetcher, positions, check).await? || Instant::now() > deadline {
+            if positions.is_empty()
+                || !self.add_round(&fetcher, positions, check).await?
+                || Instant::now() > deadline
+            {
                 break;
             }
         }
@@ -77,18 +96,26 @@ impl RecentTraffic<'_> {
                 .snapshot
                 .scope
                 .admin
-                .offsets(&partitions, OffsetSpec::AtTime(time), Isolation::ReadCommitted)
+                .offsets(
+                    &partitions,
+                    OffsetSpec::AtTime(time),
+                    Isolation::ReadCommitted,
+                )
                 .await?;
         }
-        let settled = self.logs.processed().filter_map(|(index, at, offsets)| match firsts.get(at) {
-            Some(Err(_)) => None,
-            Some(Ok(first @ 0..)) => Some((index, offsets.start..offsets.end.min(*first))),
-            _ => Some((index, offsets)),
-        });
+        let settled =
+            self.logs
+                .processed()
+                .filter_map(|(index, at, offsets)| match firsts.get(at) {
+                    Some(Err(_)) => None,
+                    Some(Ok(first @ 0..)) => Some((index, offsets.start..offsets.end.min(*first))),
+                    _ => Some((index, offsets)),
+                });
         Ok(settled.collect())
     }
 
-    /// Adds nothing and returns false if the records are too large, because one that is left out could be a failure.
+    /// Adds nothing and returns false if the records are too large, because one that is left out
+    /// could be a failure.
     async fn add_round(
         &self,
         fetcher: &Fetcher,
@@ -97,9 +124,15 @@ impl RecentTraffic<'_> {
     ) -> Result<bool, ScanError> {
         let scope = &self.snapshot.scope;
         positions.retain(|position| !self.logs.is_replayed(*position));
-        let coordinates = Vec::from_iter(positions.iter().map(|position| self.logs.coordinates(*position)));
+        let coordinates = Vec::from_iter(
+            positions
+                .iter()
+                .map(|position| self.logs.coordinates(*position)),
+        );
         let budget = FetchBudget::default();
-        let mut fetched = fetcher.fetch_as(&coordinates, |record, _| budget.copy(&record)).await?;
+        let mut fetched = fetcher
+            .fetch_as(&coordinates, |record, _| budget.copy(&record))
+            .await?;
         let mut records = Vec::new();
         for (position, at) in positions.into_iter().zip(&coordinates) {
             match fetched.take(at) {
@@ -109,13 +142,25 @@ impl RecentTraffic<'_> {
             }
         }
 
-        let decoder =
-            scope.payloads.decoder(records.iter().map(|(_, topic, record)| RecordRef::new(topic, record))).await?;
+        let decoder = scope
+            .payloads
+            .decoder(
+                records
+                    .iter()
+                    .map(|(_, topic, record)| RecordRef::new(topic, record)),
+            )
+            .await?;
         for (position, topic, record) in records {
-            let (produced, has_failed) = (record.timestamp, self.logs.has_failed(position, &record));
+            let (produced, has_failed) =
+                (record.timestamp, self.logs.has_failed(position, &record));
             let payload = Payload::decode(&decoder, scope.masks, topic, record);
             if payload.matches(self.matcher) {
-                check.add(&Finished { message: payload.message(), position, produced, has_failed });
+                check.add(&Finished {
+                    message: payload.message(),
+                    position,
+                    produced,
+                    has_failed,
+                });
             }
         }
         Ok(true)

@@ -1,4 +1,5 @@
-//! Reads the broker configs that affect dead letters. They can differ between brokers and change at runtime.
+//! Reads the broker configs that affect dead letters. They can differ between brokers and change at
+//! runtime.
 
 use crate::kafka::admin::{Admin, AdminError, Configs, ConfigsResult, required_cluster_acl};
 use crate::kafka::config::{self, AUTO_CREATE, BROKER_MAX_MESSAGE, OPEN_WITHOUT_ACL, PREFIX};
@@ -15,7 +16,8 @@ const STRIMZI_LISTENER: &str = "REPLICATION-9091";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BrokerSettings {
-    /// Why the broker's configs are unknown, with the remedy if there is one. The other fields then assume the worst.
+    /// Why the broker's configs are unknown, with the remedy if there is one. The other fields then
+    /// assume the worst.
     pub hidden: Option<String>,
     pub auto_create: bool,
     pub prefix: String,
@@ -25,7 +27,8 @@ pub struct BrokerSettings {
     pub compacts: bool,
     /// The replication factor of auto-created topics.
     pub default_replication_factor: usize,
-    /// Whether `allow.everyone.if.no.acl.found` is set. Kafka reveals that it is set but not its value.
+    /// Whether `allow.everyone.if.no.acl.found` is set. Kafka reveals that it is set but not its
+    /// value.
     pub may_allow_everyone: bool,
     pub principal: BrokerPrincipal,
 }
@@ -41,11 +44,27 @@ pub enum BrokerPrincipal {
 
 /// Returns the settings of every live broker.
 pub async fn broker_settings(admin: &Admin) -> Result<BTreeMap<i32, BrokerSettings>, AdminError> {
-    let topic_settings = [AUTO_CREATE, PREFIX, BROKER_MAX_MESSAGE, CLEANUP, DEFAULT_REPLICATION_FACTOR];
-    let security_settings =
-        [OPEN_WITHOUT_ACL, INTER_BROKER_LISTENER, INTER_BROKER_PROTOCOL, PROTOCOL_MAP, PRINCIPAL_BUILDER];
-    let configs = admin.broker_configs(&[topic_settings, security_settings].concat()).await?;
-    Ok(configs.into_iter().map(|(id, configs)| (id, configs.into())).collect())
+    let topic_settings = [
+        AUTO_CREATE,
+        PREFIX,
+        BROKER_MAX_MESSAGE,
+        CLEANUP,
+        DEFAULT_REPLICATION_FACTOR,
+    ];
+    let security_settings = [
+        OPEN_WITHOUT_ACL,
+        INTER_BROKER_LISTENER,
+        INTER_BROKER_PROTOCOL,
+        PROTOCOL_MAP,
+        PRINCIPAL_BUILDER,
+    ];
+    let configs = admin
+        .broker_configs(&[topic_settings, security_settings].concat())
+        .await?;
+    Ok(configs
+        .into_iter()
+        .map(|(id, configs)| (id, configs.into()))
+        .collect())
 }
 
 impl BrokerSettings {
@@ -83,42 +102,74 @@ impl From<ConfigsResult> for BrokerSettings {
 }
 
 fn principal(configs: &Configs) -> BrokerPrincipal {
-    let is_default_builder =
-        configs.value(PRINCIPAL_BUILDER).is_some_and(|class| class.ends_with(".DefaultKafkaPrincipalBuilder"));
+    let is_default_builder = configs
+        .value(PRINCIPAL_BUILDER)
+        .is_some_and(|class| class.ends_with(".DefaultKafkaPrincipalBuilder"));
     match configs.value(INTER_BROKER_LISTENER) {
         Some(STRIMZI_LISTENER) => BrokerPrincipal::SuperUser,
-        _ if is_default_builder && protocol(configs) == Some("PLAINTEXT") => BrokerPrincipal::Anonymous,
+        _ if is_default_builder && protocol(configs) == Some("PLAINTEXT") => {
+            BrokerPrincipal::Anonymous
+        }
         _ => BrokerPrincipal::Unknown,
     }
 }
 
 /// Returns the inter-broker security protocol.
 fn protocol(configs: &Configs) -> Option<&str> {
-    let Some(listener) = configs.value(INTER_BROKER_LISTENER) else { return configs.value(INTER_BROKER_PROTOCOL) };
-    let mut pairs = configs.value(PROTOCOL_MAP)?.split(',').filter_map(|pair| pair.split_once(':'));
-    pairs.find(|(name, _)| name.trim().eq_ignore_ascii_case(listener)).map(|(_, protocol)| protocol.trim())
+    let Some(listener) = configs.value(INTER_BROKER_LISTENER) else {
+        return configs.value(INTER_BROKER_PROTOCOL);
+    };
+    let mut pairs = configs
+        .value(PROTOCOL_MAP)?
+        .split(',')
+        .filter_map(|pair| pair.split_once(':'));
+    pairs
+        .find(|(name, _)| name.trim().eq_ignore_ascii_case(listener))
+        .map(|(_, protocol)| protocol.trim())
 }
 
-/// Returns the prefix that brokers require of dead-letter topics. If they differ, only the longest can satisfy them all.
+/// Returns the prefix that brokers require of dead-letter topics. If they differ, only the longest
+/// can satisfy them all.
 pub fn longest_prefix(brokers: &BTreeMap<i32, BrokerSettings>) -> Option<&str> {
-    let configured = brokers.values().map(|broker| broker.prefix.as_str()).filter(|prefix| !prefix.is_empty());
+    let configured = brokers
+        .values()
+        .map(|broker| broker.prefix.as_str())
+        .filter(|prefix| !prefix.is_empty());
     configured.max_by_key(|prefix| prefix.len())
 }
 
 /// Returns why a missing dead-letter topic would not be auto-created, going by that one config.
 pub fn auto_create_disabled(brokers: &BTreeMap<i32, BrokerSettings>) -> Option<String> {
-    let known = format_brokers(brokers, |broker| !broker.auto_create && broker.hidden.is_none());
+    let known = format_brokers(brokers, |broker| {
+        !broker.auto_create && broker.hidden.is_none()
+    });
     let unknown = || format_brokers(brokers, |broker| !broker.auto_create);
     known
         .map(|brokers| format!("{AUTO_CREATE} is off on {brokers}"))
-        .or_else(|| Some(format!("{AUTO_CREATE}, which is off by default, cannot be read on {}", unknown()?)))
+        .or_else(|| {
+            Some(format!(
+                "{AUTO_CREATE}, which is off by default, cannot be read on {}",
+                unknown()?
+            ))
+        })
 }
 
-/// Formats the matching brokers for a message, such as "brokers 1, 2". Returns `None` if none match.
+/// Formats the matching brokers for a message, such as "brokers 1, 2". Returns `None` if none
+/// match.
 pub fn format_brokers(
     brokers: &BTreeMap<i32, BrokerSettings>,
     matches: impl Fn(&BrokerSettings) -> bool,
 ) -> Option<String> {
-    let ids: Vec<_> = brokers.iter().filter(|(_, broker)| matches(broker)).map(|(id, _)| id.to_string()).collect();
-    (!ids.is_empty()).then(|| format!("{} {}", if ids.len() == 1 { "broker" } else { "brokers" }, ids.join(", ")))
+    let ids: Vec<_> = brokers
+        .iter()
+        .filter(|(_, broker)| matches(broker))
+        .map(|(id, _)| id.to_string())
+        .collect();
+    (!ids.is_empty()).then(|| {
+        format!(
+            "{} {}",
+            if ids.len() == 1 { "broker" } else { "brokers" },
+            ids.join(", ")
+        )
+    })
 }

@@ -25,38 +25,55 @@ impl<'a> Sources<'a> {
         if self.is_past_end(source) {
             return Age::Earlier;
         }
-        let by_time = || self.timeline(source).map_or(Age::Unknown, |timeline| timeline.age(dead_letter.timestamp));
-        self.age_by_ledger(links, dead_letter).unwrap_or_else(by_time)
+        let by_time = || {
+            self.timeline(source)
+                .map_or(Age::Unknown, |timeline| timeline.age(dead_letter.timestamp))
+        };
+        self.age_by_ledger(links, dead_letter)
+            .unwrap_or_else(by_time)
     }
 
     pub fn is_misplaced(&self, message: &Message) -> bool {
         let source = message.dead_letter.source.record();
         let is_wrong = message.resolution.is_original == Answer::No || self.is_past_end(source);
         is_wrong
-            && self.timeline(source).is_none_or(|timeline| timeline.age(message.dead_letter.timestamp) != Age::Earlier)
+            && self
+                .timeline(source)
+                .is_none_or(|timeline| timeline.age(message.dead_letter.timestamp) != Age::Earlier)
     }
 
     pub fn can_be_read(&self, source: &Coordinates) -> bool {
-        self.topics.get(&source.topic).is_some_and(|topic| topic.is_readable() && topic.contains(source))
+        self.topics
+            .get(&source.topic)
+            .is_some_and(|topic| topic.is_readable() && topic.contains(source))
     }
 
     pub fn is_stable(&self, source: &Coordinates) -> bool {
-        let range = self.topics.get(&source.topic).and_then(|topic| topic.log_ranges.get(&source.partition));
+        let range = self
+            .topics
+            .get(&source.topic)
+            .and_then(|topic| topic.log_ranges.get(&source.partition));
         range.is_some_and(|range| source.offset < range.stable)
     }
 
     pub fn is_compacted(&self, source: &Coordinates) -> bool {
-        self.topics.get(&source.topic).is_some_and(TopicInfo::is_compacted)
+        self.topics
+            .get(&source.topic)
+            .is_some_and(TopicInfo::is_compacted)
     }
 
     /// Whether ACLs deny access to a record that may exist.
     pub fn may_hide(&self, source: &Coordinates) -> bool {
         let may_exist = |topic: &TopicInfo| topic.is_describe_denied() || topic.contains(source);
-        self.topics.get(&source.topic).is_some_and(|topic| topic.is_read_denied() && may_exist(topic))
+        self.topics
+            .get(&source.topic)
+            .is_some_and(|topic| topic.is_read_denied() && may_exist(topic))
     }
 
     fn is_past_end(&self, source: &Coordinates) -> bool {
-        self.topics.get(&source.topic).is_some_and(|topic| topic.ends_before(source))
+        self.topics
+            .get(&source.topic)
+            .is_some_and(|topic| topic.ends_before(source))
     }
 
     pub fn current_id(&self, source: &Coordinates) -> Option<TopicId> {
@@ -67,15 +84,17 @@ impl<'a> Sources<'a> {
         self.past.timelines.get(&source.topic)
     }
 
-    /// Decides the age if a replay wrote to the dead letter's source offset in the current topic. That can happen after the dead
-    /// letter was written only if the topic was recreated. Offsets decide where they can, because clocks may be wrong.
+    /// Decides the age if a replay wrote to the dead letter's source offset in the current topic.
+    /// That can happen after the dead letter was written only if the topic was recreated. Offsets
+    /// decide where they can, because clocks may be wrong.
     fn age_by_ledger(&self, links: Links<'_>, dead_letter: &DeadLetter) -> Option<Age> {
         let source = dead_letter.source.record();
         let link = links.of(Position::new(source, self.current_id(source)?))?;
         if self.predates(dead_letter, &link) {
             return Some(Age::Earlier);
         }
-        self.end_before_replay(dead_letter, &link).map(|_| Age::Current)
+        self.end_before_replay(dead_letter, &link)
+            .map(|_| Age::Current)
     }
 
     pub fn predates(&self, dead_letter: &DeadLetter, link: &Link) -> bool {

@@ -3,7 +3,8 @@
 use crate::ledger::dead_letter::{Cause, DeadLetter};
 use std::collections::BTreeMap;
 
-/// Limits the breakdown groups (hour, cause and topic). Messages of further groups are not broken down.
+/// Limits the breakdown groups (hour, cause and topic). Messages of further groups are not broken
+/// down.
 const MAX_GROUPS: usize = 10_000;
 const HOUR: i64 = 3_600_000;
 
@@ -28,7 +29,14 @@ impl Breakdown {
         let mut groups = Vec::new();
         for (topic, counts) in &self.groups {
             for (&(cause, hour), &count) in counts {
-                groups.push((BreakdownGroup { source_topic: topic.clone(), cause, hour }, count));
+                groups.push((
+                    BreakdownGroup {
+                        source_topic: topic.clone(),
+                        cause,
+                        hour,
+                    },
+                    count,
+                ));
             }
         }
         groups.sort_by(|(a, a_count), (b, b_count)| b_count.cmp(a_count).then_with(|| a.cmp(b)));
@@ -39,7 +47,11 @@ impl Breakdown {
     pub(super) fn add(&mut self, dead_letter: &DeadLetter, topic: &str) {
         let hour = dead_letter.timestamp - dead_letter.timestamp.rem_euclid(HOUR);
         let key = (dead_letter.cause, hour);
-        if let Some(count) = self.groups.get_mut(topic).and_then(|counts| counts.get_mut(&key)) {
+        if let Some(count) = self
+            .groups
+            .get_mut(topic)
+            .and_then(|counts| counts.get_mut(&key))
+        {
             *count += 1;
         } else if self.group_count < MAX_GROUPS {
             self.group_count += 1;

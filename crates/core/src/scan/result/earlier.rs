@@ -18,15 +18,26 @@ pub struct EarlierReplay {
 impl EarlierReplay {
     /// The replay that last handled the message, or that it returned from.
     pub fn of(message: &Message) -> Option<Self> {
-        let returned_from =
-            || message.last_return().map(|(replay, _)| Self { at: replay.started_at, replay: replay.clone() });
-        message.action.as_ref().map(Self::from).or_else(returned_from)
+        let returned_from = || {
+            message.last_return().map(|(replay, _)| Self {
+                at: replay.started_at,
+                replay: replay.clone(),
+            })
+        };
+        message
+            .action
+            .as_ref()
+            .map(Self::from)
+            .or_else(returned_from)
     }
 }
 
 impl From<&Action> for EarlierReplay {
     fn from(action: &Action) -> Self {
-        Self { at: action.at, replay: action.replay.clone() }
+        Self {
+            at: action.at,
+            replay: action.replay.clone(),
+        }
     }
 }
 
@@ -43,7 +54,8 @@ pub struct EarlierReplays {
     pub unconfirmed: u64,
     /// Selected messages that were dismissed before.
     pub dismissed: u64,
-    /// Selected messages that were replayed or dismissed before, by the UID of the last replay that handled them.
+    /// Selected messages that were replayed or dismissed before, by the UID of the last replay that
+    /// handled them.
     pub replayed_by: BTreeMap<String, PartitionSets>,
     pub received: Option<Received>,
     /// Selected messages whose dismissal was undone.
@@ -74,13 +86,22 @@ impl EarlierReplays {
         if message.facts.is_reopened {
             insert(&mut self.reopened, &message.dead_letter);
         }
-        if let Some(replay) = message.state.redelivery().and_then(|redelivery| redelivery.replay.as_ref()) {
+        if let Some(replay) = message
+            .state
+            .redelivery()
+            .and_then(|redelivery| redelivery.replay.as_ref())
+        {
             let received = self.received.get_or_insert_default();
             received.replay.clone_from(replay);
             insert(&mut received.dead_letters, &message.dead_letter);
         }
         if let Some(earlier) = EarlierReplay::of(message) {
-            insert(self.replayed_by.entry(earlier.replay.uid.clone()).or_default(), &message.dead_letter);
+            insert(
+                self.replayed_by
+                    .entry(earlier.replay.uid.clone())
+                    .or_default(),
+                &message.dead_letter,
+            );
             self.track_last(earlier);
         }
     }

@@ -22,14 +22,16 @@ pub struct Skipped {
     pub first_unreadable: Option<String>,
     /// Dead letters of other groups that share the topic.
     pub from_other_groups: u64,
-    /// Dead letters skipped because a replay began to send them and the outcome is, or was at the preview, unknown.
+    /// Dead letters skipped because a replay began to send them and the outcome is, or was at the
+    /// preview, unknown.
     pub in_doubt: u64,
     pub in_doubt_offsets: PartitionSets,
     /// Whether the ledger still has some of them in doubt.
     pub needs_recovery: bool,
     /// Dead letters that content filters cannot be applied to, because the original record is gone.
     pub unsearchable: u64,
-    /// Dead letters that content filters cannot be applied to, because Read is denied, by source topic.
+    /// Dead letters that content filters cannot be applied to, because Read is denied, by source
+    /// topic.
     pub read_denied: BTreeMap<String, u64>,
 }
 
@@ -40,18 +42,24 @@ impl Skipped {
 
     pub fn add_in_doubt(&mut self, dead_letter: &DeadLetter) {
         self.in_doubt += 1;
-        self.in_doubt_offsets.insert(dead_letter.partition, dead_letter.offset);
+        self.in_doubt_offsets
+            .insert(dead_letter.partition, dead_letter.offset);
     }
 
-    /// Counts a dead letter that content filters cannot be applied to. `is_denied` means that ACLs are the reason.
+    /// Counts a dead letter that content filters cannot be applied to. `is_denied` means that ACLs
+    /// are the reason.
     pub fn add_unsearchable(&mut self, source: &Coordinates, is_denied: bool) {
-        let count =
-            if is_denied { self.read_denied.entry(source.topic.clone()).or_default() } else { &mut self.unsearchable };
+        let count = if is_denied {
+            self.read_denied.entry(source.topic.clone()).or_default()
+        } else {
+            &mut self.unsearchable
+        };
         *count += 1;
     }
 
     pub fn add_unreadable(&mut self, error: impl ToString) {
         self.unreadable += 1;
-        self.first_unreadable.get_or_insert_with(|| error.to_string());
+        self.first_unreadable
+            .get_or_insert_with(|| error.to_string());
     }
 }

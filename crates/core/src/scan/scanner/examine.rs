@@ -6,7 +6,9 @@ use crate::format::broker::MAX_CONTEXT_BYTES;
 use crate::kafka::record::{Header, Record};
 use crate::message::Answer;
 use crate::message::Message;
-use crate::message::resolve::{MAX_CLOCK_SKEW, PayloadSource, is_implausible, is_newer, is_too_early};
+use crate::message::resolve::{
+    MAX_CLOCK_SKEW, PayloadSource, is_implausible, is_newer, is_too_early,
+};
 use crate::message::timeline::Age;
 use crate::payload::prepare::{self, TargetLimits};
 use crate::queue::topics::TopicInfo;
@@ -16,7 +18,8 @@ use crate::scan::record_summary::{RecordSummary, SummaryOptions};
 use crate::scan::result::Findings;
 use crate::time::Millis;
 
-/// What the messages of one source topic are checked against. Parsing topic configs for each message would be slow.
+/// What the messages of one source topic are checked against. Parsing topic configs for each
+/// message would be slow.
 pub(super) struct SourceLimits {
     /// The topic of the records that failed, and that of their main source.
     topics: (String, String),
@@ -33,12 +36,17 @@ impl SourceLimits {
 
     /// Whether an original record is in the last tenth of its retention time.
     fn expires_soon(&self, timestamp: Millis, now: Millis) -> bool {
-        self.retention.is_some_and(|retention| timestamp >= 0 && now - timestamp >= retention - retention / 10)
+        self.retention.is_some_and(|retention| {
+            timestamp >= 0 && now - timestamp >= retention - retention / 10
+        })
     }
 
     /// `None` if the source has one partition, which every hash fits.
     fn hashed_key(&self, hashes: [u32; 3]) -> Option<HashedKey> {
-        (self.partitions > 1).then_some(HashedKey { hashes, partitions: self.partitions })
+        (self.partitions > 1).then_some(HashedKey {
+            hashes,
+            partitions: self.partitions,
+        })
     }
 }
 
@@ -46,7 +54,11 @@ impl Scanner<'_> {
     pub(super) fn source_limits(&self, (topic, main_topic): (&str, &str)) -> SourceLimits {
         let topics = &self.classifier.topics;
         let source = topics.get(topic);
-        let target = self.classifier.scope.send.and_then(|send| topics.get(&*send.routing.target_of(main_topic)));
+        let target = self
+            .classifier
+            .scope
+            .send
+            .and_then(|send| topics.get(&*send.routing.target_of(main_topic)));
         SourceLimits {
             topics: (topic.to_owned(), main_topic.to_owned()),
             partitions: source.map_or(0, |source| source.log_ranges.len() as u32),
@@ -64,27 +76,40 @@ impl Scanner<'_> {
         originals: &Originals,
         limits: &SourceLimits,
     ) -> Findings {
-        let Message { dead_letter, resolution, .. } = message;
+        let Message {
+            dead_letter,
+            resolution,
+            ..
+        } = message;
         let source = dead_letter.source.stored_at();
         let sources = self.classifier.sources();
         let is_source_known = dead_letter.source.is_known();
         let mut findings = Findings {
             context_too_large: content.context_bytes > MAX_CONTEXT_BYTES,
-            implausible: is_implausible(dead_letter.timestamp, sources.now) || is_too_early(dead_letter.timestamp),
+            implausible: is_implausible(dead_letter.timestamp, sources.now)
+                || is_too_early(dead_letter.timestamp),
             not_committed: self.is_uncommitted(message),
             inexact: message.has_only_inexact_copy() || (!is_source_known && !dead_letter.is_exact),
             misplaced: message.facts.is_misplaced && message.age != Age::Earlier,
             ..Findings::default()
         };
-        findings.null_copy = findings.inexact && content.embedded.as_ref().is_some_and(|copy| copy.value.is_none());
+        findings.null_copy = findings.inexact
+            && content
+                .embedded
+                .as_ref()
+                .is_some_and(|copy| copy.value.is_none());
         findings.predates_queue = message.replayed.is_none()
             && !findings.implausible
             && Some(dead_letter.timestamp) < self.classifier.scope.declared_at;
         let Some(record) = record else {
             let source_record = originals.get(source);
-            findings.compacted_away =
-                source_record.is_none() && sources.can_be_read(source) && sources.is_compacted(source);
-            if resolution.replaced && resolution.is_original != Answer::No && message.age != Age::Earlier {
+            findings.compacted_away = source_record.is_none()
+                && sources.can_be_read(source)
+                && sources.is_compacted(source);
+            if resolution.replaced
+                && resolution.is_original != Answer::No
+                && message.age != Age::Earlier
+            {
                 findings.newer_timestamp = source_record.map(|record| record.info.timestamp);
             }
             return findings;
@@ -94,10 +119,15 @@ impl Scanner<'_> {
             findings.original_timestamp = Some(timestamp);
             findings.rewritten = message.age != Age::Current
                 && dead_letter.original_timestamp.is_none()
-                && is_newer(timestamp, dead_letter.timestamp.saturating_add(MAX_CLOCK_SKEW), sources.now);
+                && is_newer(
+                    timestamp,
+                    dead_letter.timestamp.saturating_add(MAX_CLOCK_SKEW),
+                    sources.now,
+                );
             // A replay's own aborted record stands for an original that was committed.
-            findings.aborted =
-                message.replayed.is_none() && originals.uncommitted.get(source).is_some() && sources.is_stable(source);
+            findings.aborted = message.replayed.is_none()
+                && originals.uncommitted.get(source).is_some()
+                && sources.is_stable(source);
             findings.implausible |= is_implausible(timestamp, sources.now);
             findings.expires_soon = is_source_known && limits.expires_soon(timestamp, sources.now);
         }
@@ -105,55 +135,110 @@ impl Scanner<'_> {
         if !resolution.replaced {
             findings.key = record.info.key;
         }
-        // Neither a dead-letter topic nor a replay topic shows how the source's producers partition.
+        // Neither a dead-letter topic nor a replay topic shows how the source's producers
+        // partition.
         if is_source_known && !message.is_from_replay_topic() {
             findings.hashed_key = record.hashes.and_then(|hashes| limits.hashed_key(hashes));
         }
         if let Some(target) = limits.target {
-            let context = if findings.context_too_large { 0 } else { content.context_bytes };
-            let overhead = self.overhead(dead_letter.source.record().topic.len(), message.origin().topic.len());
+            let context = if findings.context_too_large {
+                0
+            } else {
+                content.context_bytes
+            };
+            let overhead = self.overhead(
+                dead_letter.source.record().topic.len(),
+                message.origin().topic.len(),
+            );
             findings.too_large = !record.fits(&target, overhead + context);
             findings.keyless = target.requires_key && record.info.key.is_none();
         }
         findings
     }
 
-    /// Whether the group may still receive the record by itself. One that retention has deleted is out of its reach.
+    /// Whether the group may still receive the record by itself. One that retention has deleted is
+    /// out of its reach.
     fn is_uncommitted(&self, message: &Message) -> bool {
         let scope = self.classifier.scope;
-        let Some(committed) = scope.committed else { return false };
-        let record = match (message.state.redelivery(), message.dead_letter.source.position()) {
+        let Some(committed) = scope.committed else {
+            return false;
+        };
+        let record = match (
+            message.state.redelivery(),
+            message.dead_letter.source.position(),
+        ) {
             (Some(redelivery), _) => &redelivery.record,
-            (None, Some(source)) if message.is_source_current && scope.settlement.commits().is_some() => source,
+            (None, Some(source))
+                if message.is_source_current && scope.settlement.commits().is_some() =>
+            {
+                source
+            }
             _ => return false,
         };
-        let position = committed.get(&record.topic_partition()).and_then(|offset| offset.start);
-        position.is_none_or(|position| position <= record.offset) && self.classifier.sources().can_be_read(record)
+        let position = committed
+            .get(&record.topic_partition())
+            .and_then(|offset| offset.start);
+        position.is_none_or(|position| position <= record.offset)
+            && self.classifier.sources().can_be_read(record)
     }
 
     pub(super) fn forwarded_context_bytes(&self, record: &Record) -> usize {
-        if !self.classifier.scope.send.is_some_and(|send| send.forwards_error_headers) {
+        if !self
+            .classifier
+            .scope
+            .send
+            .is_some_and(|send| send.forwards_error_headers)
+        {
             return 0;
         }
-        prepare::context_headers(record).map(Header::framed_size).sum()
+        prepare::context_headers(record)
+            .map(Header::framed_size)
+            .sum()
     }
 
     pub(super) fn summary_options(&self, contents: &[Content]) -> SummaryOptions {
-        let fingerprint = self.copies.is_some() || contents.iter().any(|content| content.embedded.is_some());
+        let fingerprint =
+            self.copies.is_some() || contents.iter().any(|content| content.embedded.is_some());
         if self.classifier.scope.send.is_none() {
-            return SummaryOptions { fingerprint, hashes: false, max_bytes: usize::MAX };
+            return SummaryOptions {
+                fingerprint,
+                hashes: false,
+                max_bytes: usize::MAX,
+            };
         }
-        let context = contents.iter().map(|content| content.context_bytes.min(MAX_CONTEXT_BYTES)).max().unwrap_or(0);
+        let context = contents
+            .iter()
+            .map(|content| content.context_bytes.min(MAX_CONTEXT_BYTES))
+            .max()
+            .unwrap_or(0);
         let overhead = self.overhead(MAX_TOPIC_NAME_BYTES, MAX_TOPIC_NAME_BYTES) + context;
-        let smallest_limit = self.classifier.topics.values().filter_map(TopicInfo::max_message_bytes).min();
-        let max_bytes = smallest_limit.map_or(usize::MAX, |limit| (limit as usize).saturating_sub(overhead));
-        SummaryOptions { fingerprint, hashes: true, max_bytes }
+        let smallest_limit = self
+            .classifier
+            .topics
+            .values()
+            .filter_map(TopicInfo::max_message_bytes)
+            .min();
+        let max_bytes = smallest_limit.map_or(usize::MAX, |limit| {
+            (limit as usize).saturating_sub(overhead)
+        });
+        SummaryOptions {
+            fingerprint,
+            hashes: true,
+            max_bytes,
+        }
     }
 
-    /// An upper bound on the bytes that a replay adds to a record, given the lengths of two topic names.
+    /// An upper bound on the bytes that a replay adds to a record, given the lengths of two topic
+    /// names.
     fn overhead(&self, source_len: usize, origin_len: usize) -> usize {
         let scope = self.classifier.scope;
         let replay_len = scope.send.map_or(0, |send| send.replay.len());
-        prepare::max_overhead([scope.dead_letter_topic.len(), source_len, origin_len, replay_len, scope.group.len()])
+        prepare::max_overhead([
+            scope.dead_letter_topic.len(),
+            source_len,
+            origin_len,
+            replay_len,
+            scope.group.len(),
+        ])
     }
 }

@@ -1,5 +1,5 @@
-//! Finds the messages that a selection excludes, by their address or with `skipSuperseded`. Excluding one dead letter excludes
-//! its message, which may have others.
+//! Finds the messages that a selection excludes, by their address or with `skipSuperseded`.
+//! Excluding one dead letter excludes its message, which may have others.
 
 use super::Scanner;
 use super::limit::Survey;
@@ -18,14 +18,19 @@ use crate::scan::republished::Republished;
 impl Scanner<'_> {
     /// Excludes the messages of these dead letters from the scan that follows.
     pub async fn exclude(&mut self, offsets: &PartitionSets) -> Result<(), ScanError> {
-        let is_excluded =
-            |_: &Self, dead_letter: &DeadLetter| offsets.contains(dead_letter.partition, dead_letter.offset);
+        let is_excluded = |_: &Self, dead_letter: &DeadLetter| {
+            offsets.contains(dead_letter.partition, dead_letter.offset)
+        };
         self.exclude_where(offsets.spans(), is_excluded).await
     }
 
-    /// Excludes the messages that an `earlier` scan of the same selection found to be superseded. If it saw no duplicates, nothing
-    /// has to be read for that, or for planning the limit.
-    pub async fn exclude_superseded(&mut self, earlier: Scanner<'_>, superseded: &Superseded) -> Result<(), ScanError> {
+    /// Excludes the messages that an `earlier` scan of the same selection found to be superseded.
+    /// If it saw no duplicates, nothing has to be read for that, or for planning the limit.
+    pub async fn exclude_superseded(
+        &mut self,
+        earlier: Scanner<'_>,
+        superseded: &Superseded,
+    ) -> Result<(), ScanError> {
         if earlier.result.dead_letters > earlier.result.messages || self.excluded.count() > 0 {
             return self.exclude(&superseded.dead_letters).await;
         }
@@ -57,9 +62,16 @@ impl Scanner<'_> {
 
     /// Must run before the scan, because an excluded message may have earlier dead letters.
     pub(super) async fn scan_excluded(&mut self, spans: &[Span]) -> Result<(), ScanError> {
-        // An excluded origin shows on every dead letter of its message, but an excluded replayed record only on its own.
-        let needs_search = self.matcher.excludes_replayed_record(&self.classifier.past.lineage);
-        let spans = if needs_search { spans.to_vec() } else { self.matcher.excluded(spans) };
+        // An excluded origin shows on every dead letter of its message, but an excluded replayed
+        // record only on its own.
+        let needs_search = self
+            .matcher
+            .excludes_replayed_record(&self.classifier.past.lineage);
+        let spans = if needs_search {
+            spans.to_vec()
+        } else {
+            self.matcher.excluded(spans)
+        };
         self.exclude_where(spans, Self::is_excluded).await
     }
 
@@ -74,7 +86,8 @@ impl Scanner<'_> {
         self.matcher.matches_source(source) || self.classifier.past.lineage.may_have_written(source)
     }
 
-    /// Ignores the limit, because every skipped message makes room for another one that has to be checked too.
+    /// Ignores the limit, because every skipped message makes room for another one that has to be
+    /// checked too.
     pub async fn find_superseded(&mut self, spans: &[Span]) -> Result<Superseded, ScanError> {
         self.is_surveying = self.matcher.limit().is_some();
         self.survey = self.is_surveying.then(Survey::default);
@@ -82,14 +95,27 @@ impl Scanner<'_> {
         self.scan(spans.to_vec()).await?;
         let classifier = &self.classifier;
         let lineage = &classifier.past.lineage;
-        self.result.keys.messages.superseded(classifier.scope, &classifier.topics, lineage, Search::Full).await
+        self.result
+            .keys
+            .messages
+            .superseded(classifier.scope, &classifier.topics, lineage, Search::Full)
+            .await
     }
 
     /// Ignores the limit too.
     pub async fn find_republished(mut self, spans: &[Span]) -> Result<Republished, ScanError> {
         let scope = self.classifier.scope;
         self.classifier.topics.extend(
-            look_up(scope.admin, &scope.routing().fixed_target().into_iter().map(str::to_owned).collect()).await?,
+            look_up(
+                scope.admin,
+                &scope
+                    .routing()
+                    .fixed_target()
+                    .into_iter()
+                    .map(str::to_owned)
+                    .collect(),
+            )
+            .await?,
         );
         self.matcher = self.matcher.without_limit();
         self.copies = Some(Default::default());
@@ -98,7 +124,10 @@ impl Scanner<'_> {
     }
 
     /// Returns the messages that these dead letters stand for.
-    pub async fn into_messages_of(mut self, dead_letters: &PartitionSets) -> Result<MessageSet, ScanError> {
+    pub async fn into_messages_of(
+        mut self,
+        dead_letters: &PartitionSets,
+    ) -> Result<MessageSet, ScanError> {
         self.excluded = MessageSet::default();
         self.exclude(dead_letters).await?;
         Ok(self.excluded)

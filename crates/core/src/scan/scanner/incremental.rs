@@ -1,5 +1,5 @@
-//! Runs a scan step by step for a DLQQuery, which chooses its own order and may stop anywhere, but must select exactly as
-//! a preview does.
+//! Runs a scan step by step for a DLQQuery, which chooses its own order and may stop anywhere, but
+//! must select exactly as a preview does.
 
 use super::{Audience, Batch, Candidate, Scanner};
 use crate::api::FilterReport;
@@ -37,11 +37,13 @@ pub struct IncrementalScanner<'a> {
     keeps_traces: bool,
     /// The only topics whose records may be shown or searched.
     sources: &'a BTreeSet<String>,
-    /// The records of the closed dead letters that were returned. A list shows each attempt of a message, but none twice.
+    /// The records of the closed dead letters that were returned. A list shows each attempt of a
+    /// message, but none twice.
     closed: PositionSet,
 }
 
-/// One offset of the dead-letter topic. It holds a candidate if it passes the filters that need only context headers.
+/// One offset of the dead-letter topic. It holds a candidate if it passes the filters that need
+/// only context headers.
 #[derive(Default)]
 pub struct Slot {
     /// `None` if the offset holds no record.
@@ -72,9 +74,15 @@ pub struct ErrorDetails {
 
 impl ErrorDetails {
     fn new(format: &Format, dead_letter: &Record, keeps_trace: bool) -> Self {
-        let trace = if keeps_trace { format.trace(dead_letter) } else { None };
+        let trace = if keeps_trace {
+            format.trace(dead_letter)
+        } else {
+            None
+        };
         Self {
-            message: format.error_message(dead_letter).map(|text| Content::excerpt(text, MAX_ERROR_MESSAGE_BYTES)),
+            message: format
+                .error_message(dead_letter)
+                .map(|text| Content::excerpt(text, MAX_ERROR_MESSAGE_BYTES)),
             trace: trace.map(|trace| Content::excerpt(&trace, usize::MAX)),
         }
     }
@@ -83,7 +91,10 @@ impl ErrorDetails {
 impl Slot {
     /// The size of the embedded payload held in memory.
     pub fn size(&self) -> usize {
-        self.candidate.as_ref().and_then(|candidate| candidate.1.embedded.as_deref()).map_or(0, Record::size)
+        self.candidate
+            .as_ref()
+            .and_then(|candidate| candidate.1.embedded.as_deref())
+            .map_or(0, Record::size)
     }
 
     pub fn has_candidate(&self) -> bool {
@@ -104,7 +115,14 @@ impl<'a> IncrementalScanner<'a> {
             Isolation::ReadCommitted => Fetcher::read_committed(scope.settings),
             Isolation::ReadUncommitted => Fetcher::new(scope.settings),
         });
-        Ok(Self { scanner, fetcher, dead_letter_fetcher, keeps_traces: false, sources, closed: PositionSet::default() })
+        Ok(Self {
+            scanner,
+            fetcher,
+            dead_letter_fetcher,
+            keeps_traces: false,
+            sources,
+            closed: PositionSet::default(),
+        })
     }
 
     pub fn sources(&self) -> Sources<'_> {
@@ -113,7 +131,10 @@ impl<'a> IncrementalScanner<'a> {
 
     /// Returns the ranges of a span in which nothing can be selected.
     pub fn gaps(&self, span: Span) -> Vec<Range<i64>> {
-        self.scanner.closed().map(|closed| closed.gaps(span)).unwrap_or_default()
+        self.scanner
+            .closed()
+            .map(|closed| closed.gaps(span))
+            .unwrap_or_default()
     }
 
     /// Determines which messages are excluded. Call it before anything else.
@@ -136,16 +157,27 @@ impl<'a> IncrementalScanner<'a> {
     }
 
     /// Returns one slot for each offset, or `None` if the embedded payloads exceed `max_bytes`.
-    pub async fn read(&mut self, offsets: &[Coordinates], max_bytes: usize) -> Result<Option<Vec<Slot>>, ScanError> {
+    pub async fn read(
+        &mut self,
+        offsets: &[Coordinates],
+        max_bytes: usize,
+    ) -> Result<Option<Vec<Slot>>, ScanError> {
         let shared = Mutex::new((&mut self.scanner, 0));
         let over_budget = Notify::new();
         let to_slot = |record: Record, buffer: &mut BytesMut| {
             let (scanner, bytes) = &mut *shared.lock();
-            let candidate = scanner.prefilter(&record).map(|(dead_letter, mut content)| {
-                content.embedded = content.embedded.map(|embedded| embedded.detached(buffer).into());
-                Box::new((dead_letter, content))
-            });
-            let slot = Slot { time: Some(record.timestamp), candidate };
+            let candidate = scanner
+                .prefilter(&record)
+                .map(|(dead_letter, mut content)| {
+                    content.embedded = content
+                        .embedded
+                        .map(|embedded| embedded.detached(buffer).into());
+                    Box::new((dead_letter, content))
+                });
+            let slot = Slot {
+                time: Some(record.timestamp),
+                candidate,
+            };
             *bytes += slot.size();
             if *bytes > max_bytes {
                 over_budget.notify_one();
@@ -157,32 +189,60 @@ impl<'a> IncrementalScanner<'a> {
             () = over_budget.notified() => return Ok(None),
             slots = self.dead_letter_fetcher.fetch_as(offsets, to_slot) => slots?,
         };
-        Ok(Some(offsets.iter().map(|at| slots.take(at).unwrap_or_default()).collect()))
+        Ok(Some(
+            offsets
+                .iter()
+                .map(|at| slots.take(at).unwrap_or_default())
+                .collect(),
+        ))
     }
 
     /// Classifies the candidates among `slots`.
     pub async fn classify(&mut self, slots: Vec<Slot>) -> Result<CandidateBatch, ScanError> {
         let mut candidates = Vec::with_capacity(slots.len());
         candidates.extend(slots.into_iter().filter_map(|slot| Some(*slot.candidate?)));
-        candidates.iter().for_each(|(dead_letter, _)| self.deny_unless_source(dead_letter));
-        let fetch = if self.scanner.matcher.needs_content() { Fetch::All } else { Fetch::Needed };
-        Ok(CandidateBatch { batch: self.scanner.classify(candidates, fetch).await?, evaluated: 0 })
+        candidates
+            .iter()
+            .for_each(|(dead_letter, _)| self.deny_unless_source(dead_letter));
+        let fetch = if self.scanner.matcher.needs_content() {
+            Fetch::All
+        } else {
+            Fetch::Needed
+        };
+        Ok(CandidateBatch {
+            batch: self.scanner.classify(candidates, fetch).await?,
+            evaluated: 0,
+        })
     }
 
     /// The number of messages so far that the content filters could not be applied to.
     pub fn unsearchable(&self) -> u64 {
-        self.scanner.result.skipped.unsearchable + self.scanner.result.skipped.read_denied.values().sum::<u64>()
+        self.scanner.result.skipped.unsearchable
+            + self
+                .scanner
+                .result
+                .skipped
+                .read_denied
+                .values()
+                .sum::<u64>()
     }
 
     pub fn filter_report(&self, audience: Audience) -> Option<FilterReport> {
-        self.scanner.content.report(&self.scanner.result.matching.misses, audience)
+        self.scanner
+            .content
+            .report(&self.scanner.result.matching.misses, audience)
     }
 
     /// Evaluates the next candidate and returns it if it is selected.
-    pub fn evaluate_next(&mut self, CandidateBatch { batch, evaluated }: &mut CandidateBatch) -> Option<Message> {
+    pub fn evaluate_next(
+        &mut self,
+        CandidateBatch { batch, evaluated }: &mut CandidateBatch,
+    ) -> Option<Message> {
         let (message, content) = (batch.messages.get(*evaluated)?, &batch.contents[*evaluated]);
         *evaluated += 1;
-        let record = self.scanner.record_to_send(message, content, &batch.originals, batch.options);
+        let record = self
+            .scanner
+            .record_to_send(message, content, &batch.originals, batch.options);
         if !self.scanner.matches(message, content, record) {
             return None;
         }
@@ -195,7 +255,8 @@ impl<'a> IncrementalScanner<'a> {
         is_new.then(|| message.clone())
     }
 
-    /// Resolves the message at each offset, ignoring the selection. An offset without a dead letter of the group gives `None`.
+    /// Resolves the message at each offset, ignoring the selection. An offset without a dead letter
+    /// of the group gives `None`.
     pub async fn resolve<T: Clone + Send>(
         &mut self,
         offsets: &[Coordinates],
@@ -204,15 +265,31 @@ impl<'a> IncrementalScanner<'a> {
         let Scope { group, format, .. } = *self.scanner.classifier.scope;
         let (keeps_traces, lookups) = (self.keeps_traces, &self.scanner.classifier.past.lookups);
         let read = |record: Record, _: &mut BytesMut| {
-            let dead_letter = format.parse(&record).ok().filter(|dead_letter| dead_letter.group == group)?;
+            let dead_letter = format
+                .parse(&record)
+                .ok()
+                .filter(|dead_letter| dead_letter.group == group)?;
             let embedded = dead_letter.has_payload.then(|| fingerprint(&record));
             let error = ErrorDetails::new(format, &record, keeps_traces);
-            Some((lookups.apply(dead_letter), (embedded, format.embedded(&record).as_ref().map(&extract), error)))
+            Some((
+                lookups.apply(dead_letter),
+                (
+                    embedded,
+                    format.embedded(&record).as_ref().map(&extract),
+                    error,
+                ),
+            ))
         };
         let mut fetched = self.dead_letter_fetcher.fetch_as(offsets, read).await?;
-        let present: Vec<_> = offsets.iter().map(|at| fetched.get(at).is_some_and(Option::is_some)).collect();
-        let (dead_letters, embedded): (Vec<_>, Vec<_>) = offsets.iter().filter_map(|at| fetched.take(at)?).unzip();
-        dead_letters.iter().for_each(|dead_letter| self.deny_unless_source(dead_letter));
+        let present: Vec<_> = offsets
+            .iter()
+            .map(|at| fetched.get(at).is_some_and(Option::is_some))
+            .collect();
+        let (dead_letters, embedded): (Vec<_>, Vec<_>) =
+            offsets.iter().filter_map(|at| fetched.take(at)?).unzip();
+        dead_letters
+            .iter()
+            .for_each(|dead_letter| self.deny_unless_source(dead_letter));
         let loaded = self.scanner.classifier.load(&dead_letters).await?;
 
         let sources: Vec<_> = dead_letters
@@ -220,35 +297,76 @@ impl<'a> IncrementalScanner<'a> {
             .map(|dead_letter| dead_letter.source.stored_at())
             .filter(|source| self.sources().can_be_read(source))
             .collect();
-        let options = SummaryOptions { fingerprint: true, hashes: false, max_bytes: usize::MAX };
-        let read = |record: Record, _: &mut BytesMut| (RecordSummary::new(&record, None, options), extract(&record));
+        let options = SummaryOptions {
+            fingerprint: true,
+            hashes: false,
+            max_bytes: usize::MAX,
+        };
+        let read = |record: Record, _: &mut BytesMut| {
+            (RecordSummary::new(&record, None, options), extract(&record))
+        };
         let records = self.fetcher.fetch_as(sources, read).await?;
-        let uncommitted = records.iter().map(|(at, (summary, _))| (at, *summary)).collect();
-        let originals = Originals { uncommitted, ..Originals::default() };
+        let uncommitted = records
+            .iter()
+            .map(|(at, (summary, _))| (at, *summary))
+            .collect();
+        let originals = Originals {
+            uncommitted,
+            ..Originals::default()
+        };
         self.trace_first_failures();
         let classifier = &mut self.scanner.classifier;
-        let messages =
-            classifier.classify(loaded, dead_letters, |index| embedded[index].0, &originals, Fetch::All).await?;
+        let messages = classifier
+            .classify(
+                loaded,
+                dead_letters,
+                |index| embedded[index].0,
+                &originals,
+                Fetch::All,
+            )
+            .await?;
 
-        let mut resolved = messages.into_iter().zip(embedded).map(|(message, (_, embedded, error))| {
-            let source = message.dead_letter.source.stored_at();
-            let record = match message.resolution.payload {
-                PayloadSource::Original => records.get(source).map(|(_, original)| original.clone()),
-                PayloadSource::Embedded => embedded,
-                PayloadSource::Unavailable => None,
-            };
-            let is_read_denied = classifier.topics.get(&source.topic).is_some_and(TopicInfo::is_read_denied);
-            ResolvedMessage { message, record, is_read_denied, error }
-        });
-        Ok(present.into_iter().map(|is_present| if is_present { resolved.next() } else { None }).collect())
+        let mut resolved =
+            messages
+                .into_iter()
+                .zip(embedded)
+                .map(|(message, (_, embedded, error))| {
+                    let source = message.dead_letter.source.stored_at();
+                    let record = match message.resolution.payload {
+                        PayloadSource::Original => {
+                            records.get(source).map(|(_, original)| original.clone())
+                        }
+                        PayloadSource::Embedded => embedded,
+                        PayloadSource::Unavailable => None,
+                    };
+                    let is_read_denied = classifier
+                        .topics
+                        .get(&source.topic)
+                        .is_some_and(TopicInfo::is_read_denied);
+                    ResolvedMessage {
+                        message,
+                        record,
+                        is_read_denied,
+                        error,
+                    }
+                });
+        Ok(present
+            .into_iter()
+            .map(|is_present| if is_present { resolved.next() } else { None })
+            .collect())
     }
 
-    /// A forged dead letter can name any topic that the operator may read, so topics the group does not read count as denied.
+    /// A forged dead letter can name any topic that the operator may read, so topics the group does
+    /// not read count as denied.
     fn deny_unless_source(&mut self, dead_letter: &DeadLetter) {
         if let Some(topic) = dead_letter.source.topic()
             && !self.sources.contains(topic)
         {
-            let denied = TopicInfo { lookup: TopicLookup::NotAuthorized, configs: None, log_ranges: BTreeMap::new() };
+            let denied = TopicInfo {
+                lookup: TopicLookup::NotAuthorized,
+                configs: None,
+                log_ranges: BTreeMap::new(),
+            };
             self.scanner.classifier.topics.insert(topic.into(), denied);
         }
     }

@@ -1,5 +1,6 @@
-//! Applies `selection.limit`. The oldest dead letters decide how many messages each source partition contributes, and within a
-//! partition those are the ones with the lowest origins. Replaying the rest later then keeps the order. Pure.
+//! Applies `selection.limit`. The oldest dead letters decide how many messages each source
+//! partition contributes, and within a partition those are the ones with the lowest origins.
+//! Replaying the rest later then keeps the order. Pure.
 
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::{Coordinates, TopicId};
@@ -35,11 +36,18 @@ impl Survey {
             return;
         }
         let origin = message.sort_position();
-        let index = *self.indexes.get_or_default(origin.partition()).get_or_insert_with(|| {
-            self.partitions.push(origin.into());
-            self.partitions.len() - 1
-        });
-        self.matches.push(((message.dead_letter.partition, message.dead_letter.offset), index, origin.offset));
+        let index = *self
+            .indexes
+            .get_or_default(origin.partition())
+            .get_or_insert_with(|| {
+                self.partitions.push(origin.into());
+                self.partitions.len() - 1
+            });
+        self.matches.push((
+            (message.dead_letter.partition, message.dead_letter.offset),
+            index,
+            origin.offset,
+        ));
     }
 
     pub fn is_complete(&self) -> bool {
@@ -51,7 +59,10 @@ impl Survey {
         let mut planner = LimitPlanner::new(limit);
         for ((partition, offset), index, origin) in self.matches {
             if !excluded.contains(partition, offset) {
-                planner.add_origin(partition, self.partitions[index].position().partition().at(origin));
+                planner.add_origin(
+                    partition,
+                    self.partitions[index].position().partition().at(origin),
+                );
             }
         }
         planner
@@ -64,7 +75,8 @@ struct Matches {
     share: u64,
     /// See [`Position::sequence`].
     sequences: OffsetSet,
-    /// The highest origin offset of an unknown topic, which sorts before those of the current topic.
+    /// The highest origin offset of an unknown topic, which sorts before those of the current
+    /// topic.
     last_unknown: i64,
 }
 
@@ -82,7 +94,10 @@ struct Share {
 
 /// All topics of one name share an order.
 fn partition_of(origin: Position<'_>) -> Partition<'_> {
-    Partition { id: TopicId::nil(), ..origin.partition() }
+    Partition {
+        id: TopicId::nil(),
+        ..origin.partition()
+    }
 }
 
 impl LimitPlanner {
@@ -128,13 +143,29 @@ impl LimitPlanner {
             return None;
         }
         let mut partitions = PartitionMap::<Share>::default();
-        for (partition, matches) in self.partitions.iter().filter(|(_, matches)| matches.share > 0) {
-            // Messages of two deleted topics can share a sequence number, so there may be fewer numbers than messages.
-            let last_sequence = matches.sequences.nth(matches.share - 1).or(matches.sequences.last()).unwrap_or(0);
+        for (partition, matches) in self
+            .partitions
+            .iter()
+            .filter(|(_, matches)| matches.share > 0)
+        {
+            // Messages of two deleted topics can share a sequence number, so there may be fewer
+            // numbers than messages.
+            let last_sequence = matches
+                .sequences
+                .nth(matches.share - 1)
+                .or(matches.sequences.last())
+                .unwrap_or(0);
             let last_offset = Position::offset_of_sequence(last_sequence).max(matches.last_unknown);
-            *partitions.get_or_default(partition) = Share { left: matches.share, last_sequence, last_offset };
+            *partitions.get_or_default(partition) = Share {
+                left: matches.share,
+                last_sequence,
+                last_offset,
+            };
         }
-        Some(Limit { left: self.limit, partitions })
+        Some(Limit {
+            left: self.limit,
+            partitions,
+        })
     }
 }
 
@@ -143,9 +174,12 @@ impl Limit {
         self.left == 0
     }
 
-    /// Whether the limit certainly leaves out the message that was first written here, which saves fetching it.
+    /// Whether the limit certainly leaves out the message that was first written here, which saves
+    /// fetching it.
     pub fn is_beyond(&self, origin: &Coordinates) -> bool {
-        let share = self.partitions.get(Position::new(origin, TopicId::nil()).partition());
+        let share = self
+            .partitions
+            .get(Position::new(origin, TopicId::nil()).partition());
         share.is_none_or(|share| origin.offset > share.last_offset)
     }
 

@@ -1,4 +1,5 @@
-//! Decides which closed dead letters a scan leaves unread, and counts them as if it had read them. Pure.
+//! Decides which closed dead letters a scan leaves unread, and counts them as if it had read them.
+//! Pure.
 
 use super::Scanner;
 use crate::kafka::Span;
@@ -6,18 +7,22 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::message::State;
 use crate::past::closed::{ClosedDeadLetters, offsets_of};
 
-/// Only reading shows how many closed dead letters match a filter. Up to this many, that number is worth the read.
+/// Only reading shows how many closed dead letters match a filter. Up to this many, that number is
+/// worth the read.
 pub(super) const MAX_READ_TO_COUNT: u64 = 2000;
 
 impl<'a> Scanner<'a> {
     /// Returns `None` if the scan may select closed dead letters, or judges them by another target.
     pub(super) fn closed(&self) -> Option<&'a ClosedDeadLetters> {
-        let takes_only_open = !self.matcher.includes_replayed() && self.classifier.scope.copies_to().is_none();
+        let takes_only_open =
+            !self.matcher.includes_replayed() && self.classifier.scope.copies_to().is_none();
         takes_only_open.then_some(&self.classifier.past.closed)
     }
 
     pub(super) fn skippable(&self, spans: &[Span]) -> PartitionSets {
-        let Some(closed) = self.closed() else { return PartitionSets::new() };
+        let Some(closed) = self.closed() else {
+            return PartitionSets::new();
+        };
         let mut skipped = closed.skipped(spans);
         if self.matcher.filters_headers() {
             if skipped.count() <= MAX_READ_TO_COUNT {
@@ -28,16 +33,26 @@ impl<'a> Scanner<'a> {
         skipped
     }
 
-    /// Returns false if the skipped dead letters must be read after all, to explain why the selection found nothing.
+    /// Returns false if the skipped dead letters must be read after all, to explain why the
+    /// selection found nothing.
     pub(super) fn count_skipped(&mut self, skipped: &PartitionSets) -> bool {
-        let Some(closed) = self.closed().filter(|_| !skipped.is_empty()) else { return true };
+        let Some(closed) = self.closed().filter(|_| !skipped.is_empty()) else {
+            return true;
+        };
         let result = &mut self.result;
         result.skipped.from_other_groups += closed.of_other_groups.intersection(skipped).count();
         if self.matcher.filters_headers() {
             return result.messages > 0 && result.matching.unmatched_addresses.is_empty();
         }
-        let (mut sent, mut dismissed) = (closed.sent.intersection(skipped), closed.dismissed.intersection(skipped));
-        let latest = closed.latest.iter().filter(|(_, partition, offset)| skipped.contains(*partition, *offset)).max();
+        let (mut sent, mut dismissed) = (
+            closed.sent.intersection(skipped),
+            closed.dismissed.intersection(skipped),
+        );
+        let latest = closed
+            .latest
+            .iter()
+            .filter(|(_, partition, offset)| skipped.contains(*partition, *offset))
+            .max();
         if let Some(&(_, partition, offset)) = latest
             && let Some(action) = self.classifier.past.closed_by(partition, offset)
             && (sent.remove(partition, offset) || dismissed.remove(partition, offset))

@@ -1,4 +1,5 @@
-//! The messages that a selection names by offset, in the dead-letter topic or in a source topic. Pure.
+//! The messages that a selection names by offset, in the dead-letter topic or in a source topic.
+//! Pure.
 
 use crate::api::{PartitionRanges, SourceRanges};
 use crate::error::ParseSelectionError;
@@ -9,7 +10,8 @@ use crate::ledger::{Lineage, Partition, PositionSet};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-/// Sorted, non-overlapping offset ranges by partition. They stay ranges, because a user's may span every possible offset.
+/// Sorted, non-overlapping offset ranges by partition. They stay ranges, because a user's may span
+/// every possible offset.
 type Ranges = BTreeMap<i32, Vec<RangeInclusive<i64>>>;
 
 #[derive(Clone, Debug, Default)]
@@ -27,11 +29,18 @@ impl Addresses {
     ) -> Result<Self, ParseSelectionError> {
         let mut addresses = Self::default();
         for entry in dead_letters {
-            addresses.dead_letters.insert(entry.partition, parse(dlq_field, entry.partition, &entry.ranges)?);
+            addresses.dead_letters.insert(
+                entry.partition,
+                parse(dlq_field, entry.partition, &entry.ranges)?,
+            );
         }
         for entry in records {
             let ranges = parse(source_field, entry.partition, &entry.ranges)?;
-            addresses.records.entry(entry.topic.clone()).or_default().insert(entry.partition, ranges);
+            addresses
+                .records
+                .entry(entry.topic.clone())
+                .or_default()
+                .insert(entry.partition, ranges);
         }
         Ok(addresses)
     }
@@ -46,17 +55,25 @@ impl Addresses {
     }
 
     pub fn has_dead_letter(&self, dead_letter: &DeadLetter) -> bool {
-        contains(&self.dead_letters, dead_letter.partition, dead_letter.offset)
+        contains(
+            &self.dead_letters,
+            dead_letter.partition,
+            dead_letter.offset,
+        )
     }
 
     pub fn has_record(&self, at: &Coordinates) -> bool {
-        self.records.get(&at.topic).is_some_and(|ranges| contains(ranges, at.partition, at.offset))
+        self.records
+            .get(&at.topic)
+            .is_some_and(|ranges| contains(ranges, at.partition, at.offset))
     }
 
     pub fn has_replayed_record(&self, lineage: &Lineage) -> bool {
         for (topic, partitions) in &self.records {
             for partition in partitions.keys() {
-                let mut replayed = lineage.offsets_of_any_id(topic, *partition).flat_map(|offsets| offsets.iter());
+                let mut replayed = lineage
+                    .offsets_of_any_id(topic, *partition)
+                    .flat_map(|offsets| offsets.iter());
                 if replayed.any(|offset| contains(partitions, *partition, offset)) {
                     return true;
                 }
@@ -65,19 +82,28 @@ impl Addresses {
         false
     }
 
-    /// Returns the start of each source range that has none of the `seen` records. An open-ended range is ignored, because
-    /// it is meant for future messages.
+    /// Returns the start of each source range that has none of the `seen` records. An open-ended
+    /// range is ignored, because it is meant for future messages.
     pub fn unmatched(&self, seen: &PositionSet) -> Vec<Coordinates> {
         let mut unmatched = Vec::new();
         for (topic, partitions) in &self.records {
             for (&partition, ranges) in partitions {
-                let seen = seen.get(Partition { topic, id: TopicId::nil(), partition });
+                let seen = seen.get(Partition {
+                    topic,
+                    id: TopicId::nil(),
+                    partition,
+                });
                 let is_unmatched = |range: &&RangeInclusive<i64>| {
                     *range.end() < i64::MAX - 1
-                        && seen.is_none_or(|seen| seen.within(*range.start(), range.end() + 1).is_empty())
+                        && seen.is_none_or(|seen| {
+                            seen.within(*range.start(), range.end() + 1).is_empty()
+                        })
                 };
                 unmatched.extend(
-                    ranges.iter().filter(is_unmatched).map(|range| Coordinates::new(topic, partition, *range.start())),
+                    ranges
+                        .iter()
+                        .filter(is_unmatched)
+                        .map(|range| Coordinates::new(topic, partition, *range.start())),
                 );
             }
         }
@@ -92,7 +118,11 @@ impl Addresses {
                 let from = span.from.max(*range.start());
                 let until = span.until.min(range.end().saturating_add(1));
                 if from < until {
-                    clipped.push(Span { partition: span.partition, from, until });
+                    clipped.push(Span {
+                        partition: span.partition,
+                        from,
+                        until,
+                    });
                 }
             }
         }
@@ -101,14 +131,23 @@ impl Addresses {
 }
 
 /// Merges overlapping ranges, so that one binary search finds an offset.
-fn parse(field: &'static str, partition: i32, text: &str) -> Result<Vec<RangeInclusive<i64>>, ParseSelectionError> {
-    let mut ranges =
-        parse_ranges(text).map_err(|source| ParseSelectionError::InvalidRanges { field, partition, source })?;
+fn parse(
+    field: &'static str,
+    partition: i32,
+    text: &str,
+) -> Result<Vec<RangeInclusive<i64>>, ParseSelectionError> {
+    let mut ranges = parse_ranges(text).map_err(|source| ParseSelectionError::InvalidRanges {
+        field,
+        partition,
+        source,
+    })?;
     ranges.sort_by_key(|range| *range.start());
     let mut merged: Vec<RangeInclusive<i64>> = Vec::new();
     for range in ranges {
         match merged.last_mut() {
-            Some(last) if range.start() <= last.end() => *last = *last.start()..=*last.end().max(range.end()),
+            Some(last) if range.start() <= last.end() => {
+                *last = *last.start()..=*last.end().max(range.end())
+            }
             _ => merged.push(range),
         }
     }
@@ -116,7 +155,11 @@ fn parse(field: &'static str, partition: i32, text: &str) -> Result<Vec<RangeInc
 }
 
 fn contains(by_partition: &Ranges, partition: i32, offset: i64) -> bool {
-    let Some(ranges) = by_partition.get(&partition) else { return false };
+    let Some(ranges) = by_partition.get(&partition) else {
+        return false;
+    };
     let index = ranges.partition_point(|range| *range.end() < offset);
-    ranges.get(index).is_some_and(|range| range.contains(&offset))
+    ranges
+        .get(index)
+        .is_some_and(|range| range.contains(&offset))
 }

@@ -1,6 +1,8 @@
-//! Explains which filters of a selection rejected dead letters, and what values those had instead. Pure.
+//! Explains which filters of a selection rejected dead letters, and what values those had instead.
+//! Pure.
 //!
-//! The text goes into a status and into Events, so it never contains keys, payloads or header values.
+//! The text goes into a status and into Events, so it never contains keys, payloads or header
+//! values.
 
 use super::Filter;
 use crate::api::clip;
@@ -31,7 +33,9 @@ impl Misses {
         let missed = self.by_filter.entry(filter).or_default();
         let time = dead_letter.timestamp;
         missed.count += 1;
-        missed.period = Some(missed.period.map_or((time, time), |(first, last)| (first.min(time), last.max(time))));
+        missed.period = Some(missed.period.map_or((time, time), |(first, last)| {
+            (first.min(time), last.max(time))
+        }));
         if missed.examples.len() < MAX_EXAMPLES {
             missed.examples.extend(example(filter, dead_letter));
         }
@@ -51,50 +55,102 @@ impl Misses {
 
     /// Returns the filter's name, in words that suit every surface, and the rest of its sentence.
     fn describe(&self, filter: Filter, missed: &FilterMisses) -> Option<(&'static str, String)> {
-        let examples = missed.examples.iter().cloned().collect::<Vec<_>>().join(", ");
+        let examples = missed
+            .examples
+            .iter()
+            .cloned()
+            .collect::<Vec<_>>()
+            .join(", ");
         let (first, last) = missed.period.unwrap_or_default();
         let error = |case| {
             format!(
-                ": it searches the error text{case}, such as {examples}. To search the message, use the payload search"
+                ": it searches the error text{case}, such as {examples}. To search the message, \
+                 use the payload search"
             )
         };
-        let similar = self.similar_header.as_ref().map(|name| format!("; some have {name:?}")).unwrap_or_default();
+        let similar = self
+            .similar_header
+            .as_ref()
+            .map(|name| format!("; some have {name:?}"))
+            .unwrap_or_default();
         Some(match filter {
-            Filter::Offsets => {
-                ("the offset filter", format!(", such as {examples} (partition@offset in the dead-letter topic)"))
-            }
+            Filter::Offsets => (
+                "the offset filter",
+                format!(", such as {examples} (partition@offset in the dead-letter topic)"),
+            ),
             Filter::SourceOffsets => ("the source offset filter", format!(", such as {examples}")),
-            Filter::ExcludeSourceOffsets => ("the list of source offsets to leave out", String::new()),
-            Filter::Remainder => ("the remainder filter", ": that replay sent them or did not select them".into()),
+            Filter::ExcludeSourceOffsets => {
+                ("the list of source offsets to leave out", String::new())
+            }
+            Filter::Remainder => (
+                "the remainder filter",
+                ": that replay sent them or did not select them".into(),
+            ),
             Filter::Returned => ("the filter on returned messages", String::new()),
-            Filter::Unconfirmed => ("the filter on unconfirmed messages", ": they are not unconfirmed".into()),
+            Filter::Unconfirmed => (
+                "the filter on unconfirmed messages",
+                ": they are not unconfirmed".into(),
+            ),
             Filter::State => ("the state filter", ": they are in another state".into()),
-            Filter::DismissedBy => ("the dismissal filter", ": that dismissal is not what closed them last".into()),
+            Filter::DismissedBy => (
+                "the dismissal filter",
+                ": that dismissal is not what closed them last".into(),
+            ),
             Filter::ExcludeOffsets => ("the list of offsets to leave out", String::new()),
             Filter::Causes => ("the cause filter", format!(": their cause is {examples}")),
             Filter::MessageContains => ("the error search", error(" (case-sensitive)")),
             Filter::ErrorContains => ("the error search", error("")),
-            Filter::MinDeliveries => ("the minimum of deliveries", format!(": their delivery count is {examples}")),
-            Filter::SourceTopics => ("the source topic filter", format!(": they came from {examples}")),
-            Filter::SourcePartitions => {
-                ("the source partition filter", format!(": they came from partition {examples}"))
-            }
-            Filter::DeadLettered => {
-                ("the time filter", format!(": they are from {} to {}", to_second(first), to_second(last)))
-            }
-            Filter::MaxAttempts => ("the maximum of attempts", ": they have reached that many attempts".into()),
-            Filter::MinAttempts => ("the minimum of attempts", ": they have had fewer attempts".into()),
+            Filter::MinDeliveries => (
+                "the minimum of deliveries",
+                format!(": their delivery count is {examples}"),
+            ),
+            Filter::SourceTopics => (
+                "the source topic filter",
+                format!(": they came from {examples}"),
+            ),
+            Filter::SourcePartitions => (
+                "the source partition filter",
+                format!(": they came from partition {examples}"),
+            ),
+            Filter::DeadLettered => (
+                "the time filter",
+                format!(
+                    ": they are from {} to {}",
+                    to_second(first),
+                    to_second(last)
+                ),
+            ),
+            Filter::MaxAttempts => (
+                "the maximum of attempts",
+                ": they have reached that many attempts".into(),
+            ),
+            Filter::MinAttempts => (
+                "the minimum of attempts",
+                ": they have had fewer attempts".into(),
+            ),
             Filter::Keys => (
                 "the key filter",
-                ": a key must match exactly. Write a binary key as 0x and hex digits, or name its encoding".into(),
+                ": a key must match exactly. Write a binary key as 0x and hex digits, or name its \
+                 encoding"
+                    .into(),
             ),
-            Filter::HeaderNames => ("the header filter", format!(": they have no header of that name{similar}")),
-            Filter::HeaderValues => {
-                ("the header filter", ": they have the header with a different value (case-sensitive)".into())
-            }
-            Filter::PayloadContains => ("the payload search", ": they do not contain the text".into()),
+            Filter::HeaderNames => (
+                "the header filter",
+                format!(": they have no header of that name{similar}"),
+            ),
+            Filter::HeaderValues => (
+                "the header filter",
+                ": they have the header with a different value (case-sensitive)".into(),
+            ),
+            Filter::PayloadContains => (
+                "the payload search",
+                ": they do not contain the text".into(),
+            ),
             Filter::Where => ("the expression", String::new()),
-            Filter::Contains => ("the payload search", ": they do not contain the text".into()),
+            Filter::Contains => (
+                "the payload search",
+                ": they do not contain the text".into(),
+            ),
             // The filter report has these, even if other messages match.
             Filter::WhereFailed | Filter::Undecodable | Filter::Hidden => return None,
         })
@@ -106,8 +162,12 @@ fn example(filter: Filter, dead_letter: &DeadLetter) -> Option<String> {
         Filter::Offsets => format!("{}@{}", dead_letter.partition, dead_letter.offset),
         Filter::SourceOffsets => dead_letter.source.stored_at().to_string(),
         Filter::Causes => format!("{:?}", dead_letter.cause),
-        Filter::MessageContains | Filter::ErrorContains => format!("{:?}", clip(&dead_letter.message, 80)),
-        Filter::MinDeliveries => dead_letter.deliveries.map_or("unknown".into(), |count| count.to_string()),
+        Filter::MessageContains | Filter::ErrorContains => {
+            format!("{:?}", clip(&dead_letter.message, 80))
+        }
+        Filter::MinDeliveries => dead_letter
+            .deliveries
+            .map_or("unknown".into(), |count| count.to_string()),
         Filter::SourceTopics => dead_letter.source.stored_at().topic.clone(),
         Filter::SourcePartitions => dead_letter.source.stored_at().partition.to_string(),
         _ => return None,

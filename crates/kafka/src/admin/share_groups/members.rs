@@ -1,13 +1,17 @@
-//! Counts a group's members and finds the topics they read, for each group type that brokers can describe.
+//! Counts a group's members and finds the topics they read, for each group type that brokers can
+//! describe.
 
 use crate::TopicPartition;
 use bytes::Bytes;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup as Consumer;
-use kafka_protocol::messages::describe_groups_response::{DescribedGroup as Classic, DescribedGroupMember};
+use kafka_protocol::messages::describe_groups_response::{
+    DescribedGroup as Classic, DescribedGroupMember,
+};
 use kafka_protocol::messages::share_group_describe_response::DescribedGroup as Share;
 use kafka_protocol::messages::{
-    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribeGroupsRequest, DescribeGroupsResponse,
+    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribeGroupsRequest,
+    DescribeGroupsResponse,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,9 +19,11 @@ use super::{GroupKind, by_group, unless_unknown};
 use crate::admin::{Admin, AdminError, BrokerError};
 use crate::connection::{CheckedBuf, Deadline, FieldError, FieldReader, group_id};
 
-/// The protocol type of classic consumer groups. Other types, such as Kafka Connect's, do not assign partitions.
+/// The protocol type of classic consumer groups. Other types, such as Kafka Connect's, do not
+/// assign partitions.
 const CONSUMER_PROTOCOL: &str = "consumer";
-/// Before version 6, DescribeGroups reports this state instead of an error for a missing group, or one of another type.
+/// Before version 6, DescribeGroups reports this state instead of an error for a missing group, or
+/// one of another type.
 const DEAD: &str = "Dead";
 
 /// A summary of a group's members.
@@ -30,29 +36,46 @@ pub(super) struct Members {
     pub owners: BTreeMap<TopicPartition, String>,
 }
 
-/// Omits groups that no longer exist. Kafka also denies a group if the principal may not describe a topic that a member
-/// reads.
+/// Omits groups that no longer exist. Kafka also denies a group if the principal may not describe a
+/// topic that a member reads.
 type ByGroup = BTreeMap<String, Result<Members, AdminError>>;
 
 impl Admin {
-    /// Counts a group's members, which is 0 if it does not exist. Returns `None` for unsupported types, such as streams
-    /// groups. A consumer group is found even if it has changed its protocol since `kind` was read.
-    pub async fn group_size(&self, group: &str, kind: GroupKind) -> Result<Option<usize>, AdminError> {
+    /// Counts a group's members, which is 0 if it does not exist. Returns `None` for unsupported
+    /// types, such as streams groups. A consumer group is found even if it has changed its protocol
+    /// since `kind` was read.
+    pub async fn group_size(
+        &self,
+        group: &str,
+        kind: GroupKind,
+    ) -> Result<Option<usize>, AdminError> {
         let members = match kind {
-            GroupKind::Share => self.share_members(&[group.to_owned()].into(), self.deadline()).await?.remove(group),
-            GroupKind::Consumer | GroupKind::Classic => self.consumer_group(group).await?.map(|(_, members)| members),
+            GroupKind::Share => self
+                .share_members(&[group.to_owned()].into(), self.deadline())
+                .await?
+                .remove(group),
+            GroupKind::Consumer | GroupKind::Classic => self
+                .consumer_group(group)
+                .await?
+                .map(|(_, members)| members),
             GroupKind::Streams | GroupKind::Other => return Ok(None),
         };
-        Ok(Some(members.transpose()?.map_or(0, |members| members.count)))
+        Ok(Some(
+            members.transpose()?.map_or(0, |members| members.count),
+        ))
     }
 
-    /// Returns the ID of the member that reads each partition. Kafka reports none during a rebalance, for a streams group,
-    /// or if a member also reads a topic that ACLs hide.
-    pub async fn partition_owners(&self, group: &str) -> Result<BTreeMap<TopicPartition, String>, AdminError> {
+    /// Returns the ID of the member that reads each partition. Kafka reports none during a
+    /// rebalance, for a streams group, or if a member also reads a topic that ACLs hide.
+    pub async fn partition_owners(
+        &self,
+        group: &str,
+    ) -> Result<BTreeMap<TopicPartition, String>, AdminError> {
         Ok(self.kind_and_owners(group).await?.1)
     }
 
-    /// Like [`Self::partition_owners`], with the group's type. That is `Other` unless it is a classic or consumer group.
+    /// Like [`Self::partition_owners`], with the group's type. That is `Other` unless it is a
+    /// classic or consumer group.
     pub async fn kind_and_owners(
         &self,
         group: &str,
@@ -64,16 +87,23 @@ impl Admin {
         }
     }
 
-    /// Returns `None` if the group does not exist. It lists all groups only if this is no classic or consumer group.
+    /// Returns `None` if the group does not exist. It lists all groups only if this is no classic
+    /// or consumer group.
     pub async fn group_kind(&self, group: &str) -> Result<Option<GroupKind>, AdminError> {
         if let Some((kind, Ok(_))) = self.consumer_group(group).await? {
             return Ok(Some(kind));
         }
-        Ok(self.groups().await?.into_iter().find(|listed| listed.id == group).map(|listed| listed.kind))
+        Ok(self
+            .groups()
+            .await?
+            .into_iter()
+            .find(|listed| listed.id == group)
+            .map(|listed| listed.kind))
     }
 
-    /// Describes a classic or consumer group, trying its last known type first. Each request finds only groups of its own
-    /// type, so an outdated type costs a request and never changes the result.
+    /// Describes a classic or consumer group, trying its last known type first. Each request finds
+    /// only groups of its own type, so an outdated type costs a request and never changes the
+    /// result.
     async fn consumer_group(
         &self,
         group: &str,
@@ -91,7 +121,8 @@ impl Admin {
                 _ => self.classic_members(&groups, deadline).await,
             };
             match described.map(|mut described| described.remove(group)) {
-                Err(error) | Ok(Some(Err(error))) if kind == GroupKind::Consumer && lacks_protocol(&error) => {}
+                Err(error) | Ok(Some(Err(error)))
+                    if kind == GroupKind::Consumer && lacks_protocol(&error) => {}
                 Err(error) => return Err(error),
                 Ok(None) => {}
                 Ok(Some(members)) => {
@@ -109,7 +140,10 @@ impl Admin {
         groups: &BTreeSet<String>,
         deadline: Deadline,
     ) -> Result<ByGroup, AdminError> {
-        Ok(existing_groups(self.describe_share_groups(groups, deadline).await?, read_share))
+        Ok(existing_groups(
+            self.describe_share_groups(groups, deadline).await?,
+            read_share,
+        ))
     }
 
     pub(super) async fn consumer_members(
@@ -118,14 +152,27 @@ impl Admin {
         deadline: Deadline,
     ) -> Result<ByGroup, AdminError> {
         let request = |ids: &[String]| {
-            ConsumerGroupDescribeRequest::default().with_group_ids(ids.iter().map(|id| group_id(id)).collect())
+            ConsumerGroupDescribeRequest::default()
+                .with_group_ids(ids.iter().map(|id| group_id(id)).collect())
         };
         let split = |response: ConsumerGroupDescribeResponse| {
-            by_group(response.groups, |group| (&group.group_id, group.error_code, group.error_message.as_deref()))
+            by_group(response.groups, |group| {
+                (
+                    &group.group_id,
+                    group.error_code,
+                    group.error_message.as_deref(),
+                )
+            })
         };
         let read = |group: Consumer| {
-            let subscribed = group.members.iter().flat_map(|member| member.subscribed_topic_names.iter());
-            let assigned = group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
+            let subscribed = group
+                .members
+                .iter()
+                .flat_map(|member| member.subscribed_topic_names.iter());
+            let assigned = group
+                .members
+                .iter()
+                .flat_map(|member| &member.assignment.topic_partitions);
             let topics = subscribed.chain(assigned.map(|topic| &topic.topic_name));
             Members {
                 count: group.members.len(),
@@ -133,7 +180,11 @@ impl Admin {
                 owners: consumer_owners(&group),
             }
         };
-        Ok(existing_groups(self.request_groups(groups, deadline, request, split).await?, read))
+        Ok(existing_groups(
+            self.request_groups(groups, deadline, request, split)
+                .await?,
+            read,
+        ))
     }
 
     pub(super) async fn classic_members(
@@ -141,13 +192,27 @@ impl Admin {
         groups: &BTreeSet<String>,
         deadline: Deadline,
     ) -> Result<ByGroup, AdminError> {
-        let request =
-            |ids: &[String]| DescribeGroupsRequest::default().with_groups(ids.iter().map(|id| group_id(id)).collect());
-        let split = |response: DescribeGroupsResponse| {
-            by_group(response.groups, |group| (&group.group_id, group.error_code, group.error_message.as_deref()))
+        let request = |ids: &[String]| {
+            DescribeGroupsRequest::default()
+                .with_groups(ids.iter().map(|id| group_id(id)).collect())
         };
-        let mut described = self.request_groups(groups, deadline, request, split).await?;
-        described.retain(|_, group| !group.as_ref().is_ok_and(|group| group.group_state.as_str() == DEAD));
+        let split = |response: DescribeGroupsResponse| {
+            by_group(response.groups, |group| {
+                (
+                    &group.group_id,
+                    group.error_code,
+                    group.error_message.as_deref(),
+                )
+            })
+        };
+        let mut described = self
+            .request_groups(groups, deadline, request, split)
+            .await?;
+        described.retain(|_, group| {
+            !group
+                .as_ref()
+                .is_ok_and(|group| group.group_state.as_str() == DEAD)
+        });
         Ok(existing_groups(described, read_classic))
     }
 }
@@ -155,10 +220,15 @@ impl Admin {
 /// Whether the brokers predate the consumer protocol (KIP-848), or have it turned off.
 fn lacks_protocol(error: &AdminError) -> bool {
     error.is_unsupported()
-        || error.broker_error().is_some_and(|error| error.code == ResponseError::UnsupportedVersion.code())
+        || error
+            .broker_error()
+            .is_some_and(|error| error.code == ResponseError::UnsupportedVersion.code())
 }
 
-fn existing_groups<G>(described: BTreeMap<String, Result<G, BrokerError>>, read: impl Fn(G) -> Members) -> ByGroup {
+fn existing_groups<G>(
+    described: BTreeMap<String, Result<G, BrokerError>>,
+    read: impl Fn(G) -> Members,
+) -> ByGroup {
     let members = |(id, group): (String, _)| {
         let group = unless_unknown(&id, group).transpose()?;
         Some((id, group.map(&read)))
@@ -167,8 +237,14 @@ fn existing_groups<G>(described: BTreeMap<String, Result<G, BrokerError>>, read:
 }
 
 pub(super) fn read_share(group: Share) -> Members {
-    let subscribed = group.members.iter().flat_map(|member| member.subscribed_topic_names.iter());
-    let assigned = group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
+    let subscribed = group
+        .members
+        .iter()
+        .flat_map(|member| member.subscribed_topic_names.iter());
+    let assigned = group
+        .members
+        .iter()
+        .flat_map(|member| &member.assignment.topic_partitions);
     let topics = subscribed.chain(assigned.map(|topic| &topic.topic_name));
     Members {
         count: group.members.len(),
@@ -182,7 +258,10 @@ fn consumer_owners(group: &Consumer) -> BTreeMap<TopicPartition, String> {
     for member in &group.members {
         for topic in &member.assignment.topic_partitions {
             for partition in &topic.partitions {
-                owners.insert(TopicPartition::new(topic.topic_name.as_str(), *partition), member.member_id.to_string());
+                owners.insert(
+                    TopicPartition::new(topic.topic_name.as_str(), *partition),
+                    member.member_id.to_string(),
+                );
             }
         }
     }
@@ -190,15 +269,26 @@ fn consumer_owners(group: &Consumer) -> BTreeMap<TopicPartition, String> {
 }
 
 fn read_classic(group: Classic) -> Members {
-    let mut members = Members { count: group.members.len(), ..Members::default() };
+    let mut members = Members {
+        count: group.members.len(),
+        ..Members::default()
+    };
     if group.protocol_type.as_str() != CONSUMER_PROTOCOL {
         return members;
     }
     for member in &group.members {
-        members.topics.extend(read_metadata(member, &member.member_metadata, read_subscription));
-        for (topic, partitions) in read_metadata(member, &member.member_assignment, read_assignment) {
+        members.topics.extend(read_metadata(
+            member,
+            &member.member_metadata,
+            read_subscription,
+        ));
+        for (topic, partitions) in read_metadata(member, &member.member_assignment, read_assignment)
+        {
             for partition in partitions {
-                members.owners.insert(TopicPartition::new(&topic, partition), member.member_id.to_string());
+                members.owners.insert(
+                    TopicPartition::new(&topic, partition),
+                    member.member_id.to_string(),
+                );
             }
             members.topics.insert(topic);
         }
@@ -242,27 +332,44 @@ mod tests {
     use kafka_protocol::protocol::StrBytes;
 
     const SUBSCRIPTION: &[u8] = b"\0\x01\0\0\0\x02\0\x01a\0\x01b\xff\xff\xff\xff\0\0\0\0";
-    const ASSIGNMENT: &[u8] = b"\0\x01\0\0\0\x01\0\x01c\0\0\0\x02\0\0\0\0\0\0\0\x01\xff\xff\xff\xff";
+    const ASSIGNMENT: &[u8] =
+        b"\0\x01\0\0\0\x01\0\x01c\0\0\0\x02\0\0\0\0\0\0\0\x01\xff\xff\xff\xff";
 
-    fn classic(protocol: &'static str, metadata: &'static [u8], assignment: &'static [u8]) -> Members {
+    fn classic(
+        protocol: &'static str,
+        metadata: &'static [u8],
+        assignment: &'static [u8],
+    ) -> Members {
         let member = DescribedGroupMember::default()
             .with_member_metadata(Bytes::from_static(metadata))
             .with_member_assignment(Bytes::from_static(assignment));
-        let group =
-            Classic::default().with_protocol_type(StrBytes::from_static_str(protocol)).with_members(vec![member]);
+        let group = Classic::default()
+            .with_protocol_type(StrBytes::from_static_str(protocol))
+            .with_members(vec![member]);
         read_classic(group)
     }
 
     #[test]
     fn classic_topics_include_subscription_and_assignment() {
         let members = classic("consumer", SUBSCRIPTION, ASSIGNMENT);
-        assert_eq!((members.count, members.topics), (1, ["a", "b", "c"].map(String::from).into()));
+        assert_eq!(
+            (members.count, members.topics),
+            (1, ["a", "b", "c"].map(String::from).into())
+        );
     }
 
     #[test]
     fn other_protocols_and_garbage_are_ignored() {
-        assert!(classic("connect", SUBSCRIPTION, ASSIGNMENT).topics.is_empty());
-        assert!(classic("consumer", b"", b"\0\x01\x7f\xff\xff\xff").topics.is_empty());
+        assert!(
+            classic("connect", SUBSCRIPTION, ASSIGNMENT)
+                .topics
+                .is_empty()
+        );
+        assert!(
+            classic("consumer", b"", b"\0\x01\x7f\xff\xff\xff")
+                .topics
+                .is_empty()
+        );
         assert_eq!(classic("consumer", b"\xff", ASSIGNMENT).topics.len(), 1);
     }
 }

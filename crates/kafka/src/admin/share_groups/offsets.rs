@@ -1,5 +1,5 @@
-//! Reads share group offsets and lag. kafka-protocol lacks version 1 of DescribeShareGroupOffsets, so it is decoded
-//! here.
+//! Reads share group offsets and lag. kafka-protocol lacks version 1 of DescribeShareGroupOffsets,
+//! so it is decoded here.
 
 use bytes::BytesMut;
 use kafka_protocol::messages::describe_share_group_offsets_request::{
@@ -13,7 +13,9 @@ use std::time::Duration;
 use super::describe_acl;
 use crate::TopicPartition;
 use crate::admin::{Admin, AdminError, BrokerError};
-use crate::connection::{Call, CheckedBuf, Deadline, FieldError, FieldReader, group_id, topic_name};
+use crate::connection::{
+    Call, CheckedBuf, Deadline, FieldError, FieldReader, group_id, topic_name,
+};
 
 /// The version that adds lag (KIP-1226).
 const LAG_VERSION: i16 = 1;
@@ -21,22 +23,24 @@ const LAG_VERSION: i16 = 1;
 /// A share group's progress in one partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ShareOffset {
-    /// The start offset, or `None` if the group has not started the partition. It trails by one state write,
-    /// indefinitely when idle.
+    /// The start offset, or `None` if the group has not started the partition. It trails by one
+    /// state write, indefinitely when idle.
     pub start: Option<i64>,
-    /// The number of records that are neither settled nor archived, or `None` if the broker does not know.
+    /// The number of records that are neither settled nor archived, or `None` if the broker does
+    /// not know.
     pub lag: Option<i64>,
 }
 
 pub type ShareOffsets = BTreeMap<TopicPartition, ShareOffset>;
 
-/// The partitions to request for each group. `None` requests all partitions for which the group has an offset.
+/// The partitions to request for each group. `None` requests all partitions for which the group has
+/// an offset.
 type RequestedPartitions = BTreeMap<String, Option<BTreeSet<TopicPartition>>>;
 
 impl Admin {
-    /// Reads a share group's offsets. A group that does not exist has none. Without `partitions`, the broker returns
-    /// all offsets and silently omits topics that the principal may not describe. Naming such a topic in `partitions`
-    /// is an error.
+    /// Reads a share group's offsets. A group that does not exist has none. Without `partitions`,
+    /// the broker returns all offsets and silently omits topics that the principal may not
+    /// describe. Naming such a topic in `partitions` is an error.
     pub async fn share_group_offsets(
         &self,
         group: &str,
@@ -44,19 +48,31 @@ impl Admin {
     ) -> Result<ShareOffsets, AdminError> {
         let requested = RequestedPartitions::from([(group.into(), partitions.cloned())]);
         let request = |groups: &[String]| DescribeOffsets::new(groups, &requested);
-        let split = |response: Vec<GroupOffsets>| response.into_iter().map(GroupOffsets::read).collect();
-        let mut offsets = self.request_groups(&BTreeSet::from([group.into()]), self.deadline(), request, split).await?;
+        let split =
+            |response: Vec<GroupOffsets>| response.into_iter().map(GroupOffsets::read).collect();
+        let mut offsets = self
+            .request_groups(
+                &BTreeSet::from([group.into()]),
+                self.deadline(),
+                request,
+                split,
+            )
+            .await?;
         let action = || format!("read the offsets of share group {group}");
         match offsets.remove(group) {
-            Some(offsets) => {
-                offsets.map_err(|broker_error| AdminError::rejected(action(), describe_acl(group), broker_error))
-            }
-            None => Err(AdminError::IncompleteResponse { action: action(), what: "the group".into() }),
+            Some(offsets) => offsets.map_err(|broker_error| {
+                AdminError::rejected(action(), describe_acl(group), broker_error)
+            }),
+            None => Err(AdminError::IncompleteResponse {
+                action: action(),
+                what: "the group".into(),
+            }),
         }
     }
 
-    /// Returns the topics in which each group has offsets, including partitions that are currently leaderless. Groups
-    /// are queried one at a time, because concurrent requests stall the coordinator (see `MAY_STALL`).
+    /// Returns the topics in which each group has offsets, including partitions that are currently
+    /// leaderless. Groups are queried one at a time, because concurrent requests stall the
+    /// coordinator (see `MAY_STALL`).
     pub(super) async fn share_topics_within(
         &self,
         groups: &BTreeSet<String>,
@@ -66,9 +82,14 @@ impl Admin {
         for group in groups {
             let requested = RequestedPartitions::from([(group.clone(), None)]);
             let request = |groups: &[String]| DescribeOffsets::new(groups, &requested);
-            let split = |response: Vec<GroupOffsets>| response.into_iter().map(GroupOffsets::topics).collect();
+            let split = |response: Vec<GroupOffsets>| {
+                response.into_iter().map(GroupOffsets::topics).collect()
+            };
             let group = BTreeSet::from([group.clone()]);
-            topics.extend(self.request_groups(&group, Deadline::within(timeout), request, split).await?);
+            topics.extend(
+                self.request_groups(&group, Deadline::within(timeout), request, split)
+                    .await?,
+            );
         }
         Ok(topics)
     }
@@ -95,20 +116,33 @@ struct PartitionOffset {
 impl DescribeOffsets {
     fn new(groups: &[String], requested: &RequestedPartitions) -> Self {
         let group = |id: &String| {
-            let topics = requested.get(id).and_then(|partitions| partitions.as_ref()).map(topics);
-            DescribeShareGroupOffsetsRequestGroup::default().with_group_id(group_id(id)).with_topics(topics)
+            let topics = requested
+                .get(id)
+                .and_then(|partitions| partitions.as_ref())
+                .map(topics);
+            DescribeShareGroupOffsetsRequestGroup::default()
+                .with_group_id(group_id(id))
+                .with_topics(topics)
         };
-        Self(DescribeShareGroupOffsetsRequest::default().with_groups(groups.iter().map(group).collect()))
+        Self(
+            DescribeShareGroupOffsetsRequest::default()
+                .with_groups(groups.iter().map(group).collect()),
+        )
     }
 }
 
 fn topics(partitions: &BTreeSet<TopicPartition>) -> Vec<DescribeShareGroupOffsetsRequestTopic> {
     let mut by_topic = BTreeMap::<&str, Vec<i32>>::new();
     for partition in partitions {
-        by_topic.entry(&partition.topic).or_default().push(partition.partition);
+        by_topic
+            .entry(&partition.topic)
+            .or_default()
+            .push(partition.partition);
     }
     let topic = |(name, partitions)| {
-        DescribeShareGroupOffsetsRequestTopic::default().with_topic_name(topic_name(name)).with_partitions(partitions)
+        DescribeShareGroupOffsetsRequestTopic::default()
+            .with_topic_name(topic_name(name))
+            .with_partitions(partitions)
     };
     by_topic.into_iter().map(topic).collect()
 }
@@ -117,9 +151,10 @@ impl Call for DescribeOffsets {
     type Response = Vec<GroupOffsets>;
     const API: ApiKey = ApiKey::DescribeShareGroupOffsets;
     const VERSIONS: (i16, i16) = (0, LAG_VERSION);
-    /// To compute lag, the coordinator looks up log end offsets. Kafka 4.4.0 drops such a lookup if it arrives while
-    /// another is about to be sent, and retries it after two seconds or more. Each partition also costs one read of the
-    /// group's state, and the coordinator performs these sequentially, at a few thousand per second.
+    /// To compute lag, the coordinator looks up log end offsets. Kafka 4.4.0 drops such a lookup if
+    /// it arrives while another is about to be sent, and retries it after two seconds or more. Each
+    /// partition also costs one read of the group's state, and the coordinator performs these
+    /// sequentially, at a few thousand per second.
     const MAY_STALL: bool = true;
 
     fn write(&self, out: &mut BytesMut, _version: i16) -> Result<(), String> {
@@ -143,7 +178,11 @@ fn read_group(fields: &mut FieldReader, version: i16) -> Result<GroupOffsets, Fi
     let topics = fields.compact_array(|fields| read_topic(fields, version))?;
     let broker_error = read_error(fields)?;
     fields.tags()?;
-    Ok(GroupOffsets { group, partitions: topics.into_iter().flatten().collect(), broker_error })
+    Ok(GroupOffsets {
+        group,
+        partitions: topics.into_iter().flatten().collect(),
+        broker_error,
+    })
 }
 
 fn read_topic(fields: &mut FieldReader, version: i16) -> Result<Vec<PartitionOffset>, FieldError> {
@@ -154,17 +193,28 @@ fn read_topic(fields: &mut FieldReader, version: i16) -> Result<Vec<PartitionOff
     Ok(partitions)
 }
 
-fn read_partition(fields: &mut FieldReader, topic: &str, version: i16) -> Result<PartitionOffset, FieldError> {
+fn read_partition(
+    fields: &mut FieldReader,
+    topic: &str,
+    version: i16,
+) -> Result<PartitionOffset, FieldError> {
     let partition = TopicPartition::new(topic, fields.i32()?);
     let start = fields.i64()?;
     let _leader_epoch = fields.i32()?;
-    let lag = if version >= LAG_VERSION { fields.i64()? } else { -1 };
+    let lag = if version >= LAG_VERSION {
+        fields.i64()?
+    } else {
+        -1
+    };
     let broker_error = read_error(fields)?;
     fields.tags()?;
     let non_negative = |number: i64| Some(number).filter(|number| *number >= 0);
     Ok(PartitionOffset {
         partition,
-        offset: ShareOffset { start: non_negative(start), lag: non_negative(lag) },
+        offset: ShareOffset {
+            start: non_negative(start),
+            lag: non_negative(lag),
+        },
         broker_error,
     })
 }
@@ -181,17 +231,31 @@ impl GroupOffsets {
         let offsets = match self.broker_error {
             Some(broker_error) if broker_error.is_unknown() => Ok(ShareOffsets::new()),
             Some(broker_error) => Err(broker_error),
-            None => self.partitions.into_iter().filter_map(PartitionOffset::read).collect(),
+            None => self
+                .partitions
+                .into_iter()
+                .filter_map(PartitionOffset::read)
+                .collect(),
         };
         (self.group, offsets)
     }
 
     fn topics(self) -> (String, Result<BTreeSet<String>, BrokerError>) {
-        let exists = |entry: &PartitionOffset| !entry.broker_error.as_ref().is_some_and(BrokerError::is_unknown);
+        let exists = |entry: &PartitionOffset| {
+            !entry
+                .broker_error
+                .as_ref()
+                .is_some_and(BrokerError::is_unknown)
+        };
         let topics = match self.broker_error {
             Some(broker_error) if broker_error.is_unknown() => Ok(BTreeSet::new()),
             Some(broker_error) => Err(broker_error),
-            None => Ok(self.partitions.into_iter().filter(exists).map(|entry| entry.partition.topic).collect()),
+            None => Ok(self
+                .partitions
+                .into_iter()
+                .filter(exists)
+                .map(|entry| entry.partition.topic)
+                .collect()),
         };
         (self.group, topics)
     }
@@ -252,7 +316,12 @@ mod tests {
 
     #[test]
     fn version_1_has_lag() {
-        let offsets = only(response(1, 0, &[(0, 5, 0, 0), (1, -1, -1, 0), (2, 9, 4, 0)])).unwrap();
+        let offsets = only(response(
+            1,
+            0,
+            &[(0, 5, 0, 0), (1, -1, -1, 0), (2, 9, 4, 0)],
+        ))
+        .unwrap();
         let at = |partition| offsets[&TopicPartition::new("t", partition)];
         assert_eq!(at(0), offset(Some(5), Some(0)));
         assert_eq!(at(1), offset(None, None));
@@ -268,7 +337,12 @@ mod tests {
     #[test]
     fn omits_unknown_and_reports_denied() {
         assert!(only(response(1, 69, &[])).unwrap().is_empty());
-        assert_eq!(only(response(1, 0, &[(0, 5, 0, 0), (1, -1, -1, 3)])).unwrap().len(), 1);
+        assert_eq!(
+            only(response(1, 0, &[(0, 5, 0, 0), (1, -1, -1, 3)]))
+                .unwrap()
+                .len(),
+            1
+        );
         assert!(
             only(response(1, 0, &[(0, 5, 0, 0), (1, -1, -1, 29)]))
                 .is_err_and(|broker_error| broker_error.is_not_authorized())
@@ -280,19 +354,35 @@ mod tests {
     fn leaderless_partition_counts_as_offset() {
         const LEADER_NOT_AVAILABLE: i16 = 5;
         let topics = |partitions: &[_]| response(1, 0, partitions).remove(0).topics().1;
-        assert_eq!(topics(&[(0, -1, -1, LEADER_NOT_AVAILABLE)]).unwrap(), BTreeSet::from(["t".to_string()]));
-        assert!(topics(&[(0, -1, -1, 3)]).unwrap().is_empty(), "an unknown partition does not count");
+        assert_eq!(
+            topics(&[(0, -1, -1, LEADER_NOT_AVAILABLE)]).unwrap(),
+            BTreeSet::from(["t".to_string()])
+        );
+        assert!(
+            topics(&[(0, -1, -1, 3)]).unwrap().is_empty(),
+            "an unknown partition does not count"
+        );
     }
 
     #[test]
     fn request_selects_some_or_all_partitions() {
-        let some =
-            BTreeSet::from([TopicPartition::new("t", 1), TopicPartition::new("t", 0), TopicPartition::new("u", 0)]);
+        let some = BTreeSet::from([
+            TopicPartition::new("t", 1),
+            TopicPartition::new("t", 0),
+            TopicPartition::new("u", 0),
+        ]);
         let requested = BTreeMap::from([("all".into(), None), ("some".into(), Some(some))]);
-        let DescribeOffsets(request) = DescribeOffsets::new(&["all".into(), "some".into()], &requested);
+        let DescribeOffsets(request) =
+            DescribeOffsets::new(&["all".into(), "some".into()], &requested);
         assert_eq!(request.groups[0].topics, None);
         let topics = request.groups[1].topics.as_ref().unwrap();
-        assert_eq!(topics.iter().map(|t| t.partitions.clone()).collect::<Vec<_>>(), [vec![0, 1], vec![0]]);
+        assert_eq!(
+            topics
+                .iter()
+                .map(|t| t.partitions.clone())
+                .collect::<Vec<_>>(),
+            [vec![0, 1], vec![0]]
+        );
     }
 
     proptest! {

@@ -1,5 +1,5 @@
-//! Parses PEM, tolerating damage from editors, templates and `cat`. Errors from rustls quote the input, so they are
-//! never exposed.
+//! Parses PEM, tolerating damage from editors, templates and `cat`. Errors from rustls quote the
+//! input, so they are never exposed.
 
 use super::TlsError;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -9,10 +9,22 @@ const DASHES: &str = "-----";
 
 /// Markers of common mistakes, each with a hint.
 const HINTS: [(&str, &str); 6] = [
-    ("LS0tLS1CRUdJT", "it is base64-encoded twice; decode it once with base64 -d"),
-    ("BEGIN PKCS7", "it is PKCS#7; convert it with openssl pkcs7 -print_certs -in FILE"),
-    ("BEGIN TRUSTED CERTIFICATE", "it is in OpenSSL's own format; convert it with openssl x509 -in FILE"),
-    ("CERTIFICATE REQUEST", "it is a certificate signing request; have a CA sign it"),
+    (
+        "LS0tLS1CRUdJT",
+        "it is base64-encoded twice; decode it once with base64 -d",
+    ),
+    (
+        "BEGIN PKCS7",
+        "it is PKCS#7; convert it with openssl pkcs7 -print_certs -in FILE",
+    ),
+    (
+        "BEGIN TRUSTED CERTIFICATE",
+        "it is in OpenSSL's own format; convert it with openssl x509 -in FILE",
+    ),
+    (
+        "CERTIFICATE REQUEST",
+        "it is a certificate signing request; have a CA sign it",
+    ),
     ("—", "an editor has changed its dashes; copy it again"),
     ("–", "an editor has changed its dashes; copy it again"),
 ];
@@ -23,26 +35,40 @@ pub fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, TlsError
     let parsed: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
     let parsed = parsed.map_err(|_| TlsError::InvalidCertificate)?;
     if parsed.is_empty() {
-        return Err(TlsError::NoCertificate(hint(&text).unwrap_or("it has no line -----BEGIN CERTIFICATE-----")));
+        return Err(TlsError::NoCertificate(
+            hint(&text).unwrap_or("it has no line -----BEGIN CERTIFICATE-----"),
+        ));
     }
     Ok(parsed)
 }
 
 pub fn key(text: &str) -> Result<PrivateKeyDer<'static>, TlsError> {
     if text.contains("BEGIN ENCRYPTED") || text.contains("4,ENCRYPTED") {
-        return Err(TlsError::NoKey("it is password-protected; decrypt it with openssl pkey -in FILE"));
+        return Err(TlsError::NoKey(
+            "it is password-protected; decrypt it with openssl pkey -in FILE",
+        ));
     }
-    let missing = || TlsError::NoKey(hint(text).unwrap_or("it has no complete -----BEGIN PRIVATE KEY----- block"));
+    let missing = || {
+        TlsError::NoKey(
+            hint(text).unwrap_or("it has no complete -----BEGIN PRIVATE KEY----- block"),
+        )
+    };
     PrivateKeyDer::from_pem_slice(normalize(text).as_bytes()).map_err(|_| missing())
 }
 
 fn hint(text: &str) -> Option<&'static str> {
-    HINTS.into_iter().find(|(marker, _)| text.contains(marker)).map(|(_, hint)| hint)
+    HINTS
+        .into_iter()
+        .find(|(marker, _)| text.contains(marker))
+        .map(|(_, hint)| hint)
 }
 
 /// Puts each BEGIN and END marker on its own line and removes all whitespace between the markers.
 fn normalize(text: &str) -> String {
-    let text = text.replace("\\n", "\n").replace("\\r", "\n").replace('\u{a0}', " ");
+    let text = text
+        .replace("\\n", "\n")
+        .replace("\\r", "\n")
+        .replace('\u{a0}', " ");
     let line = |part: &str| {
         if part.starts_with("BEGIN ") || part.starts_with("END ") {
             format!("{DASHES}{part}{DASHES}\n")

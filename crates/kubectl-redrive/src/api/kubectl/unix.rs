@@ -16,9 +16,10 @@ use tokio::process::Command;
 use tower::Layer;
 use uuid::Uuid;
 
-/// The proxy must survive Ctrl-C, after which commands still clean up, but must never outlive the plugin. So a shell ignores
-/// signals on its behalf, and kills it when stdin closes, which happens even if the plugin is killed. The proxy keeps the
-/// terminal for a credential plugin's prompts. The arguments are the directory, the proxy's stdin, and its command line.
+/// The proxy must survive Ctrl-C, after which commands still clean up, but must never outlive the
+/// plugin. So a shell ignores signals on its behalf, and kills it when stdin closes, which happens
+/// even if the plugin is killed. The proxy keeps the terminal for a credential plugin's prompts.
+/// The arguments are the directory, the proxy's stdin, and its command line.
 const SUPERVISOR: &str = r#"
 trap '' INT HUP TERM
 directory=$1 input=$2
@@ -51,10 +52,21 @@ impl Endpoint {
     }
 
     pub fn proxy_command(&self, kubectl: OsString) -> Command {
-        let input = if stdin().is_terminal() && File::open(TERMINAL).is_ok() { TERMINAL } else { "/dev/null" };
+        let input = if stdin().is_terminal() && File::open(TERMINAL).is_ok() {
+            TERMINAL
+        } else {
+            "/dev/null"
+        };
         let mut command = Command::new("/bin/sh");
-        command.args(["-c", SUPERVISOR, "sh"]).arg(&self.directory).arg(input).stdin(Stdio::piped());
-        command.arg(kubectl).args(["proxy", "--unix-socket"]).arg(self.socket());
+        command
+            .args(["-c", SUPERVISOR, "sh"])
+            .arg(&self.directory)
+            .arg(input)
+            .stdin(Stdio::piped());
+        command
+            .arg(kubectl)
+            .args(["proxy", "--unix-socket"])
+            .arg(self.socket());
         command
     }
 
@@ -64,7 +76,8 @@ impl Endpoint {
             let socket = socket.clone();
             Box::pin(async move { UnixStream::connect(socket).await.map(TokioIo::new) })
         };
-        let http = legacy::Client::builder(TokioExecutor::new()).build::<_, Body>(tower::service_fn(connect));
+        let http = legacy::Client::builder(TokioExecutor::new())
+            .build::<_, Body>(tower::service_fn(connect));
         let base_uri = Config::new(http::Uri::from_static("http://localhost")).base_uri_layer();
         Ok(Client::new(base_uri.layer(http), "default"))
     }

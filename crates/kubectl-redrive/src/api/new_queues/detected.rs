@@ -17,14 +17,25 @@ pub struct Detected {
 }
 
 impl Detected {
-    pub fn new(group: &str, topic: &DiscoveredTopic, format: DeadLetterFormat, can_find_originals: bool) -> Self {
+    pub fn new(
+        group: &str,
+        topic: &DiscoveredTopic,
+        format: DeadLetterFormat,
+        can_find_originals: bool,
+    ) -> Self {
         let inferred = match &topic.inference {
-            Some(Inference::Mapping(inferred)) if format == DeadLetterFormat::Custom => Some((**inferred).clone()),
+            Some(Inference::Mapping(inferred)) if format == DeadLetterFormat::Custom => {
+                Some((**inferred).clone())
+            }
             _ => None,
         };
         let may_lack_position = match (format, &inferred) {
-            (_, Some(InferredMapping { mapping, .. })) => !mapping.has_position() || mapping.position_optional,
-            (DeadLetterFormat::Connect, _) => !matches!(topic.content, TopicContent::DeadLetters(_)),
+            (_, Some(InferredMapping { mapping, .. })) => {
+                !mapping.has_position() || mapping.position_optional
+            }
+            (DeadLetterFormat::Connect, _) => {
+                !matches!(topic.content, TopicContent::DeadLetters(_))
+            }
             _ => format == DeadLetterFormat::Custom,
         };
         Self {
@@ -33,7 +44,11 @@ impl Detected {
             format,
             inferred,
             finds_originals: may_lack_position && can_find_originals,
-            retry_topics: if format == DeadLetterFormat::Connect { Vec::new() } else { topic.retry_topics.clone() },
+            retry_topics: if format == DeadLetterFormat::Connect {
+                Vec::new()
+            } else {
+                topic.retry_topics.clone()
+            },
         }
     }
 
@@ -44,9 +59,16 @@ impl Detected {
     pub fn spec(&self) -> Value {
         let mut spec = json!({"format": self.format});
         if self.format == DeadLetterFormat::Custom {
-            spec["custom"] = self.inferred.as_ref().map_or(json!({}), |inferred| json!(inferred.mapping));
+            spec["custom"] = self
+                .inferred
+                .as_ref()
+                .map_or(json!({}), |inferred| json!(inferred.mapping));
         }
-        if let Some(inferred) = self.inferred.as_ref().filter(|inferred| !inferred.source_topics.is_empty()) {
+        if let Some(inferred) = self
+            .inferred
+            .as_ref()
+            .filter(|inferred| !inferred.source_topics.is_empty())
+        {
             spec["sourceTopics"] = json!(inferred.source_topics);
         }
         if self.finds_originals {
@@ -66,8 +88,12 @@ impl Detected {
                 spec[field] = Value::Null;
             }
         }
-        let patch = json!({"metadata": {"annotations": {FORMAT_PENDING: null}}, "spec": spec}).to_string();
+        let patch =
+            json!({"metadata": {"annotations": {FORMAT_PENDING: null}}, "spec": spec}).to_string();
         let (namespace, name, patch) = (queue.namespace(), queue.name(), shell_quote(&patch));
-        format!("kubectl -n {namespace} patch consumergroupdlq {name} {FIELD_MANAGER_FLAG} --type=merge -p {patch}")
+        format!(
+            "kubectl -n {namespace} patch consumergroupdlq {name} {FIELD_MANAGER_FLAG} \
+             --type=merge -p {patch}"
+        )
     }
 }

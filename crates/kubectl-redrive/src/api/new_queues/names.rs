@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 const MAX_DERIVED_LENGTH: usize = 63;
 const HASH_LENGTH: usize = 6;
 
-/// The queue names in a namespace. They are unique across both kinds, so that commands need not name the kind.
+/// The queue names in a namespace. They are unique across both kinds, so that commands need not
+/// name the kind.
 pub struct Names(BTreeSet<String>);
 
 impl Names {
@@ -17,11 +18,20 @@ impl Names {
     }
 
     pub fn claim(&mut self, name: &str) -> Result<String, String> {
-        if name.len() > 253 || name.split('.').any(|label| label.is_empty() || simplify(label) != label) {
-            return Err(format!("--name takes lowercase letters, digits, '-' and '.', such as {}.", self.derive(name)));
+        if name.len() > 253
+            || name
+                .split('.')
+                .any(|label| label.is_empty() || simplify(label) != label)
+        {
+            return Err(format!(
+                "--name takes lowercase letters, digits, '-' and '.', such as {}.",
+                self.derive(name)
+            ));
         }
         if !self.0.insert(name.into()) {
-            return Err(format!("there is a queue named {name} already. Choose another --name."));
+            return Err(format!(
+                "there is a queue named {name} already. Choose another --name."
+            ));
         }
         Ok(name.into())
     }
@@ -38,21 +48,43 @@ impl Names {
     }
 }
 
-/// Returns the name of a share group's dead-letter topic. Kafka limits the characters of a topic, but not those of a group.
+/// Returns the name of a share group's dead-letter topic. Kafka limits the characters of a topic,
+/// but not those of a group.
 pub fn topic(prefix: &str, group: &str) -> String {
     let default = format!("{prefix}{group}");
-    if is_topic_name(&default) { default } else { format!("{prefix}{}", with_hash(group, group)) }
+    if is_topic_name(&default) {
+        default
+    } else {
+        format!("{prefix}{}", with_hash(group, group))
+    }
 }
 
 /// Keeps ASCII letters and digits, in lowercase, and puts hyphens in place of the rest.
 pub fn simplify(id: &str) -> String {
-    id.to_ascii_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), "-").trim_matches('-').into()
+    id.to_ascii_lowercase()
+        .replace(|c: char| !c.is_ascii_alphanumeric(), "-")
+        .trim_matches('-')
+        .into()
 }
 
 fn with_hash(id: &str, seed: &str) -> String {
-    let stem: String = simplify(id).chars().take(MAX_DERIVED_LENGTH - HASH_LENGTH - 1).collect();
-    let hash: Vec<_> = Sha256::digest(seed)[..HASH_LENGTH / 2].iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("{}-{}", if stem.is_empty() { "group" } else { stem.trim_end_matches('-') }, hash.concat())
+    let stem: String = simplify(id)
+        .chars()
+        .take(MAX_DERIVED_LENGTH - HASH_LENGTH - 1)
+        .collect();
+    let hash: Vec<_> = Sha256::digest(seed)[..HASH_LENGTH / 2]
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect();
+    format!(
+        "{}-{}",
+        if stem.is_empty() {
+            "group"
+        } else {
+            stem.trim_end_matches('-')
+        },
+        hash.concat()
+    )
 }
 
 #[cfg(test)]

@@ -1,6 +1,8 @@
 //! Plans the queue of a share group.
 
-use super::{Isolation, Names, Plan, Planner, Settings, check_group, full_name, names, new_group_warning};
+use super::{
+    Isolation, Names, Plan, Planner, Settings, check_group, full_name, names, new_group_warning,
+};
 use crate::args::Retention;
 use redrive_api::dlq_query::DiscoveredGroup;
 use redrive_api::{Provisioner, QueueKind};
@@ -13,11 +15,18 @@ impl Planner<'_> {
         names: &mut Names,
         plan: &mut Plan,
     ) -> Result<(), String> {
-        let named_topic = self.args.dead_letter_topic.as_ref().filter(|_| self.is_named(group));
+        let named_topic = self
+            .args
+            .dead_letter_topic
+            .as_ref()
+            .filter(|_| self.is_named(group));
         if let Some(queue) = self.existing_queue(&group.id, QueueKind::ShareGroupDLQ, None) {
-            if named_topic.is_some_and(|topic| queue.topic().or(queue.declared_topic()) != Some(topic)) {
+            if named_topic
+                .is_some_and(|topic| queue.topic().or(queue.declared_topic()) != Some(topic))
+            {
                 return Err(format!(
-                    "it already has the queue {}, with another topic. A topic cannot be changed, so replace that queue.",
+                    "it already has the queue {}, with another topic. A topic cannot be changed, \
+                     so replace that queue.",
                     full_name(queue)
                 ));
             }
@@ -30,7 +39,8 @@ impl Planner<'_> {
         let topic = group.configured_topic.as_ref().or(named_topic).cloned();
         let topic = topic.unwrap_or_else(|| names::topic(prefix, &group.id));
         // Copies need a larger size limit than an existing topic may have.
-        let copy_records = !self.args.no_copy_records && (group.configured_topic.is_none() || group.copy_records);
+        let copy_records =
+            !self.args.no_copy_records && (group.configured_topic.is_none() || group.copy_records);
         let isolation = match group.kind {
             _ if self.args.read_committed => Isolation::Set,
             None if !group.isolation_is_set => Isolation::Set,
@@ -38,9 +48,15 @@ impl Planner<'_> {
             _ => Isolation::Kept,
         };
         let mut spec = json!({"topic": {"create": "Always"}, "copyRecords": copy_records});
-        // The default could be shorter than the retention of a topic that already holds dead letters.
-        let may_exist = group.configured_topic.is_some() || named_topic.is_some() || !group.histories.is_empty();
-        let retention = self.args.retention.or((!may_exist).then_some(Retention::DEFAULT));
+        // The default could be shorter than the retention of a topic that already holds dead
+        // letters.
+        let may_exist = group.configured_topic.is_some()
+            || named_topic.is_some()
+            || !group.histories.is_empty();
+        let retention = self
+            .args
+            .retention
+            .or((!may_exist).then_some(Retention::DEFAULT));
         if let Some(retention) = retention {
             spec["topic"]["config"] = json!({"retention.ms": retention.config()});
         }
@@ -53,13 +69,18 @@ impl Planner<'_> {
         if isolation == Isolation::Set {
             spec["groupConfig"] = json!({"share.isolation.level": "read_committed"});
         }
-        plan.warnings.extend(new_group_warning(group, "share group"));
+        plan.warnings
+            .extend(new_group_warning(group, "share group"));
         let name = self.queue_name(group, &group.id, names)?;
         plan.queues.push(self.new_queue(
             name,
             group,
             topic,
-            Settings::Share { copy_records, isolation, retention },
+            Settings::Share {
+                copy_records,
+                isolation,
+                retention,
+            },
             spec,
         ));
         Ok(())
@@ -71,29 +92,54 @@ impl Planner<'_> {
             if let Some(similar) = &group.similar {
                 return Err(format!("Kafka has no such group. Did you mean {similar}?"));
             }
-            let consumer_group = "If it is a consumer group, check its name and add --dead-letter-topic.";
-            let hint = if group.kind.is_none() { consumer_group } else { "Upgrade Kafka." };
-            return Err(format!("a share group's queue needs Kafka 4.4 on every broker. {hint}"));
+            let consumer_group =
+                "If it is a consumer group, check its name and add --dead-letter-topic.";
+            let hint = if group.kind.is_none() {
+                consumer_group
+            } else {
+                "Upgrade Kafka."
+            };
+            return Err(format!(
+                "a share group's queue needs Kafka 4.4 on every broker. {hint}"
+            ));
         }
         if self.is_named(group) && self.args.format.is_some() {
-            return Err("it is a share group, whose dead letters the brokers write. Remove --format.".into());
+            return Err(
+                "it is a share group, whose dead letters the brokers write. Remove --format."
+                    .into(),
+            );
         }
         let prefix = &self.discovered.topic_name_prefix;
-        if self.is_named(group) && self.args.dead_letter_topic.as_ref().is_some_and(|topic| !topic.starts_with(prefix))
+        if self.is_named(group)
+            && self
+                .args
+                .dead_letter_topic
+                .as_ref()
+                .is_some_and(|topic| !topic.starts_with(prefix))
         {
             return Err(format!(
-                "it is a share group, whose dead-letter topic must have the prefix \"{prefix}\". Remove --dead-letter-topic for the default."
+                "it is a share group, whose dead-letter topic must have the prefix \"{prefix}\". \
+                 Remove --dead-letter-topic for the default."
             ));
         }
-        let Some(configured) = &group.configured_topic else { return Ok(()) };
+        let Some(configured) = &group.configured_topic else {
+            return Ok(());
+        };
         if !self.is_named(group) {
             return Err(format!(
-                "its dead letters already go to {configured}, so another installation may manage it. If none does, name the group."
+                "its dead letters already go to {configured}, so another installation may manage \
+                 it. If none does, name the group."
             ));
         }
-        if self.args.dead_letter_topic.as_ref().is_some_and(|topic| topic != configured) {
+        if self
+            .args
+            .dead_letter_topic
+            .as_ref()
+            .is_some_and(|topic| topic != configured)
+        {
             return Err(format!(
-                "its dead letters already go to {configured}. Remove --dead-letter-topic to keep that topic."
+                "its dead letters already go to {configured}. Remove --dead-letter-topic to keep \
+                 that topic."
             ));
         }
         Ok(())

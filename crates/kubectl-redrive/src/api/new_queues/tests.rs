@@ -16,8 +16,14 @@ fn plan(words: &str, groups: Value) -> Plan {
         topic_name_prefix: "dlq.".into(),
         groups: serde_json::from_value(groups).expect("groups"),
     };
-    Planner { args: &args, namespace: "shop", template: &Template::default(), existing: &[], discovered: &discovered }
-        .plan()
+    Planner {
+        args: &args,
+        namespace: "shop",
+        template: &Template::default(),
+        existing: &[],
+        discovered: &discovered,
+    }
+    .plan()
 }
 
 #[test]
@@ -28,7 +34,11 @@ fn only_a_flag_changes_the_isolation_of_a_live_group() {
         ("a --read-committed", json!("ShareGroupDLQ"), true),
     ] {
         let spec = &plan(words, json!([{"id": "a", "kind": kind}])).queues[0].manifest["spec"];
-        assert_eq!(spec["groupConfig"]["share.isolation.level"] == "read_committed", is_set, "{words} {kind}");
+        assert_eq!(
+            spec["groupConfig"]["share.isolation.level"] == "read_committed",
+            is_set,
+            "{words} {kind}"
+        );
         assert_eq!(spec["copyRecords"], true);
         assert_eq!(spec["topic"]["config"]["retention.ms"], "2592000000");
     }
@@ -37,28 +47,49 @@ fn only_a_flag_changes_the_isolation_of_a_live_group() {
 #[test]
 fn isolation_that_was_set_for_a_new_group_is_kept() {
     assert_eq!(
-        plan("a", json!([{"id": "a", "isolationIsSet": true}])).queues[0].manifest["spec"].get("groupConfig"),
+        plan("a", json!([{"id": "a", "isolationIsSet": true}])).queues[0].manifest["spec"]
+            .get("groupConfig"),
         None
     );
 }
 
 #[test]
 fn topic_without_the_prefix_is_refused() {
-    assert!(plan("a --dead-letter-topic a", json!([{"id": "a", "kind": "ShareGroupDLQ"}])).queues.is_empty());
+    assert!(
+        plan(
+            "a --dead-letter-topic a",
+            json!([{"id": "a", "kind": "ShareGroupDLQ"}])
+        )
+        .queues
+        .is_empty()
+    );
 }
 
 #[test]
 fn exact_id_gets_the_plain_name() {
-    let plan = plan("--all", json!([{"id": "A", "kind": "ShareGroupDLQ"}, {"id": "a", "kind": "ShareGroupDLQ"}]));
-    assert!(plan.queues.iter().all(|queue| (queue.name == "a") == (queue.group == "a")));
+    let plan = plan(
+        "--all",
+        json!([{"id": "A", "kind": "ShareGroupDLQ"}, {"id": "a", "kind": "ShareGroupDLQ"}]),
+    );
+    assert!(
+        plan.queues
+            .iter()
+            .all(|queue| (queue.name == "a") == (queue.group == "a"))
+    );
 }
 
 #[test]
 fn configured_topic_is_never_replaced() {
     let groups = json!([{"id": "a", "kind": "ShareGroupDLQ", "configuredTopic": "dlq.legacy"}]);
     let spec = &plan("a", groups.clone()).queues[0].manifest["spec"];
-    assert_eq!((&spec["topic"]["name"], &spec["copyRecords"]), (&json!("dlq.legacy"), &json!(false)));
-    assert!(spec["topic"]["config"].is_null(), "an existing topic keeps its retention");
+    assert_eq!(
+        (&spec["topic"]["name"], &spec["copyRecords"]),
+        (&json!("dlq.legacy"), &json!(false))
+    );
+    assert!(
+        spec["topic"]["config"].is_null(),
+        "an existing topic keeps its retention"
+    );
     for words in ["--all", "a --dead-letter-topic dlq.new"] {
         let plan = plan(words, groups.clone());
         assert_eq!((plan.queues.len(), plan.skipped.len()), (0, 1), "{words}");
@@ -67,14 +98,23 @@ fn configured_topic_is_never_replaced() {
 
 #[test]
 fn hidden_group_is_not_taken_for_a_new_one() {
-    assert!(plan("a", json!([{"id": "a", "error": "denied"}])).queues.is_empty());
+    assert!(
+        plan("a", json!([{"id": "a", "error": "denied"}]))
+            .queues
+            .is_empty()
+    );
 }
 
 #[test]
 fn format_is_detected_or_given_but_never_guessed() {
     for (group, flags, content, expected) in [
         ("a", "", json!({"DeadLetters": "Streams"}), Some(Streams)),
-        ("a", " --format spring", json!({"DeadLetters": "Streams"}), None),
+        (
+            "a",
+            " --format spring",
+            json!({"DeadLetters": "Streams"}),
+            None,
+        ),
         ("a", "", json!("Empty"), Some(Custom)),
         ("a", " --format spring", json!("Empty"), Some(Spring)),
         ("a", " --format spring", json!("Missing"), Some(Spring)),
@@ -97,12 +137,17 @@ fn format_is_detected_or_given_but_never_guessed() {
 
 #[test]
 fn all_covers_only_the_owner_of_a_topic() {
-    let group =
-        |id, content| json!({"id": id, "kind": "ConsumerGroupDLQ", "topics": [{"name": "t-dlt", "content": content}]});
+    let group = |id, content| json!({"id": id, "kind": "ConsumerGroupDLQ", "topics": [{"name": "t-dlt", "content": content}]});
     let plan = plan(
         "--all",
-        json!([group("a", json!({"DeadLetters": "Spring"})), group("b", json!({"OtherOwner": "Spring"}))]),
+        json!([
+            group("a", json!({"DeadLetters": "Spring"})),
+            group("b", json!({"OtherOwner": "Spring"}))
+        ]),
     );
-    assert_eq!(Vec::from_iter(plan.queues.iter().map(|queue| queue.name.as_str())), ["a"]);
+    assert_eq!(
+        Vec::from_iter(plan.queues.iter().map(|queue| queue.name.as_str())),
+        ["a"]
+    );
     assert_eq!(plan.without_topic, ["b"]);
 }

@@ -13,7 +13,8 @@ pub struct LoginFlags {
     /// Log in to Amazon MSK, or with OAuth, as this ServiceAccount
     #[arg(long, value_name = "NAME", conflicts_with = "sasl_secret", value_parser = account)]
     service_account: Option<String>,
-    /// SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or AWS_MSK_IAM [default: SCRAM-SHA-512, or what the flags below imply]
+    /// SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or AWS_MSK_IAM [default: SCRAM-SHA-512, or
+    /// what the flags below imply]
     #[arg(long, value_name = "MECHANISM", value_parser = mechanism)]
     sasl_mechanism: Option<SaslMechanism>,
     /// The MSK cluster's region [default: from the broker's name]
@@ -46,7 +47,10 @@ impl LoginFlags {
 
     pub fn sasl(&self) -> Result<Option<Sasl>, &'static str> {
         let trimmed = |text: &Option<String>| text.as_ref().map(|text| text.trim().to_owned());
-        let aws = Aws { region: trimmed(&self.aws_region), role_arn: trimmed(&self.aws_role_arn) };
+        let aws = Aws {
+            region: trimmed(&self.aws_region),
+            role_arn: trimmed(&self.aws_role_arn),
+        };
         let aws = Some(aws).filter(|aws| *aws != Aws::default());
         let implied = match (&self.token_endpoint, &aws, &self.service_account) {
             (Some(_), ..) => Some(SaslMechanism::OauthBearer),
@@ -55,30 +59,46 @@ impl LoginFlags {
         };
         if !self.is_given() {
             return match implied.or(self.sasl_mechanism) {
-                Some(_) => {
-                    Err("The login needs credentials. Add --sasl-secret or, for OAuth and MSK, --service-account.")
-                }
+                Some(_) => Err(
+                    "The login needs credentials. Add --sasl-secret or, for OAuth and MSK, \
+                     --service-account.",
+                ),
                 None => Ok(None),
             };
         }
-        let mechanism = self.sasl_mechanism.or(implied).unwrap_or(SaslMechanism::ScramSha512);
+        let mechanism = self
+            .sasl_mechanism
+            .or(implied)
+            .unwrap_or(SaslMechanism::ScramSha512);
         if mechanism == SaslMechanism::OauthBearer && self.token_endpoint.is_none() {
-            return Err("OAUTHBEARER needs --token-endpoint. For Amazon MSK, use --sasl-mechanism AWS_MSK_IAM.");
+            return Err("OAUTHBEARER needs --token-endpoint. For Amazon MSK, use \
+                        --sasl-mechanism AWS_MSK_IAM.");
         }
         if implied.is_some_and(|implied| implied != mechanism) {
             return Err(
-                "--token-endpoint implies OAUTHBEARER. Without it, --service-account and the --aws flags imply AWS_MSK_IAM. Remove --sasl-mechanism.",
+                "--token-endpoint implies OAUTHBEARER. Without it, --service-account and the \
+                 --aws flags imply AWS_MSK_IAM. Remove --sasl-mechanism.",
             );
         }
-        let secret = |name| SaslSecret { name, username_key: "username".into(), password_key: "password".into() };
-        let account = |name| ServiceAccountLogin { name, audience: trimmed(&self.assertion_audience) };
+        let secret = |name| SaslSecret {
+            name,
+            username_key: "username".into(),
+            password_key: "password".into(),
+        };
+        let account = |name| ServiceAccountLogin {
+            name,
+            audience: trimmed(&self.assertion_audience),
+        };
         let oauth = |token_endpoint| Oauth {
             token_endpoint,
             client_id: trimmed(&self.client_id),
             scope: trimmed(&self.scope),
             audience: None,
             extensions: Default::default(),
-            ca_secret: self.token_ca_secret.clone().map(|name| CaSecret { name, key: None }),
+            ca_secret: self
+                .token_ca_secret
+                .clone()
+                .map(|name| CaSecret { name, key: None }),
         };
         Ok(Some(Sasl {
             mechanism,
@@ -91,23 +111,37 @@ impl LoginFlags {
 }
 
 fn account(text: &str) -> Result<String, &'static str> {
-    let name = text.trim().trim_start_matches("serviceaccount/").trim_start_matches("sa/");
+    let name = text
+        .trim()
+        .trim_start_matches("serviceaccount/")
+        .trim_start_matches("sa/");
     secret(name).map_err(|_| "expected the name of a ServiceAccount in the queues' namespace")
 }
 
 fn region(text: &str) -> Result<String, &'static str> {
-    let is_region = text.trim().bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
-    is_region.then(|| text.into()).ok_or("expected a region such as eu-west-1")
+    let is_region = text
+        .trim()
+        .bytes()
+        .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
+    is_region
+        .then(|| text.into())
+        .ok_or("expected a region such as eu-west-1")
 }
 
 fn role(text: &str) -> Result<String, &'static str> {
     let is_role = text.trim().starts_with("arn:aws") && text.contains(":role/");
-    is_role.then(|| text.into()).ok_or("expected an ARN such as arn:aws:iam::123456789012:role/redrive")
+    is_role
+        .then(|| text.into())
+        .ok_or("expected an ARN such as arn:aws:iam::123456789012:role/redrive")
 }
 
 fn url(text: &str) -> Result<String, &'static str> {
-    let has_scheme = ["https://", "http://"].iter().any(|scheme| text.trim().starts_with(scheme));
-    has_scheme.then(|| text.into()).ok_or("expected a URL that starts with https://")
+    let has_scheme = ["https://", "http://"]
+        .iter()
+        .any(|scheme| text.trim().starts_with(scheme));
+    has_scheme
+        .then(|| text.into())
+        .ok_or("expected a URL that starts with https://")
 }
 
 fn mechanism(text: &str) -> Result<SaslMechanism, &'static str> {

@@ -18,10 +18,16 @@ impl Retention {
         if matches!(text.as_str(), "forever" | "unlimited" | "-1") {
             return Ok(Self::Forever);
         }
-        let duration = text.parse::<Span>().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
+        let duration = text
+            .parse::<Span>()
+            .and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
         // This also refuses 6m, which is six minutes and not six months.
-        let duration = duration.ok().filter(|duration| *duration >= SignedDuration::from_hours(1));
-        duration.map(Self::For).ok_or("expected at least an hour, in hours, days or weeks, such as 90d; or forever")
+        let duration = duration
+            .ok()
+            .filter(|duration| *duration >= SignedDuration::from_hours(1));
+        duration
+            .map(Self::For)
+            .ok_or("expected at least an hour, in hours, days or weeks, such as 90d; or forever")
     }
 
     /// Returns the value of `retention.ms`.
@@ -36,7 +42,9 @@ impl Retention {
 impl fmt::Display for Retention {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::For(duration) if duration.as_secs() % 86_400 == 0 => write!(f, "{}d", duration.as_secs() / 86_400),
+            Self::For(duration) if duration.as_secs() % 86_400 == 0 => {
+                write!(f, "{}d", duration.as_secs() / 86_400)
+            }
             Self::For(duration) => write!(f, "{duration:#}"),
             Self::Forever => f.write_str("forever"),
         }
@@ -54,6 +62,9 @@ mod tests {
             ["2w", "14 days", "Forever"].map(config),
             ["1209600000", "1209600000", "-1"].map(|ms| Some(ms.into()))
         );
-        assert_eq!(["6m", "30", "-3d", "1 month", ""].map(config), [const { None }; 5]);
+        assert_eq!(
+            ["6m", "30", "-3d", "1 month", ""].map(config),
+            [const { None }; 5]
+        );
     }
 }

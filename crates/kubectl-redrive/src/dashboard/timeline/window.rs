@@ -1,4 +1,5 @@
-//! The time axis of the timeline: which period it shows, in how many columns, and with which labels.
+//! The time axis of the timeline: which period it shows, in how many columns, and with which
+//! labels.
 
 use jiff::Timestamp;
 use redrive_api::Period;
@@ -22,8 +23,17 @@ const ALL: (&str, &str) = ("all", "All");
 const SELECTION: (&str, &str) = ("selection", "Zoom");
 
 /// The lengths of a column or of the gap between two labels. Longer ones are whole days.
-const ROUND_SECONDS: [i64; 9] =
-    [MINUTE, 2 * MINUTE, 5 * MINUTE, 15 * MINUTE, 30 * MINUTE, HOUR, 2 * HOUR, 6 * HOUR, 12 * HOUR];
+const ROUND_SECONDS: [i64; 9] = [
+    MINUTE,
+    2 * MINUTE,
+    5 * MINUTE,
+    15 * MINUTE,
+    30 * MINUTE,
+    HOUR,
+    2 * HOUR,
+    6 * HOUR,
+    12 * HOUR,
+];
 const MAX_COLUMNS: i64 = 120;
 const MAX_TICKS: i64 = 9;
 
@@ -48,15 +58,26 @@ pub struct Tick {
 
 impl Window {
     /// Returns the requested range, or else the shortest one that includes `oldest`.
-    pub fn choose(requested: &str, period: Option<&Period>, oldest: Option<Timestamp>, now: Timestamp) -> Self {
+    pub fn choose(
+        requested: &str,
+        period: Option<&Period>,
+        oldest: Option<Timestamp>,
+        now: Timestamp,
+    ) -> Self {
         let now = now.as_second();
         let max_age = oldest.map_or(0, |time| now - time.as_second());
         let by_name = RANGES.into_iter().find(|(name, ..)| *name == requested);
         let by_age = RANGES.into_iter().find(|(.., length)| *length >= max_age);
         let (range, from, until) = match (period, by_name.or(by_age)) {
             (Some(period), _) if requested == SELECTION.0 => {
-                let until = period.until.as_ref().map_or(now, |time| time.0.as_second().min(now));
-                let from = period.from.as_ref().map_or(now - max_age, |time| time.0.as_second());
+                let until = period
+                    .until
+                    .as_ref()
+                    .map_or(now, |time| time.0.as_second().min(now));
+                let from = period
+                    .from
+                    .as_ref()
+                    .map_or(now - max_age, |time| time.0.as_second());
                 (SELECTION.0, from.min(until - RANGES[0].2), until)
             }
             (_, Some((name, _, length))) => (name, now - length, now),
@@ -64,16 +85,32 @@ impl Window {
         };
         let column_seconds = round_step(until - from, MAX_COLUMNS);
         let start = from.div_euclid(column_seconds) * column_seconds;
-        Self { range, start, column_seconds, columns: ((until - start) / column_seconds + 1) as usize, now, max_age }
+        Self {
+            range,
+            start,
+            column_seconds,
+            columns: ((until - start) / column_seconds + 1) as usize,
+            now,
+            max_age,
+        }
     }
 
     /// Returns the parameter value and the label of each range to offer.
     pub fn ranges(&self, period: Option<&Period>) -> Vec<(&'static str, &'static str)> {
         let [.., (.., week), (.., month)] = RANGES;
-        let is_useful =
-            |(name, _, length): &(&str, &str, i64)| *length <= week || self.max_age > week || *name == self.range;
-        let ranges = RANGES.into_iter().filter(is_useful).map(|(name, label, _)| (name, label));
-        period.map(|_| SELECTION).into_iter().chain(ranges).chain((self.max_age > month).then_some(ALL)).collect()
+        let is_useful = |(name, _, length): &(&str, &str, i64)| {
+            *length <= week || self.max_age > week || *name == self.range
+        };
+        let ranges = RANGES
+            .into_iter()
+            .filter(is_useful)
+            .map(|(name, label, _)| (name, label));
+        period
+            .map(|_| SELECTION)
+            .into_iter()
+            .chain(ranges)
+            .chain((self.max_age > month).then_some(ALL))
+            .collect()
     }
 
     /// Returns the bucket size to query for. Every column consists of whole buckets.
@@ -83,7 +120,9 @@ impl Window {
 
     pub fn column_at(&self, time: Timestamp) -> Option<usize> {
         let index = (time.as_second() - self.start).div_euclid(self.column_seconds);
-        usize::try_from(index).ok().filter(|index| *index < self.columns)
+        usize::try_from(index)
+            .ok()
+            .filter(|index| *index < self.columns)
     }
 
     /// Returns the width of a column in percent.
@@ -109,8 +148,14 @@ impl Window {
 
     /// Returns the start and the width of a period, in percent.
     pub fn band(&self, period: &Period) -> (f64, f64) {
-        let from = period.from.as_ref().map_or(0.0, |time| self.percent(time.0.as_second()));
-        let until = period.until.as_ref().map_or(100.0, |time| self.percent(time.0.as_second()));
+        let from = period
+            .from
+            .as_ref()
+            .map_or(0.0, |time| self.percent(time.0.as_second()));
+        let until = period
+            .until
+            .as_ref()
+            .map_or(100.0, |time| self.percent(time.0.as_second()));
         (from, until - from)
     }
 
@@ -121,13 +166,18 @@ impl Window {
             let second = number * step;
             let x = self.percent(second);
             let label = format_time(second, if second % DAY == 0 { "%b %-d" } else { "%R" });
-            Tick { x, label, is_minor: number % 2 != 0 || x > 48.0 }
+            Tick {
+                x,
+                label,
+                is_minor: number % 2 != 0 || x > 48.0,
+            }
         };
         let ticks = (self.start.div_euclid(step)..=self.end().div_euclid(step)).map(tick);
         ticks.filter(|tick| (2.0..84.0).contains(&tick.x)).collect()
     }
 
-    /// Returns a clock time instead of "now", because the chart is redrawn only when the messages change.
+    /// Returns a clock time instead of "now", because the chart is redrawn only when the messages
+    /// change.
     pub fn end_label(&self) -> String {
         format_time(self.end().min(self.now), "%b %-d, %R UTC")
     }
@@ -140,11 +190,16 @@ impl Window {
 /// Returns the shortest round length of which `max_steps` cover `seconds`.
 fn round_step(seconds: i64, max_steps: i64) -> i64 {
     let whole_days = (seconds - 1) / (max_steps * DAY) + 1;
-    ROUND_SECONDS.into_iter().find(|step| step * max_steps >= seconds).unwrap_or(whole_days * DAY)
+    ROUND_SECONDS
+        .into_iter()
+        .find(|step| step * max_steps >= seconds)
+        .unwrap_or(whole_days * DAY)
 }
 
 fn format_time(second: i64, format: &str) -> String {
-    Timestamp::from_second(second).map(|time| time.strftime(format).to_string()).unwrap_or_default()
+    Timestamp::from_second(second)
+        .map(|time| time.strftime(format).to_string())
+        .unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -162,17 +217,35 @@ mod tests {
 
     #[test]
     fn opens_on_the_shortest_range_that_covers_the_messages() {
-        for (age, range) in [(0, "15m"), (901, "1h"), (3 * HOUR, "4h"), (2 * DAY, "7d"), (400 * DAY, "all")] {
-            assert_eq!(Window::choose("", None, Some(ago(age)), ago(0)).range, range);
+        for (age, range) in [
+            (0, "15m"),
+            (901, "1h"),
+            (3 * HOUR, "4h"),
+            (2 * DAY, "7d"),
+            (400 * DAY, "all"),
+        ] {
+            assert_eq!(
+                Window::choose("", None, Some(ago(age)), ago(0)).range,
+                range
+            );
         }
-        assert_eq!(Window::choose("24h", None, Some(ago(0)), ago(0)).range, "24h");
+        assert_eq!(
+            Window::choose("24h", None, Some(ago(0)), ago(0)).range,
+            "24h"
+        );
     }
 
     #[test]
     fn zoom_shows_an_old_outage_by_the_minute() {
-        let period = Period { from: Some(Time(ago(3 * DAY + HOUR))), until: Some(Time(ago(3 * DAY))) };
+        let period = Period {
+            from: Some(Time(ago(3 * DAY + HOUR))),
+            until: Some(Time(ago(3 * DAY))),
+        };
         let window = Window::choose("selection", Some(&period), Some(ago(5 * DAY)), ago(0));
-        assert_eq!((window.column_seconds, window.column_at(ago(3 * DAY + HOUR))), (MINUTE, Some(0)));
+        assert_eq!(
+            (window.column_seconds, window.column_at(ago(3 * DAY + HOUR))),
+            (MINUTE, Some(0))
+        );
     }
 
     proptest! {

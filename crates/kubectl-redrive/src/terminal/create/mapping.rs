@@ -5,7 +5,8 @@ use crate::terminal::Column::*;
 use crate::terminal::{Page, Table, Tone};
 use redrive_api::dlq_query::InferredMapping;
 use redrive_api::{
-    CopyFidelity, DeadLetterFormat, EnvelopeField, FieldEncoding, HeaderMapping, NumberEncoding, NumberHeader,
+    CopyFidelity, DeadLetterFormat, EnvelopeField, FieldEncoding, HeaderMapping, NumberEncoding,
+    NumberHeader,
 };
 
 pub fn add(page: &mut Page, detected: &Detected) {
@@ -14,7 +15,8 @@ pub fn add(page: &mut Page, detected: &Detected) {
     }
     if detected.is_pending() {
         page.text(format!(
-            "{} is empty, so its format is not known yet. The queue counts failures and alerts on them. After the first one, run this command again to get the format.",
+            "{} is empty, so its format is not known yet. The queue counts failures and alerts on \
+             them. After the first one, run this command again to get the format.",
             detected.topic
         ));
     }
@@ -35,8 +37,13 @@ pub fn add(page: &mut Page, detected: &Detected) {
 }
 
 fn add_mapping(page: &mut Page, detected: &Detected, inferred: &InferredMapping) {
-    let rows = rows(&inferred.mapping).into_iter().filter_map(|(meaning, place)| Some([meaning.into(), place?]));
-    page.text(format!("The dead letters in {} are read like this:", detected.topic));
+    let rows = rows(&inferred.mapping)
+        .into_iter()
+        .filter_map(|(meaning, place)| Some([meaning.into(), place?]));
+    page.text(format!(
+        "The dead letters in {} are read like this:",
+        detected.topic
+    ));
     page.table(Table::new([Name("WHAT"), Text("WHERE")], rows, false));
     let (tone, effect) = effect(inferred, detected.finds_originals);
     match tone {
@@ -60,7 +67,8 @@ fn add_mapping(page: &mut Page, detected: &Detected, inferred: &InferredMapping)
         page.colored(
             Tone::Warning,
             format!(
-                "They name no group, and {reader} reads their source too. Check that only {} writes them. A replay that only it receives needs a replay topic.",
+                "They name no group, and {reader} reads their source too. Check that only {} \
+                 writes them. A replay that only it receives needs a replay topic.",
                 detected.group
             ),
         );
@@ -70,7 +78,8 @@ fn add_mapping(page: &mut Page, detected: &Detected, inferred: &InferredMapping)
 fn rows(mapping: &HeaderMapping) -> [(&'static str, Option<String>); 11] {
     let envelope = mapping.envelope.as_deref().cloned().unwrap_or_default();
     let place = |path: Option<String>, header: Option<&String>| {
-        path.map(|path| format!("field {path}")).or(header.map(|name| format!("header {name}")))
+        path.map(|path| format!("field {path}"))
+            .or(header.map(|name| format!("header {name}")))
     };
     let number = |path, header: &Option<NumberHeader>| {
         let encoding = match header.as_ref().map(|header| header.encoding) {
@@ -81,7 +90,10 @@ fn rows(mapping: &HeaderMapping) -> [(&'static str, Option<String>); 11] {
         place(path, header.as_ref().map(|header| &header.header)).map(|place| place + encoding)
     };
     let topic = mapping.topic.clone().unwrap_or_default();
-    let default = topic.default.map(|name| format!(", or else {name}")).unwrap_or_default();
+    let default = topic
+        .default
+        .map(|name| format!(", or else {name}"))
+        .unwrap_or_default();
     let is_bare = mapping.envelope.is_none();
     [
         (
@@ -92,14 +104,40 @@ fn rows(mapping: &HeaderMapping) -> [(&'static str, Option<String>); 11] {
         ),
         ("partition", number(envelope.partition, &mapping.partition)),
         ("offset", number(envelope.offset, &mapping.offset)),
-        ("group", place(envelope.owner, mapping.owner.as_ref().map(|owner| &owner.header))),
+        (
+            "group",
+            place(
+                envelope.owner,
+                mapping.owner.as_ref().map(|owner| &owner.header),
+            ),
+        ),
         ("key", envelope.key.as_ref().map(field)),
-        ("value", envelope.value.as_ref().map(field).or(is_bare.then(|| "the dead letter's own".into()))),
+        (
+            "value",
+            envelope
+                .value
+                .as_ref()
+                .map(field)
+                .or(is_bare.then(|| "the dead letter's own".into())),
+        ),
         ("headers", place(envelope.headers, None)),
-        ("exception", place(envelope.error_class, mapping.error.class.first())),
-        ("error", place(envelope.error_message, mapping.error.message.first())),
-        ("stack trace", place(envelope.error_trace, mapping.error.trace.first())),
-        ("not replayed", (!mapping.strip.is_empty()).then(|| format!("also the headers {}", mapping.strip.join(", ")))),
+        (
+            "exception",
+            place(envelope.error_class, mapping.error.class.first()),
+        ),
+        (
+            "error",
+            place(envelope.error_message, mapping.error.message.first()),
+        ),
+        (
+            "stack trace",
+            place(envelope.error_trace, mapping.error.trace.first()),
+        ),
+        (
+            "not replayed",
+            (!mapping.strip.is_empty())
+                .then(|| format!("also the headers {}", mapping.strip.join(", "))),
+        ),
     ]
 }
 
@@ -113,7 +151,12 @@ fn field(EnvelopeField { path, encoding }: &EnvelopeField) -> String {
 }
 
 fn effect(
-    InferredMapping { mapping, sampled, found, .. }: &InferredMapping,
+    InferredMapping {
+        mapping,
+        sampled,
+        found,
+        ..
+    }: &InferredMapping,
     finds_originals: bool,
 ) -> (Option<Tone>, String) {
     let evidence = match found {
@@ -123,15 +166,21 @@ fn effect(
     let copies = match mapping.copy {
         CopyFidelity::Exact => "The copies match byte for byte, so the queue trusts them",
         CopyFidelity::ExactPayload => {
-            "The copies' keys and values match byte for byte, so the queue trusts them, although they lack headers"
+            "The copies' keys and values match byte for byte, so the queue trusts them, although \
+             they lack headers"
         }
         CopyFidelity::ExactValue => "The copies lack the key",
-        CopyFidelity::PayloadOnly | CopyFidelity::Reserialized => "The copies may differ from the originals",
+        CopyFidelity::PayloadOnly | CopyFidelity::Reserialized => {
+            "The copies may differ from the originals"
+        }
     };
     match (mapping.has_position(), mapping.copy.is_trusted()) {
         (true, true) => (
             None,
-            format!("{evidence} A replay sends the original. {copies}, and sends one once its original has expired."),
+            format!(
+                "{evidence} A replay sends the original. {copies}, and sends one once its \
+                 original has expired."
+            ),
         ),
         (true, false) => (
             (*found == 0).then_some(Tone::Warning),
@@ -140,19 +189,22 @@ fn effect(
         (false, _) if finds_originals => (
             (*found == 0).then_some(Tone::Warning),
             format!(
-                "{evidence} The dead letters do not name their source offsets, so a replay finds each original by its value, and sends that with its key and headers."
+                "{evidence} The dead letters do not name their source offsets, so a replay finds \
+                 each original by its value, and sends that with its key and headers."
             ),
         ),
         (false, true) => (
             None,
             format!(
-                "{evidence} The dead letters do not name their source offsets, so a replay sends the copy. {copies}."
+                "{evidence} The dead letters do not name their source offsets, so a replay sends \
+                 the copy. {copies}."
             ),
         ),
         (false, false) => (
             Some(Tone::Warning),
             format!(
-                "{evidence} The dead letters do not name their source offsets, so a replay can send only the copy. {copies}, so each replay needs --allow-inexact-copies."
+                "{evidence} The dead letters do not name their source offsets, so a replay can \
+                 send only the copy. {copies}, so each replay needs --allow-inexact-copies."
             ),
         ),
     }

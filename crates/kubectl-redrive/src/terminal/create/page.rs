@@ -18,19 +18,42 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
     if plan.queues.is_empty() {
         page.text(nothing_to_create(args, plan));
     } else {
-        page.text(format!("Queues to create in namespace {}:", cluster.namespace)).blank_line();
-        let columns = [Name("QUEUE"), Name("GROUP"), Name("DEAD-LETTER TOPIC"), Name("SETTINGS")];
-        let row = |queue: &NewQueue| [queue.name.clone(), queue.group.clone(), queue.topic.clone(), settings(queue)];
-        page.table(Table::new(columns, plan.queues.iter().map(row), true)).blank_line();
-        plan.queues.iter().flat_map(|queue| &queue.detected).for_each(|detected| mapping::add(&mut page, detected));
+        page.text(format!(
+            "Queues to create in namespace {}:",
+            cluster.namespace
+        ))
+        .blank_line();
+        let columns = [
+            Name("QUEUE"),
+            Name("GROUP"),
+            Name("DEAD-LETTER TOPIC"),
+            Name("SETTINGS"),
+        ];
+        let row = |queue: &NewQueue| {
+            [
+                queue.name.clone(),
+                queue.group.clone(),
+                queue.topic.clone(),
+                settings(queue),
+            ]
+        };
+        page.table(Table::new(columns, plan.queues.iter().map(row), true))
+            .blank_line();
+        plan.queues
+            .iter()
+            .flat_map(|queue| &queue.detected)
+            .for_each(|detected| mapping::add(&mut page, detected));
         add_effects(&mut page, plan);
         add_replay_topic(&mut page, args, plan);
         add_histories(&mut page, plan);
     }
     for (detected, command) in &plan.late_formats {
         mapping::add(&mut page, detected);
-        page.text(format!("To give the existing queue the format of its dead letters ({}):", detected.format))
-            .verbatim(format!("  {}", cluster.with_connection_flags(command)));
+        page.text(format!(
+            "To give the existing queue the format of its dead letters ({}):",
+            detected.format
+        ))
+        .verbatim(format!("  {}", cluster.with_connection_flags(command)));
     }
     for command in &plan.replay_topic_commands {
         page.text("To give the existing queue that replay topic:")
@@ -40,11 +63,24 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
         page.colored(Tone::Warning, warning);
     }
     for cause in distinct(&Vec::from_iter(plan.skipped.iter().map(|(_, cause)| cause))) {
-        let groups = plan.skipped.iter().filter(|(_, other)| other == cause).map(|(group, _)| group.clone());
-        page.colored(Tone::Warning, format!("No queue for {}: {cause}", Vec::from_iter(groups).join(", ")));
+        let groups = plan
+            .skipped
+            .iter()
+            .filter(|(_, other)| other == cause)
+            .map(|(group, _)| group.clone());
+        page.colored(
+            Tone::Warning,
+            format!(
+                "No queue for {}: {cause}",
+                Vec::from_iter(groups).join(", ")
+            ),
+        );
     }
     if args.all && !plan.covered.is_empty() {
-        page.text(format!("Already covered: {}.", counted(plan.covered.len() as i64, "group")));
+        page.text(format!(
+            "Already covered: {}.",
+            counted(plan.covered.len() as i64, "group")
+        ));
     }
     if !plan.without_topic.is_empty() {
         let groups = counted(plan.without_topic.len() as i64, "consumer group");
@@ -60,10 +96,13 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
 fn nothing_to_create(args: &CreateArgs, plan: &Plan) -> String {
     match plan.covered.first() {
         Some((group, queue)) if !args.all => format!(
-            "Group {group} already has the queue {queue}, which stays as it is. To change its settings, use kubectl edit."
+            "Group {group} already has the queue {queue}, which stays as it is. To change its \
+             settings, use kubectl edit."
         ),
         None if plan.skipped.is_empty() && plan.without_topic.is_empty() => {
-            "Kafka lists no groups that this Kafka user may describe. To prepare for a new group, name it.".into()
+            "Kafka lists no groups that this Kafka user may describe. To prepare for a new group, \
+             name it."
+                .into()
         }
         _ => "There is nothing to create.".into(),
     }
@@ -73,8 +112,19 @@ fn settings(queue: &NewQueue) -> String {
     let mut settings = Vec::new();
     match queue.settings {
         Settings::Consumer(format) => settings.push(format!("format {format}")),
-        Settings::Share { copy_records, isolation, retention } => {
-            settings.push(if copy_records { "copyRecords" } else { "no copies" }.into());
+        Settings::Share {
+            copy_records,
+            isolation,
+            retention,
+        } => {
+            settings.push(
+                if copy_records {
+                    "copyRecords"
+                } else {
+                    "no copies"
+                }
+                .into(),
+            );
             settings.extend((isolation == Isolation::Set).then(|| "read_committed".into()));
             settings.extend(retention.map(|retention| format!("retention {retention}")));
         }
@@ -87,76 +137,143 @@ fn settings(queue: &NewQueue) -> String {
 
 fn add_effects(page: &mut Page, plan: &Plan) {
     let share_settings = plan.queues.iter().filter_map(|queue| match queue.settings {
-        Settings::Share { copy_records, isolation, .. } => Some((copy_records, isolation)),
+        Settings::Share {
+            copy_records,
+            isolation,
+            ..
+        } => Some((copy_records, isolation)),
         Settings::Consumer(_) => None,
     });
     let share_settings: Vec<_> = share_settings.collect();
     if !share_settings.is_empty() {
-        page.text("For a share group, Redrive creates the topic and sends the group's future failures there.");
+        page.text(
+            "For a share group, Redrive creates the topic and sends the group's future failures \
+             there.",
+        );
     }
     if share_settings.iter().any(|(copy_records, _)| *copy_records) {
         page.text(
-            "With copyRecords, a dead letter holds the message's key and value. To omit them, add --no-copy-records.",
+            "With copyRecords, a dead letter holds the message's key and value. To omit them, add \
+             --no-copy-records.",
         );
     }
     if share_settings.len() < plan.queues.len() {
         page.text("For a consumer group, Redrive only reads the topic.");
     }
-    if share_settings.iter().any(|(_, isolation)| *isolation == Isolation::Kept) {
+    if share_settings
+        .iter()
+        .any(|(_, isolation)| *isolation == Isolation::Kept)
+    {
         page.text(
-            "Existing share groups keep their isolation level. Without read_committed, some consumers stall on a replay. To set it, \
-             which also hides other producers' uncommitted records, add --read-committed.",
+            "Existing share groups keep their isolation level. Without read_committed, some \
+             consumers stall on a replay. To set it, which also hides other producers' \
+             uncommitted records, add --read-committed.",
         );
     }
 }
 
 fn add_replay_topic(page: &mut Page, args: &CreateArgs, plan: &Plan) {
-    let Some((replay_topic, group)) = args.replay_topic.as_ref().zip(args.group.as_ref()) else { return };
+    let Some((replay_topic, group)) = args.replay_topic.as_ref().zip(args.group.as_ref()) else {
+        return;
+    };
     if plan.queues.iter().any(|queue| queue.group == *group) {
         page.text(format!(
-            "Replays for {group} go to the replay topic {}, which Redrive creates if it is missing. Run show to check it, then subscribe the group's consumers to it as well as to the source.",
+            "Replays for {group} go to the replay topic {}, which Redrive creates if it is \
+             missing. Run show to check it, then subscribe the group's consumers to it as well as \
+             to the source.",
             replay_topic.name
         ));
     }
 }
 
 fn add_histories(page: &mut Page, plan: &Plan) {
-    let histories: Vec<_> = plan.queues.iter().filter_map(|queue| queue.history.as_ref()).collect();
+    let histories: Vec<_> = plan
+        .queues
+        .iter()
+        .filter_map(|queue| queue.history.as_ref())
+        .collect();
     for history in histories.iter().take(MAX_LISTED) {
-        let (count, age) = (counted(history.count, "dead letter"), ago(history.oldest_time.0, Timestamp::now()));
+        let (count, age) = (
+            counted(history.count, "dead letter"),
+            ago(history.oldest_time.0, Timestamp::now()),
+        );
         page.colored(
             Tone::Warning,
-            format!("{} already holds {count}, the oldest from {age}{}.", history.topic, history.read_by()),
+            format!(
+                "{} already holds {count}, the oldest from {age}{}.",
+                history.topic,
+                history.read_by()
+            ),
         );
     }
     if !histories.is_empty() {
-        page.text("Any that were handled without Redrive count as open. Close those with dismiss --until TIME, or replay with --skip-republished to leave out what a script has resent.");
+        page.text(
+            "Any that were handled without Redrive count as open. Close those with dismiss \
+             --until TIME, or replay with --skip-republished to leave out what a script has \
+             resent.",
+        );
     }
 }
 
 pub fn outcome(cluster: &Cluster, queues: &[QueueView]) -> Page {
     let mut page = Page::new();
-    let not_ready: Vec<_> = queues.iter().filter_map(|queue| Some((queue, queue.not_ready_message()?))).collect();
+    let not_ready: Vec<_> = queues
+        .iter()
+        .filter_map(|queue| Some((queue, queue.not_ready_message()?)))
+        .collect();
     for (queue, cause) in not_ready.iter().take(MAX_LISTED) {
-        page.colored(Tone::Bad, format!("{} is not ready: {}", queue.name(), cluster.with_connection_flags(cause)));
+        page.colored(
+            Tone::Bad,
+            format!(
+                "{} is not ready: {}",
+                queue.name(),
+                cluster.with_connection_flags(cause)
+            ),
+        );
     }
     let ready = queues.len() - not_ready.len();
-    let tone = if not_ready.is_empty() { Tone::Good } else { Tone::Warning };
-    page.colored(tone, format!("Ready: {} of {}.", number(ready as i64), number(queues.len() as i64)));
+    let tone = if not_ready.is_empty() {
+        Tone::Good
+    } else {
+        Tone::Warning
+    };
+    page.colored(
+        tone,
+        format!(
+            "Ready: {} of {}.",
+            number(ready as i64),
+            number(queues.len() as i64)
+        ),
+    );
     let mut warned = Vec::new();
-    for queue in queues.iter().filter(|queue| queue.not_ready_message().is_none()) {
-        let texts: Vec<_> = notices(queue, false).into_iter().map(|notice| notice.text).collect();
+    for queue in queues
+        .iter()
+        .filter(|queue| queue.not_ready_message().is_none())
+    {
+        let texts: Vec<_> = notices(queue, false)
+            .into_iter()
+            .map(|notice| notice.text)
+            .collect();
         if !texts.is_empty() {
             warned.push((queue.name(), texts));
         }
     }
     if let [(name, warnings), others @ ..] = warned.as_slice() {
         for warning in warnings {
-            page.colored(Tone::Warning, format!("{name} has a warning: {}", cluster.with_connection_flags(warning)));
+            page.colored(
+                Tone::Warning,
+                format!(
+                    "{name} has a warning: {}",
+                    cluster.with_connection_flags(warning)
+                ),
+            );
         }
         if !others.is_empty() {
             let names: Vec<_> = others.iter().map(|(name, _)| (*name).into()).collect();
-            page.colored(Tone::Warning, format!("Also with warnings: {}.", list(&names)));
+            page.colored(
+                Tone::Warning,
+                format!("Also with warnings: {}.", list(&names)),
+            );
         }
     }
     let next = match queues {
@@ -170,7 +287,11 @@ pub fn outcome(cluster: &Cluster, queues: &[QueueView]) -> Page {
 fn list(names: &[String]) -> String {
     match names.split_at_checked(MAX_LISTED) {
         Some((shown, more)) if !more.is_empty() => {
-            format!("{} and {} more", shown.join(", "), number(more.len() as i64))
+            format!(
+                "{} and {} more",
+                shown.join(", "),
+                number(more.len() as i64)
+            )
         }
         _ => names.join(", "),
     }

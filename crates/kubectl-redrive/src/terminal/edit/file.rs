@@ -9,7 +9,8 @@ use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use tokio::process::Command;
 
-/// A file that only the user can read. Dropping it does not delete it, so that no failure loses an edit.
+/// A file that only the user can read. Dropping it does not delete it, so that no failure loses an
+/// edit.
 pub struct WorkingFile {
     path: PathBuf,
     editor: String,
@@ -18,15 +19,26 @@ pub struct WorkingFile {
 impl WorkingFile {
     pub fn create(text: &str) -> Result<Self, Failure> {
         let editor = editor()?;
-        let extension = if text.trim_start().starts_with(['{', '[']) { "json" } else { "txt" };
+        let extension = if text.trim_start().starts_with(['{', '[']) {
+            "json"
+        } else {
+            "txt"
+        };
         let random = uuid::Uuid::new_v4().as_fields().0;
         let path = env::temp_dir().join(format!("kubectl-redrive-{random:08x}.{extension}"));
         let mut options = OpenOptions::new();
         options.write(true).create_new(true);
         #[cfg(unix)]
         std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        let written = options.open(&path).and_then(|mut file| file.write_all(text.as_bytes()));
-        written.map_err(|error| Failure::new(format!("Could not write {}: {error}. Set TMPDIR.", path.display())))?;
+        let written = options
+            .open(&path)
+            .and_then(|mut file| file.write_all(text.as_bytes()));
+        written.map_err(|error| {
+            Failure::new(format!(
+                "Could not write {}: {error}. Set TMPDIR.",
+                path.display()
+            ))
+        })?;
         Ok(Self { path, editor })
     }
 
@@ -53,49 +65,71 @@ impl WorkingFile {
             Err(error) => error.to_string(),
         };
         Err(Failure::new(format!(
-            "Nothing was sent, because the editor {editor} failed ({cause}). Check KUBE_EDITOR and EDITOR."
+            "Nothing was sent, because the editor {editor} failed ({cause}). Check KUBE_EDITOR \
+             and EDITOR."
         )))
     }
 
     pub fn remove(self) -> Result<(), Failure> {
-        fs::remove_file(&self.path)
-            .map_err(|error| Failure::new(format!("Could not delete {}: {error}", self.path.display())))
+        fs::remove_file(&self.path).map_err(|error| {
+            Failure::new(format!("Could not delete {}: {error}", self.path.display()))
+        })
     }
 }
 
 fn editor() -> Result<String, Failure> {
-    let chosen = |name| env::var(name).ok().filter(|editor| !editor.trim().is_empty());
+    let chosen = |name| {
+        env::var(name)
+            .ok()
+            .filter(|editor| !editor.trim().is_empty())
+    };
     match chosen("KUBE_EDITOR").or_else(|| chosen("EDITOR")) {
         Some(editor) => Ok(editor),
-        None if terminal::can_prompt(Stream::Out) => Ok(if cfg!(windows) { "notepad" } else { "vi" }.into()),
-        None => Err(Failure::new("There is no terminal for an editor. Give the new value with --file.")),
+        None if terminal::can_prompt(Stream::Out) => {
+            Ok(if cfg!(windows) { "notepad" } else { "vi" }.into())
+        }
+        None => Err(Failure::new(
+            "There is no terminal for an editor. Give the new value with --file.",
+        )),
     }
 }
 
 /// Reads a new value. `-` stands for stdin.
 pub fn read(path: &Path) -> Result<String, Failure> {
-    let failure = |cause: &dyn std::fmt::Display| Failure::new(format!("Could not read {}: {cause}.", path.display()));
+    let failure = |cause: &dyn std::fmt::Display| {
+        Failure::new(format!("Could not read {}: {cause}.", path.display()))
+    };
     let source: Box<dyn Read> = if path == Path::new("-") {
         Box::new(io::stdin())
     } else {
         Box::new(File::open(path).map_err(|error| failure(&error))?)
     };
     let mut bytes = Vec::new();
-    source.take(MAX_DOCUMENT_BYTES as u64 + 1).read_to_end(&mut bytes).map_err(|error| failure(&error))?;
+    source
+        .take(MAX_DOCUMENT_BYTES as u64 + 1)
+        .read_to_end(&mut bytes)
+        .map_err(|error| failure(&error))?;
     if bytes.len() > MAX_DOCUMENT_BYTES {
-        return Err(failure(&"it is over the limit of 4 MiB. Shorten it, or use a rule"));
+        return Err(failure(
+            &"it is over the limit of 4 MiB. Shorten it, or use a rule",
+        ));
     }
     if bytes.is_empty() {
         return Err(failure(&"it is empty. Write the whole new value into it"));
     }
-    decode(bytes)
-        .ok_or_else(|| failure(&"it is not text. Save it as UTF-8, and write an Avro or Protobuf value as JSON"))
+    decode(bytes).ok_or_else(|| {
+        failure(&"it is not text. Save it as UTF-8, and write an Avro or Protobuf value as JSON")
+    })
 }
 
 pub fn is_exported_line(document: &str) -> bool {
-    serde_json::from_str::<serde_json::Value>(document.trim_start_matches('\u{feff}')).is_ok_and(|line| {
-        line["message"].is_string() && line["source"]["offset"].is_number() && line.get("value").is_some()
-    })
+    serde_json::from_str::<serde_json::Value>(document.trim_start_matches('\u{feff}')).is_ok_and(
+        |line| {
+            line["message"].is_string()
+                && line["source"]["offset"].is_number()
+                && line.get("value").is_some()
+        },
+    )
 }
 
 /// Accepts UTF-16 with a byte-order mark too, because Windows PowerShell writes that.
@@ -105,8 +139,12 @@ fn decode(bytes: Vec<u8>) -> Option<String> {
         [0xfe, 0xff, ..] => u16::from_be_bytes,
         _ => return String::from_utf8(bytes).ok(),
     };
-    let (pairs, []) = bytes[2..].as_chunks() else { return None };
-    char::decode_utf16(pairs.iter().map(|pair| to_unit(*pair))).collect::<Result<_, _>>().ok()
+    let (pairs, []) = bytes[2..].as_chunks() else {
+        return None;
+    };
+    char::decode_utf16(pairs.iter().map(|pair| to_unit(*pair)))
+        .collect::<Result<_, _>>()
+        .ok()
 }
 
 #[cfg(test)]

@@ -3,7 +3,8 @@
 use super::{Parser, plain_length};
 use crate::Value;
 
-/// Each method reads one value and returns whether it is the expected one. After a mismatch, the position is undefined.
+/// Each method reads one value and returns whether it is the expected one. After a mismatch, the
+/// position is undefined.
 pub struct Comparison<'a>(Parser<'a>);
 
 impl<'a> Comparison<'a> {
@@ -29,7 +30,11 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    pub fn array<T>(&mut self, items: impl Iterator<Item = T>, compare: impl Fn(&mut Self, T) -> bool) -> bool {
+    pub fn array<T>(
+        &mut self,
+        items: impl Iterator<Item = T>,
+        compare: impl Fn(&mut Self, T) -> bool,
+    ) -> bool {
         self.0.accept(b'[') && self.members(items, compare) && self.0.accept(b']')
     }
 
@@ -38,14 +43,22 @@ impl<'a> Comparison<'a> {
         fields: impl Iterator<Item = (&'n str, T)>,
         compare: impl Fn(&mut Self, T) -> bool,
     ) -> bool {
-        let field = |this: &mut Self, (name, value)| this.string(name) && this.0.accept(b':') && compare(this, value);
+        let field = |this: &mut Self, (name, value)| {
+            this.string(name) && this.0.accept(b':') && compare(this, value)
+        };
         self.0.accept(b'{') && self.members(fields, field) && self.0.accept(b'}')
     }
 
-    fn members<T>(&mut self, members: impl Iterator<Item = T>, compare: impl Fn(&mut Self, T) -> bool) -> bool {
+    fn members<T>(
+        &mut self,
+        members: impl Iterator<Item = T>,
+        compare: impl Fn(&mut Self, T) -> bool,
+    ) -> bool {
         let is_same = self.0.budget.enter().is_ok()
             && members.enumerate().all(|(index, member)| {
-                (index == 0 || self.0.accept(b',')) && self.0.budget.add_items(1).is_ok() && compare(self, member)
+                (index == 0 || self.0.accept(b','))
+                    && self.0.budget.add_items(1).is_ok()
+                    && compare(self, member)
             });
         self.0.budget.leave();
         is_same

@@ -15,11 +15,21 @@ pub struct Resolved {
     pub body_start: usize,
 }
 
-pub fn resolve(schema: &ProtobufSchema, bytes: &[u8], frame: &Frame<'_>) -> Result<Resolved, DecodeError> {
+pub fn resolve(
+    schema: &ProtobufSchema,
+    bytes: &[u8],
+    frame: &Frame<'_>,
+) -> Result<Resolved, DecodeError> {
     let mut cursor = Cursor::new(Format::Protobuf, bytes, frame.body_start..bytes.len());
     let candidates = match frame.message_type {
         MessageType::First => [Some(schema.default_message), None],
-        MessageType::Names(names) => [names.into_iter().flatten().find_map(|name| schema.by_apicurio_name(name)), None],
+        MessageType::Names(names) => [
+            names
+                .into_iter()
+                .flatten()
+                .find_map(|name| schema.by_apicurio_name(name)),
+            None,
+        ],
         MessageType::Indexes(header) => {
             let indexes = read_indexes(&mut Cursor::new(Format::Protobuf, header, 0..header.len()));
             indexes.map_or([None, None], |indexes| schema.by_indexes(&indexes))
@@ -27,7 +37,10 @@ pub fn resolve(schema: &ProtobufSchema, bytes: &[u8], frame: &Frame<'_>) -> Resu
         MessageType::InBody => match read_apicurio_name(&mut cursor) {
             Some(name) => {
                 // Apicurio 3 can write the indexes as well. No field's tag is this small.
-                if bytes.get(cursor.position()).is_some_and(|byte| *byte < FIRST_TAG) {
+                if bytes
+                    .get(cursor.position())
+                    .is_some_and(|byte| *byte < FIRST_TAG)
+                {
                     read_indexes(&mut cursor)?;
                 }
                 [schema.by_apicurio_name(name), None]
@@ -35,15 +48,24 @@ pub fn resolve(schema: &ProtobufSchema, bytes: &[u8], frame: &Frame<'_>) -> Resu
             None => schema.by_indexes(&read_indexes(&mut cursor)?),
         },
     };
-    let candidates = if schema.has_fixed_type { [Some(schema.default_message), None] } else { candidates };
-    Ok(Resolved { candidates, body_start: cursor.position() })
+    let candidates = if schema.has_fixed_type {
+        [Some(schema.default_message), None]
+    } else {
+        candidates
+    };
+    Ok(Resolved {
+        candidates,
+        body_start: cursor.position(),
+    })
 }
 
 /// Reads a count and that many indexes. A count of 0 is short for the first message.
 fn read_indexes(cursor: &mut Cursor<'_>) -> Result<Vec<usize>, DecodeError> {
     let start = cursor.position();
     let mut next = |max: usize| {
-        let number = usize::try_from(cursor.zigzag()?).ok().filter(|number| *number <= max);
+        let number = usize::try_from(cursor.zigzag()?)
+            .ok()
+            .filter(|number| *number <= max);
         number.ok_or_else(|| cursor.invalid("message index", start))
     };
     match next(MAX_DEPTH)? {
@@ -52,7 +74,8 @@ fn read_indexes(cursor: &mut Cursor<'_>) -> Result<Vec<usize>, DecodeError> {
     }
 }
 
-/// Reads the length-prefixed message in which Apicurio names the type. The cursor moves only if there is one.
+/// Reads the length-prefixed message in which Apicurio names the type. The cursor moves only if
+/// there is one.
 fn read_apicurio_name<'a>(cursor: &mut Cursor<'a>) -> Option<&'a [u8]> {
     let mut ahead = cursor.clone();
     let length = ahead.varint().ok()?;
@@ -62,7 +85,9 @@ fn read_apicurio_name<'a>(cursor: &mut Cursor<'a>) -> Option<&'a [u8]> {
     }
     let name_length = ahead.varint().ok()?;
     let name = ahead.bytes(name_length).ok()?;
-    let is_identifier = name.first().is_some_and(|first| first.is_ascii_alphabetic() || *first == b'_');
+    let is_identifier = name
+        .first()
+        .is_some_and(|first| first.is_ascii_alphabetic() || *first == b'_');
     if !is_identifier || (ahead.position() - start) as u64 != length {
         return None;
     }

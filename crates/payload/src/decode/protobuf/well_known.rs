@@ -15,11 +15,15 @@ pub fn simplify(well_known: WellKnown, mut fields: Vec<(Text, Value)>) -> Value 
             let since_epoch = to_duration(seconds, nanos).filter(|_| to_integer(nanos) >= Some(0));
             since_epoch.and_then(|since_epoch| logical::timestamp(since_epoch, true))
         }
-        (WellKnown::Duration, [(_, seconds), (_, nanos)]) => to_duration(seconds, nanos).map(logical::duration),
+        (WellKnown::Duration, [(_, seconds), (_, nanos)]) => {
+            to_duration(seconds, nanos).map(logical::duration)
+        }
         (WellKnown::Value, []) => Some(Value::Null),
         (WellKnown::Value, [(name, _)]) if name == "null_value" => Some(Value::Null),
         (WellKnown::Value | WellKnown::Wrapper, [(_, value)]) => Some(std::mem::take(value)),
-        (WellKnown::ConfluentDecimal, [(_, unscaled), _precision, (_, scale)]) => to_decimal(unscaled, scale),
+        (WellKnown::ConfluentDecimal, [(_, unscaled), _precision, (_, scale)]) => {
+            to_decimal(unscaled, scale)
+        }
         _ => None,
     };
     simplified.unwrap_or_else(|| Value::Object(fields.into()))
@@ -31,7 +35,10 @@ fn to_duration(seconds: &Value, nanos: &Value) -> Option<SignedDuration> {
 }
 
 fn to_decimal(unscaled: &Value, scale: &Value) -> Option<Value> {
-    Some(logical::decimal(&BASE64_STANDARD.decode(unscaled.as_str()?).ok()?, to_integer(scale)?))
+    Some(logical::decimal(
+        &BASE64_STANDARD.decode(unscaled.as_str()?).ok()?,
+        to_integer(scale)?,
+    ))
 }
 
 fn to_integer(value: &Value) -> Option<i64> {

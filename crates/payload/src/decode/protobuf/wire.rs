@@ -72,7 +72,12 @@ fn read_field_or_group_end(
         _ => return Err(cursor.invalid("field tag", start)),
     };
     budget.add_items(1)?;
-    let mut field = WireField { number, wire_type, bits: 0, range: 0..0 };
+    let mut field = WireField {
+        number,
+        wire_type,
+        bits: 0,
+        range: 0..0,
+    };
     match wire_type {
         WireType::Bytes => {
             let length = cursor.varint()?;
@@ -93,7 +98,11 @@ pub fn read_number(cursor: &mut Cursor<'_>, wire_type: WireType) -> Result<u64, 
 }
 
 /// Returns the range of the group's fields.
-fn skip_group(cursor: &mut Cursor<'_>, budget: &mut Budget, number: u32) -> Result<Range<usize>, DecodeError> {
+fn skip_group(
+    cursor: &mut Cursor<'_>,
+    budget: &mut Budget,
+    number: u32,
+) -> Result<Range<usize>, DecodeError> {
     budget.enter()?;
     let mut range = cursor.position()..cursor.position();
     while read_field_or_group_end(cursor, budget, Some(number))?.is_some() {

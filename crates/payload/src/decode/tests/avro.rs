@@ -11,41 +11,86 @@ fn decode(schema: &str, body: &[u8]) -> Decoded {
 
 pub(crate) fn write(schema: &str, value: Avro) -> Vec<u8> {
     let schema = apache_avro::Schema::parse_str(schema).unwrap();
-    GenericDatumWriter::builder(&schema).build().unwrap().write_value_to_vec(value).unwrap()
+    GenericDatumWriter::builder(&schema)
+        .build()
+        .unwrap()
+        .write_value_to_vec(value)
+        .unwrap()
 }
 
 #[test]
 fn logical_types() {
     let logical = |base: &str, name: &str| json!({"type": base, "logicalType": name}).to_string();
     let decimal = r#"{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}"#;
-    let fixed =
-        |size: u8, name: &str| json!({"type": "fixed", "name": "F", "size": size, "logicalType": name}).to_string();
+    let fixed = |size: u8, name: &str| {
+        json!({"type": "fixed", "name": "F", "size": size, "logicalType": name}).to_string()
+    };
     let long = |value| write(r#""long""#, Avro::Long(value));
     let big_decimal = logical("bytes", "big-decimal");
     let cases = [
         (decimal.into(), b"\x04\x04\xce".to_vec(), "12.30"),
         (decimal.into(), b"\x02\xfb".to_vec(), "-0.05"),
         (fixed(2, "decimal"), b"\xff\x00".to_vec(), "-256"),
-        (big_decimal.clone(), write(&big_decimal, Avro::BigDecimal("-1.250".parse().unwrap())), "-1.250"),
-        (logical("long", "timestamp-millis"), long(1_767_225_600_000), r#""2026-01-01T00:00:00Z""#),
-        (logical("long", "timestamp-millis"), long(253_402_300_799_999), r#""9999-12-31T23:59:59.999Z""#),
-        (logical("long", "timestamp-millis"), long(i64::MAX), "9223372036854775807"),
-        (logical("long", "timestamp-micros"), long(-1), r#""1969-12-31T23:59:59.999999Z""#),
-        (logical("long", "local-timestamp-nanos"), long(500_000_000), r#""1970-01-01T00:00:00.500""#),
+        (
+            big_decimal.clone(),
+            write(&big_decimal, Avro::BigDecimal("-1.250".parse().unwrap())),
+            "-1.250",
+        ),
+        (
+            logical("long", "timestamp-millis"),
+            long(1_767_225_600_000),
+            r#""2026-01-01T00:00:00Z""#,
+        ),
+        (
+            logical("long", "timestamp-millis"),
+            long(253_402_300_799_999),
+            r#""9999-12-31T23:59:59.999Z""#,
+        ),
+        (
+            logical("long", "timestamp-millis"),
+            long(i64::MAX),
+            "9223372036854775807",
+        ),
+        (
+            logical("long", "timestamp-micros"),
+            long(-1),
+            r#""1969-12-31T23:59:59.999999Z""#,
+        ),
+        (
+            logical("long", "local-timestamp-nanos"),
+            long(500_000_000),
+            r#""1970-01-01T00:00:00.500""#,
+        ),
         (logical("int", "date"), long(20454), r#""2026-01-01""#),
         (logical("int", "date"), long(i32::MIN.into()), "-2147483648"),
-        (logical("int", "time-millis"), long(45_296_000), r#""12:34:56""#),
+        (
+            logical("int", "time-millis"),
+            long(45_296_000),
+            r#""12:34:56""#,
+        ),
         (logical("long", "time-micros"), long(-1), "-1"),
         (logical("string", "uuid"), b"\x06N/A".to_vec(), r#""N/A""#),
-        (logical("string", "timestamp-millis"), b"\x02a".to_vec(), r#""a""#),
-        (fixed(16, "uuid"), vec![0xab; 16], r#""abababab-abab-abab-abab-abababababab""#),
+        (
+            logical("string", "timestamp-millis"),
+            b"\x02a".to_vec(),
+            r#""a""#,
+        ),
+        (
+            fixed(16, "uuid"),
+            vec![0xab; 16],
+            r#""abababab-abab-abab-abab-abababababab""#,
+        ),
         (
             fixed(12, "duration"),
             b"\x01\0\0\0\x02\0\0\0\x03\0\0\0".to_vec(),
             r#"{"months":1,"days":2,"milliseconds":3}"#,
         ),
         (r#""float""#.into(), 0.1_f32.to_le_bytes().to_vec(), "0.1"),
-        (r#""double""#.into(), f64::NAN.to_le_bytes().to_vec(), r#""NaN""#),
+        (
+            r#""double""#.into(),
+            f64::NAN.to_le_bytes().to_vec(),
+            r#""NaN""#,
+        ),
         (r#""bytes""#.into(), b"\xff\x00".to_vec(), r#""/wA=""#),
     ];
     for (schema, body, expected) in cases {
@@ -56,7 +101,10 @@ fn logical_types() {
 #[test]
 fn blocks_keep_their_order() {
     // The second block has a negative count, followed by its size.
-    let decoded = decode(r#"{"type":"map","values":"int"}"#, b"\x02\x02z\x02\x01\x06\x02a\x04\0");
+    let decoded = decode(
+        r#"{"type":"map","values":"int"}"#,
+        b"\x02\x02z\x02\x01\x06\x02a\x04\0",
+    );
     assert_eq!(to_json(&decoded), r#"{"z":1,"a":2}"#);
 }
 
@@ -64,7 +112,14 @@ fn blocks_keep_their_order() {
 fn what_consumers_tolerate_is_noted() {
     let decoded = decode(r#""string""#, b"\x04\xfc !!");
     assert_eq!(decoded.value, Ok("\u{fffd} ".into()));
-    assert_eq!(decoded.notes, [Note::TrailingWhitespace, Note::InvalidUtf8, Note::TrailingBytes(2)]);
+    assert_eq!(
+        decoded.notes,
+        [
+            Note::TrailingWhitespace,
+            Note::InvalidUtf8,
+            Note::TrailingBytes(2)
+        ]
+    );
 }
 
 #[test]
@@ -72,14 +127,38 @@ fn defects_have_positions() {
     let cases: [(&str, &[u8], Defect, usize); 7] = [
         (r#""string""#, b"\x06E", Defect::EndsEarly, 7),
         (r#""string""#, b"\x01", Defect::Invalid("length"), 5),
-        (r#"["null","boolean"]"#, b"\x04", Defect::Invalid("union branch"), 5),
-        (r#"["null","boolean"]"#, b"\x02\x02", Defect::Invalid("boolean"), 6),
-        (r#""int""#, b"\xff\xff\xff\xff\x7f", Defect::Invalid("32-bit integer"), 5),
+        (
+            r#"["null","boolean"]"#,
+            b"\x04",
+            Defect::Invalid("union branch"),
+            5,
+        ),
+        (
+            r#"["null","boolean"]"#,
+            b"\x02\x02",
+            Defect::Invalid("boolean"),
+            6,
+        ),
+        (
+            r#""int""#,
+            b"\xff\xff\xff\xff\x7f",
+            Defect::Invalid("32-bit integer"),
+            5,
+        ),
         (r#""long""#, &[0xff; 11], Defect::Invalid("integer"), 5),
-        (r#"{"type":"array","items":"int"}"#, b"\xfe\xff\xff\x7f\x02", Defect::EndsEarly, 10),
+        (
+            r#"{"type":"array","items":"int"}"#,
+            b"\xfe\xff\xff\x7f\x02",
+            Defect::EndsEarly,
+            10,
+        ),
     ];
     for (schema, body, defect, position) in cases {
-        assert_eq!(decode(schema, body).value, malformed(Format::Avro, defect, position), "{schema}");
+        assert_eq!(
+            decode(schema, body).value,
+            malformed(Format::Avro, defect, position),
+            "{schema}"
+        );
     }
 }
 
@@ -89,25 +168,48 @@ const PAYMENT: &str = r#"{"type":"record","name":"Payment","namespace":"my-shop"
 
 fn money_files() -> Vec<SchemaFile> {
     vec![
-        file("money", r#"{"type":"record","name":"my-shop.Money","fields":[{"name":"c","type":{"type":"Currency"}}]}"#),
-        file("currency", "\u{feff}{\"type\":\"enum\",\"name\":\"Currency\",\"symbols\":[\"EUR\",\"CHF\"]}"),
+        file(
+            "money",
+            r#"{"type":"record","name":"my-shop.Money","fields":[{"name":"c","type":{"type":"Currency"}}]}"#,
+        ),
+        file(
+            "currency",
+            "\u{feff}{\"type\":\"enum\",\"name\":\"Currency\",\"symbols\":[\"EUR\",\"CHF\"]}",
+        ),
     ]
 }
 
 #[test]
 fn references_resolve_in_any_order() {
-    let expected = r#"{"note":"","total":{"c":"CHF"},"refund":{"note":"","total":{"c":"EUR"},"refund":null}}"#;
+    let expected =
+        r#"{"note":"","total":{"c":"CHF"},"refund":{"note":"","total":{"c":"EUR"},"refund":null}}"#;
     let body = b"\0\x02\x02\0\0\0";
     let files = money_files();
-    assert_eq!(to_json(&decode_prefixed(Schema::compile(SchemaKind::Avro, PAYMENT, &files).unwrap(), body)), expected);
+    assert_eq!(
+        to_json(&decode_prefixed(
+            Schema::compile(SchemaKind::Avro, PAYMENT, &files).unwrap(),
+            body
+        )),
+        expected
+    );
 }
 
 #[test]
 fn schema_errors_name_the_cause() {
-    let error = |text| Schema::compile(SchemaKind::Avro, text, &[]).unwrap_err().to_string();
+    let error = |text| {
+        Schema::compile(SchemaKind::Avro, text, &[])
+            .unwrap_err()
+            .to_string()
+    };
     assert_eq!(error(PAYMENT), "type Money is not defined");
-    assert_eq!(error(r#"{"type":"record","name":"A"}"#), r#"a type or field has no "fields""#);
-    assert_eq!(error(r#"["null",["int"]]"#), "a union contains another union");
+    assert_eq!(
+        error(r#"{"type":"record","name":"A"}"#),
+        r#"a type or field has no "fields""#
+    );
+    assert_eq!(
+        error(r#"["null",["int"]]"#),
+        "a union contains another union"
+    );
     assert_eq!(error(r#"{"type":"#), "JSON ends early, at line 1, column 9");
 }
 
@@ -125,14 +227,20 @@ impl Case {
         let text = self.schema.to_string();
         let mut parts = text.split("UNNAMED");
         let first = parts.next().unwrap().to_owned();
-        let schema = parts.enumerate().fold(first, |schema, (index, part)| format!("{schema}T{index}{part}"));
+        let schema = parts.enumerate().fold(first, |schema, (index, part)| {
+            format!("{schema}T{index}{part}")
+        });
         let bytes = write(&schema, self.written.clone());
         (schema, bytes)
     }
 }
 
 pub(crate) fn any_case() -> impl Strategy<Value = Case> {
-    let case = |schema, written, expected| Case { schema, written, expected };
+    let case = |schema, written, expected| Case {
+        schema,
+        written,
+        expected,
+    };
     let leaf = prop_oneof![
         any::<bool>().prop_map(move |v| case(json!("boolean"), Avro::Boolean(v), v.into())),
         any::<i32>().prop_map(move |v| case(json!("int"), Avro::Int(v), v.into())),
@@ -157,12 +265,23 @@ pub(crate) fn any_case() -> impl Strategy<Value = Case> {
         }),
     ];
     let record = move |fields: Vec<Case>| {
-        let named = || fields.iter().enumerate().map(|(index, field)| (format!("f{index}"), field.clone()));
-        let schemas: Vec<_> = named().map(|(name, field)| json!({"name": name, "type": field.schema})).collect();
+        let named = || {
+            fields
+                .iter()
+                .enumerate()
+                .map(|(index, field)| (format!("f{index}"), field.clone()))
+        };
+        let schemas: Vec<_> = named()
+            .map(|(name, field)| json!({"name": name, "type": field.schema}))
+            .collect();
         case(
             json!({"type": "record", "name": "UNNAMED", "fields": schemas}),
             Avro::Record(named().map(|(name, field)| (name, field.written)).collect()),
-            Value::Object(named().map(|(name, field)| (name, field.expected)).collect()),
+            Value::Object(
+                named()
+                    .map(|(name, field)| (name, field.expected))
+                    .collect(),
+            ),
         )
     };
     let tree = leaf.prop_recursive(4, 24, 4, move |inner| {
@@ -170,17 +289,33 @@ pub(crate) fn any_case() -> impl Strategy<Value = Case> {
             prop::collection::vec(inner.clone(), 0..5).prop_map(record),
             (inner.clone(), 0..4_usize).prop_map(move |(item, count)| {
                 let schema = json!({"type": "array", "items": item.schema});
-                case(schema, Avro::Array(vec![item.written; count]), Value::Array(vec![item.expected; count]))
+                case(
+                    schema,
+                    Avro::Array(vec![item.written; count]),
+                    Value::Array(vec![item.expected; count]),
+                )
             }),
             inner.clone().prop_map(move |value| {
                 let schema = json!({"type": "map", "values": value.schema});
                 let expected = Value::Object([("k", value.expected)].into_iter().collect());
-                case(schema, Avro::Map([("k".into(), value.written)].into()), expected)
+                case(
+                    schema,
+                    Avro::Map([("k".into(), value.written)].into()),
+                    expected,
+                )
             }),
             (inner, any::<bool>()).prop_map(move |(branch, is_null)| match branch {
                 union if union.schema.is_array() => union,
-                _ if is_null => case(json!(["null", branch.schema]), Avro::Union(0, Avro::Null.into()), Value::Null),
-                _ => case(json!(["null", branch.schema]), Avro::Union(1, branch.written.into()), branch.expected),
+                _ if is_null => case(
+                    json!(["null", branch.schema]),
+                    Avro::Union(0, Avro::Null.into()),
+                    Value::Null
+                ),
+                _ => case(
+                    json!(["null", branch.schema]),
+                    Avro::Union(1, branch.written.into()),
+                    branch.expected
+                ),
             }),
         ]
     });

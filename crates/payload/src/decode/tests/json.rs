@@ -8,19 +8,40 @@ fn broken_json_reports_defect_and_position() {
         (br#"{"a":1"#, Defect::EndsEarly, 6),
         (br#"{"a":tr"#, Defect::EndsEarly, 7),
         (br#"{"a":1}{"a":2}"#, Defect::TrailingData, 7),
-        (br#"{"a":1,}"#, Defect::Expected("a field name in double quotes"), 7),
-        (b"{'a':1}", Defect::Expected("a field name in double quotes"), 1),
+        (
+            br#"{"a":1,}"#,
+            Defect::Expected("a field name in double quotes"),
+            7,
+        ),
+        (
+            b"{'a':1}",
+            Defect::Expected("a field name in double quotes"),
+            1,
+        ),
         (br#" {"a":NaN}"#, Defect::Expected("a value"), 6),
         (b"[1,2.]", Defect::Expected("a digit"), 5),
         (br#"["\x"]"#, Defect::Invalid("escape sequence"), 3),
-        (b"{\"a\":\"\n\"}", Defect::Invalid("control character in a string"), 6),
+        (
+            b"{\"a\":\"\n\"}",
+            Defect::Invalid("control character in a string"),
+            6,
+        ),
         (b"{\"a\":\"\x81\"}", Defect::Invalid("UTF-8 sequence"), 6),
         (b"\xef\xbb\xbf{\"a\" 1}", Defect::Expected("a colon"), 8),
-        (b"{\0\"\0a\0\"\0 \x001\0}\0", Defect::Expected("a colon"), 10),
+        (
+            b"{\0\"\0a\0\"\0 \x001\0}\0",
+            Defect::Expected("a colon"),
+            10,
+        ),
     ];
     for (bytes, defect, position) in cases {
         let message = DecodedMessage::new(None, Some(bytes), []);
-        assert_eq!(message.value().value, malformed(Format::Json, defect, position), "{}", bytes.escape_ascii());
+        assert_eq!(
+            message.value().value,
+            malformed(Format::Json, defect, position),
+            "{}",
+            bytes.escape_ascii()
+        );
         assert!(message.is_malformed());
     }
 }
@@ -29,12 +50,18 @@ fn broken_json_reports_defect_and_position() {
 fn error_wording() {
     let message = |json| Value::parse_json(json).unwrap_err().to_string();
     assert_eq!(message(r#"{"iban":"CH93"#), "JSON ends early, at byte 13");
-    assert_eq!(message(r#"{"iban" 1}"#), "JSON is malformed: expected a colon, at byte 8");
+    assert_eq!(
+        message(r#"{"iban" 1}"#),
+        "JSON is malformed: expected a colon, at byte 8"
+    );
 }
 
 #[test]
 fn surrogates() {
-    assert_eq!(Value::parse_json(r#""\ud83d\ude00 \ud83d\u0041 \ude00""#), Ok("😀 \u{fffd}A \u{fffd}".into()));
+    assert_eq!(
+        Value::parse_json(r#""\ud83d\ude00 \ud83d\u0041 \ude00""#),
+        Ok("😀 \u{fffd}A \u{fffd}".into())
+    );
 }
 
 #[test]
@@ -55,9 +82,13 @@ fn any_object() -> impl Strategy<Value = Json> {
         any::<f64>().prop_map(Json::from),
         text().prop_map(Json::from),
     ];
-    let object = move |inner| prop::collection::vec((text(), inner), 0..4).prop_map(Json::from_iter);
+    let object =
+        move |inner| prop::collection::vec((text(), inner), 0..4).prop_map(Json::from_iter);
     let tree = leaf.prop_recursive(3, 16, 4, move |inner| {
-        prop_oneof![object(inner.clone()), prop::collection::vec(inner, 0..4).prop_map(Json::from)]
+        prop_oneof![
+            object(inner.clone()),
+            prop::collection::vec(inner, 0..4).prop_map(Json::from)
+        ]
     });
     object(tree.boxed())
 }

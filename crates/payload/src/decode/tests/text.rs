@@ -10,16 +10,34 @@ fn utf16(text: &str, to_bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
 
 #[test]
 fn plain_values_are_text() {
-    for text in ["", "hello", "[INFO] started", "[2026-01-01, 12:00] up", "[1] done", "007", "<a/>", "\"a\" b"] {
-        assert_eq!(decode(Part::Value, text.as_bytes()), Decoded::new(Format::Text, Ok(text.into())));
+    for text in [
+        "",
+        "hello",
+        "[INFO] started",
+        "[2026-01-01, 12:00] up",
+        "[1] done",
+        "007",
+        "<a/>",
+        "\"a\" b",
+    ] {
+        assert_eq!(
+            decode(Part::Value, text.as_bytes()),
+            Decoded::new(Format::Text, Ok(text.into()))
+        );
     }
-    assert_eq!(decode(Part::Value, b"42"), Decoded::new(Format::Json, Ok(42.into())));
+    assert_eq!(
+        decode(Part::Value, b"42"),
+        Decoded::new(Format::Json, Ok(42.into()))
+    );
 }
 
 #[test]
 fn keys_are_text_unless_structured() {
     for text in ["42", "null", "\"a\"", "{tenant}:7"] {
-        assert_eq!(decode(Part::Key, text.as_bytes()), Decoded::new(Format::Text, Ok(text.into())));
+        assert_eq!(
+            decode(Part::Key, text.as_bytes()),
+            Decoded::new(Format::Text, Ok(text.into()))
+        );
     }
     assert_eq!(to_json(&decode(Part::Key, br#"{"id": 1}"#)), r#"{"id":1}"#);
 }
@@ -28,9 +46,19 @@ fn keys_are_text_unless_structured() {
 fn marks_and_whitespace_are_kept_and_noted() {
     let key = decode(Part::Key, "\u{feff} 42\n".as_bytes());
     assert_eq!(to_json(&key), r#""\ufeff 42\n""#);
-    assert_eq!(key.notes, [Note::LeadingWhitespace, Note::TrailingWhitespace, Note::ByteOrderMark]);
+    assert_eq!(
+        key.notes,
+        [
+            Note::LeadingWhitespace,
+            Note::TrailingWhitespace,
+            Note::ByteOrderMark
+        ]
+    );
     let value = decode(Part::Value, "\u{feff}{}".as_bytes());
-    assert_eq!((to_json(&value), value.notes), ("{}".into(), vec![Note::ByteOrderMark]));
+    assert_eq!(
+        (to_json(&value), value.notes),
+        ("{}".into(), vec![Note::ByteOrderMark])
+    );
 }
 
 #[test]
@@ -43,25 +71,51 @@ fn latin1() {
 
 #[test]
 fn binary_is_not_text() {
-    for bytes in [&b"\x08\x2a"[..], b"\xde\xad\xbe\xef", b"\0A\0B", &42_u64.to_be_bytes(), b"\xff\xfe\x00\xd8"] {
-        assert_eq!(decode(Part::Key, bytes), Decoded::binary(DecodeError::Binary));
+    for bytes in [
+        &b"\x08\x2a"[..],
+        b"\xde\xad\xbe\xef",
+        b"\0A\0B",
+        &42_u64.to_be_bytes(),
+        b"\xff\xfe\x00\xd8",
+    ] {
+        assert_eq!(
+            decode(Part::Key, bytes),
+            Decoded::binary(DecodeError::Binary)
+        );
     }
 }
 
 #[test]
 fn json_content_type_makes_other_text_malformed() {
-    let headers = [(&b"Content-Type"[..], Some(&b"application/cloudevents+json; charset=utf-8"[..]))];
+    let headers = [(
+        &b"Content-Type"[..],
+        Some(&b"application/cloudevents+json; charset=utf-8"[..]),
+    )];
     let message = DecodedMessage::new(Some(b"key"), Some(b"<html>"), headers);
-    assert_eq!(message.value().value, malformed(Format::Json, Defect::Expected("a value"), 0));
+    assert_eq!(
+        message.value().value,
+        malformed(Format::Json, Defect::Expected("a value"), 0)
+    );
     assert_eq!(message.key().format, Format::Text);
 }
 
 #[test]
 fn tombstone_and_headers() {
-    let headers: [Header<'_>; 4] = [(b"a", Some(b"old")), (b"b", Some(b"\0\xff")), (b"c", None), (b"a", Some(b"1"))];
+    let headers: [Header<'_>; 4] = [
+        (b"a", Some(b"old")),
+        (b"b", Some(b"\0\xff")),
+        (b"c", None),
+        (b"a", Some(b"1")),
+    ];
     let message = DecodedMessage::new(None, None, headers);
-    assert_eq!(message.headers().to_json(), r#"{"a":"1","b":"0x00ff","c":null}"#);
-    assert_eq!((message.value(), message.size(), message.is_malformed()), (&Decoded::null(), 0, false));
+    assert_eq!(
+        message.headers().to_json(),
+        r#"{"a":"1","b":"0x00ff","c":null}"#
+    );
+    assert_eq!(
+        (message.value(), message.size(), message.is_malformed()),
+        (&Decoded::null(), 0, false)
+    );
 }
 
 proptest! {

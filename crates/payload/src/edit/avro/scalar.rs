@@ -25,7 +25,10 @@ pub fn write(avro_type: &Type, value: &Value, out: &mut Vec<u8>) -> Result<(), C
         Type::Null if *value == Value::Null => {}
         Type::Null => return Err(Cause::Expected("null")),
         Type::Boolean => out.push(convert::boolean(value)?.into()),
-        Type::Int => write_long(convert::integer::<i32>(value, "a 32-bit integer")?.into(), out),
+        Type::Int => write_long(
+            convert::integer::<i32>(value, "a 32-bit integer")?.into(),
+            out,
+        ),
         Type::Long => write_long(convert::integer(value, "a 64-bit integer")?, out),
         Type::Float => out.extend(convert::float(value)?.to_le_bytes()),
         Type::Double => out.extend(convert::double(value)?.to_le_bytes()),
@@ -43,8 +46,13 @@ pub fn write(avro_type: &Type, value: &Value, out: &mut Vec<u8>) -> Result<(), C
             }
         }
         Type::Enum(symbols) => {
-            let index = symbols.iter().position(|symbol| Some(symbol.as_str()) == value.as_str());
-            write_long(index.ok_or(Cause::Expected("one of the enum's symbols"))? as i64, out);
+            let index = symbols
+                .iter()
+                .position(|symbol| Some(symbol.as_str()) == value.as_str());
+            write_long(
+                index.ok_or(Cause::Expected("one of the enum's symbols"))? as i64,
+                out,
+            );
         }
         Type::Date => write_long(date(value)?.into(), out),
         Type::TimeOfDay(unit) => write_long(time_of_day(value, *unit)?, out),
@@ -59,7 +67,8 @@ pub fn write(avro_type: &Type, value: &Value, out: &mut Vec<u8>) -> Result<(), C
 
 fn uuid(value: &Value) -> Result<Uuid, Cause> {
     let text = value.as_str().filter(|text| text.len() == UUID_CHARS);
-    text.and_then(|text| Uuid::try_parse(text).ok()).ok_or(Cause::Expected("a UUID"))
+    text.and_then(|text| Uuid::try_parse(text).ok())
+        .ok_or(Cause::Expected("a UUID"))
 }
 
 fn bytes(value: &Value, size: Option<u64>, meaning: BytesMeaning) -> Result<Vec<u8>, Cause> {
@@ -73,19 +82,28 @@ fn bytes(value: &Value, size: Option<u64>, meaning: BytesMeaning) -> Result<Vec<
             Ok(unscaled.to_bytes(size.unwrap_or(0).min(MAX_DECIMAL_BYTES as u64) as usize))
         }
         (BytesMeaning::BigDecimal, Value::Number(number)) => {
-            let scale = i32::try_from(convert::written_scale(number)).map_err(|_| Cause::TooPrecise)?;
+            let scale =
+                i32::try_from(convert::written_scale(number)).map_err(|_| Cause::TooPrecise)?;
             let mut bytes = Vec::new();
-            write_bytes(&Unscaled::new(number, scale.into())?.to_bytes(0), &mut bytes);
+            write_bytes(
+                &Unscaled::new(number, scale.into())?.to_bytes(0),
+                &mut bytes,
+            );
             write_long(scale.into(), &mut bytes);
             Ok(bytes)
         }
-        (BytesMeaning::Decimal { .. } | BytesMeaning::BigDecimal, _) => Err(Cause::Expected("a number")),
+        (BytesMeaning::Decimal { .. } | BytesMeaning::BigDecimal, _) => {
+            Err(Cause::Expected("a number"))
+        }
         (BytesMeaning::Uuid, _) => Ok(uuid(value)?.into_bytes().into()),
         (BytesMeaning::Duration, _) => {
             let expected = "an object with whole months, days and milliseconds";
             let mut bytes = Vec::new();
             for name in ["months", "days", "milliseconds"] {
-                bytes.extend(convert::integer::<u32>(value.get(name).unwrap_or(&Value::Null), expected)?.to_le_bytes());
+                bytes.extend(
+                    convert::integer::<u32>(value.get(name).unwrap_or(&Value::Null), expected)?
+                        .to_le_bytes(),
+                );
             }
             Ok(bytes)
         }
@@ -107,7 +125,11 @@ fn time_of_day(value: &Value, unit: TimeUnit) -> Result<i64, Cause> {
         Some(nanos) => count(nanos, unit)?,
         None => convert::integer(value, expected)?,
     };
-    if (0..NANOS_PER_DAY).contains(&unit.times(count).as_nanos()) { Ok(count) } else { Err(Cause::Expected(expected)) }
+    if (0..NANOS_PER_DAY).contains(&unit.times(count).as_nanos()) {
+        Ok(count)
+    } else {
+        Err(Cause::Expected(expected))
+    }
 }
 
 fn timestamp(value: &Value, unit: TimeUnit, is_utc: bool) -> Result<i64, Cause> {
@@ -116,7 +138,9 @@ fn timestamp(value: &Value, unit: TimeUnit, is_utc: bool) -> Result<i64, Cause> 
         _ if is_utc => count(convert::utc_timestamp_nanos(value)?, unit),
         _ => match value.as_str().and_then(convert::timestamp_nanos) {
             Some((nanos, false)) => count(nanos, unit),
-            _ => Err(Cause::Expected("a local timestamp such as 2026-01-31T12:00:00")),
+            _ => Err(Cause::Expected(
+                "a local timestamp such as 2026-01-31T12:00:00",
+            )),
         },
     }
 }
@@ -126,5 +150,6 @@ fn count(nanos: i128, unit: TimeUnit) -> Result<i64, Cause> {
     if nanos % unit_nanos != 0 {
         return Err(Cause::TooPrecise);
     }
-    i64::try_from(nanos / unit_nanos).map_err(|_| Cause::Expected("a timestamp between the years 1678 and 2261"))
+    i64::try_from(nanos / unit_nanos)
+        .map_err(|_| Cause::Expected("a timestamp between the years 1678 and 2261"))
 }

@@ -33,11 +33,20 @@ pub fn write_number(bits: u64, wire_type: WireType, out: &mut Vec<u8>) {
 }
 
 /// Writes a value without its tag.
-pub fn write(schema: &ProtobufSchema, field_type: FieldType, value: &Value, out: &mut Vec<u8>) -> Result<(), Cause> {
+pub fn write(
+    schema: &ProtobufSchema,
+    field_type: FieldType,
+    value: &Value,
+    out: &mut Vec<u8>,
+) -> Result<(), Cause> {
     match field_type {
         FieldType::String => write_content(convert::string(value)?.as_bytes(), out),
         FieldType::Bytes => write_content(&convert::bytes(value)?, out),
-        _ => write_number(to_bits(schema, field_type, value)?, WireType::of(field_type), out),
+        _ => write_number(
+            to_bits(schema, field_type, value)?,
+            WireType::of(field_type),
+            out,
+        ),
     }
     Ok(())
 }
@@ -50,14 +59,22 @@ fn to_bits(schema: &ProtobufSchema, field_type: FieldType, value: &Value) -> Res
         FieldType::Float => convert::float(value)?.to_bits().into(),
         FieldType::Int32 | FieldType::Sfixed32 => int32()?.cast_unsigned(),
         FieldType::Int64 | FieldType::Sfixed64 => int64()?.cast_unsigned(),
-        FieldType::Uint32 | FieldType::Fixed32 => integer::<u32>(value, "an unsigned 32-bit integer")?.into(),
+        FieldType::Uint32 | FieldType::Fixed32 => {
+            integer::<u32>(value, "an unsigned 32-bit integer")?.into()
+        }
         FieldType::Sint32 => to_zigzag(int32()?),
         FieldType::Sint64 => to_zigzag(int64()?),
         FieldType::Bool => convert::boolean(value)?.into(),
         FieldType::Enum(id) => {
-            // A number is valid too, because the consumer's version of the enum may have more values.
-            let named = schema.enums[id].iter().find(|(_, name)| Some(name.as_str()) == value.as_str());
-            let number = named.map_or_else(|| integer(value, "one of the enum's names"), |(number, _)| Ok(*number))?;
+            // A number is valid too, because the consumer's version of the enum may have more
+            // values.
+            let named = schema.enums[id]
+                .iter()
+                .find(|(_, name)| Some(name.as_str()) == value.as_str());
+            let number = named.map_or_else(
+                || integer(value, "one of the enum's names"),
+                |(number, _)| Ok(*number),
+            )?;
             i64::from(number).cast_unsigned()
         }
         _ => integer(value, "an unsigned 64-bit integer")?,

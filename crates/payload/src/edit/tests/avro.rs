@@ -20,12 +20,20 @@ fn outcome(schema: &str, rule: &str, body: &[u8]) -> Outcome {
 
 #[track_caller]
 fn assert_edit(schema: &str, rule: &str, body: &[u8], expected: &[u8]) {
-    assert_eq!(changed(outcome(schema, rule, body)).bytes, prefixed(expected), "{rule}");
+    assert_eq!(
+        changed(outcome(schema, rule, body)).bytes,
+        prefixed(expected),
+        "{rule}"
+    );
 }
 
 fn read_with_apache_avro(schema: &str, mut body: &[u8]) -> Avro {
     let schema = apache_avro::Schema::parse_str(schema).unwrap();
-    let value = GenericDatumReader::builder(&schema).build().unwrap().read_value(&mut body).unwrap();
+    let value = GenericDatumReader::builder(&schema)
+        .build()
+        .unwrap()
+        .read_value(&mut body)
+        .unwrap();
     assert!(body.is_empty());
     value
 }
@@ -41,17 +49,43 @@ fn unions_keep_their_branch() {
         b"\x02\x02",
     );
     let events = format!(r#"{{"type":"array","items":{EVENT}}}"#);
-    assert_edit(&events, "del(.[0])", b"\x04\x02\x02\x04\x02\0", b"\x02\x04\x02\0");
-    assert_edit(&events, ". = [.[1], .[0]]", b"\x04\x02\x02\x04\x04\0", b"\x04\x04\x04\x02\x02\0");
-    assert_eq!(failed(outcome(EVENT, "del(.to)", b"\x06\x02\x02")), (".to".into(), Cause::MissingField));
+    assert_edit(
+        &events,
+        "del(.[0])",
+        b"\x04\x02\x02\x04\x02\0",
+        b"\x02\x04\x02\0",
+    );
+    assert_edit(
+        &events,
+        ". = [.[1], .[0]]",
+        b"\x04\x02\x02\x04\x04\0",
+        b"\x04\x04\x04\x02\x02\0",
+    );
+    assert_eq!(
+        failed(outcome(EVENT, "del(.to)", b"\x06\x02\x02")),
+        (".to".into(), Cause::MissingField)
+    );
 }
 
 #[test]
 fn new_values_choose_a_branch() {
     assert_edit(EVENT, r#". = {"to":2,"id":1}"#, b"\0", b"\x06\x02\x04");
-    assert_edit(r#"["string","int"]"#, ". |= tonumber", b"\0\x021", b"\x02\x02");
-    assert_edit(r#"["null","bytes","string"]"#, r#". = "abcd""#, b"\0", b"\x04\x08abcd");
-    assert_eq!(failed(outcome(EVENT, ".id = 1", b"\0")).1, Cause::AmbiguousUnion);
+    assert_edit(
+        r#"["string","int"]"#,
+        ". |= tonumber",
+        b"\0\x021",
+        b"\x02\x02",
+    );
+    assert_edit(
+        r#"["null","bytes","string"]"#,
+        r#". = "abcd""#,
+        b"\0",
+        b"\x04\x08abcd",
+    );
+    assert_eq!(
+        failed(outcome(EVENT, ".id = 1", b"\0")).1,
+        Cause::AmbiguousUnion
+    );
 }
 
 #[test]
@@ -59,8 +93,16 @@ fn oddities_survive() {
     let schema = r#"{"type":"record","name":"my-shop.A","fields":[
         {"name":"map","type":{"type":"map","values":"int"}}, {"name":"id","type":{"type":"string","logicalType":"uuid"}},
         {"name":"nan","type":"float"}, {"name":"c","type":"string","default":null}]}"#;
-    // The map has two blocks, the ID is neither a UUID nor UTF-8, the NaN has a payload, and bytes follow the record.
-    let body = |c: &[u8]| [b"\x02\x02z\x02\x01\x06\x02a\x04\0\x04N\xff\x01\0\xc0\x7f\x06", c, b"!!"].concat();
+    // The map has two blocks, the ID is neither a UUID nor UTF-8, the NaN has a payload, and bytes
+    // follow the record.
+    let body = |c: &[u8]| {
+        [
+            b"\x02\x02z\x02\x01\x06\x02a\x04\0\x04N\xff\x01\0\xc0\x7f\x06",
+            c,
+            b"!!",
+        ]
+        .concat()
+    };
     assert_edit(schema, ".c |= ascii_upcase", &body(b"chf"), &body(b"CHF"));
 }
 
@@ -74,21 +116,57 @@ fn logical_types_are_encoded() {
         (logical("bytes", "decimal"), "0", Ok("0.00")),
         (logical("bytes", "decimal"), "1.234", Err(Cause::TooPrecise)),
         (logical("bytes", "decimal"), "100", Err(Cause::TooPrecise)),
-        (logical("bytes", "decimal"), "1e999999999999999999999", Err(Cause::TooPrecise)),
+        (
+            logical("bytes", "decimal"),
+            "1e999999999999999999999",
+            Err(Cause::TooPrecise),
+        ),
         (logical("bytes", "big-decimal"), "-1.280", Ok("-1.280")),
         (fixed, "-0.05", Ok("-0.05")),
-        (timestamp.clone(), r#""2026-01-01T01:00:00.5+01:00""#, Ok(r#""2026-01-01T00:00:00.500Z""#)),
-        (timestamp.clone(), r#""9999-12-31T23:59:59Z""#, Ok(r#""9999-12-31T23:59:59Z""#)),
+        (
+            timestamp.clone(),
+            r#""2026-01-01T01:00:00.5+01:00""#,
+            Ok(r#""2026-01-01T00:00:00.500Z""#),
+        ),
+        (
+            timestamp.clone(),
+            r#""9999-12-31T23:59:59Z""#,
+            Ok(r#""9999-12-31T23:59:59Z""#),
+        ),
         (timestamp.clone(), "1000", Ok(r#""1970-01-01T00:00:01Z""#)),
-        (timestamp.clone(), r#""2026-01-01T00:00:00.0001Z""#, Err(Cause::TooPrecise)),
-        (timestamp, r#""2026-01-01T00:00:00""#, Err(Cause::Expected("a timestamp such as 2026-01-31T12:00:00Z"))),
-        (logical("int", "date"), r#""1969-12-31""#, Ok(r#""1969-12-31""#)),
-        (logical("int", "time-millis"), r#""12:30""#, Ok(r#""12:30:00""#)),
-        (logical("string", "uuid"), r#""N/A""#, Err(Cause::Expected("a UUID"))),
+        (
+            timestamp.clone(),
+            r#""2026-01-01T00:00:00.0001Z""#,
+            Err(Cause::TooPrecise),
+        ),
+        (
+            timestamp,
+            r#""2026-01-01T00:00:00""#,
+            Err(Cause::Expected("a timestamp such as 2026-01-31T12:00:00Z")),
+        ),
+        (
+            logical("int", "date"),
+            r#""1969-12-31""#,
+            Ok(r#""1969-12-31""#),
+        ),
+        (
+            logical("int", "time-millis"),
+            r#""12:30""#,
+            Ok(r#""12:30:00""#),
+        ),
+        (
+            logical("string", "uuid"),
+            r#""N/A""#,
+            Err(Cause::Expected("a UUID")),
+        ),
         (json!("float"), "0.1", Ok("0.1")),
         (json!("float"), "16777217", Err(Cause::TooPrecise)),
         (json!("double"), r#""NaN""#, Ok(r#""NaN""#)),
-        (json!("int"), "2147483648", Err(Cause::Expected("a 32-bit integer"))),
+        (
+            json!("int"),
+            "2147483648",
+            Err(Cause::Expected("a 32-bit integer")),
+        ),
         (json!("long"), "9007199254740993.0", Ok("9007199254740993")),
     ];
     for (avro_type, literal, expected) in cases {
@@ -107,11 +185,25 @@ fn logical_types_are_encoded() {
 #[test]
 fn the_schema_is_enforced() {
     let fail = |rule| failed(outcome(ORDER, rule, b"\x02\x06chf\0"));
-    assert_eq!(fail(".curency = 1"), (".curency".into(), Cause::UnknownField));
+    assert_eq!(
+        fail(".curency = 1"),
+        (".curency".into(), Cause::UnknownField)
+    );
     assert_eq!(fail("del(.id)"), (".id".into(), Cause::MissingField));
-    assert_eq!(fail(".note = 1"), (".note".into(), Cause::Expected("a string")));
-    assert_edit(ORDER, "del(.note)", b"\x02\x06chf\x02\x02a", b"\x02\x06chf\0");
-    assert_eq!(outcome(ORDER, "del(.note)", b"\x02\x06chf\0"), Outcome::Unchanged);
+    assert_eq!(
+        fail(".note = 1"),
+        (".note".into(), Cause::Expected("a string"))
+    );
+    assert_edit(
+        ORDER,
+        "del(.note)",
+        b"\x02\x06chf\x02\x02a",
+        b"\x02\x06chf\0",
+    );
+    assert_eq!(
+        outcome(ORDER, "del(.note)", b"\x02\x06chf\0"),
+        Outcome::Unchanged
+    );
 }
 
 #[test]
@@ -137,8 +229,14 @@ fn a_truncated_record_is_repaired() {
     let original = prefixed(b"\x54\x06c");
     let message = message(&decoder, &original);
     let text = document(&message).unwrap();
-    assert_eq!(Value::parse_json(&text).unwrap().to_json(), r#"{"id":42,"currency":"","note":null}"#);
-    assert_eq!(changed(replace(&message, &text.replace(r#""""#, r#""CHF""#))).bytes, prefixed(b"\x54\x06CHF\0"));
+    assert_eq!(
+        Value::parse_json(&text).unwrap().to_json(),
+        r#"{"id":42,"currency":"","note":null}"#
+    );
+    assert_eq!(
+        changed(replace(&message, &text.replace(r#""""#, r#""CHF""#))).bytes,
+        prefixed(b"\x54\x06CHF\0")
+    );
 }
 
 proptest! {

@@ -13,8 +13,21 @@ const BATCHES: usize = 4;
 const RULES_PER_BATCH: usize = 200;
 const VALUES_PER_BATCH: usize = 40;
 
-const STEPS: [&str; 11] = [".a", ".a", ".b", ".b", r#"."c d""#, "[]", "[0]", "[1]", "[]?", ".a?", "[-1]"];
-/// `tostring` of `1.0` and of a container depends on jq's version, so the rules pass it no such input.
+const STEPS: [&str; 11] = [
+    ".a",
+    ".a",
+    ".b",
+    ".b",
+    r#"."c d""#,
+    "[]",
+    "[0]",
+    "[1]",
+    "[]?",
+    ".a?",
+    "[-1]",
+];
+/// `tostring` of `1.0` and of a container depends on jq's version, so the rules pass it no such
+/// input.
 const FUNCTIONS: [&str; 11] = [
     "(. // 1)",
     "length",
@@ -40,12 +53,20 @@ fn rule() -> impl Strategy<Value = String> {
             .prop_map(|(path, condition, rest)| format!("({path} | select({condition}){rest})"))
     };
     let operation = prop_oneof![
-        (prop_oneof![path(), selected()], select(&["=", "+=", "//="][..]), json(1))
+        (
+            prop_oneof![path(), selected()],
+            select(&["=", "+=", "//="][..]),
+            json(1)
+        )
             .prop_map(|(path, operator, value)| format!("{path} {operator} {value}")),
         selected().prop_map(|path| format!("del({path})")),
-        (path(), prop_oneof![json(2), path().prop_map(|path| path.replace("[]", "[0]"))])
+        (
+            path(),
+            prop_oneof![json(2), path().prop_map(|path| path.replace("[]", "[0]"))]
+        )
             .prop_map(|(path, value)| format!("{path} = {value}")),
-        (path(), select(&FUNCTIONS[..])).prop_map(|(path, function)| format!("{path} |= {function}")),
+        (path(), select(&FUNCTIONS[..]))
+            .prop_map(|(path, function)| format!("{path} |= {function}")),
         prop::collection::vec(path(), 1..3).prop_map(|paths| format!("del({})", paths.join(", "))),
     ];
     prop::collection::vec(operation, 1..3).prop_map(|operations| operations.join(" | "))
@@ -53,7 +74,12 @@ fn rule() -> impl Strategy<Value = String> {
 
 /// Returns, for each rule and value, a list with jq's result, which is empty after an error.
 fn run_jq(rules: &[String], values: &[String]) -> Vec<Vec<Vec<Json>>> {
-    jq(rules.iter().map(|rule| format!("[$values[] | [try ({rule}) catch empty]]")), values)
+    jq(
+        rules
+            .iter()
+            .map(|rule| format!("[$values[] | [try ({rule}) catch empty]]")),
+        values,
+    )
 }
 
 #[test]
@@ -65,9 +91,17 @@ fn edits_agree_with_jq() {
     let mut changed_count = 0;
     for _ in 0..BATCHES {
         let texts = std::iter::repeat_with(|| rule.new_tree(&mut runner).unwrap().current());
-        let rules: Vec<_> = texts.filter(|text| Edit::parse(&[text]).is_ok()).take(RULES_PER_BATCH).collect();
-        let values: Vec<_> = (0..VALUES_PER_BATCH).map(|_| value.new_tree(&mut runner).unwrap().current()).collect();
-        let values: Vec<_> = values.iter().map(|value| value.replace(',', " ,\n").replace(':', " : ")).collect();
+        let rules: Vec<_> = texts
+            .filter(|text| Edit::parse(&[text]).is_ok())
+            .take(RULES_PER_BATCH)
+            .collect();
+        let values: Vec<_> = (0..VALUES_PER_BATCH)
+            .map(|_| value.new_tree(&mut runner).unwrap().current())
+            .collect();
+        let values: Vec<_> = values
+            .iter()
+            .map(|value| value.replace(',', " ,\n").replace(':', " : "))
+            .collect();
         for (rule, row) in rules.iter().zip(run_jq(&rules, &values)) {
             let edit = Edit::parse(&[rule]).unwrap();
             for (value, mut expected) in values.iter().zip(row) {
@@ -78,9 +112,18 @@ fn edits_agree_with_jq() {
                     Outcome::Unchanged => Some(value.as_bytes()),
                     Outcome::Changed(edited) => Some(&edited.bytes[..]),
                     // jq pads the array with nulls.
-                    Outcome::Failed(Failure { cause: Cause::IndexOutOfRange, .. }) => continue,
-                    Outcome::Failed(Failure { cause: Cause::Expression(crate::EvalError::Refused(_)), .. }) => continue,
-                    Outcome::Failed(Failure { cause: Cause::WrongType { .. } | Cause::NotANumber, .. }) => None,
+                    Outcome::Failed(Failure {
+                        cause: Cause::IndexOutOfRange,
+                        ..
+                    }) => continue,
+                    Outcome::Failed(Failure {
+                        cause: Cause::Expression(crate::EvalError::Refused(_)),
+                        ..
+                    }) => continue,
+                    Outcome::Failed(Failure {
+                        cause: Cause::WrongType { .. } | Cause::NotANumber,
+                        ..
+                    }) => None,
                     Outcome::Failed(failure) => panic!("{rule} on {value}: {failure}"),
                 };
                 // jq fails to delete from a missing array.
@@ -92,7 +135,10 @@ fn edits_agree_with_jq() {
             }
         }
     }
-    assert!(changed_count > BATCHES * RULES_PER_BATCH * VALUES_PER_BATCH / 10, "too few changes: {changed_count}");
+    assert!(
+        changed_count > BATCHES * RULES_PER_BATCH * VALUES_PER_BATCH / 10,
+        "too few changes: {changed_count}"
+    );
 }
 
 proptest! {

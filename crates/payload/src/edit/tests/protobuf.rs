@@ -3,7 +3,9 @@ use prost_reflect::prost::Message as _;
 use prost_reflect::{DynamicMessage, Value as Proto};
 
 use super::*;
-use crate::decode::tests::protobuf::generated::{DECODER, DESCRIPTOR, any_message, normalize, to_tree};
+use crate::decode::tests::protobuf::generated::{
+    DECODER, DESCRIPTOR, any_message, normalize, to_tree,
+};
 use crate::decode::tests::{any_mutations, mutate};
 
 const ORDER: &str = r#"syntax = "proto3";
@@ -17,7 +19,8 @@ const ORDER: &str = r#"syntax = "proto3";
       google.protobuf.Int32Value count = 10; google.protobuf.Any detail = 11; confluent.type.Decimal total = 12;
     }"#;
 
-static ORDERS: std::sync::LazyLock<Decoder> = std::sync::LazyLock::new(|| registry(SchemaKind::Protobuf, ORDER));
+static ORDERS: std::sync::LazyLock<Decoder> =
+    std::sync::LazyLock::new(|| registry(SchemaKind::Protobuf, ORDER));
 
 /// Names the second message of the file.
 fn framed(body: &[u8]) -> Vec<u8> {
@@ -31,7 +34,8 @@ fn outcome(rule: &str, body: &[u8]) -> Outcome {
 #[test]
 fn rules_give_these_bytes() {
     let cases: [(&str, &[u8], &[u8]); 10] = [
-        // Unknown fields survive at any level, also one that has a known number and another wire type.
+        // Unknown fields survive at any level, also one that has a known number and another wire
+        // type.
         (
             ".parent.currency |= ascii_upcase",
             b"\x78\x01\x1a\x07\x08\x05\x0a\x01a\x70\x02",
@@ -49,18 +53,35 @@ fn rules_give_these_bytes() {
         (".parent = null | del(.currency)", b"\x0a\x01a\x1a\0", b""),
         // The card was overwritten by the IBAN, and must not reappear.
         ("del(.iban)", b"\x32\x01c\x2a\x01i", b""),
-        (".at.seconds = 1", b"\x3a\x07\x08\x80\x80\x80\x80\x80\x7f", b"\x3a\x02\x08\x01"),
-        (".total = 1.5", b"\x62\x07\x0a\x01\x01\x10\x09\x18\x02", b"\x62\x08\x0a\x02\x00\x96\x10\x09\x18\x02"),
+        (
+            ".at.seconds = 1",
+            b"\x3a\x07\x08\x80\x80\x80\x80\x80\x7f",
+            b"\x3a\x02\x08\x01",
+        ),
+        (
+            ".total = 1.5",
+            b"\x62\x07\x0a\x01\x01\x10\x09\x18\x02",
+            b"\x62\x08\x0a\x02\x00\x96\x10\x09\x18\x02",
+        ),
     ];
     for (rule, body, expected) in cases {
-        assert_eq!(changed(outcome(rule, body)).bytes, framed(expected), "{rule}");
+        assert_eq!(
+            changed(outcome(rule, body)).bytes,
+            framed(expected),
+            "{rule}"
+        );
     }
 }
 
 #[test]
 fn well_known_types_are_encoded() {
     let cases = [
-        ("at", r#""1969-12-31T23:59:59.500Z""#, r#".at = "2026-01-01T00:00:00Z""#, r#""2026-01-01T00:00:00Z""#),
+        (
+            "at",
+            r#""1969-12-31T23:59:59.500Z""#,
+            r#".at = "2026-01-01T00:00:00Z""#,
+            r#""2026-01-01T00:00:00Z""#,
+        ),
         ("ttl", r#""-1.500s""#, r#".ttl = "2.5s""#, r#""2.500s""#),
         ("count", "0", ".count = 1", "1"),
         (
@@ -69,7 +90,12 @@ fn well_known_types_are_encoded() {
             ".extra.a[2].b = null",
             r#"{"a":[null,true,{"b":null}],"n":1.5}"#,
         ),
-        ("detail", r#"{"@type":"t/Other","x":"a"}"#, r#".detail.x = "b""#, r#"{"@type":"t/Other","x":"b"}"#),
+        (
+            "detail",
+            r#"{"@type":"t/Other","x":"a"}"#,
+            r#".detail.x = "b""#,
+            r#"{"@type":"t/Other","x":"b"}"#,
+        ),
         (
             "detail",
             r#"{"@type":"t/New","value":"CAE="}"#,
@@ -85,30 +111,53 @@ fn well_known_types_are_encoded() {
     ];
     for (field, first, rule, second) in cases {
         let created = changed(outcome(&format!(".{field} = {first}"), b""));
-        assert_eq!(decoded(&ORDERS, &created).get(field).unwrap().to_json(), first);
+        assert_eq!(
+            decoded(&ORDERS, &created).get(field).unwrap().to_json(),
+            first
+        );
         let edited = changed(outcome(rule, &created.bytes[framed(b"").len()..]));
-        assert_eq!(decoded(&ORDERS, &edited).get(field).unwrap().to_json(), second);
+        assert_eq!(
+            decoded(&ORDERS, &edited).get(field).unwrap().to_json(),
+            second
+        );
     }
 }
 
 #[test]
 fn the_schema_is_enforced() {
     let fail = |rule| failed(outcome(rule, b"\x2a\x01i\x78\x01"));
-    assert_eq!(fail(r#".card = "c""#), (".card".into(), Cause::OneofConflict));
-    assert_eq!(fail(".parent.curency = 1"), (".parent.curency".into(), Cause::UnknownField));
-    assert_eq!(fail(".tags.a = 1.5"), (".tags.a".into(), Cause::Expected("a 32-bit integer")));
-    assert_eq!(fail(r#".count = "1""#), (".count".into(), Cause::Expected("a 32-bit integer")));
+    assert_eq!(
+        fail(r#".card = "c""#),
+        (".card".into(), Cause::OneofConflict)
+    );
+    assert_eq!(
+        fail(".parent.curency = 1"),
+        (".parent.curency".into(), Cause::UnknownField)
+    );
+    assert_eq!(
+        fail(".tags.a = 1.5"),
+        (".tags.a".into(), Cause::Expected("a 32-bit integer"))
+    );
+    assert_eq!(
+        fail(r#".count = "1""#),
+        (".count".into(), Cause::Expected("a 32-bit integer"))
+    );
     assert_eq!(fail(r##"."#15" = 2"##).1, Cause::UnknownFieldChanged);
 }
 
 #[test]
 fn proto2_has_groups_and_required_fields() {
-    let schema =
-        r#"syntax = "proto2"; message A { required int32 id = 1; optional group G = 2 { optional int32 n = 1; } }"#;
+    let schema = r#"syntax = "proto2"; message A { required int32 id = 1; optional group G = 2 { optional int32 n = 1; } }"#;
     let decoder = registry(SchemaKind::Protobuf, schema);
     let original = prefixed(b"\0\x08\x01\x13\x08\x01\x14");
-    assert_eq!(changed(apply(&decoder, ".id = 0 | .g.n = 2", &original)).bytes, prefixed(b"\0\x08\0\x13\x08\x02\x14"));
-    assert_eq!(failed(apply(&decoder, "del(.id)", &original)), (".id".into(), Cause::MissingField));
+    assert_eq!(
+        changed(apply(&decoder, ".id = 0 | .g.n = 2", &original)).bytes,
+        prefixed(b"\0\x08\0\x13\x08\x02\x14")
+    );
+    assert_eq!(
+        failed(apply(&decoder, "del(.id)", &original)),
+        (".id".into(), Cause::MissingField)
+    );
 }
 
 #[test]
@@ -117,13 +166,21 @@ fn a_truncated_message_is_repaired() {
     let original = framed(b"\x0a\x03CHF\x2a\x09CH");
     let message = message(&decoder, &original);
     let text = document(&message).unwrap();
-    assert_eq!(Value::parse_json(&text).unwrap().to_json(), r#"{"currency":"CHF","tags":{},"sizes":[]}"#);
-    let edited = changed(replace(&message, &text.replacen('{', r#"{"iban":"CH1","#, 1)));
+    assert_eq!(
+        Value::parse_json(&text).unwrap().to_json(),
+        r#"{"currency":"CHF","tags":{},"sizes":[]}"#
+    );
+    let edited = changed(replace(
+        &message,
+        &text.replacen('{', r#"{"iban":"CH1","#, 1),
+    ));
     assert_eq!(edited.bytes, framed(b"\x0a\x03CHF\x2a\x03CH1"));
 }
 
 fn read_with_prost(bytes: &[u8]) -> Value {
-    normalize(&to_tree(&Proto::Message(DynamicMessage::decode(DESCRIPTOR.clone(), bytes).unwrap())))
+    normalize(&to_tree(&Proto::Message(
+        DynamicMessage::decode(DESCRIPTOR.clone(), bytes).unwrap(),
+    )))
 }
 
 proptest! {

@@ -14,15 +14,31 @@ const MAX_VOCABULARY: usize = 30;
 type Misspelling = (fn(&str) -> bool, &'static str, &'static str);
 
 const MISSPELLINGS: [Misspelling; 3] = [
-    (|text| text.trim().len() < text.len(), r"^\s|\s$", "whitespace around the value"),
-    (|text| text.bytes().any(|byte| byte.is_ascii_lowercase()), "[a-z]", "lowercase, unlike the others"),
-    (|text| text.bytes().any(|byte| byte.is_ascii_uppercase()), "[A-Z]", "uppercase, unlike the others"),
+    (
+        |text| text.trim().len() < text.len(),
+        r"^\s|\s$",
+        "whitespace around the value",
+    ),
+    (
+        |text| text.bytes().any(|byte| byte.is_ascii_lowercase()),
+        "[a-z]",
+        "lowercase, unlike the others",
+    ),
+    (
+        |text| text.bytes().any(|byte| byte.is_ascii_uppercase()),
+        "[A-Z]",
+        "uppercase, unlike the others",
+    ),
 ];
 
 impl<'a> Proposer<'_, 'a> {
     /// Returns the texts of the failed messages or of the others.
     fn texts(&self, is_failed: bool) -> impl Iterator<Item = &'a str> {
-        let cells = self.field.cells.iter().filter(move |cell| self.failed.contains(cell.row) == is_failed);
+        let cells = self
+            .field
+            .cells
+            .iter()
+            .filter(move |cell| self.failed.contains(cell.row) == is_failed);
         cells.filter_map(|cell| cell.value.as_str())
     }
 
@@ -39,7 +55,9 @@ impl<'a> Proposer<'_, 'a> {
         variants.retain(|text| {
             text.len() <= MAX_LITERAL_BYTES
                 && !vocabulary.contains(text)
-                && vocabulary.iter().any(|known| known.eq_ignore_ascii_case(text.trim()))
+                && vocabulary
+                    .iter()
+                    .any(|known| known.eq_ignore_ascii_case(text.trim()))
         });
         for (is_misspelled, pattern, note) in MISSPELLINGS {
             let variants: Vec<_> = variants.iter().filter(|text| is_misspelled(text)).collect();
@@ -68,14 +86,33 @@ impl<'a> Proposer<'_, 'a> {
             return;
         }
         if probes.iter().all(|text| is_time(text)) {
-            let expression = format!("({} | try (fromdateiso8601 | false) catch true)", self.operand("string"));
+            let expression = format!(
+                "({} | try (fromdateiso8601 | false) catch true)",
+                self.operand("string")
+            );
             let rows = self.rows(|cell| cell.value.as_str().is_some_and(|text| !is_time(text)));
-            self.add_with_note(Kind::Form, expression, Some("not a valid time with a zone".into()), rows);
-        } else if probes[0].len() <= MAX_LITERAL_BYTES && probes.iter().all(|text| shape(text).eq(shape(probes[0]))) {
+            self.add_with_note(
+                Kind::Form,
+                expression,
+                Some("not a valid time with a zone".into()),
+                rows,
+            );
+        } else if probes[0].len() <= MAX_LITERAL_BYTES
+            && probes.iter().all(|text| shape(text).eq(shape(probes[0])))
+        {
             let usual: Vec<_> = shape(probes[0]).collect();
-            let rows = self.rows(|cell| cell.value.as_str().is_some_and(|text| !shape(text).eq(usual.iter().copied())));
+            let rows = self.rows(|cell| {
+                cell.value
+                    .as_str()
+                    .is_some_and(|text| !shape(text).eq(usual.iter().copied()))
+            });
             let expression = format!("({} | test({}) | not)", self.path, quote(&pattern(&usual)));
-            self.add_with_note(Kind::Shape, expression, Some("not in the format of the others".into()), rows);
+            self.add_with_note(
+                Kind::Shape,
+                expression,
+                Some("not in the format of the others".into()),
+                rows,
+            );
         }
     }
 }

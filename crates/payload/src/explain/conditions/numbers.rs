@@ -23,29 +23,51 @@ impl Proposer<'_, '_> {
             }
         }
         // Most fields hold only short integers, which have no unusual form.
-        if numbers.iter().all(|(_, number)| number.as_str().len() < 10 && number.to_i64().is_some()) {
+        if numbers
+            .iter()
+            .all(|(_, number)| number.as_str().len() < 10 && number.to_i64().is_some())
+        {
             return;
         }
         let operand = self.operand("number");
         let exponent = format!("({operand} | tostring | test(\"[eE]\"))");
-        self.add_form(exponent, "written with an exponent".into(), &numbers, |number| {
-            number.as_str().bytes().any(|byte| byte | 0x20 == b'e')
-        });
+        self.add_form(
+            exponent,
+            "written with an exponent".into(),
+            &numbers,
+            |number| number.as_str().bytes().any(|byte| byte | 0x20 == b'e'),
+        );
 
         let counts: BTreeSet<_> = numbers.iter().map(|(_, number)| decimals(number)).collect();
-        for &count in counts.iter().rev().skip(1).rev().filter(|count| **count <= MAX_DECIMALS) {
+        for &count in counts
+            .iter()
+            .rev()
+            .skip(1)
+            .rev()
+            .filter(|count| **count <= MAX_DECIMALS)
+        {
             let (test, note) = match count {
                 0 => ("contains(\".\")".into(), "not written as an integer".into()),
                 1 => ("test(\"[.][0-9]{2}\")".into(), "more than 1 decimal".into()),
-                _ => (format!("test(\"[.][0-9]{{{}}}\")", count + 1), format!("more than {count} decimals")),
+                _ => (
+                    format!("test(\"[.][0-9]{{{}}}\")", count + 1),
+                    format!("more than {count} decimals"),
+                ),
             };
-            self.add_form(format!("({operand} | tostring | {test})"), note, &numbers, |number| {
-                decimals(number) > count
-            });
+            self.add_form(
+                format!("({operand} | tostring | {test})"),
+                note,
+                &numbers,
+                |number| decimals(number) > count,
+            );
         }
 
-        // A time in the wrong unit is large too, which its threshold explains better. The others come last.
-        if numbers.last().is_some_and(|(_, number)| time_unit(number.to_f64()).is_some()) {
+        // A time in the wrong unit is large too, which its threshold explains better. The others
+        // come last.
+        if numbers
+            .last()
+            .is_some_and(|(_, number)| time_unit(number.to_f64()).is_some())
+        {
             return;
         }
         // Comparing is slow, and a smaller number is below every limit.
@@ -65,7 +87,10 @@ impl Proposer<'_, '_> {
         numbers: &[(usize, &Number)],
         has: impl Fn(&Number) -> bool,
     ) {
-        let rows = numbers.iter().filter(|(_, number)| has(number)).map(|(row, _)| *row);
+        let rows = numbers
+            .iter()
+            .filter(|(_, number)| has(number))
+            .map(|(row, _)| *row);
         let rows = Rows::new(self.failed.capacity(), rows);
         if rows.count_in(self.others) * 2 < self.others.count() {
             self.add_with_note(Kind::Form, expression, Some(note), rows);
@@ -74,6 +99,8 @@ impl Proposer<'_, '_> {
 }
 
 fn decimals(number: &Number) -> usize {
-    let Some((_, fraction)) = number.as_str().split_once('.') else { return 0 };
+    let Some((_, fraction)) = number.as_str().split_once('.') else {
+        return 0;
+    };
     fraction.find(['e', 'E']).unwrap_or(fraction.len())
 }

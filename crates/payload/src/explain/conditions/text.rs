@@ -6,7 +6,8 @@ use crate::explain::{MIN_SUPPORT, share};
 use crate::quote;
 use std::collections::HashMap;
 
-/// The features of a text are bits. Each ASCII character has its own, except that these letters stand for a class.
+/// The features of a text are bits. Each ASCII character has its own, except that these letters
+/// stand for a class.
 const CLASSES: [(u8, &str); 7] = [
     (LOWERCASE, "[a-z]"),
     (UPPERCASE, "[A-Z]"),
@@ -35,7 +36,12 @@ const MAX_DISTINCT_WORDS: usize = 20_000;
 impl<'a> Proposer<'_, 'a> {
     /// Of a few fixed values, only the characters that are wrong in most text are of interest.
     pub(super) fn add_text(&mut self, is_enumeration: bool) {
-        let texts: Vec<_> = self.field.cells.iter().filter_map(|cell| Some((cell.row, cell.value.as_str()?))).collect();
+        let texts: Vec<_> = self
+            .field
+            .cells
+            .iter()
+            .filter_map(|cell| Some((cell.row, cell.value.as_str()?)))
+            .collect();
         self.add_characters(&texts, if is_enumeration { SUSPECT } else { u128::MAX });
         // Most free text has a word of its own.
         if !is_enumeration && !self.is_for_hints() {
@@ -44,17 +50,33 @@ impl<'a> Proposer<'_, 'a> {
     }
 
     fn add_characters(&mut self, texts: &[(usize, &str)], wanted: u128) {
-        let features: Vec<_> = texts.iter().map(|(row, text)| (*row, features(text))).collect();
+        let features: Vec<_> = texts
+            .iter()
+            .map(|(row, text)| (*row, features(text)))
+            .collect();
         let in_any = features.iter().fold(0, |bits, (_, more)| bits | more);
-        let in_all = features.iter().fold(u128::MAX, |bits, (_, more)| bits & more);
+        let in_all = features
+            .iter()
+            .fold(u128::MAX, |bits, (_, more)| bits & more);
         for feature in (0..128).filter(|feature| (wanted & in_any & !in_all) >> feature & 1 == 1) {
             let test = match CLASSES.iter().find(|(class, _)| *class == feature) {
                 Some((_, pattern)) => format!("{} | test({})", self.path, quote(pattern)),
-                None => format!("{} | contains({})", self.path, quote(&char::from(feature).to_string())),
+                None => format!(
+                    "{} | contains({})",
+                    self.path,
+                    quote(&char::from(feature).to_string())
+                ),
             };
             for (bit, expression) in [(1, format!("({test})")), (0, format!("({test} | not)"))] {
-                let rows = features.iter().filter(|(_, bits)| bits >> feature & 1 == bit).map(|(row, _)| *row);
-                self.add(Kind::Text, expression, Rows::new(self.failed.capacity(), rows));
+                let rows = features
+                    .iter()
+                    .filter(|(_, bits)| bits >> feature & 1 == bit)
+                    .map(|(row, _)| *row);
+                self.add(
+                    Kind::Text,
+                    expression,
+                    Rows::new(self.failed.capacity(), rows),
+                );
             }
         }
     }
@@ -76,13 +98,24 @@ impl<'a> Proposer<'_, 'a> {
         self.conditions.tests += counts.len();
         let all_failed = self.failed.count();
         let all_others = self.others.count();
-        let difference = |count: WordCount| share(count.failed, all_failed) - share(count.others, all_others);
-        let mut words: Vec<_> = counts.into_iter().map(|(word, count)| (difference(count), word)).collect();
+        let difference =
+            |count: WordCount| share(count.failed, all_failed) - share(count.others, all_others);
+        let mut words: Vec<_> = counts
+            .into_iter()
+            .map(|(word, count)| (difference(count), word))
+            .collect();
         words.sort_by(|a, b| b.0.total_cmp(&a.0).then_with(|| a.1.cmp(b.1)));
         for (_, word) in words.into_iter().take(MAX_WORDS_PER_FIELD) {
-            let rows = texts.iter().filter(|(_, text)| text.contains(word)).map(|(row, _)| *row);
+            let rows = texts
+                .iter()
+                .filter(|(_, text)| text.contains(word))
+                .map(|(row, _)| *row);
             let expression = format!("({} | contains({}))", self.path, quote(word));
-            self.add(Kind::Text, expression, Rows::new(self.failed.capacity(), rows));
+            self.add(
+                Kind::Text,
+                expression,
+                Rows::new(self.failed.capacity(), rows),
+            );
         }
     }
 }
@@ -98,7 +131,11 @@ struct WordCount {
 impl WordCount {
     fn add(&mut self, row: usize, is_failed: bool) {
         if self.last_row.replace(row) != Some(row) {
-            *if is_failed { &mut self.failed } else { &mut self.others } += 1;
+            *if is_failed {
+                &mut self.failed
+            } else {
+                &mut self.others
+            } += 1;
         }
     }
 }
@@ -118,11 +155,13 @@ fn features(text: &str) -> u128 {
     bits
 }
 
-/// Leaves out a word that is the whole text, which an equality covers, and numbers, which are mostly times and IDs.
+/// Leaves out a word that is the whole text, which an equality covers, and numbers, which are
+/// mostly times and IDs.
 fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| !c.is_alphanumeric()).filter(move |word| {
-        (MIN_WORD_BYTES..=MAX_LITERAL_BYTES).contains(&word.len())
-            && word.len() < text.len()
-            && word.starts_with(char::is_alphabetic)
-    })
+    text.split(|c: char| !c.is_alphanumeric())
+        .filter(move |word| {
+            (MIN_WORD_BYTES..=MAX_LITERAL_BYTES).contains(&word.len())
+                && word.len() < text.len()
+                && word.starts_with(char::is_alphabetic)
+        })
 }

@@ -1,4 +1,5 @@
-//! Scores `explain` on kinds of poison message that consumers meet in practice. We wrote the cases ourselves.
+//! Scores `explain` on kinds of poison message that consumers meet in practice. We wrote the cases
+//! ourselves.
 
 use super::bookings::{Booking, bookings, date, explain_log};
 use super::log::{PARTITIONS, Random, with_sample};
@@ -11,7 +12,11 @@ const FAULTY: [usize; 2] = [8, 30];
 const QUIET_SEEDS: u64 = 20;
 
 /// A name, the paths at fault, and the change that makes a booking fail.
-type Cause = (&'static str, &'static [&'static str], fn(&mut Booking, &mut Random));
+type Cause = (
+    &'static str,
+    &'static [&'static str],
+    fn(&mut Booking, &mut Random),
+);
 
 const CAUSES: [Cause; 36] = [
     ("null number", &[".stock"], |b, _| b.set("stock", "null")),
@@ -20,70 +25,143 @@ const CAUSES: [Cause; 36] = [
     ("no key", &["$key"], |b, _| b.key = None),
     ("broken JSON", &["$malformed"], |b, _| b.set("rate", "NaN")),
     ("unknown schema", &["$schemaId"], |b, _| b.schema_id = 9),
-    ("wrong content type", &["$headers[\"content-type\"]"], |b, _| b.headers[1].1 = "text/plain".into()),
-    ("unknown field", &[".channel"], |b, r| b.set_text("channel", r.pick(&["app", "web", "desk"]))),
-    ("quoted number", &[".rate"], |b, _| b.set_text("rate", b.json("rate"))),
-    ("object for text", &[".name"], |b, _| b.set("name", format!(r#"{{"full":{}}}"#, b.json("name")))),
+    (
+        "wrong content type",
+        &["$headers[\"content-type\"]"],
+        |b, _| b.headers[1].1 = "text/plain".into(),
+    ),
+    ("unknown field", &[".channel"], |b, r| {
+        b.set_text("channel", r.pick(&["app", "web", "desk"]))
+    }),
+    ("quoted number", &[".rate"], |b, _| {
+        b.set_text("rate", b.json("rate"))
+    }),
+    ("object for text", &[".name"], |b, _| {
+        b.set("name", format!(r#"{{"full":{}}}"#, b.json("name")))
+    }),
     ("new event type with other fields", &[".type"], |b, r| {
         b.set_text("type", "merged");
         b.set("into", r.below(9000));
         b.remove("rate");
         b.remove("guests");
     }),
-    ("lowercase code from one merchant", &[".currency"], |b, _| {
-        b.set_text("merchant", "m77");
-        b.set_text("currency", b.text("currency").to_lowercase());
-    }),
+    (
+        "lowercase code from one merchant",
+        &[".currency"],
+        |b, _| {
+            b.set_text("merchant", "m77");
+            b.set_text("currency", b.text("currency").to_lowercase());
+        },
+    ),
     ("decimal comma from one merchant", &[".rate"], |b, _| {
         b.set_text("merchant", "m77");
         b.set_text("rate", b.json("rate").replace('.', ","));
     }),
-    ("padded code", &[".currency"], |b, _| b.set_text("currency", b.text("currency") + " ")),
+    ("padded code", &[".currency"], |b, _| {
+        b.set_text("currency", b.text("currency") + " ")
+    }),
     ("empty text", &[".email"], |b, _| b.set_text("email", "")),
-    ("NUL character", &[".name"], |b, _| b.set_text("name", b.text("name") + "\0")),
-    ("emoji", &[".comment"], |b, r| b.set_text("comment", format!("{} {}", b.text("name"), r.pick(&['🙂', '🎉'])))),
-    ("text too long", &[".comment"], |b, r| b.set_text("comment", "Late arrival.".repeat(20 + r.below(30)))),
-    ("time without zone", &[".start"], |b, _| b.set_text("start", b.text("start").replace('Z', ""))),
+    ("NUL character", &[".name"], |b, _| {
+        b.set_text("name", b.text("name") + "\0")
+    }),
+    ("emoji", &[".comment"], |b, r| {
+        b.set_text(
+            "comment",
+            format!("{} {}", b.text("name"), r.pick(&['🙂', '🎉'])),
+        )
+    }),
+    ("text too long", &[".comment"], |b, r| {
+        b.set_text("comment", "Late arrival.".repeat(20 + r.below(30)))
+    }),
+    ("time without zone", &[".start"], |b, _| {
+        b.set_text("start", b.text("start").replace('Z', ""))
+    }),
     ("day that does not exist", &[".start"], |b, r| {
         b.set_text(
             "start",
-            format!("2025-{}{}", r.pick(&["02-30", "04-31", "02-29", "06-31"]), &b.text("start")[10..]),
+            format!(
+                "2025-{}{}",
+                r.pick(&["02-30", "04-31", "02-29", "06-31"]),
+                &b.text("start")[10..]
+            ),
         );
     }),
-    ("too many decimals", &[".rate"], |b, r| b.set("rate", format!("{}.{}7", 40 + r.below(300), 100 + r.below(900)))),
-    ("exponent", &[".payer"], |b, _| b.set("payer", format!("{:E}", b.integer("payer") as f64))),
-    ("fraction for integer", &[".stock"], |b, _| b.set("stock", b.json("stock") + ".5")),
-    ("beyond 2^31", &[".payee"], |b, r| b.set("payee", (1 << 31) + r.below(1 << 30))),
-    ("beyond 2^53", &[".payee"], |b, r| b.set("payee", (1 << 60) + r.below(1 << 50))),
-    ("seconds for milliseconds", &[".created"], |b, _| b.set("created", b.time / 1000)),
-    ("nanoseconds for milliseconds", &[".created"], |b, _| b.set("created", b.time * 1_000_000)),
-    ("negative or zero", &[".guests"], |b, r| b.set("guests", -(r.below(3) as i64))),
+    ("too many decimals", &[".rate"], |b, r| {
+        b.set(
+            "rate",
+            format!("{}.{}7", 40 + r.below(300), 100 + r.below(900)),
+        )
+    }),
+    ("exponent", &[".payer"], |b, _| {
+        b.set("payer", format!("{:E}", b.integer("payer") as f64))
+    }),
+    ("fraction for integer", &[".stock"], |b, _| {
+        b.set("stock", b.json("stock") + ".5")
+    }),
+    ("beyond 2^31", &[".payee"], |b, r| {
+        b.set("payee", (1 << 31) + r.below(1 << 30))
+    }),
+    ("beyond 2^53", &[".payee"], |b, r| {
+        b.set("payee", (1 << 60) + r.below(1 << 50))
+    }),
+    ("seconds for milliseconds", &[".created"], |b, _| {
+        b.set("created", b.time / 1000)
+    }),
+    ("nanoseconds for milliseconds", &[".created"], |b, _| {
+        b.set("created", b.time * 1_000_000)
+    }),
+    ("negative or zero", &[".guests"], |b, r| {
+        b.set("guests", -(r.below(3) as i64))
+    }),
     ("empty array", &[".items"], |b, _| b.set("items", "[]")),
     ("end before start", &[".start", ".end"], |b, r| {
         let start: jiff::Timestamp = b.text("start").parse().unwrap();
-        b.set_text("end", date(start.as_second() - 86_400 * (1 + r.below(5) as i64)));
+        b.set_text(
+            "end",
+            date(start.as_second() - 86_400 * (1 + r.below(5) as i64)),
+        );
     }),
     ("deposit above total", &[".deposit", ".total"], |b, r| {
         b.set("deposit", b.integer("total") + 1 + r.below(900) as i64);
     }),
-    ("pays itself", &[".payer", ".payee"], |b, _| b.set("payee", b.json("payer"))),
-    ("total is not the sum", &[".total", ".items[].cents"], |b, r| {
-        b.set("total", b.integer("total") + 1 + r.below(300) as i64);
+    ("pays itself", &[".payer", ".payee"], |b, _| {
+        b.set("payee", b.json("payer"))
     }),
-    ("value that needs another field", &[".currency", ".comment"], |b, _| {
-        b.set_text("currency", "GBP");
-        b.remove("comment");
+    (
+        "total is not the sum",
+        &[".total", ".items[].cents"],
+        |b, r| {
+            b.set("total", b.integer("total") + 1 + r.below(300) as i64);
+        },
+    ),
+    (
+        "value that needs another field",
+        &[".currency", ".comment"],
+        |b, _| {
+            b.set_text("currency", "GBP");
+            b.remove("comment");
+        },
+    ),
+    ("wrong check digit", &[".payer"], |b, r| {
+        b.set("payer", b.integer("payer") + 1 + r.below(9) as i64)
     }),
-    ("wrong check digit", &[".payer"], |b, r| b.set("payer", b.integer("payer") + 1 + r.below(9) as i64)),
     ("duplicate ID", &[".id"], |_, _| {}),
 ];
 
-/// Applies the cause to some bookings, and adds two failures without a cause. Returns which bookings are faulty.
-fn plant((name, _, spoil): Cause, count: usize, log: &mut [Booking], random: &mut Random) -> Vec<bool> {
+/// Applies the cause to some bookings, and adds two failures without a cause. Returns which
+/// bookings are faulty.
+fn plant(
+    (name, _, spoil): Cause,
+    count: usize,
+    log: &mut [Booking],
+    random: &mut Random,
+) -> Vec<bool> {
     for booking in log.iter_mut() {
         match name {
             "wrong check digit" => booking.set("payer", booking.integer("payer") / 97 * 97),
-            "value that needs another field" if booking.text("currency") == "GBP" => booking.set_text("comment", "VAT"),
+            "value that needs another field" if booking.text("currency") == "GBP" => {
+                booking.set_text("comment", "VAT")
+            }
             _ => {}
         }
     }
@@ -113,17 +191,29 @@ enum Verdict {
     Misleading,
 }
 
-/// A finding must read exactly the paths at fault. Of the whole stream, it must select 90 % of the faulty messages and
-/// hardly any other, and not by way of a side effect such as a length.
-fn judge(finding: &Finding, (name, paths, _): Cause, log: &[Booking], is_faulty: &[bool]) -> Verdict {
+/// A finding must read exactly the paths at fault. Of the whole stream, it must select 90 % of the
+/// faulty messages and hardly any other, and not by way of a side effect such as a length.
+fn judge(
+    finding: &Finding,
+    (name, paths, _): Cause,
+    log: &[Booking],
+    is_faulty: &[bool],
+) -> Verdict {
     let filter = Filter::parse(&finding.expression).unwrap();
     let read: Vec<_> = filter.paths().iter().map(ToString::to_string).collect();
-    let selected: Vec<_> = (0..log.len()).filter(|index| filter.matches(&log[*index].record().message())).collect();
+    let selected: Vec<_> = (0..log.len())
+        .filter(|index| filter.matches(&log[*index].record().message()))
+        .collect();
     let right = selected.iter().filter(|index| is_faulty[**index]).count();
-    let is_at_fault = |read: &String| paths.iter().any(|path| path == read || path.starts_with(&format!("{read}[")));
-    let blames_length = finding.expression.contains("length") && !["text too long", "empty array"].contains(&name);
-    let blames_size =
-        finding.expression.contains(['<', '>']) && ["null", "comma", "quoted"].iter().any(|w| name.contains(w));
+    let is_at_fault = |read: &String| {
+        paths
+            .iter()
+            .any(|path| path == read || path.starts_with(&format!("{read}[")))
+    };
+    let blames_length =
+        finding.expression.contains("length") && !["text too long", "empty array"].contains(&name);
+    let blames_size = finding.expression.contains(['<', '>'])
+        && ["null", "comma", "quoted"].iter().any(|w| name.contains(w));
     let has_needless_part = finding.expression.contains(" and ") && paths.len() == 1;
     if !read.iter().all(is_at_fault)
         || blames_length
@@ -132,16 +222,28 @@ fn judge(finding: &Finding, (name, paths, _): Cause, log: &[Booking], is_faulty:
         || right * 10 < selected.len() * 9
     {
         Verdict::Misleading
-    } else if read.len() >= paths.len() && right * 10 >= is_faulty.iter().filter(|is| **is).count() * 9 {
+    } else if read.len() >= paths.len()
+        && right * 10 >= is_faulty.iter().filter(|is| **is).count() * 9
+    {
         Verdict::Found
     } else {
         Verdict::Missed
     }
 }
 
-fn judge_duplicates(found: &Duplicates, (name, paths, _): Cause, log: &[Booking], is_faulty: &[bool]) -> Verdict {
-    let failed: Vec<_> = (0..log.len()).filter(|index| log[*index].has_failed).collect();
-    if name != "duplicate ID" || found.path != paths[0] || found.failed.iter().any(|row| !is_faulty[failed[*row]]) {
+fn judge_duplicates(
+    found: &Duplicates,
+    (name, paths, _): Cause,
+    log: &[Booking],
+    is_faulty: &[bool],
+) -> Verdict {
+    let failed: Vec<_> = (0..log.len())
+        .filter(|index| log[*index].has_failed)
+        .collect();
+    if name != "duplicate ID"
+        || found.path != paths[0]
+        || found.failed.iter().any(|row| !is_faulty[failed[*row]])
+    {
         Verdict::Misleading
     } else if found.failed.len() * 10 >= is_faulty.iter().filter(|is| **is).count() * 9 {
         Verdict::Found
@@ -151,8 +253,16 @@ fn judge_duplicates(found: &Duplicates, (name, paths, _): Cause, log: &[Booking]
 }
 
 fn claims(explanation: &Explanation) -> Vec<&str> {
-    let duplicates = explanation.duplicates.iter().map(|duplicates| duplicates.path.as_str());
-    explanation.findings.iter().map(|finding| finding.expression.as_str()).chain(duplicates).collect()
+    let duplicates = explanation
+        .duplicates
+        .iter()
+        .map(|duplicates| duplicates.path.as_str());
+    explanation
+        .findings
+        .iter()
+        .map(|finding| finding.expression.as_str())
+        .chain(duplicates)
+        .collect()
 }
 
 #[test]
@@ -164,28 +274,55 @@ fn finds_90_percent_of_causes_and_never_misleads() {
             let mut log = bookings(&mut random);
             let is_faulty = plant(cause, count, &mut log, &mut random);
             let explanation = explain_log(&log);
-            let judged = explanation.findings.iter().map(|finding| judge(finding, cause, &log, &is_faulty));
-            let duplicates =
-                explanation.duplicates.iter().map(|found| judge_duplicates(found, cause, &log, &is_faulty));
+            let judged = explanation
+                .findings
+                .iter()
+                .map(|finding| judge(finding, cause, &log, &is_faulty));
+            let duplicates = explanation
+                .duplicates
+                .iter()
+                .map(|found| judge_duplicates(found, cause, &log, &is_faulty));
             let verdict = judged.chain(duplicates).max().unwrap_or(Verdict::Missed);
-            println!("{verdict:?}: {count} × {}: {}", cause.0, claims(&explanation).join("; "));
+            println!(
+                "{verdict:?}: {count} × {}: {}",
+                cause.0,
+                claims(&explanation).join("; ")
+            );
             verdicts.push(verdict);
         }
     }
-    let count = |wanted| verdicts.iter().filter(|verdict| **verdict == wanted).count();
-    println!("{} of {} found, {} misleading", count(Verdict::Found), verdicts.len(), count(Verdict::Misleading));
+    let count = |wanted| {
+        verdicts
+            .iter()
+            .filter(|verdict| **verdict == wanted)
+            .count()
+    };
+    println!(
+        "{} of {} found, {} misleading",
+        count(Verdict::Found),
+        verdicts.len(),
+        count(Verdict::Misleading)
+    );
     assert!(count(Verdict::Found) * 10 >= verdicts.len() * 9 && count(Verdict::Misleading) == 0);
 }
 
 #[test]
 fn at_most_2_percent_of_random_failures_have_a_finding() {
-    let periods = [(0..600, 0.01), (0..600, 0.08), (200..300, 0.5), (400..460, 1.0), (420..600, 0.15)];
+    let periods = [
+        (0..600, 0.01),
+        (0..600, 0.08),
+        (200..300, 0.5),
+        (400..460, 1.0),
+        (420..600, 0.15),
+    ];
     let mut false_ones = 0;
     for (index, (period, rate)) in (100..).zip(periods.clone()) {
         for seed in 0..QUIET_SEEDS {
             let mut random = Random(index * 1000 + seed);
             let mut log = bookings(&mut random);
-            log[period.clone()].iter_mut().for_each(|booking| booking.has_failed = random.fraction() < rate);
+            log[period.clone()]
+                .iter_mut()
+                .for_each(|booking| booking.has_failed = random.fraction() < rate);
             let explanation = explain_log(&log);
             if !claims(&explanation).is_empty() {
                 println!("period {index}, seed {seed}: {:?}", claims(&explanation));
@@ -202,22 +339,32 @@ fn at_most_2_percent_of_random_failures_have_a_finding() {
 #[ignore = "prints a time"]
 fn time_of_the_largest_sample() {
     const NAMES: [&str; 25] = [
-        "a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m", "n", "o", "p", "q", "r", "s", "t", "u", "v",
-        "w", "x", "y",
+        "a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m", "n", "o", "p", "q", "r",
+        "s", "t", "u", "v", "w", "x", "y",
     ];
     let mut random = Random(1);
     let mut log: Vec<_> = (0..17).flat_map(|_| bookings(&mut random)).collect();
     for booking in &mut log {
         for (index, name) in NAMES.into_iter().enumerate() {
             let number = random.below(10 << index).to_string();
-            booking.set(name, if index % 2 == 0 { number } else { quote(&number) });
+            booking.set(
+                name,
+                if index % 2 == 0 {
+                    number
+                } else {
+                    quote(&number)
+                },
+            );
         }
         booking.has_failed = random.below(10) == 0;
         if booking.has_failed && random.below(2) == 0 {
             booking.set("stock", "null");
         }
     }
-    let failures: Vec<_> = log.iter().map(|booking| booking.has_failed.then_some(booking.time)).collect();
+    let failures: Vec<_> = log
+        .iter()
+        .map(|booking| booking.has_failed.then_some(booking.time))
+        .collect();
     let record = |index: usize| log[index].record();
     with_sample(&failures, record, |sample| {
         let time = |_| {
@@ -225,6 +372,11 @@ fn time_of_the_largest_sample() {
             explain(&sample);
             start.elapsed()
         };
-        println!("{} failed, {} others: {:?}", sample.failed.len(), sample.others.len(), (0..4).map(time).min());
+        println!(
+            "{} failed, {} others: {:?}",
+            sample.failed.len(),
+            sample.others.len(),
+            (0..4).map(time).min()
+        );
     });
 }

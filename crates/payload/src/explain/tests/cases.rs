@@ -11,7 +11,8 @@ type Change = fn(&mut Booking, &mut Random);
 fn run(prepare: Change, indexes: impl IntoIterator<Item = usize>, spoil: Change) -> Explanation {
     let mut random = Random(1);
     let mut log = bookings(&mut random);
-    log.iter_mut().for_each(|booking| prepare(booking, &mut random));
+    log.iter_mut()
+        .for_each(|booking| prepare(booking, &mut random));
     for index in indexes {
         spoil(&mut log[index], &mut random);
         log[index].has_failed = true;
@@ -27,11 +28,21 @@ fn keep(_: &mut Booking, _: &mut Random) {}
 
 #[test]
 fn threshold_leaves_out_null() {
-    let explanation = run(keep, scattered(), |b, r| b.set("points", -1 - r.below(50) as i64));
-    assert_eq!(expressions(&explanation.findings), ["(.points | numbers) < 0"]);
+    let explanation = run(keep, scattered(), |b, r| {
+        b.set("points", -1 - r.below(50) as i64)
+    });
+    assert_eq!(
+        expressions(&explanation.findings),
+        ["(.points | numbers) < 0"]
+    );
 
-    let explanation = run(keep, scattered(), |b, r| b.set("stock", r.pick(&["null", "null", "3", "7"])));
-    assert_eq!(expressions(&explanation.findings), [".stock == null", "(.stock | numbers) < 50"]);
+    let explanation = run(keep, scattered(), |b, r| {
+        b.set("stock", r.pick(&["null", "null", "3", "7"]))
+    });
+    assert_eq!(
+        expressions(&explanation.findings),
+        [".stock == null", "(.stock | numbers) < 50"]
+    );
 }
 
 #[test]
@@ -41,14 +52,19 @@ fn malformed_value_comes_before_its_sender() {
         b.set_text("currency", "eur");
         b.remove("guests");
     });
-    assert_eq!(expressions(&explanation.findings), [r#".currency == "eur""#]);
+    assert_eq!(
+        expressions(&explanation.findings),
+        [r#".currency == "eur""#]
+    );
     let note = r#"lowercase, unlike the others; coincides with .merchant == "m77""#;
     assert_eq!(explanation.findings[0].note.as_deref(), Some(note));
 }
 
 #[test]
 fn wrong_time_unit_is_named() {
-    let explanation = run(keep, scattered(), |b, _| b.set("created", b.time * 1_000_000));
+    let explanation = run(keep, scattered(), |b, _| {
+        b.set("created", b.time * 1_000_000)
+    });
     let note = "looks like a time in nanoseconds, where the others have milliseconds";
     assert_eq!(explanation.findings[0].note.as_deref(), Some(note));
 }
@@ -59,7 +75,10 @@ fn relations_and_shapes_select_only_the_faulty() {
         (
             |b, r| {
                 let (qty, price) = (1 + r.below(5), 100 + r.below(900));
-                b.set("items", format!(r#"[{{"qty":{qty},"price":{price}}},{{"qty":1,"price":50}}]"#));
+                b.set(
+                    "items",
+                    format!(r#"[{{"qty":{qty},"price":{price}}},{{"qty":1,"price":50}}]"#),
+                );
                 b.set("total", qty * price + 50);
             },
             |b, _| b.set("total", b.integer("total") + 1),
@@ -76,7 +95,11 @@ fn relations_and_shapes_select_only_the_faulty() {
             "(.net + .tax - .gross | fabs) > 0.000001",
         ),
         (
-            |b, _| ["start", "end"].into_iter().for_each(|name| b.set_text(name, &b.text(name)[..10])),
+            |b, _| {
+                ["start", "end"]
+                    .into_iter()
+                    .for_each(|name| b.set_text(name, &b.text(name)[..10]))
+            },
             |b, _| b.set("end", b.json("start")),
             ".end == .start",
         ),
@@ -89,7 +112,10 @@ fn relations_and_shapes_select_only_the_faulty() {
     for (prepare, spoil, expected) in cases {
         let findings = run(prepare, scattered(), spoil).findings;
         assert_eq!(expressions(&findings), [expected]);
-        assert_eq!((findings[0].failed, findings[0].others), (scattered().count(), 0));
+        assert_eq!(
+            (findings[0].failed, findings[0].others),
+            (scattered().count(), 0)
+        );
     }
 }
 
@@ -127,24 +153,47 @@ fn added_headers_are_no_cause() {
 fn failing_partition_is_no_outage() {
     let explanation = run(keep, (301..600).step_by(PARTITIONS), keep);
     let failing = explanation.failing_partitions.unwrap();
-    assert_eq!((Vec::from_iter(failing.last_offsets.into_keys()), failing.failed), (vec![1], 150));
-    assert!(explanation.outages.is_empty() && explanation.findings.is_empty() && explanation.unexplained.is_empty());
+    assert_eq!(
+        (
+            Vec::from_iter(failing.last_offsets.into_keys()),
+            failing.failed
+        ),
+        (vec![1], 150)
+    );
+    assert!(
+        explanation.outages.is_empty()
+            && explanation.findings.is_empty()
+            && explanation.unexplained.is_empty()
+    );
 
     assert!(run(keep, 300..600, keep).failing_partitions.is_none());
-    assert!(run(keep, [101, 201, 301, 401], keep).failing_partitions.is_none());
+    assert!(
+        run(keep, [101, 201, 301, 401], keep)
+            .failing_partitions
+            .is_none()
+    );
 }
 
 #[test]
 fn single_failure_gets_a_hint() {
     let cases: [(Change, &str); 8] = [
         (|b, _| b.remove("address"), ".address == null"),
-        (|b, _| b.set_text("currency", "eur"), r#".currency == "eur""#),
+        (
+            |b, _| b.set_text("currency", "eur"),
+            r#".currency == "eur""#,
+        ),
         (|b, _| b.set_text("type", "merged"), r#".type == "merged""#),
         (|b, _| b.set("stock", 90_000), ".stock > 50000"),
         (|b, _| b.set("rate", 0), ".rate <= 0"),
-        (|b, _| b.set("rate", 99.125), r#"(.rate | tostring | test("[.][0-9]{3}"))"#),
+        (
+            |b, _| b.set("rate", 99.125),
+            r#"(.rate | tostring | test("[.][0-9]{3}"))"#,
+        ),
         (|b, _| b.set("coupon", 1), ".coupon != null"),
-        (|b, _| b.set("deposit", b.integer("total") + 1), ".deposit > .total"),
+        (
+            |b, _| b.set("deposit", b.integer("total") + 1),
+            ".deposit > .total",
+        ),
     ];
     for (spoil, expected) in cases {
         let explanation = run(keep, [300], spoil);
@@ -159,7 +208,10 @@ fn two_failures_get_a_hint_each() {
     log[100].remove("stock");
     log[301].set_text("guests", "2");
     (log[100].has_failed, log[301].has_failed) = (true, true);
-    assert_eq!(expressions(&explain_log(&log).hints), [".stock == null", r#".guests == "2""#]);
+    assert_eq!(
+        expressions(&explain_log(&log).hints),
+        [".stock == null", r#".guests == "2""#]
+    );
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! A topic of generated records, sampled as the operator samples it.
 
-use crate::explain::{Explanation, Failed, Neighbor, Position, Sample, explain, neighbors_per_side};
+use crate::explain::{
+    Explanation, Failed, Neighbor, Position, Sample, explain, neighbors_per_side,
+};
 use crate::{Decoded, DecodedMessage, Format, Part, SchemaId, Value};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -43,17 +45,31 @@ pub struct Record {
 
 impl Record {
     pub fn message(&self) -> DecodedMessage<'_> {
-        let headers = self.headers.iter().map(|(name, value)| (name.as_bytes(), Some(value.as_bytes())));
+        let headers = self
+            .headers
+            .iter()
+            .map(|(name, value)| (name.as_bytes(), Some(value.as_bytes())));
         let key = self.key.as_deref().map(str::as_bytes);
         let message = DecodedMessage::new(key, self.json.as_deref().map(str::as_bytes), headers);
-        let Some(json) = &self.json else { return message };
+        let Some(json) = &self.json else {
+            return message;
+        };
         let value = Decoded::new(Format::Json, Value::parse_json(json));
-        message.with_decoded(Part::Value, Decoded { schema_id: Some(SchemaId::Id(self.schema_id)), ..value })
+        message.with_decoded(
+            Part::Value,
+            Decoded {
+                schema_id: Some(SchemaId::Id(self.schema_id)),
+                ..value
+            },
+        )
     }
 }
 
 pub fn position(index: usize) -> Position {
-    Position { partition: index % PARTITIONS, offset: (index / PARTITIONS) as i64 }
+    Position {
+        partition: index % PARTITIONS,
+        offset: (index / PARTITIONS) as i64,
+    }
 }
 
 /// `failures` has an item for each record, which is the time at which it failed, if it did.
@@ -67,19 +83,47 @@ pub fn with_sample<T>(
     run: impl FnOnce(Sample<'_>) -> T,
 ) -> T {
     let has_passed = |index: &usize| failures[*index].is_none();
-    let failed: Vec<_> = (0..failures.len()).filter(|index| !has_passed(index)).collect();
-    let runs = failed.iter().filter(|index| index.checked_sub(PARTITIONS).is_none_or(|before| has_passed(&before)));
+    let failed: Vec<_> = (0..failures.len())
+        .filter(|index| !has_passed(index))
+        .collect();
+    let runs = failed.iter().filter(|index| {
+        index
+            .checked_sub(PARTITIONS)
+            .is_none_or(|before| has_passed(&before))
+    });
     let per_side = neighbors_per_side(runs.count());
-    let failing: BTreeSet<_> = failed.iter().map(|index| position(*index).partition).collect();
+    let failing: BTreeSet<_> = failed
+        .iter()
+        .map(|index| position(*index).partition)
+        .collect();
     let mut others = BTreeSet::new();
     for &index in &failed {
-        others.extend((0..=index).rev().step_by(PARTITIONS).filter(has_passed).take(per_side));
-        others.extend((index..failures.len()).step_by(PARTITIONS).filter(has_passed).take(per_side));
+        others.extend(
+            (0..=index)
+                .rev()
+                .step_by(PARTITIONS)
+                .filter(has_passed)
+                .take(per_side),
+        );
+        others.extend(
+            (index..failures.len())
+                .step_by(PARTITIONS)
+                .filter(has_passed)
+                .take(per_side),
+        );
     }
-    let failed: Vec<_> = failed.into_iter().map(|index| (index, record(index))).collect();
-    let others: Vec<_> = others.into_iter().map(|index| (position(index), record(index))).collect();
+    let failed: Vec<_> = failed
+        .into_iter()
+        .map(|index| (index, record(index)))
+        .collect();
+    let others: Vec<_> = others
+        .into_iter()
+        .map(|index| (position(index), record(index)))
+        .collect();
     let count_failures = |partition: usize, offsets: Range<i64>| {
-        let records = offsets.filter_map(|offset| failures.get(usize::try_from(offset).ok()? * PARTITIONS + partition));
+        let records = offsets.filter_map(|offset| {
+            failures.get(usize::try_from(offset).ok()? * PARTITIONS + partition)
+        });
         records.flatten().count() as u64
     };
     let failed = failed.iter().map(|(index, record)| Failed {
@@ -94,7 +138,10 @@ pub fn with_sample<T>(
         failed: failed.collect(),
         others: others
             .iter()
-            .map(|(position, record)| Neighbor { message: record.message(), position: *position })
+            .map(|(position, record)| Neighbor {
+                message: record.message(),
+                position: *position,
+            })
             .collect(),
         passed: others.iter().map(|(position, _)| *position).collect(),
         count_failures: &count_failures,

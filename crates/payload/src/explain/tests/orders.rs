@@ -41,7 +41,11 @@ pub fn orders(random: &mut Random) -> Vec<Order> {
             build: if is_deployed { "v2" } else { "v1" },
             tenant,
             user: (1.0 / (0.001 + random.fraction())) as u64,
-            currency: if random.below(14) == 0 { "JPY" } else { ["EUR", "USD"][random.below(2)] },
+            currency: if random.below(14) == 0 {
+                "JPY"
+            } else {
+                ["EUR", "USD"][random.below(2)]
+            },
             method: ["card", "card", "card", "sepa"][random.below(4)],
             amount: (-12_000.0 * (1.0 - random.fraction()).ln()).round() / 100.0,
             quotes_amount: false,
@@ -64,11 +68,30 @@ impl Order {
     }
 
     pub fn record(&self) -> Record {
-        let Self { id, time, build, tenant, user, currency, mail, .. } = self;
+        let Self {
+            id,
+            time,
+            build,
+            tenant,
+            user,
+            currency,
+            mail,
+            ..
+        } = self;
         let method = quote(self.method);
-        let amount = if self.quotes_amount { quote(&self.amount.to_string()) } else { self.amount.to_string() };
-        let zip = self.zip.map_or_else(String::new, |zip| format!(r#""zip":"{zip:05}","#));
-        let items: Vec<_> = self.quantities.iter().map(|quantity| format!(r#"{{"qty":{quantity}}}"#)).collect();
+        let amount = if self.quotes_amount {
+            quote(&self.amount.to_string())
+        } else {
+            self.amount.to_string()
+        };
+        let zip = self
+            .zip
+            .map_or_else(String::new, |zip| format!(r#""zip":"{zip:05}","#));
+        let items: Vec<_> = self
+            .quantities
+            .iter()
+            .map(|quantity| format!(r#"{{"qty":{quantity}}}"#))
+            .collect();
         let items = items.join(",");
         let mut json = format!(
             r#"{{"id":"{id:x}","time":{time},"build":"{build}","tenant":{tenant},"user":{user},"currency":"{currency}",
@@ -78,11 +101,20 @@ impl Order {
             json.pop();
         }
         let headers = vec![("region", self.region.into())];
-        Record { json: Some(json), key: None, headers, schema_id: self.schema_id, error: None }
+        Record {
+            json: Some(json),
+            key: None,
+            headers,
+            schema_id: self.schema_id,
+            error: None,
+        }
     }
 }
 
 pub fn explain_log(orders: &[Order]) -> Explanation {
-    let failures: Vec<_> = orders.iter().map(|order| order.has_failed().then_some(order.time)).collect();
+    let failures: Vec<_> = orders
+        .iter()
+        .map(|order| order.has_failed().then_some(order.time))
+        .collect();
     log::explain_log(&failures, |index| orders[index].record())
 }

@@ -9,15 +9,25 @@ pub(crate) fn literal(term: &Term<'_>) -> Result<Value, FilterError> {
     let mut json = String::new();
     write_json(term, &mut json)?;
     Value::parse_json(&json).map_err(|_| {
-        FilterError::new("a constant is not valid JSON", "write a number without leading zeros, or quote it")
+        FilterError::new(
+            "a constant is not valid JSON",
+            "write a number without leading zeros, or quote it",
+        )
     })
 }
 
 fn write_json(term: &Term<'_>, json: &mut String) -> Result<(), FilterError> {
-    let not_constant = || FilterError::new("a constant is needed", r#"write a number, or text in double quotes"#);
+    let not_constant = || {
+        FilterError::new(
+            "a constant is needed",
+            r#"write a number, or text in double quotes"#,
+        )
+    };
     match term {
         Term::Num(digits) => json.push_str(digits),
-        Term::Call(name @ ("null" | "true" | "false"), arguments) if arguments.is_empty() => json.push_str(name),
+        Term::Call(name @ ("null" | "true" | "false"), arguments) if arguments.is_empty() => {
+            json.push_str(name)
+        }
         Term::Neg(number) if matches!(**number, Term::Num(_)) => {
             json.push('-');
             write_json(number, json)?;
@@ -35,7 +45,9 @@ fn write_json(term: &Term<'_>, json: &mut String) -> Result<(), FilterError> {
         }
         Term::Arr(items) => {
             json.push('[');
-            items.iter().try_for_each(|items| write_items(items, json))?;
+            items
+                .iter()
+                .try_for_each(|items| write_items(items, json))?;
             json.push(']');
         }
         Term::Obj(fields) => {
@@ -54,7 +66,9 @@ fn write_json(term: &Term<'_>, json: &mut String) -> Result<(), FilterError> {
 }
 
 fn write_items(items: &Term<'_>, json: &mut String) -> Result<(), FilterError> {
-    let Term::BinOp(left, BinaryOp::Comma, right) = items else { return write_json(items, json) };
+    let Term::BinOp(left, BinaryOp::Comma, right) = items else {
+        return write_json(items, json);
+    };
     write_items(left, json)?;
     json.push(',');
     write_items(right, json)

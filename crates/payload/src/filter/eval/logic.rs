@@ -27,7 +27,12 @@ pub fn is_true(value: &Value) -> Flow<bool> {
 /// Whether any result of a filter is true.
 pub fn holds(filter: &Expr, message: &DecodedMessage<'_>) -> Flow<bool> {
     let budget = Budget::new(message.size());
-    Evaluator { repeats: false, ..Evaluator::new(message, &budget) }.any(filter, None)?.ok_or(Stop::Hidden)
+    Evaluator {
+        repeats: false,
+        ..Evaluator::new(message, &budget)
+    }
+    .any(filter, None)?
+    .ok_or(Stop::Hidden)
 }
 
 impl Evaluator<'_> {
@@ -35,7 +40,11 @@ impl Evaluator<'_> {
         let mut has_unknown = false;
         let end = self.run(source, input, &mut |value| {
             has_unknown |= truth(value).is_none();
-            if truth(value) == Some(true) { Err(Stop::Done) } else { Ok(()) }
+            if truth(value) == Some(true) {
+                Err(Stop::Done)
+            } else {
+                Ok(())
+            }
         });
         match end {
             Err(Stop::Done) => Ok(Some(true)),
@@ -47,13 +56,23 @@ impl Evaluator<'_> {
 
     /// Evaluates `and` or `or`. An operand that is `decisive` determines the result alone.
     ///
-    /// jq evaluates the right operand again for each result of the left one. That only repeats results, so doing it once keeps
-    /// conditions on several arrays linear.
-    pub(super) fn connect(&self, left: &Expr, right: &Expr, decisive: bool, input: Input<'_>, emit: Emit<'_>) -> Flow {
+    /// jq evaluates the right operand again for each result of the left one. That only repeats
+    /// results, so doing it once keeps conditions on several arrays linear.
+    pub(super) fn connect(
+        &self,
+        left: &Expr,
+        right: &Expr,
+        decisive: bool,
+        input: Input<'_>,
+        emit: Emit<'_>,
+    ) -> Flow {
         let mut continue_with = |left: Truth| match left {
             Some(left) if left == decisive => emit(&decisive.into()),
             Some(_) => self.run(right, input, &mut |value| emit(&truth_value(truth(value)))),
-            None => emit(&truth_value(self.only_truth(right, input)?.filter(|right| *right == decisive))),
+            None => emit(&truth_value(
+                self.only_truth(right, input)?
+                    .filter(|right| *right == decisive),
+            )),
         };
         if self.repeats {
             return self.run(left, input, &mut |value| continue_with(truth(value)));
@@ -74,11 +93,14 @@ impl Evaluator<'_> {
         end
     }
 
-    /// Evaluates an operand that the real evaluation may skip. Unless it has one result, the two could differ in their number.
+    /// Evaluates an operand that the real evaluation may skip. Unless it has one result, the two
+    /// could differ in their number.
     fn only_truth(&self, operand: &Expr, input: Input<'_>) -> Flow<Truth> {
         let mut only = None;
-        let end =
-            self.run(operand, input, &mut |value| only.replace(truth(value)).map_or(Ok(()), |_| Err(Stop::Hidden)));
+        let end = self.run(operand, input, &mut |value| {
+            only.replace(truth(value))
+                .map_or(Ok(()), |_| Err(Stop::Hidden))
+        });
         only.filter(|_| end.is_ok()).ok_or(Stop::Hidden)
     }
 

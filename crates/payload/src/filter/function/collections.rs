@@ -12,20 +12,27 @@ use std::cmp::Ordering;
 /// As in jq, a repeated name has its first position and its last value.
 pub fn object(fields: impl IntoIterator<Item = (Text, Value)>) -> Value {
     let all = Object::from_iter(fields);
-    Value::Object(all.distinct().into_iter().map(|(name, value)| (name, value.clone())).collect())
+    Value::Object(
+        all.distinct()
+            .into_iter()
+            .map(|(name, value)| (name, value.clone()))
+            .collect(),
+    )
 }
 
 /// Evaluates `.[key]`, and slices.
 pub fn index<'v>(base: &'v Value, key: &Value, budget: &Budget) -> Flow<Cow<'v, Value>> {
     require_visible(&[base, key])?;
     let found = match (base, key) {
-        (Value::Object(object), Value::String(name)) => {
-            budget.spend(object.len() + name.len()).map(|()| object.get(name))?
-        }
+        (Value::Object(object), Value::String(name)) => budget
+            .spend(object.len() + name.len())
+            .map(|()| object.get(name))?,
         (Value::Array(items), Value::Number(index)) => eval::item(items, index.to_f64() as i64),
         (Value::Null, Value::String(_) | Value::Number(_) | Value::Object(_)) => None,
         (Value::Array(items), Value::Object(_)) => {
-            return budget.built(Value::Array(items[range(key, items.len())?].to_vec())).map(Cow::Owned);
+            return budget
+                .built(Value::Array(items[range(key, items.len())?].to_vec()))
+                .map(Cow::Owned);
         }
         (Value::String(text), Value::Object(_)) => {
             budget.spend(text.len())?;
@@ -34,7 +41,9 @@ pub fn index<'v>(base: &'v Value, key: &Value, budget: &Budget) -> Flow<Cow<'v, 
                 .built(String::from_iter(text.chars().take(range.end).skip(range.start)).into())
                 .map(Cow::Owned);
         }
-        (Value::Array(_), Value::Array(_)) => return Err(EvalError::Refused("an array is used as an index").into()),
+        (Value::Array(_), Value::Array(_)) => {
+            return Err(EvalError::Refused("an array is used as an index").into());
+        }
         _ => return Err(wrong_type("this index or slice", base)),
     };
     Ok(Cow::Borrowed(found.unwrap_or(&Value::Null)))
@@ -43,7 +52,9 @@ pub fn index<'v>(base: &'v Value, key: &Value, budget: &Budget) -> Flow<Cow<'v, 
 fn range(slice: &Value, length: usize) -> Flow<std::ops::Range<usize>> {
     let bound = |name, default: usize| match slice.get(name) {
         Some(Value::Null) => Ok(default as f64),
-        Some(Value::Number(number)) if number.to_f64() < 0.0 => Ok((number.to_f64() + length as f64).max(0.0)),
+        Some(Value::Number(number)) if number.to_f64() < 0.0 => {
+            Ok((number.to_f64() + length as f64).max(0.0))
+        }
         Some(Value::Number(number)) => Ok(number.to_f64().min(length as f64)),
         Some(Value::Hidden(_)) => Err(Stop::Hidden),
         _ => Err(EvalError::Invalid("the bounds of a slice must be numbers").into()),
@@ -56,15 +67,26 @@ pub(super) fn has(call: &Call<'_>) -> Flow<Value> {
     Ok(Value::Bool(match (call.input, call.argument) {
         (Value::Null, _) => false,
         (Value::Object(object), Value::String(name)) => object.get(name).is_some(),
-        (Value::Array(items), Value::Number(index)) => (0..items.len() as i64).contains(&(index.to_f64() as i64)),
+        (Value::Array(items), Value::Number(index)) => {
+            (0..items.len() as i64).contains(&(index.to_f64() as i64))
+        }
         _ => return Err(wrong_type("has with this argument", call.input)),
     }))
 }
 
 fn entries<'a>(call: &Call<'a>) -> Flow<Vec<(Value, &'a Value)>> {
     match call.input {
-        Value::Object(object) => Ok(object.distinct().into_iter().map(|(name, value)| (name.into(), value)).collect()),
-        _ => Ok(call.items()?.iter().enumerate().map(|(index, item)| (index.into(), item)).collect()),
+        Value::Object(object) => Ok(object
+            .distinct()
+            .into_iter()
+            .map(|(name, value)| (name.into(), value))
+            .collect()),
+        _ => Ok(call
+            .items()?
+            .iter()
+            .enumerate()
+            .map(|(index, item)| (index.into(), item))
+            .collect()),
     }
 }
 
@@ -77,9 +99,12 @@ pub(super) fn keys(call: &Call<'_>, is_sorted: bool) -> Flow<Value> {
 }
 
 pub(super) fn to_entries(call: &Call<'_>) -> Flow<Value> {
-    let entry =
-        |(key, value): (Value, &Value)| Value::Object(Object::from_iter([("key", key), ("value", value.clone())]));
-    Ok(Value::Array(entries(call)?.into_iter().map(entry).collect()))
+    let entry = |(key, value): (Value, &Value)| {
+        Value::Object(Object::from_iter([("key", key), ("value", value.clone())]))
+    };
+    Ok(Value::Array(
+        entries(call)?.into_iter().map(entry).collect(),
+    ))
 }
 
 pub(super) fn from_entries(call: &Call<'_>) -> Flow<Value> {
@@ -92,9 +117,21 @@ pub(super) fn from_entries(call: &Call<'_>) -> Flow<Value> {
         let Some(Value::String(name)) = name else {
             return Err(EvalError::Invalid("from_entries needs objects whose key is text").into());
         };
-        Ok((name.clone(), entry.get("value").or(entry.get("Value")).cloned().unwrap_or_default()))
+        Ok((
+            name.clone(),
+            entry
+                .get("value")
+                .or(entry.get("Value"))
+                .cloned()
+                .unwrap_or_default(),
+        ))
     };
-    Ok(object(call.members()?.into_iter().map(field).collect::<Flow<Vec<_>>>()?))
+    Ok(object(
+        call.members()?
+            .into_iter()
+            .map(field)
+            .collect::<Flow<Vec<_>>>()?,
+    ))
 }
 
 pub(super) fn flatten(call: &Call<'_>) -> Flow<Value> {
@@ -110,7 +147,9 @@ pub(super) fn flatten(call: &Call<'_>) -> Flow<Value> {
         items.iter().try_for_each(|item| add(item, flat, budget))
     }
     let mut flat = Vec::new();
-    call.members()?.into_iter().try_for_each(|member| add(member, &mut flat, call.budget))?;
+    call.members()?
+        .into_iter()
+        .try_for_each(|member| add(member, &mut flat, call.budget))?;
     Ok(Value::Array(flat))
 }
 
@@ -125,19 +164,26 @@ pub(super) fn reverse(call: &Call<'_>) -> Flow<Value> {
 /// The position of a text in a text, or of an item or a run of items in an array.
 pub(super) fn index_of(call: &Call<'_>) -> Flow<Value> {
     let position = match (call.input, call.argument) {
-        (Value::String(text), Value::String(part)) => {
-            text.find(part.as_str()).filter(|_| !part.is_empty()).map(|end| text[..end].chars().count())
-        }
+        (Value::String(text), Value::String(part)) => text
+            .find(part.as_str())
+            .filter(|_| !part.is_empty())
+            .map(|end| text[..end].chars().count()),
         (Value::Array(items), Value::Array(run)) => find_run(items, run, call.budget)?,
         (Value::Array(items), item) => arithmetic::position(items, item, call.budget)?,
         (Value::Null, Value::String(_) | Value::Number(_)) => None,
-        _ => return Err(EvalError::Refused("index searches an array, or a text for a text").into()),
+        _ => {
+            return Err(EvalError::Refused("index searches an array, or a text for a text").into());
+        }
     };
     Ok(position.map_or(Value::Null, Value::from))
 }
 
 fn find_run(items: &[Value], run: &[Value], budget: &Budget) -> Flow<Option<usize>> {
-    'starts: for (start, window) in items.windows(run.len().max(1)).enumerate().filter(|_| !run.is_empty()) {
+    'starts: for (start, window) in items
+        .windows(run.len().max(1))
+        .enumerate()
+        .filter(|_| !run.is_empty())
+    {
         for (item, wanted) in window.iter().zip(run) {
             if order::compare(item, wanted, budget)?.is_ne() {
                 continue 'starts;
@@ -154,7 +200,9 @@ fn groups(call: &Call<'_>) -> Flow<Vec<Vec<Value>>> {
     let mut groups: Vec<Vec<Value>> = Vec::new();
     let mut previous = None;
     for index in order::sort(keys, call.budget)? {
-        let ordering = previous.replace(&keys[index]).map(|key| order::compare(key, &keys[index], call.budget));
+        let ordering = previous
+            .replace(&keys[index])
+            .map(|key| order::compare(key, &keys[index], call.budget));
         let item = call.budget.copy(&items[index], 1)?;
         match (ordering.transpose()?, groups.last_mut()) {
             (Some(Ordering::Equal), Some(group)) => group.push(item),
@@ -169,11 +217,18 @@ pub(super) fn sort(call: &Call<'_>) -> Flow<Value> {
 }
 
 pub(super) fn group(call: &Call<'_>) -> Flow<Value> {
-    Ok(Value::Array(groups(call)?.into_iter().map(Value::Array).collect()))
+    Ok(Value::Array(
+        groups(call)?.into_iter().map(Value::Array).collect(),
+    ))
 }
 
 pub(super) fn unique(call: &Call<'_>) -> Flow<Value> {
-    Ok(Value::Array(groups(call)?.into_iter().filter_map(|group| group.into_iter().next()).collect()))
+    Ok(Value::Array(
+        groups(call)?
+            .into_iter()
+            .filter_map(|group| group.into_iter().next())
+            .collect(),
+    ))
 }
 
 pub(super) fn min(call: &Call<'_>) -> Flow<Value> {

@@ -24,20 +24,33 @@ enum Piece {
 }
 
 /// Compiles the arguments of `test` or `capture`.
-pub fn parse(name: &str, arguments: &[Term<'_>], max_regex_bytes: usize) -> Result<Regex, FilterError> {
+pub fn parse(
+    name: &str,
+    arguments: &[Term<'_>],
+    max_regex_bytes: usize,
+) -> Result<Regex, FilterError> {
     let arguments: Option<Vec<_>> = arguments.iter().map(|term| literal(term).ok()).collect();
     let (pattern, flags) = match arguments.as_deref() {
         Some([Value::String(pattern)]) => (pattern, ""),
         Some([Value::String(pattern), Value::String(flags)]) => (pattern, flags.as_str()),
         _ => {
             let remedy = format!(r#"write a constant pattern, as in (.name | {name}("text"))"#);
-            return Err(FilterError::new(format!("{name} has the wrong arguments"), remedy));
+            return Err(FilterError::new(
+                format!("{name} has the wrong arguments"),
+                remedy,
+            ));
         }
     };
     if !flags.chars().all(|flag| flag == 'i') {
-        return Err(FilterError::unsupported(&format!(r#"a flag of {name} other than "i""#), "remove it"));
+        return Err(FilterError::unsupported(
+            &format!(r#"a flag of {name} other than "i""#),
+            "remove it",
+        ));
     }
-    let built = RegexBuilder::new(pattern).case_insensitive(!flags.is_empty()).size_limit(max_regex_bytes).build();
+    let built = RegexBuilder::new(pattern)
+        .case_insensitive(!flags.is_empty())
+        .size_limit(max_regex_bytes)
+        .build();
     let remedy = r#"use the syntax of Rust's regex crate, or contains("text") for plain text"#;
     built.map_err(|error| regex_error(name, &error, remedy))
 }
@@ -45,8 +58,17 @@ pub fn parse(name: &str, arguments: &[Term<'_>], max_regex_bytes: usize) -> Resu
 /// Returns the named groups of the first match.
 pub(super) fn capture(pattern: &Regex, text: &str) -> Option<Value> {
     let captures = pattern.captures(text)?;
-    let group = |name| (name, captures.name(name).map_or(Value::Null, |group| group.as_str().into()));
-    Some(Value::Object(pattern.capture_names().flatten().map(group).collect()))
+    let group = |name| {
+        (
+            name,
+            captures
+                .name(name)
+                .map_or(Value::Null, |group| group.as_str().into()),
+        )
+    };
+    Some(Value::Object(
+        pattern.capture_names().flatten().map(group).collect(),
+    ))
 }
 
 fn regex_error(function: &str, error: &regex::Error, syntax_remedy: &str) -> FilterError {
@@ -55,15 +77,27 @@ fn regex_error(function: &str, error: &regex::Error, syntax_remedy: &str) -> Fil
         return FilterError::new(format!("the pattern of {function} is too large"), remedy);
     };
     // The earlier lines quote the pattern.
-    let reason = message.lines().last().unwrap_or_default().trim_start_matches("error: ");
-    FilterError::new(format!("the pattern of {function} is invalid ({reason})"), syntax_remedy)
+    let reason = message
+        .lines()
+        .last()
+        .unwrap_or_default()
+        .trim_start_matches("error: ");
+    FilterError::new(
+        format!("the pattern of {function} is invalid ({reason})"),
+        syntax_remedy,
+    )
 }
 
 impl Substitution {
-    pub fn parse(name: &'static str, arguments: &[Term<'_>], max_regex_bytes: usize) -> Result<Self, FilterError> {
+    pub fn parse(
+        name: &'static str,
+        arguments: &[Term<'_>],
+        max_regex_bytes: usize,
+    ) -> Result<Self, FilterError> {
         let usage = || {
-            let remedy =
-                format!(r#"write {name}("pattern"; "replacement") with a semicolon, and add ; "i" to ignore case"#);
+            let remedy = format!(
+                r#"write {name}("pattern"; "replacement") with a semicolon, and add ; "i" to ignore case"#
+            );
             FilterError::new(format!("{name} has the wrong arguments"), remedy)
         };
         let text = |term| match literal(term) {
@@ -76,7 +110,10 @@ impl Substitution {
             _ => return Err(usage()),
         };
         if !flags.chars().all(|flag| matches!(flag, 'g' | 'i')) {
-            return Err(FilterError::unsupported(&format!(r#"a flag of {name} other than "g" and "i""#), "remove it"));
+            return Err(FilterError::unsupported(
+                &format!(r#"a flag of {name} other than "g" and "i""#),
+                "remove it",
+            ));
         }
         let built = RegexBuilder::new(&pattern)
             .case_insensitive(flags.contains('i'))
@@ -86,7 +123,12 @@ impl Substitution {
         let remedy = r"use the syntax of Rust's regex crate, and put \\ before a special character";
         let pattern = built.map_err(|error| regex_error(name, &error, remedy))?;
         let replacement = parse_replacement(replacement, &pattern)?;
-        Ok(Self { name, pattern, replacement, is_global: name == "gsub" || flags.contains('g') })
+        Ok(Self {
+            name,
+            pattern,
+            replacement,
+            is_global: name == "gsub" || flags.contains('g'),
+        })
     }
 
     pub(super) fn run(&self, text: &str, budget: &Budget) -> Flow<String> {
@@ -94,7 +136,11 @@ impl Substitution {
         let may_rescan = self.is_global && self.pattern.as_str().contains(['*', '+', '{']);
         let mut result = String::with_capacity(text.len());
         let mut copied = 0;
-        for captures in self.pattern.captures_iter(text).take(if self.is_global { usize::MAX } else { 1 }) {
+        for captures in
+            self.pattern
+                .captures_iter(text)
+                .take(if self.is_global { usize::MAX } else { 1 })
+        {
             let found = captures.get(0).expect("group 0 is the whole match");
             if may_rescan {
                 budget.rescan(text.len() - copied)?;
@@ -114,7 +160,10 @@ impl Substitution {
     }
 }
 
-fn parse_replacement(parts: &[StrPart<&str, Term<'_>>], pattern: &Regex) -> Result<Vec<Piece>, FilterError> {
+fn parse_replacement(
+    parts: &[StrPart<&str, Term<'_>>],
+    pattern: &Regex,
+) -> Result<Vec<Piece>, FilterError> {
     let remedy = r#"name the group, as in sub("(?<id>[0-9]+)"; "A-\(.id)")"#;
     let mut pieces = Vec::new();
     for part in parts {
@@ -122,11 +171,21 @@ fn parse_replacement(parts: &[StrPart<&str, Term<'_>>], pattern: &Regex) -> Resu
             StrPart::Str(text) => (*text).to_owned(),
             StrPart::Char(character) => character.to_string(),
             StrPart::Term(term) => {
-                let other = || FilterError::unsupported("an interpolation other than a group in a replacement", remedy);
+                let other = || {
+                    FilterError::unsupported(
+                        "an interpolation other than a group in a replacement",
+                        remedy,
+                    )
+                };
                 let name = field_name(term).ok_or_else(other)?;
-                let group = Some(name).filter(|name| pattern.capture_names().flatten().any(|known| known == name));
-                let unknown =
-                    || FilterError::new("the replacement names a group that the pattern does not have", remedy);
+                let group = Some(name)
+                    .filter(|name| pattern.capture_names().flatten().any(|known| known == name));
+                let unknown = || {
+                    FilterError::new(
+                        "the replacement names a group that the pattern does not have",
+                        remedy,
+                    )
+                };
                 pieces.push(Piece::Group(group.ok_or_else(unknown)?));
                 continue;
             }
@@ -136,20 +195,30 @@ fn parse_replacement(parts: &[StrPart<&str, Term<'_>>], pattern: &Regex) -> Resu
             _ => pieces.push(Piece::Text(text)),
         }
     }
-    let has_reference = |piece: &Piece| matches!(piece, Piece::Text(text) if looks_like_reference(text));
+    let has_reference =
+        |piece: &Piece| matches!(piece, Piece::Text(text) if looks_like_reference(text));
     if pattern.captures_len() > 1 && pieces.iter().any(has_reference) {
-        return Err(FilterError::new(r"in jq, $1 and \\1 in a replacement are plain text", remedy));
+        return Err(FilterError::new(
+            r"in jq, $1 and \\1 in a replacement are plain text",
+            remedy,
+        ));
     }
     Ok(pieces)
 }
 
 /// Whether the text refers to a group as sed, Java or Rust would.
 fn looks_like_reference(text: &str) -> bool {
-    text.as_bytes().windows(2).any(|pair| matches!(pair, [b'$' | b'\\', b'1'..=b'9'] | b"${"))
+    text.as_bytes()
+        .windows(2)
+        .any(|pair| matches!(pair, [b'$' | b'\\', b'1'..=b'9'] | b"${"))
 }
 
 fn field_name(term: &Term<'_>) -> Option<String> {
-    let Term::Path(_, path) = term else { return None };
-    let [(Part::Index(name), _)] = &path.0[..] else { return None };
+    let Term::Path(_, path) = term else {
+        return None;
+    };
+    let [(Part::Index(name), _)] = &path.0[..] else {
+        return None;
+    };
     Some(literal(name).ok()?.as_str()?.to_owned())
 }

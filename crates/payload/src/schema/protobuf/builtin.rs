@@ -1,4 +1,5 @@
-//! The imports that Confluent's serializers have built in, and therefore never register as references.
+//! The imports that Confluent's serializers have built in, and therefore never register as
+//! references.
 
 use protox::file::{File, FileResolver, GoogleFileResolver};
 
@@ -76,8 +77,14 @@ pub fn open(name: &str) -> Result<File, protox::Error> {
     let Some((path, types)) = FILES.iter().find(|(path, _)| *path == name) else {
         return GoogleFileResolver::new().open_file(name);
     };
-    let package = path.rsplit_once('/').map_or("", |(directory, _)| directory).replace('/', ".");
-    File::from_source(name, &format!("syntax = 'proto3'; package {package}; {types}"))
+    let package = path
+        .rsplit_once('/')
+        .map_or("", |(directory, _)| directory)
+        .replace('/', ".");
+    File::from_source(
+        name,
+        &format!("syntax = 'proto3'; package {package}; {types}"),
+    )
 }
 
 #[cfg(test)]
@@ -95,8 +102,12 @@ mod tests {
 
     #[test]
     fn all_files_compile() {
-        let imports: String = super::FILES.iter().map(|(path, _)| format!("import '{path}';")).collect();
-        let text = format!("syntax = 'proto3'; {imports} message A {{ google.type.Money money = 1; }}");
+        let imports: String = super::FILES
+            .iter()
+            .map(|(path, _)| format!("import '{path}';"))
+            .collect();
+        let text =
+            format!("syntax = 'proto3'; {imports} message A {{ google.type.Money money = 1; }}");
         Schema::compile(SchemaKind::Protobuf, &text, &[]).unwrap();
     }
 }

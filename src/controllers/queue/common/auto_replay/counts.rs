@@ -10,15 +10,24 @@ use redrive_core::signed;
 pub fn open_holds(status: &AutoReplayStatus, policy: &AutoReplay, summary: &OpenSummary) -> Holds {
     let mut holds = Holds::default();
     for hold in &status.holds {
-        holds.add(&hold.problem, summary.attempts.waiting_among(policy, &hold.offsets));
+        holds.add(
+            &hold.problem,
+            summary.attempts.waiting_among(policy, &hold.offsets),
+        );
     }
     holds
 }
 
-pub fn set(status: &mut AutoReplayStatus, policy: &AutoReplay, summary: &OpenSummary, holds: &Holds) {
+pub fn set(
+    status: &mut AutoReplayStatus,
+    policy: &AutoReplay,
+    summary: &OpenSummary,
+    holds: &Holds,
+) {
     let split = summary.attempts.split(policy, holds.dead_letters());
     status.waiting = signed(split.waiting);
-    status.behind_returned = behind_returned(summary.attempts.waiting(policy, holds.dead_letters()));
+    status.behind_returned =
+        behind_returned(summary.attempts.waiting(policy, holds.dead_letters()));
     status.unconfirmed = signed(split.unconfirmed);
     status.parked = signed(split.parked);
     status.held = signed(holds.dead_letters().count().min(split.parked));

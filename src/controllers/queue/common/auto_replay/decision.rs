@@ -6,7 +6,8 @@ use super::runs::{self, ReplaySummary};
 use super::schedule::{Health, NextRun, Schedule};
 use super::{counts, message, previous_status};
 use crate::api::{
-    AutoReplay, AutoReplayRun, AutoReplayState as State, AutoReplayStatus, DLQReplay, QueueResource, Time,
+    AutoReplay, AutoReplayRun, AutoReplayState as State, AutoReplayStatus, DLQReplay,
+    QueueResource, Time,
 };
 use crate::controllers::queue::common::observe::snapshot::{OpenCount, OpenSummary};
 use crate::controllers::queue::common::plan::to_time;
@@ -27,7 +28,8 @@ pub struct Inputs<'a> {
 
 #[derive(Debug, Default)]
 pub struct Decision {
-    /// `None` removes the status. If `create` is set, the status is completed once the creation has succeeded or failed.
+    /// `None` removes the status. If `create` is set, the status is completed once the creation has
+    /// succeeded or failed.
     pub status: Option<AutoReplayStatus>,
     pub create: Option<DLQReplay>,
     /// The names of the DLQReplays to cancel and to delete.
@@ -35,12 +37,18 @@ pub struct Decision {
     pub delete: Vec<String>,
 }
 
-/// Whether a message is waiting or a run has yet to be recorded. An idle queue needs no further requests.
+/// Whether a message is waiting or a run has yet to be recorded. An idle queue needs no further
+/// requests.
 pub fn has_work(object: &dyn QueueResource, count: Option<&OpenCount>) -> bool {
     let has_waiting = match (&object.auto_replay(), count) {
         (Some(policy), Some(OpenCount::Counted { summary, .. })) => {
-            let holds = previous_status(object).map(|status| counts::open_holds(status, policy, summary));
-            summary.attempts.split(policy, holds.unwrap_or_default().dead_letters()).waiting > 0
+            let holds =
+                previous_status(object).map(|status| counts::open_holds(status, policy, summary));
+            summary
+                .attempts
+                .split(policy, holds.unwrap_or_default().dead_letters())
+                .waiting
+                > 0
         }
         _ => false,
     };
@@ -48,21 +56,41 @@ pub fn has_work(object: &dyn QueueResource, count: Option<&OpenCount>) -> bool {
 }
 
 pub fn decide(inputs: &Inputs<'_>) -> Decision {
-    let Inputs { object, replays, now, .. } = *inputs;
+    let Inputs {
+        object,
+        replays,
+        now,
+        ..
+    } = *inputs;
     let mut status = carried_over(object);
-    runs::record(&mut status, replays, &to_time(now).unwrap_or(Time(jiff::Timestamp::UNIX_EPOCH)));
-    let mut decision =
-        Decision { cancel: to_cancel(object, replays), delete: runs::outdated(replays), ..Decision::default() };
+    runs::record(
+        &mut status,
+        replays,
+        &to_time(now).unwrap_or(Time(jiff::Timestamp::UNIX_EPOCH)),
+    );
+    let mut decision = Decision {
+        cancel: to_cancel(object, replays),
+        delete: runs::outdated(replays),
+        ..Decision::default()
+    };
     let Some(policy) = &object.auto_replay() else {
         // The status stays until the last run has ended, so that a failed cancellation is retried.
         if runs::unfinished(&status).is_some() {
-            let message = "spec.autoReplay was removed, and the last replay is being canceled".into();
-            decision.status = Some(AutoReplayStatus { state: State::Running, message, ..status });
+            let message =
+                "spec.autoReplay was removed, and the last replay is being canceled".into();
+            decision.status = Some(AutoReplayStatus {
+                state: State::Running,
+                message,
+                ..status
+            });
         }
         return decision;
     };
     match inputs.count {
-        Some(OpenCount::Counted { summary, is_provisional }) => {
+        Some(OpenCount::Counted {
+            summary,
+            is_provisional,
+        }) => {
             decision.create = plan_run(inputs, policy, summary, &mut status);
             if status.waiting == 0 && !is_provisional && runs::unfinished(&status).is_none() {
                 reset_backoff(&mut status);
@@ -88,12 +116,24 @@ fn plan_run(
 
     let pace = Pace::new(policy, status, inputs.replays, summary.traffic, now);
     let held = holds.dead_letters();
-    let reserved = &summary.attempts.with_successors(&runs::awaiting_approval(inputs.replays));
-    let schedule = Schedule { policy, attempts: &summary.attempts, held, reserved, health: pace.health, now };
+    let reserved = &summary
+        .attempts
+        .with_successors(&runs::awaiting_approval(inputs.replays));
+    let schedule = Schedule {
+        policy,
+        attempts: &summary.attempts,
+        held,
+        reserved,
+        health: pace.health,
+        now,
+    };
     let next = schedule.next_run(pace.not_before);
     status.overdue_time = overdue_time(inputs, policy, status, summary, schedule.due_since());
     (status.state, status.replay) = state(inputs, status, pace.health, next);
-    if !matches!(status.state, State::Scheduled | State::StillFailing | State::BackingOff | State::Blocked) {
+    if !matches!(
+        status.state,
+        State::Scheduled | State::StillFailing | State::BackingOff | State::Blocked
+    ) {
         return None;
     }
 
@@ -112,24 +152,57 @@ fn plan_run(
     Some(manifest::build(inputs.object, policy, &run))
 }
 
-pub fn after_creation(status: AutoReplayStatus, replay: &DLQReplay, now: Millis) -> AutoReplayStatus {
+pub fn after_creation(
+    status: AutoReplayStatus,
+    replay: &DLQReplay,
+    now: Millis,
+) -> AutoReplayStatus {
     let name = replay.name_any();
-    let run = |number| AutoReplayRun { name: name.clone(), number, start_time: to_time(now), end_time: None };
+    let run = |number| AutoReplayRun {
+        name: name.clone(),
+        number,
+        start_time: to_time(now),
+        end_time: None,
+    };
     let last_run = replay.auto_replay_run().map(run);
-    let status = AutoReplayStatus { state: State::Running, replay: Some(name), next_attempt: None, last_run, ..status };
-    AutoReplayStatus { message: message::describe(&status), ..status }
+    let status = AutoReplayStatus {
+        state: State::Running,
+        replay: Some(name),
+        next_attempt: None,
+        last_run,
+        ..status
+    };
+    AutoReplayStatus {
+        message: message::describe(&status),
+        ..status
+    }
 }
 
 pub fn after_failed_creation(status: AutoReplayStatus, error: &str) -> AutoReplayStatus {
     let message = message::creation_failed(error);
-    AutoReplayStatus { state: State::Blocked, replay: None, next_attempt: None, message, ..status }
+    AutoReplayStatus {
+        state: State::Blocked,
+        replay: None,
+        next_attempt: None,
+        message,
+        ..status
+    }
 }
 
-/// A new spec may be the fix for whatever stopped the last runs, so it is tried without their backoff.
+/// A new spec may be the fix for whatever stopped the last runs, so it is tried without their
+/// backoff.
 fn carried_over(object: &dyn QueueResource) -> AutoReplayStatus {
     let previous = previous_status(object).cloned().unwrap_or_default();
-    let mut status = AutoReplayStatus { next_run_time: None, next_attempt: None, ..previous };
-    if object.queue_status().and_then(|status| status.observed_generation) != object.object_meta().generation {
+    let mut status = AutoReplayStatus {
+        next_run_time: None,
+        next_attempt: None,
+        ..previous
+    };
+    if object
+        .queue_status()
+        .and_then(|status| status.observed_generation)
+        != object.object_meta().generation
+    {
         reset_backoff(&mut status);
     }
     status
@@ -140,17 +213,24 @@ fn reset_backoff(status: &mut AutoReplayStatus) {
     status.blocked_by = None;
 }
 
-/// An automatic replay yields to a user's, which would otherwise wait for it and then find its messages already sent.
+/// An automatic replay yields to a user's, which would otherwise wait for it and then find its
+/// messages already sent.
 fn to_cancel(object: &dyn QueueResource, replays: &[ReplaySummary]) -> Vec<String> {
-    let has_user_replay = replays.iter().any(|replay| replay.run.is_none() && replay.is_active());
+    let has_user_replay = replays
+        .iter()
+        .any(|replay| replay.run.is_none() && replay.is_active());
     let stops_all = object.auto_replay().is_none() || object.is_suspended() || has_user_replay;
     let requested = runs::awaiting_approval(replays);
-    let running = replays.iter().filter(|replay| replay.run.is_some() && replay.is_active() && !replay.is_canceled);
-    let in_the_way = running.filter(|replay| stops_all || replay.dead_letters.intersection(&requested).count() > 0);
+    let running = replays
+        .iter()
+        .filter(|replay| replay.run.is_some() && replay.is_active() && !replay.is_canceled);
+    let in_the_way = running
+        .filter(|replay| stops_all || replay.dead_letters.intersection(&requested).count() > 0);
     in_the_way.map(|replay| replay.name.clone()).collect()
 }
 
-/// A wait for the consumer counts from when it was first seen, because a user's replay may have begun it.
+/// A wait for the consumer counts from when it was first seen, because a user's replay may have
+/// begun it.
 fn overdue_time(
     inputs: &Inputs<'_>,
     policy: &AutoReplay,
@@ -163,9 +243,10 @@ fn overdue_time(
     }
     match due_since {
         Some(since) => to_time(since.saturating_add(policy.max_delay.as_millis())),
-        None if summary.unsettled > 0 => {
-            status.overdue_time.clone().or(to_time(inputs.now + policy.max_delay.as_millis()))
-        }
+        None if summary.unsettled > 0 => status
+            .overdue_time
+            .clone()
+            .or(to_time(inputs.now + policy.max_delay.as_millis())),
         None => None,
     }
 }
@@ -198,13 +279,19 @@ fn state(
             return (State::WaitingForConsumer, None);
         }
         Some(OpenCount::Counted { is_provisional, .. }) if inputs.is_ready => *is_provisional,
-        Some(OpenCount::Counting | OpenCount::Failing(_)) if inputs.is_ready => return (State::Counting, None),
+        Some(OpenCount::Counting | OpenCount::Failing(_)) if inputs.is_ready => {
+            return (State::Counting, None);
+        }
         _ => return (State::QueueNotReady, None),
     };
     if status.waiting == 0 {
         return (State::Idle, None);
     }
-    if let Some(request) = inputs.replays.iter().find(|replay| replay.awaits_approval && next.is_none()) {
+    if let Some(request) = inputs
+        .replays
+        .iter()
+        .find(|replay| replay.awaits_approval && next.is_none())
+    {
         return (State::WaitingForReplay, Some(request.name.clone()));
     }
     let state = match (inputs.has_consumer, health) {
@@ -212,7 +299,10 @@ fn state(
         (Some(false), _) => State::NoConsumer,
         _ if is_provisional && next.is_some_and(|next| next.at <= inputs.now) => State::Counting,
         _ if status.blocked_by.is_some() => {
-            return (State::Blocked, status.last_run.as_ref().map(|run| run.name.clone()));
+            return (
+                State::Blocked,
+                status.last_run.as_ref().map(|run| run.name.clone()),
+            );
         }
         (_, Health::Normal | Health::Doubtful) => State::Scheduled,
         (_, Health::Failing) => State::StillFailing,

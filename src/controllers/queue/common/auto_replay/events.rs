@@ -22,35 +22,67 @@ pub fn publish(
     };
 
     if let Some(run) = &after.last_run
-        && before.last_run.as_ref().is_none_or(|last| last.name != run.name)
+        && before
+            .last_run
+            .as_ref()
+            .is_none_or(|last| last.name != run.name)
     {
-        events.normal(&object, "AutoReplayStarted", ACTION, format!("created DLQReplay {}", run.name));
+        events.normal(
+            &object,
+            "AutoReplayStarted",
+            ACTION,
+            format!("created DLQReplay {}", run.name),
+        );
     }
     if after.state != before.state {
         match after.state {
-            State::Blocked | State::NoConsumer | State::ReplayPaused => warn("AutoReplayBlocked", &after.message),
+            State::Blocked | State::NoConsumer | State::ReplayPaused => {
+                warn("AutoReplayBlocked", &after.message)
+            }
             State::BackingOff | State::StillFailing => {
-                tracing::info!(namespace, queue, after.waiting, "backing off: {}", after.message);
+                tracing::info!(
+                    namespace,
+                    queue,
+                    after.waiting,
+                    "backing off: {}",
+                    after.message
+                );
                 events.normal(&object, "AutoReplayBackingOff", ACTION, &after.message);
             }
-            State::WaitingForConsumer | State::WaitingForReplay | State::QueueNotReady | State::Suspended => {
-                tracing::info!(namespace, queue, after.waiting, "postponing automatic replay: {}", after.message);
+            State::WaitingForConsumer
+            | State::WaitingForReplay
+            | State::QueueNotReady
+            | State::Suspended => {
+                tracing::info!(
+                    namespace,
+                    queue,
+                    after.waiting,
+                    "postponing automatic replay: {}",
+                    after.message
+                );
             }
             _ => {}
         }
     }
     if after.held > before.held {
         let count = after.held;
-        let problems = after.holds.iter().map(|hold| hold.problem.as_str()).collect::<Vec<_>>().join(", ");
-        let note =
-            format!("{count} <message is|messages are> held by {problems}. Check, then replay or dismiss <it|them>");
+        let problems = after
+            .holds
+            .iter()
+            .map(|hold| hold.problem.as_str())
+            .collect::<Vec<_>>()
+            .join(", ");
+        let note = format!(
+            "{count} <message is|messages are> held by {problems}. Check, then replay or dismiss \
+             <it|them>"
+        );
         warn("MessagesParked", &pluralize(count, &note));
     }
     let count = after.parked - after.held;
     if count > before.parked - before.held {
         let note = format!(
-            "{count} <message has|messages have> reached spec.autoReplay.maxAttempts and <is|are> parked. Fix the cause and \
-             replay <it|them>, or dismiss <it|them>"
+            "{count} <message has|messages have> reached spec.autoReplay.maxAttempts and <is|are> \
+             parked. Fix the cause and replay <it|them>, or dismiss <it|them>"
         );
         warn("MessagesParked", &pluralize(count, &note));
     }

@@ -1,5 +1,6 @@
-//! Records in a new ledger which dead letters are older than the loss of the previous one. They look open, although they may
-//! have been replayed or dismissed, so previews warn and automatic replay holds them.
+//! Records in a new ledger which dead letters are older than the loss of the previous one. They
+//! look open, although they may have been replayed or dismissed, so previews warn and automatic
+//! replay holds them.
 //!
 //! A recreated queue remembers no ledger, but Kafka remembers the transactions that wrote to it.
 
@@ -38,7 +39,8 @@ enum Check {
 pub struct LedgerLosses(IdleCache<Key, Check>);
 
 impl LedgerLosses {
-    /// Returns false if automatic replay has to wait, because a loss may be unrecorded. An empty queue makes no request.
+    /// Returns false if automatic replay has to wait, because a loss may be unrecorded. An empty
+    /// queue makes no request.
     pub async fn record(
         &self,
         context: &Context,
@@ -46,7 +48,9 @@ impl LedgerLosses {
         settings: &Settings,
         kafka: &QueueState<'_>,
     ) -> bool {
-        let (Some(stats), Some(topic)) = (kafka.backlog, kafka.topic.found()) else { return true };
+        let (Some(stats), Some(topic)) = (kafka.backlog, kafka.topic.found()) else {
+            return true;
+        };
         // No automatic replay starts in these states, and nothing may be written.
         if object.is_suspended()
             || check_cluster_id(object, kafka).is_some()
@@ -55,20 +59,34 @@ impl LedgerLosses {
             return true;
         }
         let accepted = object.annotation(ACCEPT_LEDGER).map(str::to_owned);
-        let key = (object.object_meta().uid.clone(), topic.id, kafka.ledger, accepted);
+        let key = (
+            object.object_meta().uid.clone(),
+            topic.id,
+            kafka.ledger,
+            accepted,
+        );
         let ends = stats.spans.iter().map(|span| (span.partition, span.until));
-        let ends = match self.0.get_or_insert_with(key.clone(), || Check::Pending(ends.clone().collect())) {
+        let ends = match self
+            .0
+            .get_or_insert_with(key.clone(), || Check::Pending(ends.clone().collect()))
+        {
             Check::Pending(first_ends) => first_ends,
             // A ledger can be created and lost between two reconciles.
-            Check::Done if kafka.ledger.is_none() && object.auto_replay().is_some() => ends.collect(),
+            Check::Done if kafka.ledger.is_none() && object.auto_replay().is_some() => {
+                ends.collect()
+            }
             Check::Done => return true,
         };
         if stats.messages == 0 {
             return true;
         }
-        if let Err(error) = Box::pin(record_if_lost(context, object, settings, topic.id, ends)).await {
+        if let Err(error) =
+            Box::pin(record_if_lost(context, object, settings, topic.id, ends)).await
+        {
             tracing::warn!(topic = topic.name, %error, "cannot check or record whether an earlier ledger was lost");
-            context.metrics.failed(object.queue_kind().singular(), "ReadLedger");
+            context
+                .metrics
+                .failed(object.queue_kind().singular(), "ReadLedger");
             return object.auto_replay().is_none();
         }
         self.0.insert(key, Check::Done);
@@ -89,8 +107,22 @@ async fn record_if_lost(
     }
     let ledger = Ledger::ensure(&admin, &context.config.ledger()).await?;
     let at = now();
-    ledger.append(&admin, dlq, &LedgerEntry::Loss(Loss { ends, accept_with: None, at }), at).await?;
-    tracing::warn!(queue = object.queue_name(), "an earlier ledger was lost, so older messages may have been handled");
+    ledger
+        .append(
+            &admin,
+            dlq,
+            &LedgerEntry::Loss(Loss {
+                ends,
+                accept_with: None,
+                at,
+            }),
+            at,
+        )
+        .await?;
+    tracing::warn!(
+        queue = object.queue_name(),
+        "an earlier ledger was lost, so older messages may have been handled"
+    );
     Ok(())
 }
 
@@ -103,17 +135,28 @@ async fn has_unrecorded_loss(
 ) -> Result<bool, CheckError> {
     let topic = &context.config.ledger_topic;
     let is_accepted = object.annotation(ACCEPT_LEDGER).is_some();
-    // An owner's first transaction is its claim. Kafka is asked first, so an intact ledger has that claim when it is read.
-    let last =
-        if is_accepted { None } else { admin.last_transaction(&context.config.ledger().transactional_id(dlq)).await? };
+    // An owner's first transaction is its claim. Kafka is asked first, so an intact ledger has that
+    // claim when it is read.
+    let last = if is_accepted {
+        None
+    } else {
+        admin
+            .last_transaction(&context.config.ledger().transactional_id(dlq))
+            .await?
+    };
     if !is_accepted && last.is_none() {
         return Ok(false);
     }
-    let recorded = object.queue_status().and_then(|status| status.broker.as_ref()?.ledger_topic_id.as_ref());
+    let recorded = object
+        .queue_status()
+        .and_then(|status| status.broker.as_ref()?.ledger_topic_id.as_ref());
     // A queue that knew the ledger waits for a user to accept the loss, and an entry would hide it.
     let needs_acceptance = !is_accepted && recorded.is_some();
-    let Some(ledger) = Ledger::find(admin, topic).await? else { return Ok(!needs_acceptance) };
-    // Any transaction proves that a missing ledger existed, but one that did not commit may have been the first claim.
+    let Some(ledger) = Ledger::find(admin, topic).await? else {
+        return Ok(!needs_acceptance);
+    };
+    // Any transaction proves that a missing ledger existed, but one that did not commit may have
+    // been the first claim.
     if last == Some(LastTransaction::Uncommitted) {
         return Ok(false);
     }
@@ -123,5 +166,7 @@ async fn has_unrecorded_loss(
     let snapshot = context.follower(settings).read(&ledger).await?;
     let history = snapshot.history(dlq).await?;
     // A loss that the follower saw gets an entry that waits for its own acceptance.
-    Ok(!snapshot.has_unrecorded_loss(dlq) && history.loss.is_none() && (is_accepted || history.claim.is_none()))
+    Ok(!snapshot.has_unrecorded_loss(dlq)
+        && history.loss.is_none()
+        && (is_accepted || history.claim.is_none()))
 }

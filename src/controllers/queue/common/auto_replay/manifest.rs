@@ -3,8 +3,8 @@
 use super::pace::Pace;
 use super::schedule::Health;
 use crate::api::{
-    AUTO_REPLAY_RUN, Action, AutoReplay, Canary, DLQReplay, DLQReplaySpec, EXCLUDE_FROM_BACKUP, OnInterruption,
-    OnUnsendable, QueueKind, QueueResource, Selection,
+    AUTO_REPLAY_RUN, Action, AutoReplay, Canary, DLQReplay, DLQReplaySpec, EXCLUDE_FROM_BACKUP,
+    OnInterruption, OnUnsendable, QueueKind, QueueResource, Selection,
 };
 use crate::kafka::offset_set::PartitionSets;
 use kube::ResourceExt;
@@ -28,11 +28,14 @@ pub struct Run<'a> {
 }
 
 pub fn can_list(dead_letters: &PartitionSets) -> bool {
-    let listed = ranges_within(dead_letters, MAX_RANGES_BYTES).into_iter().map(|entry| entry.ranges);
+    let listed = ranges_within(dead_letters, MAX_RANGES_BYTES)
+        .into_iter()
+        .map(|entry| entry.ranges);
     listed.eq(dead_letters.values().map(|offsets| offsets.to_ranges()))
 }
 
-/// The replay checks each dead letter against the ledger, so a stale count cannot have one sent twice.
+/// The replay checks each dead letter against the ledger, so a stale count cannot have one sent
+/// twice.
 pub fn build(queue: &dyn QueueResource, policy: &AutoReplay, run: &Run<'_>) -> DLQReplay {
     let selection = Selection {
         offsets: ranges_within(&run.dead_letters, MAX_RANGES_BYTES),
@@ -56,21 +59,35 @@ pub fn build(queue: &dyn QueueResource, policy: &AutoReplay, run: &Run<'_>) -> D
         ..DLQReplaySpec::preview_of(queue.dlq_ref())
     };
     let mut replay = DLQReplay::new(&name(queue, run.number), spec);
-    replay.labels_mut().insert(EXCLUDE_FROM_BACKUP.into(), "true".into());
-    replay.labels_mut().insert(AUTO_REPLAY_RUN.into(), run.number.to_string());
-    replay.owner_references_mut().extend(queue.owner_reference());
+    replay
+        .labels_mut()
+        .insert(EXCLUDE_FROM_BACKUP.into(), "true".into());
+    replay
+        .labels_mut()
+        .insert(AUTO_REPLAY_RUN.into(), run.number.to_string());
+    replay
+        .owner_references_mut()
+        .extend(queue.owner_reference());
     replay
 }
 
 /// A slow group gets twice the time that it last needed, up to `maxDelay`.
 fn canary(policy: &AutoReplay, settling_time: Millis) -> Canary {
-    let seconds = ((2 * settling_time).min(policy.max_delay.as_millis()) / 1000).clamp(0, MAX_TIMEOUT_SECONDS);
-    Canary { step_timeout_seconds: policy.canary.step_timeout_seconds.max(seconds as i32), ..policy.canary.clone() }
+    let seconds = ((2 * settling_time).min(policy.max_delay.as_millis()) / 1000)
+        .clamp(0, MAX_TIMEOUT_SECONDS);
+    Canary {
+        step_timeout_seconds: policy.canary.step_timeout_seconds.max(seconds as i32),
+        ..policy.canary.clone()
+    }
 }
 
 /// Queues of both kinds may have the same name.
 fn name(queue: &dyn QueueResource, number: u32) -> String {
-    let prefix: String = queue.queue_name().chars().take(MAX_QUEUE_NAME_CHARS).collect();
+    let prefix: String = queue
+        .queue_name()
+        .chars()
+        .take(MAX_QUEUE_NAME_CHARS)
+        .collect();
     let infix = match queue.queue_kind() {
         QueueKind::ShareGroupDLQ => "auto",
         QueueKind::ConsumerGroupDLQ => "auto-cg",

@@ -5,38 +5,45 @@ use crate::api::{AutoReplayState as State, AutoReplayStatus, MAX_QUOTED_CHARS, P
 pub fn describe(status: &AutoReplayStatus) -> String {
     let replay = status.replay.as_deref().unwrap_or_default();
     match status.state {
-        State::Idle if status.held > 0 => {
-            "the messages in holds are not safe to send unattended. Check them, then replay or dismiss them".into()
-        }
-        State::Idle if status.parked > 0 => {
-            "the parked messages get no further attempts. Fix the cause and replay them, or dismiss them".into()
-        }
+        State::Idle if status.held > 0 => "the messages in holds are not safe to send unattended. \
+                                           Check them, then replay or dismiss them"
+            .into(),
+        State::Idle if status.parked > 0 => "the parked messages get no further attempts. Fix the \
+                                             cause and replay them, or dismiss them"
+            .into(),
         State::Idle | State::Unknown => "no message is waiting for an automatic attempt".into(),
         State::Scheduled => "the next replay takes every message whose backoff has passed".into(),
-        State::StillFailing => "the group fails most of its traffic, so only probes are sent until it recovers".into(),
-        State::BackingOff => "the last replay's messages returned, so only probes are sent until one succeeds".into(),
-        State::Running => format!("DLQReplay {replay} is running"),
-        State::WaitingForReplay => format!("DLQReplay {replay} was started by a user, and goes first"),
-        State::WaitingForConsumer => {
-            "replayed messages have not settled, and nothing more is sent until they do. If this \
-             lasts, check whether the consumer is stuck"
-                .into()
+        State::StillFailing => {
+            "the group fails most of its traffic, so only probes are sent until it recovers".into()
         }
+        State::BackingOff => {
+            "the last replay's messages returned, so only probes are sent until one succeeds".into()
+        }
+        State::Running => format!("DLQReplay {replay} is running"),
+        State::WaitingForReplay => {
+            format!("DLQReplay {replay} was started by a user, and goes first")
+        }
+        State::WaitingForConsumer => "replayed messages have not settled, and nothing more is \
+                                      sent until they do. If this lasts, check whether the \
+                                      consumer is stuck"
+            .into(),
         State::Counting => "the open messages are being counted".into(),
         State::Blocked => blocked(replay, status.blocked_by.as_deref().unwrap_or_default()),
         State::NoConsumer => "the group has no consumer. Start one, and the replay follows".into(),
-        State::ReplayPaused => format!("DLQReplay {replay} is paused, and no other can start. Resume or cancel it"),
-        State::QueueNotReady => {
-            "the queue is not Ready, or its group or ledger cannot be read. See the Ready and Degraded conditions"
-                .into()
+        State::ReplayPaused => {
+            format!("DLQReplay {replay} is paused, and no other can start. Resume or cancel it")
         }
+        State::QueueNotReady => "the queue is not Ready, or its group or ledger cannot be read. \
+                                 See the Ready and Degraded conditions"
+            .into(),
         State::Suspended => "spec.suspend is set, so nothing is replayed".into(),
     }
 }
 
 fn blocked(replay: &str, cause: &str) -> String {
     let remedy = if cause == ProblemType::OtherReaders.to_string() {
-        "Set spec.replayTopic to reach only this group. If the groups that its status names may receive the messages again, add them to spec.autoReplay.allowOtherReaders"
+        "Set spec.replayTopic to reach only this group. If the groups that its status names may \
+         receive the messages again, add them to spec.autoReplay.allowOtherReaders"
     } else {
         "Fix what its status reports, or replay or dismiss the affected messages yourself"
     };
@@ -45,8 +52,8 @@ fn blocked(replay: &str, cause: &str) -> String {
 
 pub fn creation_failed(error: &str) -> String {
     format!(
-        "cannot create a DLQReplay: {}. Check the namespace's quotas and admission policies, and that the operator has the RBAC \
-         permissions of its version. It is retried automatically",
+        "cannot create a DLQReplay: {}. Check the namespace's quotas and admission policies, and \
+         that the operator has the RBAC permissions of its version. It is retried automatically",
         clip(error, 2 * MAX_QUOTED_CHARS)
     )
 }

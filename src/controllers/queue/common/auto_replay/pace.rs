@@ -16,7 +16,8 @@ const MIN_PROBE_SIZE: usize = 10;
 pub struct Pace {
     pub health: Health,
     pub not_before: Millis,
-    /// It doubles while most of the probes succeed, because traffic can fail for a cause that a retry overcomes.
+    /// It doubles while most of the probes succeed, because traffic can fail for a cause that a
+    /// retry overcomes.
     pub probe_size: usize,
     /// How long the last run took to settle.
     pub settling_time: Millis,
@@ -33,16 +34,32 @@ impl Pace {
         let run = status.last_run.as_ref();
         let started_at = run.and_then(|run| run.start_time.as_ref()).map(millis);
         let ended_at = run.and_then(|run| run.end_time.as_ref()).map(millis);
-        let end = run.and_then(|run| replays.iter().find(|replay| replay.name == run.name)?.end.as_ref());
+        let end = run.and_then(|run| {
+            replays
+                .iter()
+                .find(|replay| replay.name == run.name)?
+                .end
+                .as_ref()
+        });
 
         let next_start = started_at.map(|at| at + policy.delay.as_millis());
-        let settled_at = if end.is_some_and(|end| end.has_timed_out) { Some(now) } else { ended_at };
-        let successes = end.filter(|end| end.settled > end.returned).map_or(0, |end| end.settled as usize);
+        let settled_at = if end.is_some_and(|end| end.has_timed_out) {
+            Some(now)
+        } else {
+            ended_at
+        };
+        let successes = end
+            .filter(|end| end.settled > end.returned)
+            .map_or(0, |end| end.settled as usize);
         Self {
             health: health(traffic, end.filter(|_| status.stopped_runs > 0)),
-            not_before: next_start.max(ended_at.map(|at| at + pause(policy, status))).unwrap_or(0),
+            not_before: next_start
+                .max(ended_at.map(|at| at + pause(policy, status)))
+                .unwrap_or(0),
             probe_size: MIN_PROBE_SIZE.max(successes.saturating_mul(2)),
-            settling_time: started_at.zip(settled_at).map_or(0, |(start, end)| end - start),
+            settling_time: started_at
+                .zip(settled_at)
+                .map_or(0, |(start, end)| end - start),
         }
     }
 }
@@ -51,7 +68,9 @@ fn health(traffic: Option<Traffic>, stopped_run: Option<&End>) -> Health {
     let is_returning = stopped_run.is_some_and(|end| end.returned > end.settled);
     match traffic {
         Some(traffic) if traffic.is_failing() => Health::Failing,
-        _ if is_returning && traffic.is_none_or(|traffic| !traffic.is_healthy()) => Health::Returning,
+        _ if is_returning && traffic.is_none_or(|traffic| !traffic.is_healthy()) => {
+            Health::Returning
+        }
         Some(traffic) if !traffic.is_elevated() => Health::Normal,
         _ => Health::Doubtful,
     }
@@ -61,7 +80,10 @@ fn pause(policy: &AutoReplay, status: &AutoReplayStatus) -> Millis {
     if status.blocked_by.is_none() {
         return MIN_PAUSE;
     }
-    policy.delay_after(status.stopped_runs).as_millis().clamp(MIN_PAUSE, MAX_BLOCKED_PAUSE)
+    policy
+        .delay_after(status.stopped_runs)
+        .as_millis()
+        .clamp(MIN_PAUSE, MAX_BLOCKED_PAUSE)
 }
 
 fn millis(time: &Time) -> Millis {

@@ -2,7 +2,8 @@
 
 use crate::api::outcome::{self, Reason, Stage};
 use crate::api::{
-    Action, Approval, AutoReplayRun, AutoReplayStatus, DLQReplay, DLQReplayStatus, Hold, Preview, StepVerdict, Time,
+    Action, Approval, AutoReplayRun, AutoReplayStatus, DLQReplay, DLQReplayStatus, Hold, Preview,
+    StepVerdict, Time,
 };
 use crate::kafka::offset_set::PartitionSets;
 use kube::ResourceExt;
@@ -77,19 +78,26 @@ impl ReplaySummary {
         })
     }
 
-    /// Whether the replay is running or about to. One that was paused before it started holds nothing up.
+    /// Whether the replay is running or about to. One that was paused before it started holds
+    /// nothing up.
     pub fn is_active(&self) -> bool {
-        self.end.is_none() && !self.awaits_approval && (self.has_started || !self.is_paused || self.run.is_some())
+        self.end.is_none()
+            && !self.awaits_approval
+            && (self.has_started || !self.is_paused || self.run.is_some())
     }
 }
 
-/// This does not wait for the reason `AwaitingApproval`, because a new request would cancel a run in the meantime.
+/// This does not wait for the reason `AwaitingApproval`, because a new request would cancel a run
+/// in the meantime.
 fn unapproved_preview(replay: &DLQReplay, approval: Option<Approval>) -> Option<&Preview> {
     let status = replay.status.as_ref()?;
-    let is_required =
-        approval?.covers(replay.spec.action, replay.spec.edit.is_some()) && replay.auto_replay_run().is_none();
-    let may_run =
-        status.owner.is_some() || status.approval.as_ref().is_some_and(|approval| approval.approved_by.is_some());
+    let is_required = approval?.covers(replay.spec.action, replay.spec.edit.is_some())
+        && replay.auto_replay_run().is_none();
+    let may_run = status.owner.is_some()
+        || status
+            .approval
+            .as_ref()
+            .is_some_and(|approval| approval.approved_by.is_some());
     status.preview.as_ref().filter(|_| is_required && !may_run)
 }
 
@@ -97,14 +105,21 @@ fn unapproved_preview(replay: &DLQReplay, approval: Option<Approval>) -> Option<
 fn requested(preview: &Preview) -> PartitionSets {
     let mut dead_letters = parse_offsets(&preview.selected_offsets);
     if dead_letters.is_empty() {
-        for bounds in preview.bounds.iter().filter(|bounds| bounds.from < bounds.until) {
-            dead_letters.partition_mut(bounds.partition).insert_range(bounds.from..=bounds.until - 1);
+        for bounds in preview
+            .bounds
+            .iter()
+            .filter(|bounds| bounds.from < bounds.until)
+        {
+            dead_letters
+                .partition_mut(bounds.partition)
+                .insert_range(bounds.from..=bounds.until - 1);
         }
     }
     dead_letters
 }
 
-/// Returns the dead letters of all replays that await approval. Sending one of them would void its request.
+/// Returns the dead letters of all replays that await approval. Sending one of them would void its
+/// request.
 pub fn awaiting_approval(replays: &[ReplaySummary]) -> PartitionSets {
     let mut dead_letters = PartitionSets::new();
     for replay in replays.iter().filter(|replay| replay.awaits_approval) {
@@ -115,40 +130,74 @@ pub fn awaiting_approval(replays: &[ReplaySummary]) -> PartitionSets {
 
 impl End {
     fn new(status: &DLQReplayStatus) -> Option<Self> {
-        let mut problems = status.problems.iter().chain(status.preview.iter().flat_map(|preview| &preview.problems));
-        let verdict = status.step.as_ref().or(status.steps.last()).and_then(|step| step.verdict);
+        let mut problems = status
+            .problems
+            .iter()
+            .chain(status.preview.iter().flat_map(|preview| &preview.problems));
+        let verdict = status
+            .step
+            .as_ref()
+            .or(status.steps.last())
+            .and_then(|step| step.verdict);
         Some(Self {
             at: status.completion_time.clone()?,
             reason: outcome::reason_of(&status.conditions).unwrap_or(Reason::Failed),
-            settled: status.progress.as_ref().map_or(0, |progress| progress.settled),
-            returned: status.progress.as_ref().map_or(0, |progress| progress.returned),
-            has_timed_out: matches!(verdict, Some(StepVerdict::NoneSettled | StepVerdict::PartlySettled)),
-            problem: problems.find(|problem| problem.blocking).map(|problem| problem.type_.to_string()),
+            settled: status
+                .progress
+                .as_ref()
+                .map_or(0, |progress| progress.settled),
+            returned: status
+                .progress
+                .as_ref()
+                .map_or(0, |progress| progress.returned),
+            has_timed_out: matches!(
+                verdict,
+                Some(StepVerdict::NoneSettled | StepVerdict::PartlySettled)
+            ),
+            problem: problems
+                .find(|problem| problem.blocking)
+                .map(|problem| problem.type_.to_string()),
             holds: holds(status),
         })
     }
 }
 
-/// A preview cannot foresee every rejection. Each one aborts a batch, so repeating it would leave other messages unconfirmed.
+/// A preview cannot foresee every rejection. Each one aborts a batch, so repeating it would leave
+/// other messages unconfirmed.
 fn holds(status: &DLQReplayStatus) -> Vec<Hold> {
-    let mut holds = status.preview.as_ref().map(|preview| preview.holds.clone()).unwrap_or_default();
+    let mut holds = status
+        .preview
+        .as_ref()
+        .map(|preview| preview.holds.clone())
+        .unwrap_or_default();
     if !status.rejected.is_empty() {
-        holds.push(Hold { problem: "RejectedByBroker".into(), offsets: status.rejected.clone(), ..Hold::default() });
+        holds.push(Hold {
+            problem: "RejectedByBroker".into(),
+            offsets: status.rejected.clone(),
+            ..Hold::default()
+        });
     }
     holds
 }
 
 pub fn unfinished(status: &AutoReplayStatus) -> Option<&AutoReplayRun> {
-    status.last_run.as_ref().filter(|run| run.end_time.is_none())
+    status
+        .last_run
+        .as_ref()
+        .filter(|run| run.end_time.is_none())
 }
 
-/// Brings `lastRun`, `stoppedRuns`, `holds` and `blockedBy` up to date. `replays` must be sorted by run.
+/// Brings `lastRun`, `stoppedRuns`, `holds` and `blockedBy` up to date. `replays` must be sorted by
+/// run.
 pub fn record(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now: &Time) {
     record_last_run(status, replays, now);
     // A run is missing from the status if the status write after its creation failed.
     for replay in replays {
         if let Some(number) = replay.run
-            && status.last_run.as_ref().is_none_or(|last| last.number < number)
+            && status
+                .last_run
+                .as_ref()
+                .is_none_or(|last| last.number < number)
         {
             status.last_run = Some(AutoReplayRun {
                 name: replay.name.clone(),
@@ -159,19 +208,30 @@ pub fn record(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now: &Ti
             record_last_run(status, replays, now);
         }
     }
-    let Some(run) = &mut status.last_run else { return };
+    let Some(run) = &mut status.last_run else {
+        return;
+    };
     // A time that a leader with a fast clock has recorded must not postpone the next run.
     for time in run.start_time.iter_mut().chain(&mut run.end_time) {
         time.0 = time.0.min(now.0);
     }
-    let end = replays.iter().find(|replay| replay.name == run.name).and_then(|replay| replay.end.as_ref());
+    let end = replays
+        .iter()
+        .find(|replay| replay.name == run.name)
+        .and_then(|replay| replay.end.as_ref());
     if end.is_some_and(|end| end.reason == Reason::SettledLate) {
         status.stopped_runs = 0;
     }
 }
 
 fn record_last_run(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now: &Time) {
-    let Some(run) = status.last_run.as_mut().filter(|run| run.end_time.is_none()) else { return };
+    let Some(run) = status
+        .last_run
+        .as_mut()
+        .filter(|run| run.end_time.is_none())
+    else {
+        return;
+    };
     let deleted = End {
         at: now.clone(),
         reason: Reason::Cancelled,
@@ -181,7 +241,10 @@ fn record_last_run(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now
         problem: None,
         holds: Vec::new(),
     };
-    let end = match replays.iter().find(|replay| replay.name == run.name && replay.run.is_some()) {
+    let end = match replays
+        .iter()
+        .find(|replay| replay.name == run.name && replay.run.is_some())
+    {
         None => &deleted,
         Some(ReplaySummary { end: Some(end), .. }) => end,
         Some(running) => {
@@ -193,27 +256,41 @@ fn record_last_run(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now
     };
     run.end_time = Some(end.at.clone());
     status.holds.extend(end.holds.iter().cloned());
-    // A run that only parked messages has done its work, unless the status has no room to remember them.
-    if end.reason == Reason::NothingSelected && !end.holds.is_empty() && Holds::have_room(&status.holds) {
+    // A run that only parked messages has done its work, unless the status has no room to remember
+    // them.
+    if end.reason == Reason::NothingSelected
+        && !end.holds.is_empty()
+        && Holds::have_room(&status.holds)
+    {
         status.blocked_by = None;
         return;
     }
     if end.reason.stage() != Stage::Succeeded || end.reason == Reason::NothingSelected {
         status.stopped_runs += 1;
     } else if end.settled > 0 {
-        // A run of under five messages succeeds even if all of them return, which says nothing good about the consumer.
+        // A run of under five messages succeeds even if all of them return, which says nothing good
+        // about the consumer.
         status.stopped_runs = 0;
     }
     status.blocked_by = match end.reason {
         Reason::Blocked if end.problem.is_some() => end.problem.clone(),
         Reason::Blocked | Reason::LedgerLost | Reason::Failed => Some(end.reason.to_string()),
-        Reason::NothingSelected if status.stopped_runs >= MAX_EMPTY_RUNS => Some(end.reason.to_string()),
+        Reason::NothingSelected if status.stopped_runs >= MAX_EMPTY_RUNS => {
+            Some(end.reason.to_string())
+        }
         _ => None,
     };
 }
 
 /// Returns the names of the automatic replays to delete. `replays` must be sorted by run.
 pub fn outdated(replays: &[ReplaySummary]) -> Vec<String> {
-    let finished = replays.iter().rev().filter(|replay| replay.run.is_some() && replay.end.is_some());
-    finished.skip(KEPT_RUNS).filter(|replay| !replay.is_watched).map(|replay| replay.name.clone()).collect()
+    let finished = replays
+        .iter()
+        .rev()
+        .filter(|replay| replay.run.is_some() && replay.end.is_some());
+    finished
+        .skip(KEPT_RUNS)
+        .filter(|replay| !replay.is_watched)
+        .map(|replay| replay.name.clone())
+        .collect()
 }

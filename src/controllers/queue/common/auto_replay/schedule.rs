@@ -1,7 +1,7 @@
 //! Decides when the next automatic replay starts, and which messages it takes. Pure.
 //!
-//! Each message has its own clock, and a run takes all that are due. The group's health only limits the size of the run, and
-//! postpones last attempts.
+//! Each message has its own clock, and a run takes all that are due. The group's health only limits
+//! the size of the run, and postpones last attempts.
 
 #[cfg(test)]
 mod tests;
@@ -29,7 +29,8 @@ pub struct Schedule<'a> {
     pub policy: &'a AutoReplay,
     pub attempts: &'a Attempts,
     pub held: &'a PartitionSets,
-    /// They wait for an approval, or behind a message that does. They still become overdue, so a forgotten request raises an alert.
+    /// They wait for an approval, or behind a message that does. They still become overdue, so a
+    /// forgotten request raises an alert.
     pub reserved: &'a PartitionSets,
     pub health: Health,
     pub now: Millis,
@@ -45,17 +46,25 @@ pub struct NextRun {
 impl Schedule<'_> {
     /// Returns `None` if no message can be sent with this health.
     pub fn next_run(&self, not_before: Millis) -> Option<NextRun> {
-        let firsts = self.waiting().filter(|message| message.place == 0 && self.may_send(&message.failure));
-        let starts =
-            firsts.map(|first| (self.due_at(&first.failure).max(not_before).max(self.now), first.failure.attempts));
+        let firsts = self
+            .waiting()
+            .filter(|message| message.place == 0 && self.may_send(&message.failure));
+        let starts = firsts.map(|first| {
+            (
+                self.due_at(&first.failure).max(not_before).max(self.now),
+                first.failure.attempts,
+            )
+        });
         starts.min().map(|(at, attempts)| NextRun { at, attempts })
     }
 
-    /// Returns the dead letters of a run that starts now. If it cannot take all that are due, it prefers the first messages of
-    /// their keys, and among those the ones with the fewest attempts.
+    /// Returns the dead letters of a run that starts now. If it cannot take all that are due, it
+    /// prefers the first messages of their keys, and among those the ones with the fewest attempts.
     pub fn select(&self, probe_size: usize) -> PartitionSets {
         let mut due: Vec<_> = self.due().collect();
-        due.sort_unstable_by_key(|WaitingMessage { failure, place, .. }| (*place, failure.attempts, failure.failed_at));
+        due.sort_unstable_by_key(|WaitingMessage { failure, place, .. }| {
+            (*place, failure.attempts, failure.failed_at)
+        });
         if matches!(self.health, Health::Returning | Health::Failing) {
             due.truncate(probe_size);
         }
@@ -72,19 +81,27 @@ impl Schedule<'_> {
     /// Since when a message has been due and the first of its key, which may be in the future.
     pub fn due_since(&self) -> Option<Millis> {
         let firsts = self.waiting().filter(|message| message.place == 0);
-        firsts.map(|first| self.due_at(&first.failure).max(first.released_at.min(self.now))).min()
+        firsts
+            .map(|first| {
+                self.due_at(&first.failure)
+                    .max(first.released_at.min(self.now))
+            })
+            .min()
     }
 
-    /// A message goes with the earlier ones of its key, unless one of those has failed more often. That one is likely to return
-    /// again, and would be overtaken within the step.
+    /// A message goes with the earlier ones of its key, unless one of those has failed more often.
+    /// That one is likely to return again, and would be overtaken within the step.
     fn due(&self) -> impl Iterator<Item = WaitingMessage<'_>> {
         let mut attempts_ahead = None;
-        self.waiting().filter(move |WaitingMessage { failure, place, .. }| {
-            let is_its_turn = *place == 0 || attempts_ahead.is_some_and(|ahead| ahead <= failure.attempts);
-            let is_due = is_its_turn && self.may_send(failure) && self.due_at(failure) <= self.now;
-            attempts_ahead = is_due.then_some(failure.attempts);
-            is_due
-        })
+        self.waiting()
+            .filter(move |WaitingMessage { failure, place, .. }| {
+                let is_its_turn =
+                    *place == 0 || attempts_ahead.is_some_and(|ahead| ahead <= failure.attempts);
+                let is_due =
+                    is_its_turn && self.may_send(failure) && self.due_at(failure) <= self.now;
+                attempts_ahead = is_due.then_some(failure.attempts);
+                is_due
+            })
     }
 
     fn waiting(&self) -> impl Iterator<Item = WaitingMessage<'_>> {
@@ -112,8 +129,13 @@ impl Schedule<'_> {
             self.policy.delay_after(failure.attempts)
         };
         // The other half of the time that is left is for the run, and for the one before it.
-        let until_deadline = failure.expires_at.map_or(Millis::MAX, |at| at.saturating_sub(failure.failed_at) / 2);
-        let wait = backoff.as_millis().min(until_deadline).max(self.policy.delay.as_millis());
+        let until_deadline = failure
+            .expires_at
+            .map_or(Millis::MAX, |at| at.saturating_sub(failure.failed_at) / 2);
+        let wait = backoff
+            .as_millis()
+            .min(until_deadline)
+            .max(self.policy.delay.as_millis());
         ((failure.failed_at + wait) / 1000 + 1) * 1000
     }
 }

@@ -2,8 +2,8 @@ use super::decision::{Decision, Inputs, after_creation, decide, has_work};
 use super::runs::{End, ReplaySummary};
 use crate::api::outcome::Reason;
 use crate::api::{
-    Approval, ApprovalScope, AutoReplayState as State, AutoReplayStatus, DLQReplaySpec, Hold, OnUnsendable,
-    PartitionRanges, ShareGroupDLQ,
+    Approval, ApprovalScope, AutoReplayState as State, AutoReplayStatus, DLQReplaySpec, Hold,
+    OnUnsendable, PartitionRanges, ShareGroupDLQ,
 };
 use crate::controllers::queue::common::observe::snapshot::{OpenCount, OpenSummary};
 use crate::controllers::queue::common::plan::to_time;
@@ -36,13 +36,23 @@ impl Case {
             "spec": {"kafka": {"bootstrapServers": "kafka:9092"}, "groupId": "orders", "autoReplay": {}},
             "status": {"observedGeneration": 1},
         });
-        let attempts = groups.iter().flat_map(|&(attempts, messages)| (0..messages).map(move |_| attempts));
-        let failures = (0..).zip(attempts).map(|(offset, attempts)| Failure { attempts, ..failure(offset) });
+        let attempts = groups
+            .iter()
+            .flat_map(|&(attempts, messages)| (0..messages).map(move |_| attempts));
+        let failures = (0..).zip(attempts).map(|(offset, attempts)| Failure {
+            attempts,
+            ..failure(offset)
+        });
         let attempts = Attempts::new(failures.collect());
         let count = groups.iter().map(|(_, messages)| messages).sum();
         Self {
             object: serde_json::from_value(object).expect("a queue"),
-            summary: OpenSummary { count, attempts, traffic: Some(Traffic::default()), ..OpenSummary::default() },
+            summary: OpenSummary {
+                count,
+                attempts,
+                traffic: Some(Traffic::default()),
+                ..OpenSummary::default()
+            },
             is_provisional: false,
             replays: Vec::new(),
             holds: Vec::new(),
@@ -53,15 +63,29 @@ impl Case {
     }
 
     fn count(&self) -> OpenCount {
-        OpenCount::Counted { summary: self.summary.clone(), is_provisional: self.is_provisional }
+        OpenCount::Counted {
+            summary: self.summary.clone(),
+            is_provisional: self.is_provisional,
+        }
     }
 
     /// Decides, and keeps the new status and any new replay for the next call.
     fn reconcile(&mut self) -> (AutoReplayStatus, Decision) {
-        let Self { is_ready, has_consumer, now, .. } = *self;
+        let Self {
+            is_ready,
+            has_consumer,
+            now,
+            ..
+        } = *self;
         let count = Some(&self.count());
-        let decision =
-            decide(&Inputs { object: &self.object, count, replays: &self.replays, is_ready, has_consumer, now });
+        let decision = decide(&Inputs {
+            object: &self.object,
+            count,
+            replays: &self.replays,
+            is_ready,
+            has_consumer,
+            now,
+        });
         let mut status = decision.status.clone();
         if let Some(replay) = &decision.create {
             status = status.map(|status| after_creation(status, replay, now));
@@ -84,12 +108,24 @@ impl Case {
             at: to_time(self.now).expect("a time"),
             reason,
             settled,
-            returned: if reason == Reason::MessagesReturned { 10 } else { 0 },
+            returned: if reason == Reason::MessagesReturned {
+                10
+            } else {
+                0
+            },
             has_timed_out: reason == Reason::SettledLate,
             problem,
             holds: std::mem::take(&mut self.holds),
         };
-        assert!(self.replays.last_mut().expect("a run").end.replace(end).is_none(), "a run was started");
+        assert!(
+            self.replays
+                .last_mut()
+                .expect("a run")
+                .end
+                .replace(end)
+                .is_none(),
+            "a run was started"
+        );
         self.reconcile().0
     }
 
@@ -100,20 +136,37 @@ impl Case {
 }
 
 fn failure(offset: i64) -> Failure {
-    Failure { key: offset.unsigned_abs(), failed_at: offset, offset, ..Failure::default() }
+    Failure {
+        key: offset.unsigned_abs(),
+        failed_at: offset,
+        offset,
+        ..Failure::default()
+    }
 }
 
 fn traffic(percent_failing: u64) -> Option<Traffic> {
-    let rate = Rate { records: 100, failed: percent_failing };
-    Some(Traffic { recent: rate, sustained: rate })
+    let rate = Rate {
+        records: 100,
+        failed: percent_failing,
+    };
+    Some(Traffic {
+        recent: rate,
+        sustained: rate,
+    })
 }
 
 fn ranges(ranges: &str) -> Vec<PartitionRanges> {
-    vec![PartitionRanges { partition: 0, ranges: ranges.into() }]
+    vec![PartitionRanges {
+        partition: 0,
+        ranges: ranges.into(),
+    }]
 }
 
 fn user_replay() -> ReplaySummary {
-    ReplaySummary { name: "fix".into(), ..ReplaySummary::default() }
+    ReplaySummary {
+        name: "fix".into(),
+        ..ReplaySummary::default()
+    }
 }
 
 #[test]
@@ -123,13 +176,23 @@ fn run_names_the_due_messages() {
     let expected = json!({
         "causes": ["DeliveryLimit"], "maxAttempts": 5, "offsets": ranges("0-7"), "includeReplayed": false,
     });
-    assert_eq!((replay.name_any().as_str(), json!(replay.spec.selection)), ("orders-auto-1", expected));
     assert_eq!(
-        (replay.spec.on_unsendable, replay.spec.canary.max_returned.to_string()),
+        (replay.name_any().as_str(), json!(replay.spec.selection)),
+        ("orders-auto-1", expected)
+    );
+    assert_eq!(
+        (
+            replay.spec.on_unsendable,
+            replay.spec.canary.max_returned.to_string()
+        ),
         (OnUnsendable::Skip, "100%".into())
     );
     let (status, decision) = case.reconcile();
-    assert_eq!((status.state, decision.create), (State::Running, None), "one run at a time");
+    assert_eq!(
+        (status.state, decision.create),
+        (State::Running, None),
+        "one run at a time"
+    );
 }
 
 #[test]
@@ -143,9 +206,18 @@ fn each_obstacle_prevents_a_run() {
         (|case| case.has_consumer = Some(false), State::NoConsumer),
         (|case| case.is_provisional = true, State::Counting),
         (|case| case.now = MINUTE / 2, State::Scheduled),
-        (|case| case.replays.push(user_replay()), State::WaitingForReplay),
         (
-            |case| case.replays.push(ReplaySummary { is_paused: true, has_started: true, ..user_replay() }),
+            |case| case.replays.push(user_replay()),
+            State::WaitingForReplay,
+        ),
+        (
+            |case| {
+                case.replays.push(ReplaySummary {
+                    is_paused: true,
+                    has_started: true,
+                    ..user_replay()
+                })
+            },
             State::ReplayPaused,
         ),
     ];
@@ -160,9 +232,18 @@ fn each_obstacle_prevents_a_run() {
 #[test]
 fn open_messages_are_split_by_who_must_act() {
     let mut case = Case::new(&[(1, 10), (5, 2), (7, 1)]);
-    case.summary = OpenSummary { count: 20, pending: 17, unconfirmed: 2, lost: 2, ..case.summary };
+    case.summary = OpenSummary {
+        count: 20,
+        pending: 17,
+        unconfirmed: 2,
+        lost: 2,
+        ..case.summary
+    };
     let (status, _) = case.reconcile();
-    assert_eq!((status.waiting, status.parked, status.outside_selection), (10, 3, 4));
+    assert_eq!(
+        (status.waiting, status.parked, status.outside_selection),
+        (10, 3, 4)
+    );
     assert_eq!(status.oldest_manual_time, to_time(0));
     assert_eq!(Case::new(&[(1, 10)]).reconcile().0.oldest_manual_time, None);
 
@@ -174,7 +255,12 @@ fn open_messages_are_split_by_who_must_act() {
 #[test]
 fn traffic_decides_between_a_probe_and_a_full_run() {
     for (traffic, reason, state, offsets) in [
-        (traffic(1), Reason::MessagesReturned, State::Scheduled, "0-99"),
+        (
+            traffic(1),
+            Reason::MessagesReturned,
+            State::Scheduled,
+            "0-99",
+        ),
         (traffic(90), Reason::AllSettled, State::StillFailing, "0-9"),
         (None, Reason::MessagesReturned, State::BackingOff, "0-9"),
         (None, Reason::AllSettled, State::Scheduled, "0-99"),
@@ -183,9 +269,18 @@ fn traffic_decides_between_a_probe_and_a_full_run() {
         case.summary.traffic = traffic;
         for _ in 0..7 {
             let status = case.run(reason, 1);
-            assert_eq!((status.state, status.next_run_time), (state, to_time(case.now + MINUTE)));
+            assert_eq!(
+                (status.state, status.next_run_time),
+                (state, to_time(case.now + MINUTE))
+            );
         }
-        assert_eq!(case.next_spec(MINUTE).selection.expect("a selection").offsets, ranges(offsets));
+        assert_eq!(
+            case.next_spec(MINUTE)
+                .selection
+                .expect("a selection")
+                .offsets,
+            ranges(offsets)
+        );
     }
 }
 
@@ -200,10 +295,26 @@ fn run_that_settles_late_has_succeeded_and_the_next_waits_longer() {
 fn unconfirmed_message_is_retried_only_on_request_and_within_its_attempts() {
     for (retry_unconfirmed, attempts, expected) in [(false, 0, 0), (true, 0, 1), (true, 5, 0)] {
         let mut case = Case::new(&[]);
-        case.object.spec.auto_replay.as_mut().expect("a policy").retry_unconfirmed = retry_unconfirmed;
-        case.summary.attempts = Attempts::new(vec![Failure { is_unconfirmed: true, attempts, ..failure(0) }]);
+        case.object
+            .spec
+            .auto_replay
+            .as_mut()
+            .expect("a policy")
+            .retry_unconfirmed = retry_unconfirmed;
+        case.summary.attempts = Attempts::new(vec![Failure {
+            is_unconfirmed: true,
+            attempts,
+            ..failure(0)
+        }]);
         let (status, decision) = case.reconcile();
-        assert_eq!([status.waiting, status.unconfirmed, decision.create.is_some().into()], [expected; 3]);
+        assert_eq!(
+            [
+                status.waiting,
+                status.unconfirmed,
+                decision.create.is_some().into()
+            ],
+            [expected; 3]
+        );
     }
 }
 
@@ -211,7 +322,10 @@ fn unconfirmed_message_is_retried_only_on_request_and_within_its_attempts() {
 fn block_outlasts_a_retry_and_a_new_spec_clears_it() {
     let mut case = Case::new(&[(0, 10)]);
     let status = case.run(Reason::Blocked, 0);
-    assert_eq!((status.state, status.blocked_by.as_deref()), (State::Blocked, Some("OtherReaders")));
+    assert_eq!(
+        (status.state, status.blocked_by.as_deref()),
+        (State::Blocked, Some("OtherReaders"))
+    );
     case.now += 10 * MINUTE;
     let (status, _) = case.reconcile();
     assert!(status.state == State::Running && status.is_blocked());
@@ -244,7 +358,10 @@ fn deleted_run_has_ended_and_unrecorded_run_is_adopted() {
     case.reconcile();
     case.object.status.get_or_insert_default().auto_replay = None;
     let (status, decision) = case.reconcile();
-    assert_eq!((status.last_run.map(|run| run.number), decision.create), (Some(1), None));
+    assert_eq!(
+        (status.last_run.map(|run| run.number), decision.create),
+        (Some(1), None)
+    );
     case.replays.clear();
     assert_eq!(case.reconcile().0.state, State::Scheduled);
 }
@@ -256,28 +373,57 @@ fn old_runs_are_deleted_unless_watched() {
         case.run(Reason::AllSettled, 1);
     }
     case.replays[1].is_watched = true;
-    assert_eq!(case.reconcile().1.delete, ["orders-auto-3", "orders-auto-1"]);
+    assert_eq!(
+        case.reconcile().1.delete,
+        ["orders-auto-3", "orders-auto-1"]
+    );
 }
 
 #[test]
 fn held_messages_are_parked_and_excluded_until_they_are_closed() {
     let mut case = Case::new(&[(0, 3)]);
-    case.holds = vec![Hold { problem: "TooLarge".into(), messages: 2, offsets: ranges("0-1") }];
+    case.holds = vec![Hold {
+        problem: "TooLarge".into(),
+        messages: 2,
+        offsets: ranges("0-1"),
+    }];
     let status = case.run(Reason::NothingSelected, 0);
-    assert_eq!((status.waiting, status.parked, status.held, status.stopped_runs), (1, 2, 2, 0));
+    assert_eq!(
+        (
+            status.waiting,
+            status.parked,
+            status.held,
+            status.stopped_runs
+        ),
+        (1, 2, 2, 0)
+    );
     case.now += MINUTE;
-    let selection = case.reconcile().1.create.and_then(|run| run.spec.selection).expect("a run");
-    assert_eq!((selection.offsets, selection.exclude_offsets), (ranges("2"), ranges("0-1")));
+    let selection = case
+        .reconcile()
+        .1
+        .create
+        .and_then(|run| run.spec.selection)
+        .expect("a run");
+    assert_eq!(
+        (selection.offsets, selection.exclude_offsets),
+        (ranges("2"), ranges("0-1"))
+    );
 
     case.summary.attempts = Attempts::new(vec![failure(1)]);
     let status = case.run(Reason::AllSettled, 1);
-    assert_eq!((status.state, status.parked, &status.holds[0].offsets), (State::Idle, 1, &ranges("1")));
+    assert_eq!(
+        (status.state, status.parked, &status.holds[0].offsets),
+        (State::Idle, 1, &ranges("1"))
+    );
     assert!(!has_work(&case.object, Some(&case.count())));
 }
 
 #[test]
 fn any_wait_becomes_overdue_after_max_delay() {
-    assert_eq!(Case::new(&[(0, 1)]).reconcile().0.overdue_time, to_time(61 * MINUTE + 1000));
+    assert_eq!(
+        Case::new(&[(0, 1)]).reconcile().0.overdue_time,
+        to_time(61 * MINUTE + 1000)
+    );
     let mut case = Case::new(&[(5, 1)]);
     assert_eq!(case.reconcile().0.overdue_time, None);
     case.summary.unsettled = 1;
@@ -290,7 +436,13 @@ fn any_wait_becomes_overdue_after_max_delay() {
 fn blocked_messages_do_not_starve_those_with_more_attempts() {
     let mut case = Case::new(&[(0, 1), (1, 10)]);
     case.run(Reason::Blocked, 0);
-    assert_eq!(case.next_spec(MINUTE).selection.expect("a selection").offsets, ranges("0-10"));
+    assert_eq!(
+        case.next_spec(MINUTE)
+            .selection
+            .expect("a selection")
+            .offsets,
+        ranges("0-10")
+    );
 }
 
 /// The operator has not yet seen that this preview was started.
@@ -301,9 +453,16 @@ fn request_for(offset: i64) -> ReplaySummary {
         "selectedOffsets": ranges(&offset.to_string()),
     });
     let spec = json!({"dlqRef": {"name": "orders"}, "action": "Replay"});
-    let replay = json!({"metadata": {"name": "request"}, "spec": spec, "status": {"preview": preview}});
-    let approval = Some(Approval { required: ApprovalScope::Always });
-    ReplaySummary::new(&serde_json::from_value(replay).expect("a DLQReplay"), approval).expect("a summary")
+    let replay =
+        json!({"metadata": {"name": "request"}, "spec": spec, "status": {"preview": preview}});
+    let approval = Some(Approval {
+        required: ApprovalScope::Always,
+    });
+    ReplaySummary::new(
+        &serde_json::from_value(replay).expect("a DLQReplay"),
+        approval,
+    )
+    .expect("a summary")
 }
 
 #[test]
@@ -311,11 +470,25 @@ fn request_for_approval_keeps_only_its_messages_and_their_successors() {
     // A parked message otherwise lets its successors go.
     for attempts in [0, 5] {
         let mut case = Case::new(&[(0, 4)]);
-        let of_key = |offset| Failure { key: 9, sequence: offset, ..failure(offset) };
-        case.summary.attempts =
-            Attempts::new(vec![of_key(0), Failure { attempts, ..of_key(1) }, of_key(2), failure(3)]);
+        let of_key = |offset| Failure {
+            key: 9,
+            sequence: offset,
+            ..failure(offset)
+        };
+        case.summary.attempts = Attempts::new(vec![
+            of_key(0),
+            Failure {
+                attempts,
+                ..of_key(1)
+            },
+            of_key(2),
+            failure(3),
+        ]);
         case.replays.push(request_for(1));
-        assert_eq!(case.next_spec(0).selection.expect("a selection").offsets, ranges("0,3"));
+        assert_eq!(
+            case.next_spec(0).selection.expect("a selection").offsets,
+            ranges("0,3")
+        );
         assert!(case.reconcile().1.cancel.is_empty());
 
         case.replays.push(request_for(3));
@@ -328,6 +501,9 @@ fn forgotten_request_is_named_and_becomes_overdue() {
     let mut case = Case::new(&[(0, 1)]);
     case.replays.push(request_for(0));
     let status = case.reconcile().0;
-    assert_eq!((status.state, status.replay.as_deref()), (State::WaitingForReplay, Some("request")));
+    assert_eq!(
+        (status.state, status.replay.as_deref()),
+        (State::WaitingForReplay, Some("request"))
+    );
     assert!(status.overdue_time.is_some());
 }

@@ -18,7 +18,8 @@ use tokio::time::{Duration, Instant};
 const SHARED_TTL: Duration = Duration::from_secs(10);
 /// The check of one queue's transactional ID cannot be shared, so it is rare.
 const QUEUE_TTL: Duration = Duration::from_secs(600);
-/// Limits the retries of a check, which blocks all queues. Unlike their other reads, it may need the Kafka controller.
+/// Limits the retries of a check, which blocks all queues. Unlike their other reads, it may need
+/// the Kafka controller.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// When a check last ran, and its last successful result.
@@ -33,14 +34,17 @@ pub struct AccessCache {
 }
 
 impl AccessCache {
-    /// Finding the readers of a topic takes a request for every group, and a busy queue is reconciled often.
+    /// Finding the readers of a topic takes a request for every group, and a busy queue is
+    /// reconciled often.
     pub async fn readers(
         &self,
         admin: &Admin,
         settings: &Settings,
         topics: BTreeSet<String>,
     ) -> Result<Vec<Reader>, AdminError> {
-        let slot = self.readers.get_or_insert_with((settings.clone(), topics.clone()), Slot::default);
+        let slot = self
+            .readers
+            .get_or_insert_with((settings.clone(), topics.clone()), Slot::default);
         let (checked_at, readers) = &mut *slot.lock().await;
         if checked_at.is_none_or(|at| at.elapsed() >= SHARED_TTL) {
             *readers = Some(admin.readers(&topics).await?);
@@ -59,19 +63,33 @@ impl AccessCache {
     ) -> Option<Arc<Prerequisites>> {
         let admin = context.clusters.admin(settings);
         let ledger = context.config.ledger();
-        let slot = self.connections.get_or_insert_with(settings.clone(), Slot::default);
-        let read =
-            async { Box::pin(Prerequisites::read(&admin.with_retry_time(TIMEOUT), &ledger)).await.map(Arc::new) };
+        let slot = self
+            .connections
+            .get_or_insert_with(settings.clone(), Slot::default);
+        let read = async {
+            Box::pin(Prerequisites::read(
+                &admin.with_retry_time(TIMEOUT),
+                &ledger,
+            ))
+            .await
+            .map(Arc::new)
+        };
         let mut prerequisites = refresh(&slot, SHARED_TTL, read).await?;
         // An ACL may name the queue's own transactional ID instead of the prefix.
         if prerequisites.transactions == TransactionAccess::IdDenied
             && prerequisites.ledger_denials.is_empty()
             && let Some(topic) = topic.found()
         {
-            let slot = self.queues.get_or_insert_with((settings.clone(), topic.id), Slot::default);
+            let slot = self
+                .queues
+                .get_or_insert_with((settings.clone(), topic.id), Slot::default);
             let id = ledger.transactional_id(topic.id);
-            if let Some(access) =
-                refresh(&slot, QUEUE_TTL, Box::pin(admin.transaction_access(&id, &ledger.topic))).await
+            if let Some(access) = refresh(
+                &slot,
+                QUEUE_TTL,
+                Box::pin(admin.transaction_access(&id, &ledger.topic)),
+            )
+            .await
             {
                 Arc::make_mut(&mut prerequisites).transactions = access;
             }
@@ -79,7 +97,13 @@ impl AccessCache {
         if !prerequisites.uncreatable_topics.is_empty() {
             let topics = &mut Arc::make_mut(&mut prerequisites).uncreatable_topics;
             let queue = (object.queue_namespace(), object.kafka());
-            Box::pin(name_ledger_manager(topics, &*context.services().resolver, queue, &ledger.topic)).await;
+            Box::pin(name_ledger_manager(
+                topics,
+                &*context.services().resolver,
+                queue,
+                &ledger.topic,
+            ))
+            .await;
         }
         Some(prerequisites)
     }

@@ -1,4 +1,5 @@
-//! What a queue's count of open messages depends on. Counting is expensive, so it is repeated only when one of these changes.
+//! What a queue's count of open messages depends on. Counting is expensive, so it is repeated only
+//! when one of these changes.
 
 use crate::api::{AutoReplaySelection, SourceStatus, Time};
 use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, OffsetSpec};
@@ -20,14 +21,17 @@ pub struct CountInputs {
     pub retention: Retention,
     pub recorded_sources: Vec<SourceStatus>,
     pub source_ids: BTreeMap<String, TopicId>,
-    /// The source topics that open messages depend on. `None` stands for one that is deleted or hidden.
+    /// The source topics that open messages depend on. `None` stands for one that is deleted or
+    /// hidden.
     pub needed_sources: BTreeMap<String, Option<SourceLog>>,
-    /// It changes with the dead letters of the group's other queues, which may stand for this one's messages.
+    /// It changes with the dead letters of the group's other queues, which may stand for this one's
+    /// messages.
     pub other_queues: Vec<(i64, Option<Time>)>,
 }
 
 impl CountInputs {
-    /// Whether there are the same dead letters, ledger entries and selection. Other changes rarely affect the numbers.
+    /// Whether there are the same dead letters, ledger entries and selection. Other changes rarely
+    /// affect the numbers.
     pub fn has_same_records(&self, other: &Self) -> bool {
         self.spans == other.spans
             && self.ledger_id == other.ledger_id
@@ -36,15 +40,20 @@ impl CountInputs {
             && self.format == other.format
     }
 
-    /// Whether a count that was made from these inputs still holds. A source that is no longer needed makes no difference.
+    /// Whether a count that was made from these inputs still holds. A source that is no longer
+    /// needed makes no difference.
     pub fn covers(&self, current: &Self) -> bool {
         self.spans == current.spans
             && self.other_queues == current.other_queues
             && self.matches_ignoring_offsets(current)
-            && current.needed_sources.iter().all(|(name, log)| self.needed_sources.get(name) == Some(log))
+            && current
+                .needed_sources
+                .iter()
+                .all(|(name, log)| self.needed_sources.get(name) == Some(log))
     }
 
-    /// Offsets move all the time on a busy queue. The other inputs change only when a user or a replay acts.
+    /// Offsets move all the time on a busy queue. The other inputs change only when a user or a
+    /// replay acts.
     pub fn matches_ignoring_offsets(&self, other: &Self) -> bool {
         self.ledger_id == other.ledger_id
             && self.ledger_revision == other.ledger_revision
@@ -56,7 +65,10 @@ impl CountInputs {
     }
 
     pub fn needs_compacted_source(&self) -> bool {
-        self.needed_sources.values().flatten().any(|log| log.is_compacted)
+        self.needed_sources
+            .values()
+            .flatten()
+            .any(|log| log.is_compacted)
     }
 }
 
@@ -89,16 +101,31 @@ pub async fn read_sources(
 }
 
 async fn read_source(admin: &Admin, name: &str) -> Result<Option<SourceLog>, AdminError> {
-    let (lookup, configs) =
-        tokio::try_join!(admin.topic(name), admin.topic_config(name, ConfigNames::only(RETENTION_CONFIGS)))?;
-    let Some(topic) = lookup.found() else { return Ok(None) };
-    let partitions = topic.partitions.iter().map(|partition| TopicPartition::new(name, partition.id)).collect();
-    let starts = admin.batched_positions(partitions, OffsetSpec::Earliest).await?;
+    let (lookup, configs) = tokio::try_join!(
+        admin.topic(name),
+        admin.topic_config(name, ConfigNames::only(RETENTION_CONFIGS))
+    )?;
+    let Some(topic) = lookup.found() else {
+        return Ok(None);
+    };
+    let partitions = topic
+        .partitions
+        .iter()
+        .map(|partition| TopicPartition::new(name, partition.id))
+        .collect();
+    let starts = admin
+        .batched_positions(partitions, OffsetSpec::Earliest)
+        .await?;
     let configs = configs.as_ref().ok();
     Ok(Some(SourceLog {
         id: topic.id,
         retention: Retention::new(configs),
-        is_compacted: configs.and_then(|configs| configs.value(config::CLEANUP)).is_some_and(config::compacts),
-        starts: starts.into_values().map(|start| start.ok().map(|start| start.offset)).collect(),
+        is_compacted: configs
+            .and_then(|configs| configs.value(config::CLEANUP))
+            .is_some_and(config::compacts),
+        starts: starts
+            .into_values()
+            .map(|start| start.ok().map(|start| start.offset))
+            .collect(),
     }))
 }

@@ -14,14 +14,19 @@ use tokio::time::sleep;
 
 /// A group has to stop for a reset, which takes longer than this.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// The pause after a sample, for each of its partitions. It bounds the load on the brokers, however many queues there are.
+/// The pause after a sample, for each of its partitions. It bounds the load on the brokers, however
+/// many queues there are.
 const PAUSE_PER_PARTITION: Duration = Duration::from_millis(10);
 
 impl CountService {
     /// Runs until it is dropped.
     pub(super) async fn poll_groups(&self, context: &Context) {
-        poll_each_cluster(POLL_INTERVAL, || self.open_counts.groups_to_poll(), |_, queues| sample_all(context, queues))
-            .await;
+        poll_each_cluster(
+            POLL_INTERVAL,
+            || self.open_counts.groups_to_poll(),
+            |_, queues| sample_all(context, queues),
+        )
+        .await;
     }
 }
 
@@ -33,7 +38,8 @@ async fn sample_all(context: &Context, queues: Vec<(QueueKind, TopicId, Arc<Queu
     }
 }
 
-/// Runs before a status shows the count, because a user may rewind the group or restart the operator right after.
+/// Runs before a status shows the count, because a user may rewind the group or restart the
+/// operator right after.
 pub(super) async fn secure_evidence(
     context: &Context,
     kind: QueueKind,
@@ -49,7 +55,8 @@ pub(super) async fn secure_evidence(
     record(context, kind, queue, open.dlq_id).await;
 }
 
-/// Returns the number of partitions. Concurrent requests for share groups' offsets stall their coordinator, so callers take turns.
+/// Returns the number of partitions. Concurrent requests for share groups' offsets stall their
+/// coordinator, so callers take turns.
 async fn sample(context: &Context, queue: &Queue, dlq_id: TopicId) -> usize {
     match context.backlogs.tracker(queue, dlq_id).sample(queue).await {
         Ok(offsets) => offsets.len(),
@@ -63,7 +70,13 @@ async fn sample(context: &Context, queue: &Queue, dlq_id: TopicId) -> usize {
 
 async fn record(context: &Context, kind: QueueKind, queue: &Queue, dlq_id: TopicId) {
     if context.leadership.is_held()
-        && let Err(error) = Box::pin(context.backlogs.tracker(queue, dlq_id).record(queue, dlq_id)).await
+        && let Err(error) = Box::pin(
+            context
+                .backlogs
+                .tracker(queue, dlq_id)
+                .record(queue, dlq_id),
+        )
+        .await
     {
         tracing::warn!(queue.group, %error, "cannot record in the ledger which messages the group received again");
         context.metrics.failed(kind.singular(), "RecordRewind");

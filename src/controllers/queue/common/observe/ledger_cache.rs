@@ -1,5 +1,5 @@
-//! Lets the reconciles of a connection share one poll of its ledger, which shows which queues need a new count and which topics
-//! Redrive owns.
+//! Lets the reconciles of a connection share one poll of its ledger, which shows which queues need
+//! a new count and which topics Redrive owns.
 
 use super::snapshot::Ownership;
 use crate::api::SourceStatus;
@@ -8,7 +8,8 @@ use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
 use crate::ledger::{
-    Ledger, LedgerEntry, LedgerError, LedgerSnapshot, LedgerSpec, LedgerSummary, Owned, UnreadableEntry,
+    Ledger, LedgerEntry, LedgerError, LedgerSnapshot, LedgerSpec, LedgerSummary, Owned,
+    UnreadableEntry,
 };
 use redrive_core::cache::IdleCache;
 use std::collections::HashMap;
@@ -17,9 +18,11 @@ use tokio::time::{Duration, Instant};
 
 /// Reconciles within this time share one read of the ledger.
 const CACHE_TTL: Duration = Duration::from_millis(500);
-/// The delay before retrying a write that Kafka rejected, so that idle objects do not retry on every reconcile.
+/// The delay before retrying a write that Kafka rejected, so that idle objects do not retry on
+/// every reconcile.
 const REJECTED_RETRY_DELAY: Duration = Duration::from_secs(600);
-/// The delay before retrying a write that got no response. It is short because unrecorded ownership is lost with the object.
+/// The delay before retrying a write that got no response. It is short because unrecorded ownership
+/// is lost with the object.
 const UNREACHABLE_RETRY_DELAY: Duration = Duration::from_secs(15);
 
 /// The ledger's data on one dead-letter topic.
@@ -52,9 +55,14 @@ struct Refresh {
 }
 
 impl Refresh {
-    /// A failure is cached for as long as the attempt took. Otherwise each object would wait for its own timeout.
+    /// A failure is cached for as long as the attempt took. Otherwise each object would wait for
+    /// its own timeout.
     fn is_fresh(&self) -> bool {
-        let ttl = if self.failure.is_some() { self.duration.max(CACHE_TTL) } else { CACHE_TTL };
+        let ttl = if self.failure.is_some() {
+            self.duration.max(CACHE_TTL)
+        } else {
+            CACHE_TTL
+        };
         self.ended.elapsed() < ttl
     }
 }
@@ -68,7 +76,8 @@ pub struct LedgerCache {
 }
 
 impl LedgerCache {
-    /// Returns the ledger's data on topic `dlq`. The ledger is read incrementally, once for all objects.
+    /// Returns the ledger's data on topic `dlq`. The ledger is read incrementally, once for all
+    /// objects.
     pub async fn view(
         &self,
         context: &Context,
@@ -82,7 +91,9 @@ impl LedgerCache {
         let ledger_id = entry.ledger.as_ref().map(|ledger| ledger.id);
         Ok(LedgerView {
             ledger_id,
-            revision: snapshot.summary().revision_with(dlq, sources.iter().map(|source| &source.topic)),
+            revision: snapshot
+                .summary()
+                .revision_with(dlq, sources.iter().map(|source| &source.topic)),
             ownership: entry.ownership(snapshot.summary(), dlq),
             unreadable: snapshot.unreadable(dlq).cloned(),
             has_unrecorded_loss: snapshot.has_unrecorded_loss(dlq),
@@ -90,7 +101,11 @@ impl LedgerCache {
         })
     }
 
-    pub async fn snapshot(&self, context: &Context, settings: &Settings) -> Result<LedgerSnapshot, Arc<LedgerError>> {
+    pub async fn snapshot(
+        &self,
+        context: &Context,
+        settings: &Settings,
+    ) -> Result<LedgerSnapshot, Arc<LedgerError>> {
         let slot = self.slot(settings);
         let mut entry = slot.lock().await;
         Box::pin(entry.refresh(context, settings)).await
@@ -113,7 +128,11 @@ impl LedgerCache {
             Err(error) => {
                 entry.retry_after = Some(
                     Instant::now()
-                        + if error.is_unreachable() { UNREACHABLE_RETRY_DELAY } else { REJECTED_RETRY_DELAY },
+                        + if error.is_unreachable() {
+                            UNREACHABLE_RETRY_DELAY
+                        } else {
+                            REJECTED_RETRY_DELAY
+                        },
                 );
             }
         }
@@ -121,11 +140,13 @@ impl LedgerCache {
     }
 
     fn slot(&self, settings: &Settings) -> Slot {
-        self.slots.get_or_insert_with(settings.clone(), Slot::default)
+        self.slots
+            .get_or_insert_with(settings.clone(), Slot::default)
     }
 }
 
-/// Holds the lock only until the ledger exists, so that concurrent entries can share one produce request.
+/// Holds the lock only until the ledger exists, so that concurrent entries can share one produce
+/// request.
 async fn write(
     slot: &Slot,
     admin: &Admin,
@@ -135,7 +156,9 @@ async fn write(
 ) -> Result<TopicId, LedgerError> {
     let ledger = slot.lock().await.ensure(admin, spec).await?;
     let now = owned.at;
-    ledger.append(admin, dlq, &LedgerEntry::Owned(owned), now).await?;
+    ledger
+        .append(admin, dlq, &LedgerEntry::Owned(owned), now)
+        .await?;
     Ok(ledger.id)
 }
 
@@ -145,36 +168,65 @@ impl CacheEntry {
             return Ok(ledger.clone());
         }
         let ledger = Box::pin(Ledger::ensure(admin, spec)).await?;
-        *self = Self { ledger: Some(ledger.clone()), ..Self::default() };
+        *self = Self {
+            ledger: Some(ledger.clone()),
+            ..Self::default()
+        };
         Ok(ledger)
     }
 
     /// Reads new ledger entries, unless the last refresh is recent enough.
-    async fn refresh(&mut self, context: &Context, settings: &Settings) -> Result<LedgerSnapshot, Arc<LedgerError>> {
+    async fn refresh(
+        &mut self,
+        context: &Context,
+        settings: &Settings,
+    ) -> Result<LedgerSnapshot, Arc<LedgerError>> {
         if !self.last_refresh.as_ref().is_some_and(Refresh::is_fresh) {
             let started_at = Instant::now();
             let failure = self.catch_up(context, settings).await.err().map(Arc::new);
-            self.last_refresh = Some(Refresh { ended: Instant::now(), duration: started_at.elapsed(), failure });
+            self.last_refresh = Some(Refresh {
+                ended: Instant::now(),
+                duration: started_at.elapsed(),
+                failure,
+            });
         }
-        if let Some(failure) = self.last_refresh.as_ref().and_then(|refresh| refresh.failure.clone()) {
+        if let Some(failure) = self
+            .last_refresh
+            .as_ref()
+            .and_then(|refresh| refresh.failure.clone())
+        {
             return Err(failure);
         }
-        let Some(ledger) = &self.ledger else { return Ok(LedgerSnapshot::default()) };
+        let Some(ledger) = &self.ledger else {
+            return Ok(LedgerSnapshot::default());
+        };
         Ok(context.follower(settings).latest(ledger).await)
     }
 
-    async fn catch_up(&mut self, context: &Context, settings: &Settings) -> Result<(), LedgerError> {
-        let current = Ledger::find(&context.clusters.admin(settings), &context.config.ledger_topic).await?;
+    async fn catch_up(
+        &mut self,
+        context: &Context,
+        settings: &Settings,
+    ) -> Result<(), LedgerError> {
+        let current = Ledger::find(
+            &context.clusters.admin(settings),
+            &context.config.ledger_topic,
+        )
+        .await?;
         let id = |ledger: &Option<Ledger>| ledger.as_ref().map(|ledger| ledger.id);
         if id(&self.ledger) != id(&current) {
-            *self = Self { retry_after: self.retry_after, ..Self::default() };
+            *self = Self {
+                retry_after: self.retry_after,
+                ..Self::default()
+            };
         }
         self.ledger = current;
         if let Some(ledger) = &self.ledger {
             let follower = context.follower(settings);
             follower.poll(ledger).await?;
             let snapshot = follower.latest(ledger).await;
-            self.recorded.retain(|dlq, owned| snapshot.summary().owned(*dlq) != Some(owned));
+            self.recorded
+                .retain(|dlq, owned| snapshot.summary().owned(*dlq) != Some(owned));
         }
         Ok(())
     }
@@ -183,7 +235,9 @@ impl CacheEntry {
         match self.recorded.get(&dlq).or(summary.owned(dlq)) {
             Some(owned) if owned.adopted => Ownership::Adopted,
             Some(_) => Ownership::Created,
-            None if self.retry_after.is_some_and(|until| Instant::now() < until) => Ownership::Unknown,
+            None if self.retry_after.is_some_and(|until| Instant::now() < until) => {
+                Ownership::Unknown
+            }
             None => Ownership::NotRecorded,
         }
     }

@@ -18,7 +18,12 @@ impl CountService {
     /// Runs until it is dropped.
     pub(super) async fn poll_ledgers(&self, context: &Context) {
         let poll = |cluster_id, settings| self.poll_ledger(context, cluster_id, settings);
-        poll_each_cluster(LEDGER_POLL_INTERVAL, || self.open_counts.ledgers_to_poll(), poll).await;
+        poll_each_cluster(
+            LEDGER_POLL_INTERVAL,
+            || self.open_counts.ledgers_to_poll(),
+            poll,
+        )
+        .await;
     }
 
     async fn poll_ledger(&self, context: &Context, cluster_id: String, settings: Settings) {
@@ -34,7 +39,8 @@ impl CountService {
     }
 }
 
-/// Polls each of the `clusters` on its own, so that an unreachable one does not delay the others. Runs until it is dropped.
+/// Polls each of the `clusters` on its own, so that an unreachable one does not delay the others.
+/// Runs until it is dropped.
 pub(super) async fn poll_each_cluster<T, F: Future<Output = ()>>(
     period: Duration,
     clusters: impl Fn() -> HashMap<String, T>,

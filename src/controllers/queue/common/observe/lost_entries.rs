@@ -1,4 +1,5 @@
-//! Withholds the open count after the ledger has lost entries, because it would include messages that were sent.
+//! Withholds the open count after the ledger has lost entries, because it would include messages
+//! that were sent.
 
 use super::ledger_cache::LedgerView;
 use super::snapshot::OpenCount;
@@ -21,7 +22,8 @@ pub async fn observe(
 ) -> Option<OpenCount> {
     if !view.has_unrecorded_loss {
         let required = view.required_acceptance.clone()?;
-        return (!accepts(object.annotation(ACCEPT_LEDGER), &required)).then_some(OpenCount::EntriesLost(required));
+        return (!accepts(object.annotation(ACCEPT_LEDGER), &required))
+            .then_some(OpenCount::EntriesLost(required));
     }
     let recorded = Box::pin(record(context, object, settings, topic)).await.unwrap_or_else(|error| {
         tracing::warn!(queue = object.queue_name(), %error, "cannot record that the ledger has lost entries");
@@ -37,8 +39,18 @@ async fn record(
     settings: &Settings,
     topic: &Topic,
 ) -> Result<Option<String>, ScanError> {
-    let queue = Queue::resolve(object, topic.name.clone(), settings.clone(), context.services());
-    let Some(queue) = queue.filter(|_| context.leadership.is_held() && !object.is_suspended()) else { return Ok(None) };
-    let Some(ledger) = Ledger::find(&queue.admin, &context.config.ledger_topic).await? else { return Ok(None) };
+    let queue = Queue::resolve(
+        object,
+        topic.name.clone(),
+        settings.clone(),
+        context.services(),
+    );
+    let Some(queue) = queue.filter(|_| context.leadership.is_held() && !object.is_suspended())
+    else {
+        return Ok(None);
+    };
+    let Some(ledger) = Ledger::find(&queue.admin, &context.config.ledger_topic).await? else {
+        return Ok(None);
+    };
     required_acceptance(&queue, &ledger, topic.id).await
 }

@@ -23,11 +23,14 @@ use std::sync::Arc;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Duration, Instant, sleep_until, timeout};
 
-/// Large counts wait for memory while they hold one of these permits, so there are enough for the small ones too.
+/// Large counts wait for memory while they hold one of these permits, so there are enough for the
+/// small ones too.
 const MAX_COUNTS: usize = 32;
-/// How long a reconcile waits for a count that it started. A small queue then needs only one status write.
+/// How long a reconcile waits for a count that it started. A small queue then needs only one status
+/// write.
 const COUNT_WAIT: Duration = Duration::from_secs(1);
-/// How long a count may run before other queues get a turn. It doubles with each turn, so that a slow read can finish.
+/// How long a count may run before other queues get a turn. It doubles with each turn, so that a
+/// slow read can finish.
 const FIRST_TURN: Duration = Duration::from_secs(30);
 /// How long a finished count waits for a sample of its group, whose coordinator may be down.
 const EVIDENCE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -67,7 +70,8 @@ struct QueueCount {
     retry: Option<Task<()>>,
     /// The newest ledger revision that has led to a reconcile.
     ledger_revision: i64,
-    /// The cluster ID and the settings with which the ledger was last read. `None` suspends polling.
+    /// The cluster ID and the settings with which the ledger was last read. `None` suspends
+    /// polling.
     ledger_access: Option<(String, Settings)>,
     sources: Vec<String>,
     /// Set while the queue has open messages, which a rewind could deliver again.
@@ -102,19 +106,28 @@ impl QueueCount {
 
     /// A panic of the count resumes here, so that the queue's reconcile reports it.
     fn collect_result(&mut self) {
-        let Some(Ok(result)) = self.running.as_mut().map(|running| running.result.try_recv()) else { return };
+        let Some(Ok(result)) = self
+            .running
+            .as_mut()
+            .map(|running| running.result.try_recv())
+        else {
+            return;
+        };
         self.running = None;
         match result {
             Ok(summary) => self.state.finish(summary, Instant::now()),
             Err(panic) => {
-                self.state.finish(Err("the count has panicked".into()), Instant::now());
+                self.state
+                    .finish(Err("the count has panicked".into()), Instant::now());
                 resume_unwind(panic);
             }
         }
     }
 
     fn is_in_cluster(&self, cluster_id: &str) -> bool {
-        self.ledger_access.as_ref().is_some_and(|(id, _)| id == cluster_id)
+        self.ledger_access
+            .as_ref()
+            .is_some_and(|(id, _)| id == cluster_id)
     }
 }
 
@@ -129,8 +142,8 @@ pub struct OpenCounts {
 }
 
 impl OpenCounts {
-    /// A queue is sent to `outdated` when it needs a reconcile: its count has finished or is due for a retry, or its
-    /// ledger has changed.
+    /// A queue is sent to `outdated` when it needs a reconcile: its count has finished or is due
+    /// for a retry, or its ledger has changed.
     pub fn new(outdated: mpsc::UnboundedSender<QueueName>) -> Self {
         Self {
             entries: Arc::default(),
@@ -156,19 +169,33 @@ impl OpenCounts {
                 entry.memory = Some(CountMemory(context.backlogs.clone(), key));
             }
             entry.ledger_revision = inputs.ledger_revision;
-            entry.sources = queue.sources.iter().map(|source| source.topic.clone()).collect();
+            entry.sources = queue
+                .sources
+                .iter()
+                .map(|source| source.topic.clone())
+                .collect();
             entry.ledger_access = Some((queue.cluster_id.clone(), queue.settings.clone()));
             entry.state.needed_sources()
         });
-        let sources = timeout(SOURCES_TIMEOUT, count_inputs::read_sources(&queue.admin, &needed_sources)).await;
+        let sources = timeout(
+            SOURCES_TIMEOUT,
+            count_inputs::read_sources(&queue.admin, &needed_sources),
+        )
+        .await;
         let sources = sources.map_err(|elapsed| elapsed.to_string());
         let sources = sources.and_then(|read| read.map_err(|error| error.to_string()));
         let are_sources_unknown = sources.is_err();
         match sources {
             Ok(sources) => inputs.needed_sources = sources,
             Err(error) => {
-                tracing::warn!(queue.group, error, "cannot check whether the original records still exist");
-                context.metrics.failed(name.kind.singular(), "ReadDeadLetter");
+                tracing::warn!(
+                    queue.group,
+                    error,
+                    "cannot check whether the original records still exist"
+                );
+                context
+                    .metrics
+                    .failed(name.kind.singular(), "ReadDeadLetter");
             }
         }
 
@@ -184,7 +211,10 @@ impl OpenCounts {
             let _ = timeout(COUNT_WAIT, done).await;
         }
         let mut count = self.with_entry(&name, dlq_id, |entry| {
-            entry.retry = entry.state.retry_at().map(|at| self.reconcile_at(name.clone(), at));
+            entry.retry = entry
+                .state
+                .retry_at()
+                .map(|at| self.reconcile_at(name.clone(), at));
             entry.state.report(&inputs, Instant::now())
         });
         if let OpenCount::Counted { is_provisional, .. } = &mut count {
@@ -194,7 +224,9 @@ impl OpenCounts {
     }
 
     pub fn forget(&self, kind: QueueKind, namespace: &str, name: &str) {
-        self.entries.lock().remove(&(kind, namespace.to_owned(), name.to_owned()));
+        self.entries
+            .lock()
+            .remove(&(kind, namespace.to_owned(), name.to_owned()));
     }
 
     pub fn set_sampled(&self, name: &QueueName, dlq_id: TopicId, queue: Option<Arc<Queue>>) {
@@ -219,7 +251,12 @@ impl OpenCounts {
     /// Returns settings that can read the ledger, by the ID of each cluster that has dead letters.
     pub fn ledgers_to_poll(&self) -> HashMap<String, Settings> {
         let mut ledgers = HashMap::new();
-        for (cluster_id, settings) in self.entries.lock().values().filter_map(|entry| entry.ledger_access.as_ref()) {
+        for (cluster_id, settings) in self
+            .entries
+            .lock()
+            .values()
+            .filter_map(|entry| entry.ledger_access.as_ref())
+        {
             if !ledgers.contains_key(cluster_id) {
                 ledgers.insert(cluster_id.clone(), settings.clone());
             }
@@ -227,14 +264,26 @@ impl OpenCounts {
         ledgers
     }
 
-    /// Requests a reconcile of each of the cluster's queues that has new ledger entries. A queue whose automatic
-    /// replay is running waits for its end, because such runs are frequent and each batch adds entries.
+    /// Requests a reconcile of each of the cluster's queues that has new ledger entries. A queue
+    /// whose automatic replay is running waits for its end, because such runs are frequent and each
+    /// batch adds entries.
     pub fn note_revisions(&self, cluster_id: &str, summary: &LedgerSummary, queues: &QueueCache) {
-        for entry in self.entries.lock().values_mut().filter(|entry| entry.is_in_cluster(cluster_id)) {
+        for entry in self
+            .entries
+            .lock()
+            .values_mut()
+            .filter(|entry| entry.is_in_cluster(cluster_id))
+        {
             let revision = summary.revision_with(entry.dlq_id, entry.sources.iter());
-            let QueueName { kind, namespace, name, .. } = &entry.name;
+            let QueueName {
+                kind,
+                namespace,
+                name,
+                ..
+            } = &entry.name;
             if revision > entry.ledger_revision
-                && queues.auto_replay_state(*kind, namespace, name) != Some(AutoReplayState::Running)
+                && queues.auto_replay_state(*kind, namespace, name)
+                    != Some(AutoReplayState::Running)
             {
                 entry.ledger_revision = revision;
                 // A closed channel means that the controller has shut down.
@@ -245,15 +294,28 @@ impl OpenCounts {
 
     /// Stops polling a cluster's ledger until a reconcile has read it again.
     pub fn suspend_polling(&self, cluster_id: &str) {
-        for entry in self.entries.lock().values_mut().filter(|entry| entry.is_in_cluster(cluster_id)) {
+        for entry in self
+            .entries
+            .lock()
+            .values_mut()
+            .filter(|entry| entry.is_in_cluster(cluster_id))
+        {
             entry.ledger_access = None;
         }
     }
 
-    /// Runs `update` on the queue's entry. The entry is reset if the queue has another topic or group now.
-    fn with_entry<T>(&self, name: &QueueName, dlq_id: TopicId, update: impl FnOnce(&mut QueueCount) -> T) -> T {
+    /// Runs `update` on the queue's entry. The entry is reset if the queue has another topic or
+    /// group now.
+    fn with_entry<T>(
+        &self,
+        name: &QueueName,
+        dlq_id: TopicId,
+        update: impl FnOnce(&mut QueueCount) -> T,
+    ) -> T {
         let mut entries = self.entries.lock();
-        let entry = entries.entry(name.key()).or_insert_with(|| QueueCount::new(name.clone(), dlq_id));
+        let entry = entries
+            .entry(name.key())
+            .or_insert_with(|| QueueCount::new(name.clone(), dlq_id));
         if entry.dlq_id != dlq_id || entry.name.group != name.group {
             *entry = QueueCount::new(name.clone(), dlq_id);
         }
@@ -270,7 +332,8 @@ impl OpenCounts {
         })
     }
 
-    /// Returns a receiver that completes with the count. If it has been dropped by then, the queue is reconciled again.
+    /// Returns a receiver that completes with the count. If it has been dropped by then, the queue
+    /// is reconciled again.
     fn start(
         &self,
         context: &Context,
@@ -284,17 +347,23 @@ impl OpenCounts {
         let start_at = entry.state.start(inputs, Instant::now());
         let name = entry.name.clone();
         let context = Box::new(context.clone());
-        let turn = self.sample_turns.get_or_insert_with(queue.cluster_id.clone(), Arc::default);
+        let turn = self
+            .sample_turns
+            .get_or_insert_with(queue.cluster_id.clone(), Arc::default);
         let controller = name.kind.singular();
         let permits = self.permits.clone();
         let outdated = self.outdated.clone();
         let task = task::spawn(async move {
             sleep_until(start_at).await;
             let count = async {
-                let (open, summary) = count_in_turns(&context.backlogs, &queue, &last_count, &permits).await?;
-                if timeout(EVIDENCE_TIMEOUT, Box::pin(secure_evidence(&context, name.kind, &queue, &open, &turn)))
-                    .await
-                    .is_err()
+                let (open, summary) =
+                    count_in_turns(&context.backlogs, &queue, &last_count, &permits).await?;
+                if timeout(
+                    EVIDENCE_TIMEOUT,
+                    Box::pin(secure_evidence(&context, name.kind, &queue, &open, &turn)),
+                )
+                .await
+                .is_err()
                 {
                     tracing::debug!(
                         queue.group,
@@ -308,14 +377,19 @@ impl OpenCounts {
                 tracing::warn!(queue.group, %error, "cannot count the open messages");
                 context.metrics.failed(controller, "ReadDeadLetter");
             }
-            if result_sender.send(counted.map(|result| result.map_err(|error| error.to_string()))).is_ok()
+            if result_sender
+                .send(counted.map(|result| result.map_err(|error| error.to_string())))
+                .is_ok()
                 && done_sender.send(()).is_err()
             {
                 // A closed channel means that the controller has shut down.
                 let _ = outdated.send(name);
             }
         });
-        entry.running = Some(RunningCount { _task: task, result });
+        entry.running = Some(RunningCount {
+            _task: task,
+            result,
+        });
         done
     }
 }
@@ -332,7 +406,8 @@ async fn count_in_turns(
         // The future is boxed so that the counts that wait for a permit stay small.
         if let Ok(counted) = timeout(turn, Box::pin(backlogs.count(queue))).await {
             let open = counted?;
-            let summary = OpenSummary::new(&open, Box::pin(last_count.deletions(queue, &open)).await?);
+            let summary =
+                OpenSummary::new(&open, Box::pin(last_count.deletions(queue, &open)).await?);
             return Ok((open, summary));
         }
         turn = turn.saturating_mul(2);

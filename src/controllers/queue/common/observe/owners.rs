@@ -36,18 +36,37 @@ impl AllQueues {
                     let alias = mapping.owner.and_then(|owner| owner.value);
                     owners.remove(alias.as_ref().unwrap_or(&queue.spec.group_id));
                 }
-                let recorded = queue.status.iter().flat_map(|status| &status.sources).map(|source| &source.topic);
-                queue.spec.source_topics.iter().chain(recorded).for_each(|topic| owners.remove(&reader_of(topic)));
+                let recorded = queue
+                    .status
+                    .iter()
+                    .flat_map(|status| &status.sources)
+                    .map(|source| &source.topic);
+                queue
+                    .spec
+                    .source_topics
+                    .iter()
+                    .chain(recorded)
+                    .for_each(|topic| owners.remove(&reader_of(topic)));
             }
         }
     }
 }
 
-/// A queue that has no status yet counts too. Otherwise queues that are created together would report each other's dead letters.
+/// A queue that has no status yet counts too. Otherwise queues that are created together would
+/// report each other's dead letters.
 fn reads_topic(queue: &dyn QueueResource, kafka: &QueueState<'_>) -> bool {
-    let Some(status) = queue.queue_status().filter(|status| !status.conditions.is_empty()) else {
+    let Some(status) = queue
+        .queue_status()
+        .filter(|status| !status.conditions.is_empty())
+    else {
         return queue.declared_topic() == Some(kafka.topic_name);
     };
-    status.topic.as_ref().is_some_and(|topic| topic.name == kafka.topic_name)
-        && status.broker.as_ref().is_some_and(|broker| broker.cluster_id.as_deref() == Some(kafka.cluster_id))
+    status
+        .topic
+        .as_ref()
+        .is_some_and(|topic| topic.name == kafka.topic_name)
+        && status
+            .broker
+            .as_ref()
+            .is_some_and(|broker| broker.cluster_id.as_deref() == Some(kafka.cluster_id))
 }

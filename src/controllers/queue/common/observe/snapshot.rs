@@ -3,7 +3,9 @@
 use crate::api::OpenRange;
 use crate::kafka::admin::{Configs, TopicLookup};
 use crate::kafka::{Span, TopicId};
-use redrive_core::backlog::{Attempts, Deadline, Deletions, OpenMessages, OtherOwners, open_ranges};
+use redrive_core::backlog::{
+    Attempts, Deadline, Deletions, OpenMessages, OtherOwners, open_ranges,
+};
 use redrive_core::past::traffic::Traffic;
 use redrive_core::queue::replayable::Prerequisites;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,7 +51,8 @@ impl QueueState<'_> {
 /// The ownership of a dead-letter topic according to the ledger.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Ownership {
-    /// The ledger is unreadable or a write to it failed recently, so only the status shows ownership.
+    /// The ledger is unreadable or a write to it failed recently, so only the status shows
+    /// ownership.
     #[default]
     Unknown,
     NotRecorded,
@@ -72,7 +75,10 @@ pub struct BacklogStats {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[allow(clippy::large_enum_variant, reason = "nearly every value is the large variant")]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "nearly every value is the large variant"
+)]
 pub enum OpenCount {
     /// The ledger is unreadable, or the topic is not a dead-letter topic.
     #[default]

@@ -14,20 +14,34 @@ pub struct SourceTopics {
     pub denials: Denials,
 }
 
-pub async fn describe_sources(admin: &Admin, sources: &BTreeSet<String>) -> Result<SourceTopics, AdminError> {
+pub async fn describe_sources(
+    admin: &Admin,
+    sources: &BTreeSet<String>,
+) -> Result<SourceTopics, AdminError> {
     let names = ConfigNames::only([config::MAX_MESSAGE, config::CLEANUP, config::RETENTION]);
     let (configs, lookups) = tokio::try_join!(
-        try_join_all(sources.iter().map(|topic| admin.topic_config(topic, names.clone()))),
+        try_join_all(
+            sources
+                .iter()
+                .map(|topic| admin.topic_config(topic, names.clone()))
+        ),
         try_join_all(sources.iter().map(|topic| admin.topic(topic)))
     )?;
     let mut described = SourceTopics::default();
     for ((name, configs), lookup) in sources.iter().zip(configs).zip(lookups) {
-        let denied = denied_operations(&lookup, configs.as_ref().is_err_and(BrokerError::is_not_authorized));
+        let denied = denied_operations(
+            &lookup,
+            configs.as_ref().is_err_and(BrokerError::is_not_authorized),
+        );
         if !denied.is_empty() {
             described.denials.insert(name.clone(), denied);
         }
-        described.configs.extend(readable_configs(configs).map(|configs| (name.clone(), configs)));
-        described.ids.extend(lookup.found().map(|topic| (name.clone(), topic.id)));
+        described
+            .configs
+            .extend(readable_configs(configs).map(|configs| (name.clone(), configs)));
+        described
+            .ids
+            .extend(lookup.found().map(|topic| (name.clone(), topic.id)));
     }
     Ok(described)
 }
@@ -46,7 +60,12 @@ mod tests {
 
     #[test]
     fn deleted_source_is_not_reported_as_unreadable() {
-        let read = |code| readable_configs(Err(BrokerError { code, message: String::new() }));
+        let read = |code| {
+            readable_configs(Err(BrokerError {
+                code,
+                message: String::new(),
+            }))
+        };
         assert_eq!((read(3), read(29)), (Some(Configs::default()), None));
     }
 }

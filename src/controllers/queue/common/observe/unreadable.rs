@@ -1,4 +1,5 @@
-//! Handles a ledger entry that cannot be read. It stops only its own queue, until a user restores it or accepts its loss.
+//! Handles a ledger entry that cannot be read. It stops only its own queue, until a user restores
+//! it or accepts its loss.
 
 use super::snapshot::{BacklogStats, OpenCount};
 use crate::api::{ACCEPT_LEDGER, FIELD_MANAGER_FLAG, QueueResource};
@@ -16,8 +17,10 @@ pub async fn observe(
     entry: &UnreadableEntry,
 ) -> OpenCount {
     let UnreadableEntry { at, key, error } = entry;
-    let cause =
-        format!("no replay of this queue can start, because the ledger's record at {at} can't be read: {error}");
+    let cause = format!(
+        "no replay of this queue can start, because the ledger's record at {at} can't be read: \
+         {error}"
+    );
     if error.needs_upgrade() {
         return OpenCount::LedgerUnreadable(cause);
     }
@@ -28,13 +31,17 @@ pub async fn observe(
             Ok(()) => return OpenCount::Counting,
             Err(error) => {
                 tracing::warn!(queue = object.queue_name(), %error, "cannot record the loss of a ledger entry");
-                context.metrics.failed(object.queue_kind().singular(), "ReadLedger");
+                context
+                    .metrics
+                    .failed(object.queue_kind().singular(), "ReadLedger");
             }
         }
     }
     OpenCount::LedgerUnreadable(format!(
-        "{cause}. Write the original value under its key {key} again, or accept the loss of this and any earlier damaged entry, \
-         after which messages that were replayed may be sent again: kubectl -n {} annotate {} {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={position}",
+        "{cause}. Write the original value under its key {key} again, or accept the loss of this \
+         and any earlier damaged entry, after which messages that were replayed may be sent \
+         again: kubectl -n {} annotate {} {} --overwrite {FIELD_MANAGER_FLAG} \
+         {ACCEPT_LEDGER}={position}",
         object.queue_namespace(),
         object.queue_kind().singular(),
         object.queue_name(),
@@ -48,7 +55,24 @@ async fn record_loss(
     stats: &BacklogStats,
 ) -> Result<(), LedgerError> {
     let admin = context.clusters.admin(settings);
-    let Some(ledger) = Ledger::find(&admin, &context.config.ledger_topic).await? else { return Ok(()) };
-    let ends = stats.spans.iter().map(|span| (span.partition, span.until)).collect();
-    ledger.append(&admin, dlq, &LedgerEntry::Loss(Loss { ends, accept_with: None, at: now() }), now()).await
+    let Some(ledger) = Ledger::find(&admin, &context.config.ledger_topic).await? else {
+        return Ok(());
+    };
+    let ends = stats
+        .spans
+        .iter()
+        .map(|span| (span.partition, span.until))
+        .collect();
+    ledger
+        .append(
+            &admin,
+            dlq,
+            &LedgerEntry::Loss(Loss {
+                ends,
+                accept_with: None,
+                at: now(),
+            }),
+            now(),
+        )
+        .await
 }

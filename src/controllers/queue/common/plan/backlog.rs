@@ -3,14 +3,20 @@
 use super::identity::{accepted_ledger, previous_status};
 use super::{StatusUpdate, to_time};
 use crate::api::{Backlog, QueueResource, TrendPoint};
-use crate::controllers::queue::common::observe::snapshot::{BacklogStats, OpenCount, OpenSummary, QueueState};
+use crate::controllers::queue::common::observe::snapshot::{
+    BacklogStats, OpenCount, OpenSummary, QueueState,
+};
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::topic_id_text;
 use redrive_core::backlog::Expired;
 
 const HOUR: i64 = 3_600_000;
 
-pub fn status(object: &dyn QueueResource, kafka: &QueueState<'_>, now: i64) -> StatusUpdate<Backlog> {
+pub fn status(
+    object: &dyn QueueResource,
+    kafka: &QueueState<'_>,
+    now: i64,
+) -> StatusUpdate<Backlog> {
     match (kafka.topic, kafka.backlog) {
         (TopicLookup::Missing, _) => StatusUpdate::Clear,
         (_, None) => StatusUpdate::Keep,
@@ -19,7 +25,10 @@ pub fn status(object: &dyn QueueResource, kafka: &QueueState<'_>, now: i64) -> S
 }
 
 /// Returns the backlog that the status has once `update` is applied.
-pub fn after<'a>(object: &'a dyn QueueResource, update: &'a StatusUpdate<Backlog>) -> Option<&'a Backlog> {
+pub fn after<'a>(
+    object: &'a dyn QueueResource,
+    update: &'a StatusUpdate<Backlog>,
+) -> Option<&'a Backlog> {
     match update {
         StatusUpdate::Set(backlog) => Some(backlog),
         StatusUpdate::Keep => object.queue_status()?.backlog.as_ref(),
@@ -28,29 +37,58 @@ pub fn after<'a>(object: &'a dyn QueueResource, update: &'a StatusUpdate<Backlog
 }
 
 /// Returns `None` if the ledger was lost, because the attempts are then unknown.
-pub fn count_for_auto_replay(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Option<Box<OpenCount>> {
+pub fn count_for_auto_replay(
+    object: &dyn QueueResource,
+    kafka: &QueueState<'_>,
+) -> Option<Box<OpenCount>> {
     if object.auto_replay().is_none() || accepted_ledger(object, kafka) != kafka.ledger {
         return None;
     }
     Some(Box::new(kafka.backlog?.open.clone()))
 }
 
-/// If the ledger was lost, nothing shows what was replayed, so the fields on open messages are omitted.
-fn build(object: &dyn QueueResource, kafka: &QueueState<'_>, stats: &BacklogStats, now: i64) -> Backlog {
+/// If the ledger was lost, nothing shows what was replayed, so the fields on open messages are
+/// omitted.
+fn build(
+    object: &dyn QueueResource,
+    kafka: &QueueState<'_>,
+    stats: &BacklogStats,
+    now: i64,
+) -> Backlog {
     let has_ledger = accepted_ledger(object, kafka) == kafka.ledger;
     let open = match &stats.open {
-        OpenCount::Counted { summary, is_provisional } if has_ledger => counted(summary, *is_provisional),
-        OpenCount::Counting | OpenCount::Failing(_) if has_ledger => {
-            Backlog { provisional: true, ..previous(object, kafka).unwrap_or_default() }
-        }
+        OpenCount::Counted {
+            summary,
+            is_provisional,
+        } if has_ledger => counted(summary, *is_provisional),
+        OpenCount::Counting | OpenCount::Failing(_) if has_ledger => Backlog {
+            provisional: true,
+            ..previous(object, kafka).unwrap_or_default()
+        },
         _ => {
-            let Backlog { open_ranges, deleted_during_replay, .. } = previous(object, kafka).unwrap_or_default();
-            Backlog { open_ranges, deleted_during_replay, ..Backlog::default() }
+            let Backlog {
+                open_ranges,
+                deleted_during_replay,
+                ..
+            } = previous(object, kafka).unwrap_or_default();
+            Backlog {
+                open_ranges,
+                deleted_during_replay,
+                ..Backlog::default()
+            }
         }
     };
-    let before = object.queue_status().and_then(|status| status.backlog.clone()).unwrap_or_default();
-    let recounted = kafka.summary().filter(|_| has_ledger).and_then(|summary| summary.deletions.expired);
-    let expired = Expired::in_status(&before).max(recounted).filter(|expired| expired.is_recent(now));
+    let before = object
+        .queue_status()
+        .and_then(|status| status.backlog.clone())
+        .unwrap_or_default();
+    let recounted = kafka
+        .summary()
+        .filter(|_| has_ledger)
+        .and_then(|summary| summary.deletions.expired);
+    let expired = Expired::in_status(&before)
+        .max(recounted)
+        .filter(|expired| expired.is_recent(now));
     Backlog {
         messages: stats.messages,
         expired: expired.map(|expired| expired.messages.cast_signed()),
@@ -93,16 +131,35 @@ fn previous(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Option<Backlo
     status.backlog.clone()
 }
 
-/// The trend changes only when the open count does, so that it causes no status writes for an idle queue.
+/// The trend changes only when the open count does, so that it causes no status writes for an idle
+/// queue.
 fn trend(before: Backlog, open: Option<i64>, now: i64) -> Vec<TrendPoint> {
     let mut trend = before.trend;
     let hour = now - now.rem_euclid(HOUR);
-    let Some(open) = open.filter(|open| *open != trend.last().map_or(0, |last| last.open)) else { return trend };
-    let point = |hour, open, peak| Some(TrendPoint { hour: to_time(hour)?, open, peak });
+    let Some(open) = open.filter(|open| *open != trend.last().map_or(0, |last| last.open)) else {
+        return trend;
+    };
+    let point = |hour, open, peak| {
+        Some(TrendPoint {
+            hour: to_time(hour)?,
+            open,
+            peak,
+        })
+    };
     if trend.is_empty() {
-        trend.extend(before.not_replayed.and_then(|open| point(hour - HOUR, open, open)));
+        trend.extend(
+            before
+                .not_replayed
+                .and_then(|open| point(hour - HOUR, open, open)),
+        );
     }
-    let peak = trend.last().map_or(0, |last| if last.hour.0.as_millisecond() < hour { last.open } else { last.peak });
+    let peak = trend.last().map_or(0, |last| {
+        if last.hour.0.as_millisecond() < hour {
+            last.open
+        } else {
+            last.peak
+        }
+    });
     trend.retain(|point| point.hour.0.as_millisecond() < hour);
     trend.extend(point(hour, open, open.max(peak)));
     // Keep the newest point that is more than a day old as the baseline.
@@ -121,15 +178,28 @@ mod tests {
             trend: trend(before, Some(open), hour * HOUR + 5),
             ..Backlog::default()
         };
-        let trend = samples.into_iter().fold(Backlog::default(), add_sample).trend;
-        trend.iter().map(|point| (point.hour.0.as_millisecond() / HOUR, point.open, point.peak)).collect()
+        let trend = samples
+            .into_iter()
+            .fold(Backlog::default(), add_sample)
+            .trend;
+        trend
+            .iter()
+            .map(|point| (point.hour.0.as_millisecond() / HOUR, point.open, point.peak))
+            .collect()
     }
 
     #[test]
     fn trend_records_last_and_peak_per_changed_hour() {
         assert_eq!(after([(1, 0), (50, 0)]), []);
-        assert_eq!(after([(1, 0), (5, 30), (5, 9), (7, 9), (8, 0), (90, 0)]), [(4, 0, 0), (5, 9, 30), (8, 0, 9)]);
-        assert_eq!(after([(5, 1), (9, 2), (7, 3)]), [(5, 1, 1), (7, 3, 3)], "a clock that was set back");
+        assert_eq!(
+            after([(1, 0), (5, 30), (5, 9), (7, 9), (8, 0), (90, 0)]),
+            [(4, 0, 0), (5, 9, 30), (8, 0, 9)]
+        );
+        assert_eq!(
+            after([(5, 1), (9, 2), (7, 3)]),
+            [(5, 1, 1), (7, 3, 3)],
+            "a clock that was set back"
+        );
     }
 
     #[test]

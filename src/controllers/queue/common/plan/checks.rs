@@ -14,14 +14,15 @@ pub fn is_pending(reason: Reason) -> bool {
 
 pub fn reason_for(error: &AdminError) -> Reason {
     match error {
-        AdminError::Unreachable { .. } | AdminError::Slow(_) | AdminError::Connection(_) => Reason::KafkaUnreachable,
+        AdminError::Unreachable { .. } | AdminError::Slow(_) | AdminError::Connection(_) => {
+            Reason::KafkaUnreachable
+        }
         AdminError::AuthenticationFailed { .. }
         | AdminError::Token(TokenError::ClientRejected { .. } | TokenError::IdentityRejected(_)) => {
             Reason::KafkaAuthFailed
         }
-        AdminError::UntrustedBroker { .. } | AdminError::Token(TokenError::UntrustedEndpoint { .. }) => {
-            Reason::SecretInvalid
-        }
+        AdminError::UntrustedBroker { .. }
+        | AdminError::Token(TokenError::UntrustedEndpoint { .. }) => Reason::SecretInvalid,
         AdminError::Token(_) => Reason::KafkaUnreachable,
         AdminError::NotAuthorized { .. } => Reason::NotAuthorized,
         _ => Reason::KafkaRefused,
@@ -31,15 +32,21 @@ pub fn reason_for(error: &AdminError) -> Reason {
 fn remedy(error: &AdminError) -> &'static str {
     match error {
         AdminError::Unreachable { .. } | AdminError::Connection(_) => {
-            " Check that spec.kafka.bootstrapServers lists brokers of the cluster, that the operator can reach them and their advertised addresses, and that spec.kafka.tls and spec.kafka.sasl match the listener."
+            " Check that spec.kafka.bootstrapServers lists brokers of the cluster, that the \
+             operator can reach them and their advertised addresses, and that spec.kafka.tls and \
+             spec.kafka.sasl match the listener."
         }
         AdminError::AuthenticationFailed { .. } => {
-            " Check that the Secrets in spec.kafka.sasl and spec.kafka.tls.clientSecret hold valid credentials for this user."
+            " Check that the Secrets in spec.kafka.sasl and spec.kafka.tls.clientSecret hold valid \
+             credentials for this user."
         }
         AdminError::UntrustedBroker { .. } => {
-            " To trust another CA, put its certificate in a Secret and reference it in spec.kafka.tls.caSecret."
+            " To trust another CA, put its certificate in a Secret and reference it in \
+             spec.kafka.tls.caSecret."
         }
-        AdminError::Slow(_) => " If this lasts, check the load on the broker and the network to it.",
+        AdminError::Slow(_) => {
+            " If this lasts, check the load on the broker and the network to it."
+        }
         AdminError::Token(error) => token_remedy(error),
         _ => "",
     }
@@ -47,16 +54,22 @@ fn remedy(error: &AdminError) -> &'static str {
 
 fn token_remedy(error: &TokenError) -> &'static str {
     match error {
-        TokenError::Unreachable { .. } => " Check that the operator can reach spec.kafka.sasl.oauth.tokenEndpoint.",
+        TokenError::Unreachable { .. } => {
+            " Check that the operator can reach spec.kafka.sasl.oauth.tokenEndpoint."
+        }
         TokenError::UntrustedEndpoint { .. } => {
-            " Check that spec.kafka.sasl.oauth.caSecret holds the CA that signed the server's certificate, and that the certificate covers the endpoint's host."
+            " Check that spec.kafka.sasl.oauth.caSecret holds the CA that signed the server's \
+             certificate, and that the certificate covers the endpoint's host."
         }
         TokenError::ClientRejected { .. } => {
-            " Check that spec.kafka.sasl.secret holds the client ID and secret, and that the client may use the client credentials grant with spec.kafka.sasl.oauth.scope and audience, if set."
+            " Check that spec.kafka.sasl.secret holds the client ID and secret, and that the \
+             client may use the client credentials grant with spec.kafka.sasl.oauth.scope and \
+             audience, if set."
         }
         TokenError::IdentityUnavailable(_) | TokenError::IdentityRejected(_) => "",
         TokenError::InvalidResponse { .. } => {
-            " Check that spec.kafka.sasl.oauth.tokenEndpoint is the authorization server's token endpoint."
+            " Check that spec.kafka.sasl.oauth.tokenEndpoint is the authorization server's token \
+             endpoint."
         }
     }
 }
@@ -82,30 +95,45 @@ pub struct Check {
 
 impl Check {
     pub fn passed(reason: Reason, message: impl Into<String>) -> Self {
-        Self { status: ConditionStatus::True, reason, message: message.into(), health: Health::Healthy }
+        Self {
+            status: ConditionStatus::True,
+            reason,
+            message: message.into(),
+            health: Health::Healthy,
+        }
     }
 
     pub fn progressing(reason: Reason, message: impl Into<String>) -> Self {
-        Self { status: ConditionStatus::False, reason, message: message.into(), health: Health::Progressing }
+        Self {
+            status: ConditionStatus::False,
+            reason,
+            message: message.into(),
+            health: Health::Progressing,
+        }
     }
 
-    /// Describes a Kafka error. All are retried with backoff, but missing support needs a user to act first.
+    /// Describes a Kafka error. All are retried with backoff, but missing support needs a user to
+    /// act first.
     pub fn kafka_error(error: &AdminError) -> Self {
         if error.is_unsupported() {
             return Self::not_supported(error);
         }
-        Self::progressing(reason_for(error), format!("{error}.{} Redrive will retry", remedy(error)))
+        Self::progressing(
+            reason_for(error),
+            format!("{error}.{} Redrive will retry", remedy(error)),
+        )
     }
 
     pub fn not_supported(cause: impl Display) -> Self {
         let message = format!(
-            "this Kafka service is not supported: {cause}. A ShareGroupDLQ needs the API of Apache Kafka 4.4, and a ConsumerGroupDLQ \
-             that of 3.9"
+            "this Kafka service is not supported: {cause}. A ShareGroupDLQ needs the API of \
+             Apache Kafka 4.4, and a ConsumerGroupDLQ that of 3.9"
         );
         Self::stalled(Reason::NotSupported, message)
     }
 
-    /// Describes connection settings that could not be resolved. This is retried, because a Secret may be created later.
+    /// Describes connection settings that could not be resolved. This is retried, because a Secret
+    /// may be created later.
     pub fn connect_error(error: &ConnectError) -> Self {
         let reason = match error {
             ConnectError::SecretNotFound { .. }
@@ -114,7 +142,9 @@ impl Check {
             ConnectError::Forbidden { .. } => Reason::NotAuthorized,
             ConnectError::InvalidLogin { .. } => Reason::KafkaAuthFailed,
             ConnectError::ApiServerUnavailable { .. } => Reason::ApiServerUnavailable,
-            ConnectError::InvalidValue { .. } | ConnectError::InvalidTls { .. } => Reason::SecretInvalid,
+            ConnectError::InvalidValue { .. } | ConnectError::InvalidTls { .. } => {
+                Reason::SecretInvalid
+            }
             ConnectError::ClusterNotFound { .. }
             | ConnectError::ListenerNotFound { .. }
             | ConnectError::ListenerNotReady { .. }
@@ -126,12 +156,20 @@ impl Check {
     }
 
     pub fn stalled(reason: Reason, message: impl Into<String>) -> Self {
-        Self { status: ConditionStatus::False, reason, message: message.into(), health: Health::Stalled }
+        Self {
+            status: ConditionStatus::False,
+            reason,
+            message: message.into(),
+            health: Health::Stalled,
+        }
     }
 
     /// Describes a check that could not run because of `cause`.
     fn unknown(cause: &Self) -> Self {
-        Self { status: ConditionStatus::Unknown, ..cause.clone() }
+        Self {
+            status: ConditionStatus::Unknown,
+            ..cause.clone()
+        }
     }
 
     pub fn is_true(&self) -> bool {
@@ -193,16 +231,28 @@ impl Checks {
 
     /// Returns the Ready condition, which reports the first failed check.
     pub fn ready(&self) -> Check {
-        let checks = [self.conflict.as_ref(), Some(&self.supported), Some(&self.topic), Some(&self.group)];
+        let checks = [
+            self.conflict.as_ref(),
+            Some(&self.supported),
+            Some(&self.topic),
+            Some(&self.group),
+        ];
         let first_failed = checks.into_iter().flatten().find(|check| !check.is_true());
         match first_failed {
-            Some(first_failed) => Check { status: ConditionStatus::False, ..first_failed.clone() },
+            Some(first_failed) => Check {
+                status: ConditionStatus::False,
+                ..first_failed.clone()
+            },
             None => self.ready_when_passing(),
         }
     }
 
     fn ready_when_passing(&self) -> Check {
-        match self.warnings.iter().find(|warning| Reason::SEVERE_WARNINGS.contains(&warning.reason)) {
+        match self
+            .warnings
+            .iter()
+            .find(|warning| Reason::SEVERE_WARNINGS.contains(&warning.reason))
+        {
             Some(severe) => Check::passed(severe.reason, severe.message.clone()),
             None => Check::passed(Reason::Ready, self.summary.clone()),
         }
@@ -212,7 +262,8 @@ impl Checks {
     pub fn conditions(&self) -> Vec<PlannedCondition> {
         let mut ready = self.ready();
         if self.suspended && self.conflict.is_none() {
-            // Suspension is intentional, so GitOps tools should see the object as neither failed nor progressing.
+            // Suspension is intentional, so GitOps tools should see the object as neither failed
+            // nor progressing.
             ready.health = Health::Healthy;
         }
         let planned = |type_, check: &Check| PlannedCondition {
@@ -236,26 +287,48 @@ impl Checks {
         all.retain(|condition| {
             self.kind == QueueKind::ShareGroupDLQ || condition.type_ != conditions::GROUP_CONFIGURED
         });
-        all.extend(self.schemas.as_ref().map(|schemas| planned(conditions::SCHEMAS_READY, schemas)));
+        all.extend(
+            self.schemas
+                .as_ref()
+                .map(|schemas| planned(conditions::SCHEMAS_READY, schemas)),
+        );
         all
     }
 
     /// A replay waits while its queue is not ready, whatever Kafka permits.
     fn replayable(&self, ready: &Check) -> Check {
-        if self.replayable.is_true() && !ready.is_true() { Check::unknown(ready) } else { self.replayable.clone() }
+        if self.replayable.is_true() && !ready.is_true() {
+            Check::unknown(ready)
+        } else {
+            self.replayable.clone()
+        }
     }
 
     /// Degraded is unknown if Kafka could not be checked for warnings.
     fn degraded(&self) -> PlannedCondition {
         if self.warnings.is_empty() && !self.supported.is_true() {
-            let Check { reason, message, .. } = self.supported.clone();
-            return PlannedCondition { type_: conditions::DEGRADED, status: ConditionStatus::Unknown, reason, message };
+            let Check {
+                reason, message, ..
+            } = self.supported.clone();
+            return PlannedCondition {
+                type_: conditions::DEGRADED,
+                status: ConditionStatus::Unknown,
+                reason,
+                message,
+            };
         }
-        let messages: Vec<_> = self.warnings.iter().map(|warning| warning.message.as_str()).collect();
+        let messages: Vec<_> = self
+            .warnings
+            .iter()
+            .map(|warning| warning.message.as_str())
+            .collect();
         PlannedCondition {
             type_: conditions::DEGRADED,
             status: ConditionStatus::from(!self.warnings.is_empty()),
-            reason: self.warnings.first().map_or(Reason::NoWarnings, |warning| warning.reason),
+            reason: self
+                .warnings
+                .first()
+                .map_or(Reason::NoWarnings, |warning| warning.reason),
             message: messages.join("\n"),
         }
     }
@@ -263,12 +336,14 @@ impl Checks {
     fn suspension(&self) -> PlannedCondition {
         let (reason, message) = match self.kind {
             _ if !self.suspended => (Reason::NotSuspended, ""),
-            QueueKind::ShareGroupDLQ => {
-                (Reason::Suspended, "Redrive changes nothing in Kafka while spec.suspend is true")
-            }
-            QueueKind::ConsumerGroupDLQ => {
-                (Reason::Suspended, "Redrive replays nothing automatically while spec.suspend is true")
-            }
+            QueueKind::ShareGroupDLQ => (
+                Reason::Suspended,
+                "Redrive changes nothing in Kafka while spec.suspend is true",
+            ),
+            QueueKind::ConsumerGroupDLQ => (
+                Reason::Suspended,
+                "Redrive replays nothing automatically while spec.suspend is true",
+            ),
         };
         PlannedCondition {
             type_: conditions::SUSPENDED,
@@ -282,17 +357,43 @@ impl Checks {
 /// The kstatus conditions, derived from the health of Ready.
 impl PlannedCondition {
     fn reconciling(ready: &Check) -> Self {
-        Self::kstatus(conditions::RECONCILING, ready, Health::Progressing, Reason::Progressing, Reason::UpToDate)
+        Self::kstatus(
+            conditions::RECONCILING,
+            ready,
+            Health::Progressing,
+            Reason::Progressing,
+            Reason::UpToDate,
+        )
     }
 
     fn stalled(ready: &Check) -> Self {
-        Self::kstatus(conditions::STALLED, ready, Health::Stalled, ready.reason, Reason::NotStalled)
+        Self::kstatus(
+            conditions::STALLED,
+            ready,
+            Health::Stalled,
+            ready.reason,
+            Reason::NotStalled,
+        )
     }
 
-    fn kstatus(type_: &'static str, ready: &Check, health: Health, true_reason: Reason, false_reason: Reason) -> Self {
+    fn kstatus(
+        type_: &'static str,
+        ready: &Check,
+        health: Health,
+        true_reason: Reason,
+        false_reason: Reason,
+    ) -> Self {
         let is_set = ready.health == health;
-        let (reason, message) =
-            if is_set { (true_reason, ready.message.clone()) } else { (false_reason, String::new()) };
-        Self { type_, status: is_set.into(), reason, message }
+        let (reason, message) = if is_set {
+            (true_reason, ready.message.clone())
+        } else {
+            (false_reason, String::new())
+        };
+        Self {
+            type_,
+            status: is_set.into(),
+            reason,
+            message,
+        }
     }
 }

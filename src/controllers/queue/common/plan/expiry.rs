@@ -23,7 +23,10 @@ pub fn expires_soon(
         None if backlog.provisional => return None,
         None => uncounted_dead_letters_expire(object, kafka, backlog, now)?,
     };
-    Some(Warning { reason: Reason::BacklogExpiresSoon, message })
+    Some(Warning {
+        reason: Reason::BacklogExpiresSoon,
+        message,
+    })
 }
 
 fn open_messages_expire(
@@ -39,19 +42,25 @@ fn open_messages_expire(
         let retention_ms = dlq_retention(kafka)?;
         return is_near(deadline, retention_ms, now).then(|| {
             format!(
-                "Kafka will soon delete dead letters in {topic} that no replay has sent or dismissed: they are in the last tenth of \
-                 {name} ({retention_ms}). Replay or dismiss them, or raise {name} {}",
- config_location(object)
+                "Kafka will soon delete dead letters in {topic} that no replay has sent or \
+                 dismissed: they are in the last tenth of {name} ({retention_ms}). Replay or \
+                 dismiss them, or raise {name} {}",
+                config_location(object)
             )
         });
     }
     // The configs of a topic that the group no longer reads are not observed.
-    let since_first_failure = || Some(deadline - backlog.oldest_open_time.as_ref()?.0.as_millisecond());
-    let retention_ms = kafka.source_configs.get(topic).and_then(retention).or_else(since_first_failure)?;
+    let since_first_failure =
+        || Some(deadline - backlog.oldest_open_time.as_ref()?.0.as_millisecond());
+    let retention_ms = kafka
+        .source_configs
+        .get(topic)
+        .and_then(retention)
+        .or_else(since_first_failure)?;
     is_near(deadline, retention_ms, now).then(|| {
         format!(
-            "Kafka will soon delete the original records of open messages from {topic}, and their dead letters have no payload. \
-             Replay or dismiss them, or raise {name} of {topic}{}",
+            "Kafka will soon delete the original records of open messages from {topic}, and their \
+             dead letters have no payload. Replay or dismiss them, or raise {name} of {topic}{}",
             copy_records_hint(object)
         )
     })
@@ -68,9 +77,10 @@ fn uncounted_dead_letters_expire(
     let deadline = backlog.oldest_time.as_ref()?.0.as_millisecond() + retention_ms;
     is_near(deadline, retention_ms, now).then(|| {
         format!(
-            "Kafka will soon delete dead letters in {topic} (it is unknown whether they were replayed): they are in the last tenth \
-             of {name} ({retention_ms}). Raise {name} {} to keep them",
- config_location(object),
+            "Kafka will soon delete dead letters in {topic} (it is unknown whether they were \
+             replayed): they are in the last tenth of {name} ({retention_ms}). Raise {name} {} to \
+             keep them",
+            config_location(object),
             topic = kafka.topic_name,
             name = config::RETENTION
         )
@@ -91,7 +101,10 @@ pub fn messages_lost(object: &dyn QueueResource, backlog: &Backlog) -> Option<Wa
         Reason::MESSAGES_LOST_PREFIX,
         copy_records_hint(object)
     );
-    Some(Warning { reason: Reason::MessagesLost, message })
+    Some(Warning {
+        reason: Reason::MessagesLost,
+        message,
+    })
 }
 
 fn copy_records_hint(object: &dyn QueueResource) -> &'static str {
@@ -115,6 +128,10 @@ pub fn dlq_retention(kafka: &QueueState<'_>) -> Option<i64> {
 
 /// Returns the retention in milliseconds, or `None` if records do not expire.
 pub fn retention(configs: &Configs) -> Option<i64> {
-    let deletes = configs.value(config::CLEANUP).is_none_or(|policy| policy.contains("delete"));
-    configs.number(config::RETENTION).filter(|retention_ms| deletes && (0..UNLIMITED_RETENTION).contains(retention_ms))
+    let deletes = configs
+        .value(config::CLEANUP)
+        .is_none_or(|policy| policy.contains("delete"));
+    configs
+        .number(config::RETENTION)
+        .filter(|retention_ms| deletes && (0..UNLIMITED_RETENTION).contains(retention_ms))
 }

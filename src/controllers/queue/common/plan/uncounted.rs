@@ -9,32 +9,44 @@ use redrive_core::format::is_reader_of_topic;
 
 pub fn expired(kafka: &QueueState<'_>, backlog: &Backlog) -> Option<Warning> {
     let message = format!(
-        "Kafka deleted dead letters from {} that nobody had replayed or dismissed. Their originals may still be in the \
-         source topic, so look up the failures in the consumer's log. Raise the dead-letter topic's retention",
+        "Kafka deleted dead letters from {} that nobody had replayed or dismissed. Their \
+         originals may still be in the source topic, so look up the failures in the consumer's \
+         log. Raise the dead-letter topic's retention",
         kafka.topic_name
     );
-    backlog.expired.map(|_| Warning { reason: Reason::MessagesExpired, message })
+    backlog.expired.map(|_| Warning {
+        reason: Reason::MessagesExpired,
+        message,
+    })
 }
 
 pub fn failing(kafka: &QueueState<'_>) -> Option<Warning> {
-    let OpenCount::Failing(cause) = &kafka.backlog?.open else { return None };
-    let message =
-        format!("the open messages cannot be counted, so new failures raise no alert: {cause}. Redrive will retry");
-    Some(Warning { reason: Reason::CountFailing, message })
+    let OpenCount::Failing(cause) = &kafka.backlog?.open else {
+        return None;
+    };
+    let message = format!(
+        "the open messages cannot be counted, so new failures raise no alert: {cause}. Redrive \
+         will retry"
+    );
+    Some(Warning {
+        reason: Reason::CountFailing,
+        message,
+    })
 }
 
 pub fn held_back(kafka: &QueueState<'_>) -> Option<Warning> {
     kafka.summary()?.is_held_back_for_long.then(|| Warning {
         reason: Reason::CountHeldBack,
         message: format!(
-            "the open count is held back, because a producer has left a transaction open on {}. Later dead letters appear when \
-             it ends or times out",
+            "the open count is held back, because a producer has left a transaction open on {}. \
+             Later dead letters appear when it ends or times out",
             kafka.topic_name
         ),
     })
 }
 
-/// Names an owner only if Kafka lists such a group, because a wrong mapping can take the name from a header with payload data.
+/// Names an owner only if Kafka lists such a group, because a wrong mapping can take the name from
+/// a header with payload data.
 pub fn unowned(
     object: &dyn QueueResource,
     kafka: &QueueState<'_>,
@@ -46,31 +58,43 @@ pub fn unowned(
     }
     if owners.iter().all(|(owner, _)| is_reader_of_topic(owner)) {
         let message = format!(
-            "no queue counts or replays some dead letters in {}, because they come from outside spec.sourceTopics. If the \
-             application reads that topic too, add it there. Otherwise create a queue for the application that does",
+            "no queue counts or replays some dead letters in {}, because they come from outside \
+             spec.sourceTopics. If the application reads that topic too, add it there. Otherwise \
+             create a queue for the application that does",
             kafka.topic_name
         );
-        return Some(Warning { reason: Reason::OtherOwner, message });
+        return Some(Warning {
+            reason: Reason::OtherOwner,
+            message,
+        });
     }
     let names = owners.iter().map(|(owner, _)| owner.trim_matches('"'));
-    let listed = names.flat_map(|name| [name.to_owned(), format!("connect-{name}")]).find(|group| is_listed(group));
+    let listed = names
+        .flat_map(|name| [name.to_owned(), format!("connect-{name}")])
+        .find(|group| is_listed(group));
     let owner = listed.map_or("another group".into(), |group| format!("group {group:?}"));
     let remedy = match object.application().map(|spec| spec.format) {
         None => "Create a ShareGroupDLQ for that group with this topic",
         Some(DeadLetterFormat::Connect) => {
-            "Check spec.groupId and spec.connector. If the topic is shared, create a queue for each connector"
+            "Check spec.groupId and spec.connector. If the topic is shared, create a queue for \
+             each connector"
         }
         Some(DeadLetterFormat::Custom) => {
-            "If that group writes to this topic, create a queue for it. If not, check the owner in spec.custom"
+            "If that group writes to this topic, create a queue for it. If not, check the owner in \
+             spec.custom"
         }
         Some(_) => {
-            "If that group writes to this topic, create a queue for it. If not, its service has forwarded its retry headers, and \
-             a replay would send the wrong records: recover these messages by hand"
+            "If that group writes to this topic, create a queue for it. If not, its service has \
+             forwarded its retry headers, and a replay would send the wrong records: recover these \
+             messages by hand"
         }
     };
     let message = format!(
         "no queue counts or replays some dead letters in {}, because they name {owner}. {remedy}",
         kafka.topic_name
     );
-    Some(Warning { reason: Reason::OtherOwner, message })
+    Some(Warning {
+        reason: Reason::OtherOwner,
+        message,
+    })
 }

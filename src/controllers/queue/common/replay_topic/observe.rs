@@ -42,28 +42,54 @@ pub async fn observe(
     (cache, settings): (&AccessCache, &Settings),
     sources: BTreeMap<String, BTreeSet<String>>,
 ) -> Result<Vec<ReplayTopicState>, AdminError> {
-    let mut topics = try_join_all(sources.iter().map(|(name, sources)| describe(admin, name, sources))).await?;
+    let mut topics = try_join_all(
+        sources
+            .iter()
+            .map(|(name, sources)| describe(admin, name, sources)),
+    )
+    .await?;
     let existing = topics.iter().filter(|topic| topic.lookup.found().is_some());
     let existing: BTreeSet<_> = existing.map(|topic| topic.name.clone()).collect();
     if !existing.is_empty() {
         let readers = cache.readers(admin, settings, existing).await?;
         for topic in &mut topics {
-            topic.readers = readers.iter().filter(|reader| reader.topics.contains(&topic.name)).cloned().collect();
+            topic.readers = readers
+                .iter()
+                .filter(|reader| reader.topics.contains(&topic.name))
+                .cloned()
+                .collect();
         }
     }
     Ok(topics)
 }
 
-pub async fn lacks_start_offset(admin: &Admin, group: &str, lookup: &TopicLookup) -> Result<bool, AdminError> {
+pub async fn lacks_start_offset(
+    admin: &Admin,
+    group: &str,
+    lookup: &TopicLookup,
+) -> Result<bool, AdminError> {
     // A topic that is about to be created has none.
-    let Some(topic) = lookup.found() else { return Ok(*lookup == TopicLookup::Missing) };
-    let partitions: BTreeSet<_> =
-        topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id)).collect();
+    let Some(topic) = lookup.found() else {
+        return Ok(*lookup == TopicLookup::Missing);
+    };
+    let partitions: BTreeSet<_> = topic
+        .partitions
+        .iter()
+        .map(|partition| TopicPartition::new(&topic.name, partition.id))
+        .collect();
     let offsets = admin.share_group_offsets(group, Some(&partitions)).await?;
-    Ok(offsets.values().filter(|offset| offset.start.is_some()).count() < partitions.len())
+    Ok(offsets
+        .values()
+        .filter(|offset| offset.start.is_some())
+        .count()
+        < partitions.len())
 }
 
-async fn describe(admin: &Admin, name: &str, sources: &BTreeSet<String>) -> Result<ReplayTopicState, AdminError> {
+async fn describe(
+    admin: &Admin,
+    name: &str,
+    sources: &BTreeSet<String>,
+) -> Result<ReplayTopicState, AdminError> {
     let lookup = admin.topic(name).await?;
     let mut state = ReplayTopicState {
         name: name.into(),
@@ -76,11 +102,20 @@ async fn describe(admin: &Admin, name: &str, sources: &BTreeSet<String>) -> Resu
         creation: None,
     };
     if state.lookup.found().is_some() {
-        let configs = admin.topic_config(name, ConfigNames::only([config::DLQ_ENABLED, config::CLEANUP])).await?;
-        state.denied = denied_operations(&state.lookup, configs.as_ref().is_err_and(BrokerError::is_not_authorized));
+        let configs = admin
+            .topic_config(
+                name,
+                ConfigNames::only([config::DLQ_ENABLED, config::CLEANUP]),
+            )
+            .await?;
+        state.denied = denied_operations(
+            &state.lookup,
+            configs.as_ref().is_err_and(BrokerError::is_not_authorized),
+        );
         if let Ok(configs) = configs {
             state.traits.accepts_dead_letters = configs.is_true(config::DLQ_ENABLED);
-            state.traits.is_compacted = configs.value(config::CLEANUP).is_some_and(config::compacts);
+            state.traits.is_compacted =
+                configs.value(config::CLEANUP).is_some_and(config::compacts);
         }
     } else if state.lookup == TopicLookup::Missing {
         let layouts = try_join_all(sources.iter().map(|source| layout(admin, source))).await?;
@@ -92,13 +127,21 @@ async fn describe(admin: &Admin, name: &str, sources: &BTreeSet<String>) -> Resu
 async fn layout(admin: &Admin, source: &str) -> Result<Option<SourceLayout>, AdminError> {
     let (lookup, configs) = tokio::try_join!(
         admin.topic(source),
-        admin.topic_config(source, ConfigNames::only([config::MAX_MESSAGE, config::RETENTION]))
+        admin.topic_config(
+            source,
+            ConfigNames::only([config::MAX_MESSAGE, config::RETENTION])
+        )
     )?;
     let number = |name| configs.as_ref().ok()?.number(name);
     Ok(lookup.found().map(|topic| SourceLayout {
         partitions: topic.partitions.len(),
         // A partition has extra replicas while it is being reassigned.
-        replicas: topic.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(1),
+        replicas: topic
+            .partitions
+            .iter()
+            .map(|partition| partition.replicas.len())
+            .min()
+            .unwrap_or(1),
         max_message_bytes: number(config::MAX_MESSAGE),
         retention: number(config::RETENTION),
     }))

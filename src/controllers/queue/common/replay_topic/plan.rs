@@ -25,17 +25,36 @@ pub enum Creation {
     Pending(String),
 }
 
-/// Returns the sources of each replay topic. One with a fixed name is listed even before any source is known.
-pub fn sources_by_topic(object: &dyn QueueResource, inputs: &Inputs) -> BTreeMap<String, BTreeSet<String>> {
-    let Some(replay_topic) = object.replay_topic() else { return BTreeMap::new() };
-    let mut topics = BTreeMap::from_iter(replay_topic.fixed_name().map(|name| (name.to_owned(), BTreeSet::new())));
-    for source in inputs.sources.iter().filter(|source| !replay_topic.matches(source)).take(MAX_SOURCES) {
-        topics.entry(replay_topic.for_source(source)).or_default().insert(source.clone());
+/// Returns the sources of each replay topic. One with a fixed name is listed even before any source
+/// is known.
+pub fn sources_by_topic(
+    object: &dyn QueueResource,
+    inputs: &Inputs,
+) -> BTreeMap<String, BTreeSet<String>> {
+    let Some(replay_topic) = object.replay_topic() else {
+        return BTreeMap::new();
+    };
+    let mut topics = BTreeMap::from_iter(
+        replay_topic
+            .fixed_name()
+            .map(|name| (name.to_owned(), BTreeSet::new())),
+    );
+    for source in inputs
+        .sources
+        .iter()
+        .filter(|source| !replay_topic.matches(source))
+        .take(MAX_SOURCES)
+    {
+        topics
+            .entry(replay_topic.for_source(source))
+            .or_default()
+            .insert(source.clone());
     }
     topics
 }
 
-/// Returns the topic to create, if there is one. It can hold any partition and any message of its sources.
+/// Returns the topic to create, if there is one. It can hold any partition and any message of its
+/// sources.
 pub fn new_topic(
     object: &dyn QueueResource,
     topic: &ReplayTopicState,
@@ -49,11 +68,18 @@ pub fn new_topic(
     let replicas = topic.sources.iter().map(|source| source.replicas).max()?;
     // Compaction could remove a replayed message before the group has read it.
     let mut configs = BTreeMap::from([(config::CLEANUP.to_owned(), "delete".to_owned())]);
-    let limit = topic.sources.iter().filter_map(|source| source.max_message_bytes).max();
+    let limit = topic
+        .sources
+        .iter()
+        .filter_map(|source| source.max_message_bytes)
+        .max();
     configs.extend(limit.map(|limit| (config::MAX_MESSAGE.to_owned(), limit.to_string())));
-    // A returned message is read from here, so it must last as long as one that failed in the source.
+    // A returned message is read from here, so it must last as long as one that failed in the
+    // source.
     let retentions = topic.sources.iter().filter_map(|source| source.retention);
-    let retention = retentions.chain([MIN_RETENTION]).max_by_key(|millis| (*millis < 0, *millis));
+    let retention = retentions
+        .chain([MIN_RETENTION])
+        .max_by_key(|millis| (*millis < 0, *millis));
     configs.extend(retention.map(|millis| (config::RETENTION.to_owned(), millis.to_string())));
     Some(NewTopic {
         name: topic.name.clone(),
@@ -64,8 +90,13 @@ pub fn new_topic(
 }
 
 pub fn status(object: &dyn QueueResource, topic: &ReplayTopicState) -> ReplayTopicStatus {
-    let others = topic.readers.iter().filter(|reader| reader.group != object.group_id());
-    let others: BTreeSet<_> = others.map(|reader| clip(&reader.group, MAX_GROUP_CHARS)).collect();
+    let others = topic
+        .readers
+        .iter()
+        .filter(|reader| reader.group != object.group_id());
+    let others: BTreeSet<_> = others
+        .map(|reader| clip(&reader.group, MAX_GROUP_CHARS))
+        .collect();
     ReplayTopicStatus {
         name: topic.name.clone(),
         exists: (topic.lookup != TopicLookup::NotAuthorized).then(|| exists(topic)),
@@ -79,36 +110,65 @@ pub fn obstacles(
     topics: &[ReplayTopicState],
     reserved: ReservedTopics<'_>,
 ) -> Vec<Warning> {
-    let of_topics = topics.iter().filter_map(|topic| obstacle(object, topic, reserved)).take(MAX_OBSTACLES);
-    of_topics.chain(skipping(object, topics, reserved)).collect()
+    let of_topics = topics
+        .iter()
+        .filter_map(|topic| obstacle(object, topic, reserved))
+        .take(MAX_OBSTACLES);
+    of_topics
+        .chain(skipping(object, topics, reserved))
+        .collect()
 }
 
-fn skipping(object: &dyn QueueResource, topics: &[ReplayTopicState], reserved: ReservedTopics<'_>) -> Option<Warning> {
+fn skipping(
+    object: &dyn QueueResource,
+    topics: &[ReplayTopicState],
+    reserved: ReservedTopics<'_>,
+) -> Option<Warning> {
     let mut skipped = topics.iter().filter(|topic| topic.may_be_skipped);
     let topic = skipped.find(|topic| reserved.rejection(&topic.name, topic.traits).is_none())?;
     let remedy = offset_reset_remedy(object.queue_namespace(), object.queue_name());
     let message = format!(
-        "group {} starts new partitions at their end, so it would skip what is replayed to {}. To {}: {}",
+        "group {} starts new partitions at their end, so it would skip what is replayed to {}. To \
+         {}: {}",
         object.group_id(),
         topic.name,
         remedy.description,
         remedy.command?
     );
-    Some(Warning { reason: Reason::ReplayTopicUnread, message })
+    Some(Warning {
+        reason: Reason::ReplayTopicUnread,
+        message,
+    })
 }
 
-fn obstacle(object: &dyn QueueResource, topic: &ReplayTopicState, reserved: ReservedTopics<'_>) -> Option<Warning> {
+fn obstacle(
+    object: &dyn QueueResource,
+    topic: &ReplayTopicState,
+    reserved: ReservedTopics<'_>,
+) -> Option<Warning> {
     let (name, group) = (&topic.name, object.group_id());
     let (reason, message) = if let Some(rejection) = reserved.rejection(name, topic.traits) {
         (Reason::InvalidTopicName, rejection)
     } else if !topic.denied.is_empty() {
         let operations = topic.denied.join(", ");
-        (Reason::NotAuthorized, format!("replays lack ACLs. Grant the queue's Kafka user {operations} on topic {name}"))
+        (
+            Reason::NotAuthorized,
+            format!("replays lack ACLs. Grant the queue's Kafka user {operations} on topic {name}"),
+        )
     } else if !exists(topic) {
-        (Reason::ReplayTopicMissing, format!("the replay topic {name} does not exist{}", why_missing(object, topic)))
+        (
+            Reason::ReplayTopicMissing,
+            format!(
+                "the replay topic {name} does not exist{}",
+                why_missing(object, topic)
+            ),
+        )
     } else if !is_read(object, topic) {
         let remedy = "Subscribe its consumers to it as well as to the source";
-        (Reason::ReplayTopicUnread, format!("group {group} does not read the replay topic {name}. {remedy}"))
+        (
+            Reason::ReplayTopicUnread,
+            format!("group {group} does not read the replay topic {name}. {remedy}"),
+        )
     } else {
         return None;
     };
@@ -118,10 +178,16 @@ fn obstacle(object: &dyn QueueResource, topic: &ReplayTopicState, reserved: Rese
 fn why_missing(object: &dyn QueueResource, topic: &ReplayTopicState) -> String {
     match &topic.creation {
         Some(Creation::Pending(cause)) => format!(": {cause}"),
-        _ if !object.replay_topic().is_some_and(|replay_topic| replay_topic.create) => {
-            ". Check spec.replayTopic.name. Then create the topic, or set spec.replayTopic.create".into()
+        _ if !object
+            .replay_topic()
+            .is_some_and(|replay_topic| replay_topic.create) =>
+        {
+            ". Check spec.replayTopic.name. Then create the topic, or set spec.replayTopic.create"
+                .into()
         }
-        _ if topic.sources.is_empty() => ". Redrive creates it once the group has read a source topic".into(),
+        _ if topic.sources.is_empty() => {
+            ". Redrive creates it once the group has read a source topic".into()
+        }
         _ => ". Redrive creates nothing while the queue is suspended or in conflict".into(),
     }
 }
@@ -131,6 +197,9 @@ fn exists(topic: &ReplayTopicState) -> bool {
 }
 
 fn is_read(object: &dyn QueueResource, topic: &ReplayTopicState) -> bool {
-    let own = topic.readers.iter().find(|reader| reader.group == object.group_id());
+    let own = topic
+        .readers
+        .iter()
+        .find(|reader| reader.group == object.group_id());
     own.is_some_and(|reader| !reader.has_unsubscribed)
 }

@@ -4,7 +4,8 @@ use crate::api::text::counted;
 use crate::api::{Condition, DlqReason, QueueResource, ShareGroupDLQStatus, conditions};
 use crate::controllers::context::Context;
 
-/// Publishes an Event when Ready changes, and on every retry while Kafka is unreachable. The retries form one Event series.
+/// Publishes an Event when Ready changes, and on every retry while Kafka is unreachable. The
+/// retries form one Event series.
 pub fn publish_ready(
     context: &Context,
     object: &dyn QueueResource,
@@ -22,9 +23,13 @@ pub fn publish_ready(
     if is_healthy {
         context.events.normal(&object, reason, "Reconcile", message);
     } else if is_retry {
-        context.events.recurring_warning(&object, reason, "Reconcile", message);
+        context
+            .events
+            .recurring_warning(&object, reason, "Reconcile", message);
     } else {
-        context.events.warning(&object, reason, "Reconcile", message);
+        context
+            .events
+            .warning(&object, reason, "Reconcile", message);
     }
 }
 
@@ -36,7 +41,12 @@ pub fn publish_degraded(
     degraded: &Condition,
 ) {
     if degraded.status == "True" && has_changed(current, degraded, false) {
-        context.events.warning(&object.object_reference(), &degraded.reason, "Warn", degraded.message.as_str());
+        context.events.warning(
+            &object.object_reference(),
+            &degraded.reason,
+            "Warn",
+            degraded.message.as_str(),
+        );
     }
 }
 
@@ -47,7 +57,12 @@ pub fn publish_replayable(
     replayable: &Condition,
 ) {
     if replayable.status == "False" && has_changed(current, replayable, false) {
-        context.events.warning(&object.object_reference(), "NotReplayable", "Warn", replayable.message.as_str());
+        context.events.warning(
+            &object.object_reference(),
+            "NotReplayable",
+            "Warn",
+            replayable.message.as_str(),
+        );
     }
 }
 
@@ -57,13 +72,32 @@ pub fn publish_deleted_messages(
     before: &ShareGroupDLQStatus,
     after: &ShareGroupDLQStatus,
 ) {
-    let (Some(topic), Some(backlog)) = (&before.topic, &before.backlog) else { return };
-    let expired =
-        after.backlog.as_ref().and_then(|backlog| backlog.expired).unwrap_or(0) - backlog.expired.unwrap_or(0);
+    let (Some(topic), Some(backlog)) = (&before.topic, &before.backlog) else {
+        return;
+    };
+    let expired = after
+        .backlog
+        .as_ref()
+        .and_then(|backlog| backlog.expired)
+        .unwrap_or(0)
+        - backlog.expired.unwrap_or(0);
     if expired > 0 {
-        let note = format!("{} expired unhandled in {}", counted(expired, "open message"), topic.name);
-        tracing::warn!(namespace = object.queue_namespace(), queue = object.queue_name(), "{note}");
-        context.events.warning(&object.object_reference(), "DeadLettersExpired", "Count", note);
+        let note = format!(
+            "{} expired unhandled in {}",
+            counted(expired, "open message"),
+            topic.name
+        );
+        tracing::warn!(
+            namespace = object.queue_namespace(),
+            queue = object.queue_name(),
+            "{note}"
+        );
+        context.events.warning(
+            &object.object_reference(),
+            "DeadLettersExpired",
+            "Count",
+            note,
+        );
     }
     // A ShareGroupDLQ reports the loss of its topic when it recreates it.
     if object.application().is_none() {
@@ -71,20 +105,34 @@ pub fn publish_deleted_messages(
     }
     let is_missing = conditions::find(&after.conditions, conditions::TOPIC_READY)
         .is_some_and(|ready| ready.reason == DlqReason::TopicMissing.to_string());
-    let is_recreated = after.topic.as_ref().is_some_and(|current| current.id != topic.id);
+    let is_recreated = after
+        .topic
+        .as_ref()
+        .is_some_and(|current| current.id != topic.id);
     let is_same_cluster = before.broker.as_ref().map(|broker| &broker.cluster_id)
         == after.broker.as_ref().map(|broker| &broker.cluster_id);
     if (is_missing || is_recreated)
         && is_same_cluster
         && let Some(open @ 1..) = backlog.not_replayed
     {
-        let note = format!("topic {} was deleted, and {} with it", topic.name, counted(open, "open message"));
-        context.events.warning(&object.object_reference(), "DeadLettersLost", "Count", note);
+        let note = format!(
+            "topic {} was deleted, and {} with it",
+            topic.name,
+            counted(open, "open message")
+        );
+        context
+            .events
+            .warning(&object.object_reference(), "DeadLettersLost", "Count", note);
     }
 }
 
-/// A first condition that is healthy does not count as a change, because the actions already published their own Events.
-fn has_changed(current: Option<&ShareGroupDLQStatus>, condition: &Condition, is_healthy: bool) -> bool {
+/// A first condition that is healthy does not count as a change, because the actions already
+/// published their own Events.
+fn has_changed(
+    current: Option<&ShareGroupDLQStatus>,
+    condition: &Condition,
+    is_healthy: bool,
+) -> bool {
     let before = current.and_then(|status| conditions::find(&status.conditions, &condition.type_));
     before.map_or(!is_healthy, |before| content(before) != content(condition))
 }

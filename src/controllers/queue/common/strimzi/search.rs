@@ -1,7 +1,9 @@
-//! Finds the KafkaTopic that manages a topic, whatever its name, in the queue's namespace or in the Kafka cluster's.
+//! Finds the KafkaTopic that manages a topic, whatever its name, in the queue's namespace or in the
+//! Kafka cluster's.
 //!
-//! The API server cannot select KafkaTopics by topic, so they are listed. All queues share one listing per namespace and
-//! cluster, which only maps topics to object names. The KafkaTopic itself is always read with one GET.
+//! The API server cannot select KafkaTopics by topic, so they are listed. All queues share one
+//! listing per namespace and cluster, which only maps topics to object names. The KafkaTopic itself
+//! is always read with one GET.
 
 use super::client::{KafkaTopicClient, KafkaTopicError, KafkaTopicLookup};
 use super::kafka_topic::{KafkaTopic, OperatorStatus, belongs_to, name_for};
@@ -72,7 +74,8 @@ struct Listing {
     error: Option<KafkaTopicError>,
 }
 
-/// Of several KafkaTopics for one topic, the one that sorts first is the one that the Topic Operator acts on.
+/// Of several KafkaTopics for one topic, the one that sorts first is the one that the Topic
+/// Operator acts on.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate {
     is_unmanaged: bool,
@@ -85,19 +88,38 @@ struct Candidate {
 }
 
 impl KafkaTopicFinder {
-    /// Searches with listings that began at or after `not_before`. With `None`, a listing of any age will do.
-    pub async fn find(&self, client: &Client, search: &Search<'_>, not_before: Option<Instant>) -> SearchResult {
+    /// Searches with listings that began at or after `not_before`. With `None`, a listing of any
+    /// age will do.
+    pub async fn find(
+        &self,
+        client: &Client,
+        search: &Search<'_>,
+        not_before: Option<Instant>,
+    ) -> SearchResult {
         let started_at = Instant::now();
         let (mut candidate, mut error) = self.best_candidate(client, search, not_before).await;
         let mut lookup = self.read(client, search, candidate).await;
-        if lookup.as_ref().is_some_and(|lookup| is_outdated(search, lookup)) {
+        if lookup
+            .as_ref()
+            .is_some_and(|lookup| is_outdated(search, lookup))
+        {
             (candidate, error) = self.best_candidate(client, search, Some(started_at)).await;
             lookup = self.read(client, search, candidate).await;
         }
         let lookup = match lookup {
             Some(lookup) if !is_outdated(search, &lookup) => lookup,
-            // This finds a KafkaTopic that Redrive created since the listing, and it works without permission to list.
-            _ => self.kafka_topics.get(client, search.namespace, &name_for(search.topic), search.owner).await,
+            // This finds a KafkaTopic that Redrive created since the listing, and it works without
+            // permission to list.
+            _ => {
+                self.kafka_topics
+                    .get(
+                        client,
+                        search.namespace,
+                        &name_for(search.topic),
+                        search.owner,
+                    )
+                    .await
+            }
         };
         SearchResult { lookup, error }
     }
@@ -108,16 +130,24 @@ impl KafkaTopicFinder {
         search: &Search<'_>,
         candidate: Option<Candidate>,
     ) -> Option<Result<KafkaTopicLookup, KafkaTopicError>> {
-        let Candidate { namespace, name, .. } = candidate?;
-        let lookup = self.kafka_topics.get(client, &namespace, &name, search.owner).await;
+        let Candidate {
+            namespace, name, ..
+        } = candidate?;
+        let lookup = self
+            .kafka_topics
+            .get(client, &namespace, &name, search.owner)
+            .await;
         if namespace == search.namespace {
             return Some(lookup);
         }
         Some(match lookup {
-            Ok(KafkaTopicLookup::Found { version, topic }) => {
-                Ok(KafkaTopicLookup::Found { version, topic: Box::new(topic.in_other_namespace(namespace)) })
+            Ok(KafkaTopicLookup::Found { version, topic }) => Ok(KafkaTopicLookup::Found {
+                version,
+                topic: Box::new(topic.in_other_namespace(namespace)),
+            }),
+            Err(KafkaTopicError::Forbidden { .. }) => {
+                Err(KafkaTopicError::SearchForbidden { namespace })
             }
-            Err(KafkaTopicError::Forbidden { .. }) => Err(KafkaTopicError::SearchForbidden { namespace }),
             lookup => lookup,
         })
     }
@@ -155,8 +185,12 @@ impl KafkaTopicFinder {
             listings.retain(|_, cached| cached.used_at.elapsed() < UNUSED_TIMEOUT);
         }
         let used_at = Instant::now();
-        let cached =
-            listings.entry(scope.clone()).or_insert_with(|| CachedListing { used_at, listing: Arc::default() });
+        let cached = listings
+            .entry(scope.clone())
+            .or_insert_with(|| CachedListing {
+                used_at,
+                listing: Arc::default(),
+            });
         cached.used_at = used_at;
         cached.listing.clone()
     }
@@ -177,16 +211,30 @@ impl KafkaTopicFinder {
         listing.started_at = Some(started_at);
     }
 
-    async fn list(&self, client: &Client, scope: &Scope) -> Result<HashMap<String, Candidate>, KafkaTopicError> {
-        let Scope { namespace, cluster_namespace, cluster } = scope;
+    async fn list(
+        &self,
+        client: &Client,
+        scope: &Scope,
+    ) -> Result<HashMap<String, Candidate>, KafkaTopicError> {
+        let Scope {
+            namespace,
+            cluster_namespace,
+            cluster,
+        } = scope;
         let mut by_topic = HashMap::new();
         let add = |object: &DynamicObject| add_candidate(&mut by_topic, object);
-        self.kafka_topics.list(client, namespace, cluster, add).await?;
+        self.kafka_topics
+            .list(client, namespace, cluster, add)
+            .await?;
         if namespace != cluster_namespace && !by_topic.is_empty() {
-            // The label holds only the cluster's name. If this namespace has a Kafka of that name, the KafkaTopics belong to it.
-            let local = strimzi::find(client, namespace, cluster).await.map_err(|error| {
-                KafkaTopicError::SearchFailed { namespace: namespace.clone(), reason: error.to_string() }
-            })?;
+            // The label holds only the cluster's name. If this namespace has a Kafka of that name,
+            // the KafkaTopics belong to it.
+            let local = strimzi::find(client, namespace, cluster)
+                .await
+                .map_err(|error| KafkaTopicError::SearchFailed {
+                    namespace: namespace.clone(),
+                    reason: error.to_string(),
+                })?;
             if local.is_some() {
                 by_topic.clear();
             }
@@ -195,7 +243,8 @@ impl KafkaTopicFinder {
     }
 }
 
-/// Returns whether a listed KafkaTopic has since been deleted, or changed to another topic or cluster.
+/// Returns whether a listed KafkaTopic has since been deleted, or changed to another topic or
+/// cluster.
 fn is_outdated(search: &Search<'_>, lookup: &Result<KafkaTopicLookup, KafkaTopicError>) -> bool {
     match lookup {
         Ok(KafkaTopicLookup::Found { topic, .. }) => !search.matches(topic),
@@ -210,11 +259,16 @@ fn add_candidate(by_topic: &mut HashMap<String, Candidate>, object: &DynamicObje
         is_unmanaged: !kafka_topic.is_managed,
         lost_conflict: matches!(&kafka_topic.status, OperatorStatus::NotReady { reason, .. } if reason == "ResourceConflict"),
         lacks_status: object.data["status"].is_null(),
-        created_at: object.creation_timestamp().map(|time| time.0.as_millisecond()),
+        created_at: object
+            .creation_timestamp()
+            .map(|time| time.0.as_millisecond()),
         namespace: object.namespace().unwrap_or_default(),
         name: kafka_topic.name,
     };
-    if by_topic.get(&kafka_topic.topic).is_none_or(|best| candidate < *best) {
+    if by_topic
+        .get(&kafka_topic.topic)
+        .is_none_or(|best| candidate < *best)
+    {
         by_topic.insert(kafka_topic.topic, candidate);
     }
 }
@@ -235,14 +289,22 @@ mod tests {
     fn chosen(objects: &[&Value]) -> Option<String> {
         let mut by_topic = HashMap::new();
         for object in objects {
-            add_candidate(&mut by_topic, &serde_json::from_value((*object).clone()).expect("an object"));
+            add_candidate(
+                &mut by_topic,
+                &serde_json::from_value((*object).clone()).expect("an object"),
+            );
         }
-        by_topic.remove("dlq.orders").map(|candidate| candidate.name)
+        by_topic
+            .remove("dlq.orders")
+            .map(|candidate| candidate.name)
     }
 
     #[test]
     fn topic_name_takes_precedence_over_object_name() {
-        assert_eq!(chosen(&[&kafka_topic("orders-dlq", 1)]).as_deref(), Some("orders-dlq"));
+        assert_eq!(
+            chosen(&[&kafka_topic("orders-dlq", 1)]).as_deref(),
+            Some("orders-dlq")
+        );
         let mut named = kafka_topic("dlq.orders", 1);
         named["spec"] = json!({});
         assert_eq!(chosen(&[&named]).as_deref(), Some("dlq.orders"));
@@ -261,8 +323,16 @@ mod tests {
         let mut unwatched = kafka_topic("a", 1);
         unwatched["status"] = Value::Null;
         for other in [unmanaged, conflicting, unwatched, kafka_topic("a", 3)] {
-            assert_eq!(chosen(&[&other, &effective]).as_deref(), Some("effective"), "{other}");
-            assert_eq!(chosen(&[&effective, &other]).as_deref(), Some("effective"), "{other}");
+            assert_eq!(
+                chosen(&[&other, &effective]).as_deref(),
+                Some("effective"),
+                "{other}"
+            );
+            assert_eq!(
+                chosen(&[&effective, &other]).as_deref(),
+                Some("effective"),
+                "{other}"
+            );
         }
     }
 }

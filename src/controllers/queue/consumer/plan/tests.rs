@@ -15,27 +15,52 @@ fn configs(name: &str, value: &str) -> Configs {
 }
 
 fn mismatch(writer: Option<Writer>) -> Sample {
-    Sample::Mismatch { cause: "header is missing".into(), writer }
+    Sample::Mismatch {
+        cause: "header is missing".into(),
+        writer,
+    }
 }
 
 /// Returns the status of a healthy queue after `change`.
-fn status(format: &str, samples: Vec<Sample>, change: impl FnOnce(&mut KafkaState)) -> ConsumerGroupDLQStatus {
+fn status(
+    format: &str,
+    samples: Vec<Sample>,
+    change: impl FnOnce(&mut KafkaState),
+) -> ConsumerGroupDLQStatus {
     let spec = json!({"kafka": {"bootstrapServers": "kafka:9092"}, "groupId": "billing", "topic": {"name": "orders-dlt"}, "format": format});
-    let object = serde_json::from_value(json!({"metadata": {"name": "billing"}, "spec": spec})).expect("an object");
-    let groups = ["billing", "audit"].map(|id| (id.to_owned(), GroupKind::Classic)).into();
+    let object = serde_json::from_value(json!({"metadata": {"name": "billing"}, "spec": spec}))
+        .expect("an object");
+    let groups = ["billing", "audit"]
+        .map(|id| (id.to_owned(), GroupKind::Classic))
+        .into();
     let topic = Topic {
         name: "orders-dlt".into(),
         id: TopicId::from_u128(1),
         partitions: vec![],
-        operations: Operations { read: true, write: false },
+        operations: Operations {
+            read: true,
+            write: false,
+        },
     };
-    let open = OpenCount::Counted { summary: OpenSummary::default(), is_provisional: false };
+    let open = OpenCount::Counted {
+        summary: OpenSummary::default(),
+        is_provisional: false,
+    };
     let mut kafka = KafkaState {
-        cluster: Arc::new(ClusterInfo { id: "c1".into(), groups, ..ClusterInfo::default() }),
+        cluster: Arc::new(ClusterInfo {
+            id: "c1".into(),
+            groups,
+            ..ClusterInfo::default()
+        }),
         topic_name: topic.name.clone(),
         topic: TopicLookup::Found(topic),
         topic_configs: Some(configs(config::MAX_MESSAGE, "1000")),
-        backlog: Some(BacklogStats { messages: 3, last_hour: Some(3), open, ..BacklogStats::default() }),
+        backlog: Some(BacklogStats {
+            messages: 3,
+            last_hour: Some(3),
+            open,
+            ..BacklogStats::default()
+        }),
         samples: Ok(Samples(samples)),
         group_error: None,
         reads_topic: false,
@@ -56,12 +81,17 @@ fn status(format: &str, samples: Vec<Sample>, change: impl FnOnce(&mut KafkaStat
 }
 
 fn reasons(status: &ConsumerGroupDLQStatus) -> [&str; 2] {
-    [conditions::READY, conditions::DEGRADED]
-        .map(|type_| &*conditions::find(&status.conditions, type_).expect("a condition").reason)
+    [conditions::READY, conditions::DEGRADED].map(|type_| {
+        &*conditions::find(&status.conditions, type_)
+            .expect("a condition")
+            .reason
+    })
 }
 
 fn message<'s>(status: &'s ConsumerGroupDLQStatus, type_: &str) -> &'s str {
-    &conditions::find(&status.conditions, type_).expect("a condition").message
+    &conditions::find(&status.conditions, type_)
+        .expect("a condition")
+        .message
 }
 
 #[test]
@@ -69,21 +99,45 @@ fn each_problem_has_its_reason() {
     type Change = fn(&mut KafkaState);
     let table: [(Change, [&str; 2]); 8] = [
         (|_| {}, ["Ready", "NoWarnings"]),
-        (|kafka| kafka.topic = TopicLookup::Missing, ["TopicMissing", "NoWarnings"]),
-        (|kafka| kafka.topic = TopicLookup::NotAuthorized, ["NotAuthorized", "NoWarnings"]),
-        (|kafka| kafka.topic_configs = None, ["Ready", "NotAuthorized"]),
-        (|kafka| kafka.topic_configs = Some(configs(config::CLEANUP, "compact")), ["Ready", "CompactedTopic"]),
-        (|kafka| kafka.topic_configs = Some(configs(config::MAX_MESSAGE, "999")), ["Ready", "MessageSizeBelowSource"]),
-        (|kafka| Arc::make_mut(&mut kafka.cluster).groups.clear(), ["GroupNotSeen", "GroupNotSeen"]),
         (
-            |kafka| Arc::make_mut(&mut kafka.cluster).groups = [("billing".into(), GroupKind::Share)].into(),
+            |kafka| kafka.topic = TopicLookup::Missing,
+            ["TopicMissing", "NoWarnings"],
+        ),
+        (
+            |kafka| kafka.topic = TopicLookup::NotAuthorized,
+            ["NotAuthorized", "NoWarnings"],
+        ),
+        (
+            |kafka| kafka.topic_configs = None,
+            ["Ready", "NotAuthorized"],
+        ),
+        (
+            |kafka| kafka.topic_configs = Some(configs(config::CLEANUP, "compact")),
+            ["Ready", "CompactedTopic"],
+        ),
+        (
+            |kafka| kafka.topic_configs = Some(configs(config::MAX_MESSAGE, "999")),
+            ["Ready", "MessageSizeBelowSource"],
+        ),
+        (
+            |kafka| Arc::make_mut(&mut kafka.cluster).groups.clear(),
+            ["GroupNotSeen", "GroupNotSeen"],
+        ),
+        (
+            |kafka| {
+                Arc::make_mut(&mut kafka.cluster).groups =
+                    [("billing".into(), GroupKind::Share)].into()
+            },
             ["NotAConsumerGroup", "NoWarnings"],
         ),
     ];
     for (change, expected) in table {
         let status = status("Spring", vec![Sample::Own], change);
         assert_eq!(reasons(&status), expected);
-        assert_eq!(conditions::find(&status.conditions, conditions::GROUP_CONFIGURED), None);
+        assert_eq!(
+            conditions::find(&status.conditions, conditions::GROUP_CONFIGURED),
+            None
+        );
     }
 }
 
@@ -91,17 +145,32 @@ fn each_problem_has_its_reason() {
 fn mismatch_names_the_format_that_fits() {
     let found = mismatch(Some(Writer::Application(DeadLetterFormat::SmallRye)));
     let wrong = status("Spring", vec![mismatch(None), found.clone()], |_| {});
-    assert_eq!((reasons(&wrong)[0], &wrong.backlog, &wrong.topic), ("FormatMismatch", &None, &None));
+    assert_eq!(
+        (reasons(&wrong)[0], &wrong.backlog, &wrong.topic),
+        ("FormatMismatch", &None, &None)
+    );
     assert!(message(&wrong, conditions::READY).ends_with("spec.format: SmallRye"));
-    assert_eq!(reasons(&status("Spring", vec![found, Sample::Own], |_| {}))[0], "Ready");
+    assert_eq!(
+        reasons(&status("Spring", vec![found, Sample::Own], |_| {}))[0],
+        "Ready"
+    );
 }
 
 #[test]
 fn unreadable_record_among_dead_letters_is_a_warning() {
-    let summary = OpenSummary { first_unreadable: Some("0@7: header is missing".into()), ..OpenSummary::default() };
-    let open = OpenCount::Counted { summary, is_provisional: false };
+    let summary = OpenSummary {
+        first_unreadable: Some("0@7: header is missing".into()),
+        ..OpenSummary::default()
+    };
+    let open = OpenCount::Counted {
+        summary,
+        is_provisional: false,
+    };
     let status = status("Spring", vec![Sample::Own], |kafka| {
-        kafka.backlog = Some(BacklogStats { open, ..BacklogStats::default() })
+        kafka.backlog = Some(BacklogStats {
+            open,
+            ..BacklogStats::default()
+        })
     });
     assert_eq!(reasons(&status), ["Ready", "FormatMismatch"]);
     assert!(message(&status, conditions::DEGRADED).contains("0@7"));
@@ -109,8 +178,16 @@ fn unreadable_record_among_dead_letters_is_a_warning() {
 
 #[test]
 fn source_topic_is_not_taken_for_dead_letters_without_headers() {
-    let reason = |sample| reasons(&status("Connect", vec![sample], |kafka| kafka.reads_topic = true))[0].to_owned();
-    assert_eq!([Sample::WithoutCoordinates, Sample::Own].map(reason), ["SameAsSource", "Ready"]);
+    let reason = |sample| {
+        reasons(&status("Connect", vec![sample], |kafka| {
+            kafka.reads_topic = true
+        }))[0]
+            .to_owned()
+    };
+    assert_eq!(
+        [Sample::WithoutCoordinates, Sample::Own].map(reason),
+        ["SameAsSource", "Ready"]
+    );
 }
 
 #[test]
@@ -118,28 +195,46 @@ fn other_owner_is_named_only_if_it_is_a_listed_group() {
     for (owner, is_named) in [("audit", true), ("card 4111", false)] {
         let mut summary = OpenSummary::default();
         summary.other_owners.add(&format!("{owner:?}"), 1);
-        let open = OpenCount::Counted { summary, is_provisional: false };
+        let open = OpenCount::Counted {
+            summary,
+            is_provisional: false,
+        };
         let status = status("Spring", vec![Sample::Own], |kafka| {
-            kafka.backlog = Some(BacklogStats { open, ..BacklogStats::default() })
+            kafka.backlog = Some(BacklogStats {
+                open,
+                ..BacklogStats::default()
+            })
         });
         assert_eq!(reasons(&status), ["Ready", "OtherOwner"]);
-        assert_eq!(message(&status, conditions::DEGRADED).contains(owner), is_named);
+        assert_eq!(
+            message(&status, conditions::DEGRADED).contains(owner),
+            is_named
+        );
     }
 }
 
 #[test]
 fn missing_coordinates_warn_until_the_newest_record_has_them() {
     let reason = |samples| reasons(&status("Connect", samples, |_| {}))[1].to_owned();
-    assert_eq!(reason(vec![Sample::WithoutCoordinates]), "CoordinatesMissing");
-    assert_eq!(reason(vec![Sample::Own, Sample::WithoutCoordinates]), "NoWarnings");
+    assert_eq!(
+        reason(vec![Sample::WithoutCoordinates]),
+        "CoordinatesMissing"
+    );
+    assert_eq!(
+        reason(vec![Sample::Own, Sample::WithoutCoordinates]),
+        "NoWarnings"
+    );
 }
 
 #[test]
 fn original_timestamps_are_not_shown_as_failures() {
     let times = |format, timestamp_type| {
-        let status =
-            status(format, vec![], |kafka| kafka.topic_configs = Some(configs(TIMESTAMP_TYPE, timestamp_type)));
-        status.backlog.map(|backlog| (backlog.original_timestamps, backlog.last_hour))
+        let status = status(format, vec![], |kafka| {
+            kafka.topic_configs = Some(configs(TIMESTAMP_TYPE, timestamp_type))
+        });
+        status
+            .backlog
+            .map(|backlog| (backlog.original_timestamps, backlog.last_hour))
     };
     assert_eq!(times("Connect", "CreateTime"), Some((true, None)));
     assert_eq!(times("Connect", "LogAppendTime"), Some((false, Some(3))));
@@ -155,24 +250,48 @@ fn replayable_never_changes_ready() {
     type Change = fn(&mut KafkaState);
     let table: [(Change, [&str; 2]); 9] = [
         (|_| {}, ["True", "Replayable"]),
-        (|kafka| prerequisites(kafka).groups.denies_unknown = true, ["True", "Replayable"]),
-        (|kafka| kafka.source_denials = [("orders-retry-2000".into(), vec!["Write"])].into(), ["True", "Replayable"]),
-        (|kafka| kafka.source_denials = [("orders".into(), vec!["Write"])].into(), ["False", "NotAuthorized"]),
-        (|kafka| prerequisites(kafka).ledger_denials.push("Read"), ["False", "NotAuthorized"]),
+        (
+            |kafka| prerequisites(kafka).groups.denies_unknown = true,
+            ["True", "Replayable"],
+        ),
+        (
+            |kafka| kafka.source_denials = [("orders-retry-2000".into(), vec!["Write"])].into(),
+            ["True", "Replayable"],
+        ),
+        (
+            |kafka| kafka.source_denials = [("orders".into(), vec!["Write"])].into(),
+            ["False", "NotAuthorized"],
+        ),
+        (
+            |kafka| prerequisites(kafka).ledger_denials.push("Read"),
+            ["False", "NotAuthorized"],
+        ),
         (
             |kafka| prerequisites(kafka).transactions = TransactionAccess::NotOffered,
             ["False", "TransactionsUnavailable"],
         ),
-        (|kafka| prerequisites(kafka).lacks_verification = true, ["False", "TransactionsUnavailable"]),
-        (|kafka| kafka.prerequisites = None, ["Unknown", "Progressing"]),
-        (|kafka| kafka.source_ids.clear(), ["Unknown", "TargetsUnknown"]),
+        (
+            |kafka| prerequisites(kafka).lacks_verification = true,
+            ["False", "TransactionsUnavailable"],
+        ),
+        (
+            |kafka| kafka.prerequisites = None,
+            ["Unknown", "Progressing"],
+        ),
+        (
+            |kafka| kafka.source_ids.clear(),
+            ["Unknown", "TargetsUnknown"],
+        ),
     ];
     for (change, expected) in table {
         let status = status("Spring", vec![Sample::Own], |kafka| {
-            kafka.source_ids.insert("orders".into(), TopicId::from_u128(2));
+            kafka
+                .source_ids
+                .insert("orders".into(), TopicId::from_u128(2));
             change(kafka);
         });
-        let replayable = conditions::find(&status.conditions, conditions::REPLAYABLE).expect("a condition");
+        let replayable =
+            conditions::find(&status.conditions, conditions::REPLAYABLE).expect("a condition");
         assert_eq!([&replayable.status, &replayable.reason], expected);
         assert_eq!(reasons(&status)[0], "Ready");
     }
@@ -181,12 +300,27 @@ fn replayable_never_changes_ready() {
 #[test]
 fn expired_messages_are_reported_for_a_week() {
     for (days, reason) in [(6, "MessagesExpired"), (7, "NoWarnings")] {
-        let expired = Some(Expired { last_at: -days * 86_400_000, messages: 5 });
-        let deletions = Deletions { expired, ..Deletions::default() };
-        let open =
-            OpenCount::Counted { summary: OpenSummary { deletions, ..OpenSummary::default() }, is_provisional: false };
-        let status =
-            status("Spring", vec![], |kafka| kafka.backlog = Some(BacklogStats { open, ..BacklogStats::default() }));
+        let expired = Some(Expired {
+            last_at: -days * 86_400_000,
+            messages: 5,
+        });
+        let deletions = Deletions {
+            expired,
+            ..Deletions::default()
+        };
+        let open = OpenCount::Counted {
+            summary: OpenSummary {
+                deletions,
+                ..OpenSummary::default()
+            },
+            is_provisional: false,
+        };
+        let status = status("Spring", vec![], |kafka| {
+            kafka.backlog = Some(BacklogStats {
+                open,
+                ..BacklogStats::default()
+            })
+        });
         assert_eq!(reasons(&status), ["Ready", reason]);
     }
 }

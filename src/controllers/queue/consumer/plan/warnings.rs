@@ -1,9 +1,12 @@
-//! Collects warnings: problems that leave the object Ready but may lose dead letters or surprise a user.
+//! Collects warnings: problems that leave the object Ready but may lose dead letters or surprise a
+//! user.
 
 use crate::api::{Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reason, QueueResource};
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::Warning;
-use crate::controllers::queue::common::plan::identity::{ledger_hidden, ledger_lost, ledger_unreadable};
+use crate::controllers::queue::common::plan::identity::{
+    ledger_hidden, ledger_lost, ledger_unreadable,
+};
 use crate::controllers::queue::common::plan::{expiry, masks, replayable, schemas, uncounted};
 use crate::controllers::queue::consumer::observe::{ConsumerQueueObservation, KafkaState};
 use crate::kafka::config;
@@ -13,7 +16,8 @@ use redrive_core::typos::is_likely_typo;
 /// Keeps the warning within the length of a condition's message.
 const MAX_GROUP_BYTES: usize = 249;
 
-/// Returns the warnings, most severe first. The first one provides the reason of the Degraded condition.
+/// Returns the warnings, most severe first. The first one provides the reason of the Degraded
+/// condition.
 pub fn collect(
     object: &ConsumerGroupDLQ,
     observed: &ConsumerQueueObservation,
@@ -33,7 +37,10 @@ pub fn collect(
         unreadable_records(object, kafka),
         compacted(kafka),
         backlog.and_then(|backlog| expiry::expires_soon(object, &state, backlog, observed.now)),
-        cleartext.map(|message| Warning { reason: Reason::CredentialsInClearText, message }),
+        cleartext.map(|message| Warning {
+            reason: Reason::CredentialsInClearText,
+            message,
+        }),
         schemas::cleartext_credentials(object),
         masks::error_text_masked(object),
         masks::less_protected(&observed.schemas),
@@ -42,7 +49,9 @@ pub fn collect(
         backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
         backlog.and_then(|backlog| uncounted::expired(&state, backlog)),
         uncounted::held_back(&state),
-        uncounted::unowned(object, &state, |group| kafka.cluster.groups.contains_key(group)),
+        uncounted::unowned(object, &state, |group| {
+            kafka.cluster.groups.contains_key(group)
+        }),
         coordinates_missing(object, kafka),
         schemas::unavailable(object, &observed.schemas),
         replayable::hidden_readers(&state),
@@ -59,23 +68,35 @@ fn group_not_seen(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warni
     if kafka.cluster.groups.contains_key(group) || kafka.group_error.is_some() {
         return None;
     }
-    let listed = kafka.cluster.groups.keys().filter(|other| other.len() <= MAX_GROUP_BYTES);
-    let similar =
-        listed.filter(|other| is_likely_typo(group, other)).min_by_key(|other| other.len().abs_diff(group.len()));
-    let suggestion =
-        sampled_owner(kafka).or(similar).map(|other| format!(" Did you mean {other:?}?")).unwrap_or_default();
+    let listed = kafka
+        .cluster
+        .groups
+        .keys()
+        .filter(|other| other.len() <= MAX_GROUP_BYTES);
+    let similar = listed
+        .filter(|other| is_likely_typo(group, other))
+        .min_by_key(|other| other.len().abs_diff(group.len()));
+    let suggestion = sampled_owner(kafka)
+        .or(similar)
+        .map(|other| format!(" Did you mean {other:?}?"))
+        .unwrap_or_default();
     let message = format!(
-        "Kafka lists no group {group:?}, so no replay can start.{suggestion} If spec.groupId is mistyped, create a new \
-         ConsumerGroupDLQ. If it is correct, start the application"
+        "Kafka lists no group {group:?}, so no replay can start.{suggestion} If spec.groupId is \
+         mistyped, create a new ConsumerGroupDLQ. If it is correct, start the application"
     );
-    Some(Warning { reason: Reason::GroupNotSeen, message })
+    Some(Warning {
+        reason: Reason::GroupNotSeen,
+        message,
+    })
 }
 
-/// Returns a listed group that sampled dead letters name as their owner. Other names are never shown, because a wrong mapping
-/// can take them from a header with payload data.
+/// Returns a listed group that sampled dead letters name as their owner. Other names are never
+/// shown, because a wrong mapping can take them from a header with payload data.
 fn sampled_owner(kafka: &KafkaState) -> Option<&String> {
     samples(kafka).iter().find_map(|sample| {
-        let Sample::OtherOwner(quoted) = sample else { return None };
+        let Sample::OtherOwner(quoted) = sample else {
+            return None;
+        };
         let name = quoted.trim_matches('"');
         let listed = |id: &str| Some(kafka.cluster.groups.get_key_value(id)?.0);
         listed(name).or_else(|| listed(&format!("connect-{name}")))
@@ -84,23 +105,29 @@ fn sampled_owner(kafka: &KafkaState) -> Option<&String> {
 
 /// Such records may stand for failed messages, which no other number or list includes.
 fn unreadable_records(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
-    let OpenCount::Counted { summary, .. } = &kafka.backlog.as_ref()?.open else { return None };
+    let OpenCount::Counted { summary, .. } = &kafka.backlog.as_ref()?.open else {
+        return None;
+    };
     let message = format!(
-        "some records in {} do not have format {}, so they are not counted, listed or replayed (for example {}). If another \
-         application writes them, give it its own topic",
+        "some records in {} do not have format {}, so they are not counted, listed or replayed \
+         (for example {}). If another application writes them, give it its own topic",
         kafka.topic_name,
         object.spec.format,
         summary.first_unreadable.as_ref()?
     );
-    Some(Warning { reason: Reason::FormatMismatch, message })
+    Some(Warning {
+        reason: Reason::FormatMismatch,
+        message,
+    })
 }
 
 fn format_pending(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
     (object.is_format_pending() && !samples(kafka).is_empty()).then(|| Warning {
         reason: Reason::FormatPending,
         message: format!(
-            "the queue was created before its first dead letter, so it does not know their format. To detect it, run \
-             kubectl redrive create again for this group, with --dead-letter-topic {}",
+            "the queue was created before its first dead letter, so it does not know their \
+             format. To detect it, run kubectl redrive create again for this group, with \
+             --dead-letter-topic {}",
             kafka.topic_name
         ),
     })
@@ -108,11 +135,12 @@ fn format_pending(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warni
 
 fn coordinates_missing(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
     // Only the newest record counts, so that the warning ends once the headers are turned on.
-    let is_missing =
-        object.spec.format == DeadLetterFormat::Connect && *samples(kafka).first()? == Sample::WithoutCoordinates;
+    let is_missing = object.spec.format == DeadLetterFormat::Connect
+        && *samples(kafka).first()? == Sample::WithoutCoordinates;
     is_missing.then(|| Warning {
         reason: Reason::CoordinatesMissing,
-        message: "the newest dead letter does not say where it came from or why it failed, so its original may not be found. Set \
+        message: "the newest dead letter does not say where it came from or why it failed, so its \
+                  original may not be found. Set \
                   errors.deadletterqueue.context.headers.enable=true on the connector"
             .into(),
     })
@@ -122,8 +150,8 @@ fn configs_hidden(kafka: &KafkaState) -> Option<Warning> {
     (kafka.topic.found().is_some() && kafka.topic_configs.is_none()).then(|| Warning {
         reason: Reason::NotAuthorized,
         message: format!(
-            "the configs of {} cannot be read, so it is unknown when its dead letters expire. Grant the operator \
-             DescribeConfigs on the topic",
+            "the configs of {} cannot be read, so it is unknown when its dead letters expire. \
+             Grant the operator DescribeConfigs on the topic",
             kafka.topic_name
         ),
     })
@@ -133,25 +161,29 @@ fn compacted(kafka: &KafkaState) -> Option<Warning> {
     config::compacts(kafka.topic_configs.as_ref()?.value(config::CLEANUP)?).then(|| Warning {
         reason: Reason::CompactedTopic,
         message: format!(
-            "{} is compacted, so Kafka keeps only the last dead letter of each key, and rejects those without a key. Set \
-             {}=delete on the topic",
+            "{} is compacted, so Kafka keeps only the last dead letter of each key, and rejects \
+             those without a key. Set {}=delete on the topic",
             kafka.topic_name,
             config::CLEANUP
         ),
     })
 }
 
-/// Equal limits are Kafka's default, so they raise no warning even though a stack trace makes a record larger.
+/// Equal limits are Kafka's default, so they raise no warning even though a stack trace makes a
+/// record larger.
 fn size_below_source(kafka: &KafkaState) -> Option<Warning> {
     let name = config::MAX_MESSAGE;
     let limit = kafka.topic_configs.as_ref()?.number(name)?;
-    let limits = kafka.source_configs.iter().filter_map(|(topic, configs)| Some((configs.number(name)?, topic)));
+    let limits = kafka
+        .source_configs
+        .iter()
+        .filter_map(|(topic, configs)| Some((configs.number(name)?, topic)));
     let (largest, source) = limits.max()?;
     (limit < largest).then(|| Warning {
         reason: Reason::MessageSizeBelowSource,
         message: format!(
-            "{name} of {} is {limit}, below that of {source} ({largest}), so the application cannot dead-letter its largest \
-             messages. Raise it, and leave room for a stack trace",
+            "{name} of {} is {limit}, below that of {source} ({largest}), so the application \
+             cannot dead-letter its largest messages. Raise it, and leave room for a stack trace",
             kafka.topic_name
         ),
     })

@@ -39,7 +39,8 @@ impl ApplyError {
 pub enum CreationOutcome {
     /// Kafka did not confirm the request in time, so the topic may still appear.
     Unconfirmed,
-    /// The error adds no information. An earlier request or another client may have created the topic.
+    /// The error adds no information. An earlier request or another client may have created the
+    /// topic.
     Inconclusive,
     Rejected,
 }

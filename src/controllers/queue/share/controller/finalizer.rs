@@ -1,5 +1,5 @@
-//! Handles deletion of a ShareGroupDLQ. With `deletionPolicy: Delete`, a finalizer keeps the object until its topic and group
-//! configs are removed.
+//! Handles deletion of a ShareGroupDLQ. With `deletionPolicy: Delete`, a finalizer keeps the object
+//! until its topic and group configs are removed.
 
 use super::{Controller, ReconcileError};
 use crate::api::QueueResource;
@@ -11,7 +11,9 @@ use crate::controllers::queue::share::observe::object_index::Guarded;
 use crate::controllers::queue::share::observe::related_objects::is_orphaned;
 use crate::controllers::queue::share::observe::snapshot::ShareQueueObservation;
 use crate::controllers::queue::share::plan::deletion::{self, DeletionStep};
-use crate::controllers::queue::share::plan::{self, Action as Change, Check, Requeue, format_changes};
+use crate::controllers::queue::share::plan::{
+    self, Action as Change, Check, Requeue, format_changes,
+};
 use crate::runtime::{Outcome, set_finalizers};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Namespace;
@@ -34,18 +36,29 @@ const REPLAY_POLL_INTERVAL: Duration = Duration::from_secs(5);
 const TOPIC_DELETION_DISABLED: i16 = 73;
 
 /// A ShareGroupDLQ, whether or not it could be parsed.
-trait Finalizable: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned {}
+trait Finalizable:
+    Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned
+{
+}
 
 impl Finalizable for ShareGroupDLQ {}
 impl Finalizable for Guarded {}
 
 impl Controller {
-    /// Adds or removes the finalizer to match the deletion policy. Returns false if the object no longer exists, in which case
-    /// nothing may be created for it.
-    pub(super) async fn sync_finalizer(&self, object: &ShareGroupDLQ) -> Result<bool, ReconcileError> {
+    /// Adds or removes the finalizer to match the deletion policy. Returns false if the object no
+    /// longer exists, in which case nothing may be created for it.
+    pub(super) async fn sync_finalizer(
+        &self,
+        object: &ShareGroupDLQ,
+    ) -> Result<bool, ReconcileError> {
         match object.spec.deletion_policy {
             DeletionPolicy::Delete if !has_finalizer(object) => {
-                let finalizers = object.finalizers().iter().cloned().chain([FINALIZER.into()]).collect();
+                let finalizers = object
+                    .finalizers()
+                    .iter()
+                    .cloned()
+                    .chain([FINALIZER.into()])
+                    .collect();
                 self.set_finalizers(object, finalizers).await
             }
             DeletionPolicy::Delete => Ok(true),
@@ -53,7 +66,8 @@ impl Controller {
         }
     }
 
-    /// Reconciles a deleted object: cleans up in Kafka if the policy requires it, then removes the finalizer.
+    /// Reconciles a deleted object: cleans up in Kafka if the policy requires it, then removes the
+    /// finalizer.
     pub(super) async fn delete(&self, object: &ShareGroupDLQ) -> Result<Action, ReconcileError> {
         if !has_finalizer(object) {
             return Ok(Action::await_change());
@@ -69,12 +83,15 @@ impl Controller {
             return self.wait_for_replays(object, &observed, &running).await;
         }
         match deletion::next_step(object, &observed) {
-            DeletionStep::Proceed { actions, kept } => self.clean_up(object, &observed, actions, kept).await,
+            DeletionStep::Proceed { actions, kept } => {
+                self.clean_up(object, &observed, actions, kept).await
+            }
             DeletionStep::Blocked(check) => self.report_blocked(object, &observed, check).await,
         }
     }
 
-    /// Reports an object that cannot be parsed. If it is deleted, it is released only when no cleanup is required.
+    /// Reports an object that cannot be parsed. If it is deleted, it is released only when no
+    /// cleanup is required.
     pub(super) async fn handle_unparsable(
         &self,
         object: &Guarded,
@@ -91,28 +108,36 @@ impl Controller {
         let namespace = object.namespace().unwrap_or_default();
         let name = object.name_any();
         let note = format!(
-            "this object is being deleted but cannot be parsed, so Redrive does not know what to clean up. Fix it: kubectl -n {namespace} \
-             edit {CONTROLLER} {name}{}. {error}",
+            "this object is being deleted but cannot be parsed, so Redrive does not know what to \
+             clean up. Fix it: kubectl -n {namespace} edit {CONTROLLER} {name}{}. {error}",
             deletion::orphan_hint(object)
         );
         tracing::error!(%name, namespace, "{note}");
         self.context.metrics.failed(CONTROLLER, "InvalidObject");
-        self.context.events.warning(&object.object_ref(&()), "InvalidObject", "Parse", note);
+        self.context
+            .events
+            .warning(&object.object_ref(&()), "InvalidObject", "Parse", note);
         // Requeue, because the namespace may start terminating in the meantime.
         Ok(Action::requeue(self.context.config.resync()))
     }
 
     /// Returns whether the object was deleted or replaced by another with the same name.
     pub(super) async fn is_gone(&self, object: &ShareGroupDLQ) -> Result<bool, ReconcileError> {
-        let api = self.context.namespaced::<ShareGroupDLQ>(&object.namespace().unwrap_or_default());
+        let api = self
+            .context
+            .namespaced::<ShareGroupDLQ>(&object.namespace().unwrap_or_default());
         match api.get_metadata_opt(&object.name_any()).await {
             Ok(live) => Ok(live.is_none_or(|live| live.uid() != object.uid())),
             Err(error) => Err(ReconcileError::ExistenceCheckFailed(Box::new(error))),
         }
     }
 
-    /// Cleans up after an object that is already gone. The API server can delete an object just as its finalizer is being added.
-    pub(super) async fn clean_up_after_deletion(&self, mut object: ShareGroupDLQ) -> Result<Action, ReconcileError> {
+    /// Cleans up after an object that is already gone. The API server can delete an object just as
+    /// its finalizer is being added.
+    pub(super) async fn clean_up_after_deletion(
+        &self,
+        mut object: ShareGroupDLQ,
+    ) -> Result<Action, ReconcileError> {
         if object.spec.deletion_policy != DeletionPolicy::Delete {
             return Ok(Action::await_change());
         }
@@ -129,10 +154,15 @@ impl Controller {
     ) -> Result<Action, ReconcileError> {
         let plan = deletion::wait_for_replays(plan::plan(object, observed), running);
         let applied = self.apply(object, &plan).await?;
-        self.report(object, object.status.as_ref(), &plan, &applied).await?;
+        self.report(object, object.status.as_ref(), &plan, &applied)
+            .await?;
         let delay = self.requeue_delay(object, &plan, &applied, None);
         let has_failed = applied.failure.is_some() || plan.requeue == Requeue::BackOff;
-        Ok(Action::requeue(if has_failed { delay } else { delay.min(REPLAY_POLL_INTERVAL) }))
+        Ok(Action::requeue(if has_failed {
+            delay
+        } else {
+            delay.min(REPLAY_POLL_INTERVAL)
+        }))
     }
 
     async fn clean_up(
@@ -143,20 +173,31 @@ impl Controller {
         kept: Option<String>,
     ) -> Result<Action, ReconcileError> {
         // Do not report a missing topic as lost, because the previous pass may have deleted it.
-        let plan = plan::Plan { actions, loss: None, ..plan::plan(object, observed) };
+        let plan = plan::Plan {
+            actions,
+            loss: None,
+            ..plan::plan(object, observed)
+        };
         let applied = self.apply(object, &plan).await?;
         let kept = match &applied.failure {
             None => kept,
-            Some((Change::DeleteTopic { topic, .. }, error)) if is_deletion_disabled(error) => Some(format!(
-                "topic {topic} is kept: topic deletion is disabled on the brokers (delete.topic.enable is false)"
-            )),
+            Some((Change::DeleteTopic { topic, .. }, error)) if is_deletion_disabled(error) => {
+                Some(format!(
+                    "topic {topic} is kept: topic deletion is disabled on the brokers \
+                     (delete.topic.enable is false)"
+                ))
+            }
             Some((_, error)) => {
-                return self.report_blocked(object, observed, deletion::cleanup_failed(object, error)).await;
+                return self
+                    .report_blocked(object, observed, deletion::cleanup_failed(object, error))
+                    .await;
             }
         };
         if let Some(kept) = kept {
             tracing::warn!("{kept}");
-            self.context.events.warning(&object.object_ref(&()), "TopicKept", "Delete", kept);
+            self.context
+                .events
+                .warning(&object.object_ref(&()), "TopicKept", "Delete", kept);
         }
         tracing::info!(object = %object.name_any(), removed = %describe_removals(&plan.actions), "cleanup finished");
         self.finish_deletion(object).await
@@ -173,39 +214,54 @@ impl Controller {
             return self.finish_deletion(object).await;
         }
         let plan = deletion::blocked_plan(plan::plan(object, observed), blocker);
-        self.report(object, object.status.as_ref(), &plan, &Applied::default()).await?;
+        self.report(object, object.status.as_ref(), &plan, &Applied::default())
+            .await?;
         self.context.metrics.reconciled(CONTROLLER, Outcome::Failed);
         let delay = self.objects.backoff.next_delay(object);
-        Ok(Action::requeue(grace_period_left(object).map_or(delay, |left| left.min(delay))))
+        Ok(Action::requeue(
+            grace_period_left(object).map_or(delay, |left| left.min(delay)),
+        ))
     }
 
     async fn finish_deletion(&self, object: &impl Finalizable) -> Result<Action, ReconcileError> {
         self.remove_finalizer(object).await?;
-        self.context.metrics.reconciled(CONTROLLER, Outcome::Changed);
+        self.context
+            .metrics
+            .reconciled(CONTROLLER, Outcome::Changed);
         Ok(Action::await_change())
     }
 
     /// Returns the names of the object's running DLQReplays.
     async fn running_replays(&self, object: &ShareGroupDLQ) -> Result<Vec<String>, ReconcileError> {
         let namespace = object.namespace().unwrap_or_default();
-        let api = self.context.namespaced::<DeserializeGuard<DLQReplay>>(&namespace);
+        let api = self
+            .context
+            .namespaced::<DeserializeGuard<DLQReplay>>(&namespace);
         let replays = api
             .list(&ListParams::default())
             .await
             .map_err(|error| ReconcileError::ReplayListFailed(Box::new(error)))?;
         let queue = object.dlq_ref();
         let is_running = |replay: &DLQReplay| replay.spec.dlq_ref == queue && replay.is_running();
-        let running = replays.items.into_iter().filter_map(|replay| replay.0.ok()).filter(is_running);
+        let running = replays
+            .items
+            .into_iter()
+            .filter_map(|replay| replay.0.ok())
+            .filter(is_running);
         Ok(running.map(|replay| replay.name_any()).collect())
     }
 
-    /// Returns whether the grace period is over and the namespace is terminating. Nobody is likely to fix the blocker then.
+    /// Returns whether the grace period is over and the namespace is terminating. Nobody is likely
+    /// to fix the blocker then.
     async fn should_give_up(&self, object: &impl Finalizable) -> bool {
         if grace_period_left(object).is_some() {
             return false;
         }
         let namespace = object.namespace().unwrap_or_default();
-        match Api::<Namespace>::all(self.context.client.clone()).get_metadata(&namespace).await {
+        match Api::<Namespace>::all(self.context.client.clone())
+            .get_metadata(&namespace)
+            .await
+        {
             Ok(live) => live.metadata.deletion_timestamp.is_some(),
             Err(error) => {
                 tracing::warn!(%namespace, %error, "cannot check whether the namespace is terminating");
@@ -218,18 +274,29 @@ impl Controller {
         if !has_finalizer(object) {
             return Ok(true);
         }
-        let others = object.finalizers().iter().filter(|finalizer| *finalizer != FINALIZER).cloned().collect();
+        let others = object
+            .finalizers()
+            .iter()
+            .filter(|finalizer| *finalizer != FINALIZER)
+            .cloned()
+            .collect();
         self.set_finalizers(object, others).await
     }
 
     /// Returns whether the object still exists.
-    async fn set_finalizers(&self, object: &impl Finalizable, finalizers: Vec<String>) -> Result<bool, ReconcileError> {
+    async fn set_finalizers(
+        &self,
+        object: &impl Finalizable,
+        finalizers: Vec<String>,
+    ) -> Result<bool, ReconcileError> {
         if !self.context.leadership.is_held() {
             return Err(ReconcileError::LeaseLost);
         }
         match Box::pin(set_finalizers(&self.context.client, object, finalizers)).await {
             Err(kube::Error::Api(status)) if status.is_not_found() => Ok(false),
-            result => result.map(|_| true).map_err(|error| ReconcileError::FinalizerWriteFailed(Box::new(error))),
+            result => result
+                .map(|_| true)
+                .map_err(|error| ReconcileError::FinalizerWriteFailed(Box::new(error))),
         }
     }
 }
@@ -238,21 +305,32 @@ impl Controller {
 fn grace_period_left(object: &impl Finalizable) -> Option<Duration> {
     let deleted = object.meta().deletion_timestamp.as_ref()?;
     let waited = Duration::try_from(Timestamp::now().duration_since(deleted.0)).unwrap_or_default();
-    NAMESPACE_GRACE_PERIOD.checked_sub(waited).filter(|left| !left.is_zero())
+    NAMESPACE_GRACE_PERIOD
+        .checked_sub(waited)
+        .filter(|left| !left.is_zero())
 }
 
 fn has_finalizer(object: &impl Finalizable) -> bool {
-    object.finalizers().iter().any(|finalizer| finalizer == FINALIZER)
+    object
+        .finalizers()
+        .iter()
+        .any(|finalizer| finalizer == FINALIZER)
 }
 
 fn is_deletion_disabled(error: &ApplyError) -> bool {
-    let ApplyError::Kafka(error) = error else { return false };
-    error.broker_error().is_some_and(|broker_error| broker_error.code == TOPIC_DELETION_DISABLED)
+    let ApplyError::Kafka(error) = error else {
+        return false;
+    };
+    error
+        .broker_error()
+        .is_some_and(|broker_error| broker_error.code == TOPIC_DELETION_DISABLED)
 }
 
 fn describe_removals(actions: &[Change]) -> String {
     let name = |action: &Change| match action {
-        Change::AlterGroup { group, changes, .. } => format!("configs of group {group}: {}", format_changes(changes)),
+        Change::AlterGroup { group, changes, .. } => {
+            format!("configs of group {group}: {}", format_changes(changes))
+        }
         Change::DeleteTopic { topic, .. } => format!("topic {topic}"),
         Change::DeleteKafkaTopic { name, .. } => format!("KafkaTopic {name}"),
         other => format!("{other:?}"),

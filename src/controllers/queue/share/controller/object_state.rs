@@ -1,5 +1,6 @@
-//! Keeps in-memory state for each object between reconciles, for one leadership term. Losing it costs an extra reconcile. At
-//! worst, Redrive forgets that it owns a topic whose creation Kafka never confirmed.
+//! Keeps in-memory state for each object between reconciles, for one leadership term. Losing it
+//! costs an extra reconcile. At worst, Redrive forgets that it owns a topic whose creation Kafka
+//! never confirmed.
 
 use crate::api::{ShareGroupDLQ, ShareGroupDLQStatus};
 use crate::controllers::queue::share::apply::Applied;
@@ -13,8 +14,8 @@ use std::time::{Duration, Instant};
 
 /// How long brokers may keep describing the old state after a change.
 const PROPAGATION_DELAY: Duration = Duration::from_secs(3);
-/// How long a topic may take to appear after an unconfirmed create request. If it appears later, another client may have
-/// created it.
+/// How long a topic may take to appear after an unconfirmed create request. If it appears later,
+/// another client may have created it.
 const CREATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 type NamespacedName = (String, String);
@@ -29,7 +30,8 @@ struct ObjectState {
     group_changed: Option<ChangeTime>,
     /// The name of the topic whose creation Kafka did not confirm, and the time of the request.
     creation: Option<(String, Instant)>,
-    /// What matched the spec when Kafka was last observed, and the spec's generation. The conditions lose this while Kafka is unreachable.
+    /// What matched the spec when Kafka was last observed, and the spec's generation. The
+    /// conditions lose this while Kafka is unreachable.
     in_sync: (InSync, Option<i64>),
     /// The configs that were restored, and the generation of the spec that they were restored to.
     restores: Option<(Restores, Option<i64>)>,
@@ -40,11 +42,18 @@ struct ObjectState {
 }
 
 impl ObjectState {
-    /// Returns the restores for the object's spec. A new spec starts over, because it may be the fix.
+    /// Returns the restores for the object's spec. A new spec starts over, because it may be the
+    /// fix.
     fn restores(&mut self, object: &ShareGroupDLQ) -> &mut Restores {
         let generation = object.metadata.generation;
-        self.restores.take_if(|(_, restored_for)| *restored_for != generation);
-        let resume = || (Restores::resume(object, jiff::Timestamp::now().as_millisecond()), generation);
+        self.restores
+            .take_if(|(_, restored_for)| *restored_for != generation);
+        let resume = || {
+            (
+                Restores::resume(object, jiff::Timestamp::now().as_millisecond()),
+                generation,
+            )
+        };
         &mut self.restores.get_or_insert_with(resume).0
     }
 }
@@ -64,7 +73,10 @@ impl ObjectStates {
     /// Returns the object with the last written status, if `object` predates that write.
     pub fn latest(&self, object: &ShareGroupDLQ) -> Option<Box<ShareGroupDLQ>> {
         self.with_state(object, |state| {
-            let written = state.written.as_ref().filter(|written| written.version > version_of(object))?;
+            let written = state
+                .written
+                .as_ref()
+                .filter(|written| written.version > version_of(object))?;
             Some(Box::new(object.with_status(written.status.clone())))
         })
     }
@@ -72,7 +84,9 @@ impl ObjectStates {
     pub fn record_watch_event(&self, object: &ShareGroupDLQ) {
         self.with_state(object, |state| {
             state.watched_version = version_of(object);
-            state.written.take_if(|written| written.version <= state.watched_version);
+            state
+                .written
+                .take_if(|written| written.version <= state.watched_version);
         });
     }
 
@@ -80,7 +94,12 @@ impl ObjectStates {
         let version = version_of(written);
         self.with_state(written, |state| {
             let status = || written.status.clone().unwrap_or_default();
-            state.written = (version > state.watched_version).then(|| Box::new(Written { version, status: status() }));
+            state.written = (version > state.watched_version).then(|| {
+                Box::new(Written {
+                    version,
+                    status: status(),
+                })
+            });
         });
     }
 
@@ -88,10 +107,15 @@ impl ObjectStates {
         let now = Some((Instant::now(), object.metadata.generation));
         let completed = &plan.actions[..applied.completed];
         let is_in_sync = |check: &Check| check.is_true() || check.reason == Reason::ConfigReverted;
-        let in_sync = InSync { topic: is_in_sync(&plan.checks.topic), group: is_in_sync(&plan.checks.group) };
+        let in_sync = InSync {
+            topic: is_in_sync(&plan.checks.topic),
+            group: is_in_sync(&plan.checks.group),
+        };
         self.with_state(object, |state| {
             for action in completed {
-                state.restores(object).record(action, jiff::Timestamp::now().as_millisecond());
+                state
+                    .restores(object)
+                    .record(action, jiff::Timestamp::now().as_millisecond());
             }
             // A plan that backs off did not observe Kafka.
             if plan.requeue != Requeue::BackOff {
@@ -113,21 +137,31 @@ impl ObjectStates {
         });
     }
 
-    /// Returns the recent activity for the object. Changes for an older generation are ignored, so a new spec applies at once.
+    /// Returns the recent activity for the object. Changes for an older generation are ignored, so
+    /// a new spec applies at once.
     pub fn recent(&self, object: &ShareGroupDLQ) -> RecentActivity {
         let generation = object.metadata.generation;
         let is_recent = |changed: Option<ChangeTime>| {
-            changed.is_some_and(|(at, changed_for)| at.elapsed() < PROPAGATION_DELAY && changed_for == generation)
+            changed.is_some_and(|(at, changed_for)| {
+                at.elapsed() < PROPAGATION_DELAY && changed_for == generation
+            })
         };
         self.with_state(object, |state| {
             let restores = state.restores(object).clone();
-            let creation = state.creation.as_ref().filter(|(_, since)| since.elapsed() < CREATION_TIMEOUT);
+            let creation = state
+                .creation
+                .as_ref()
+                .filter(|(_, since)| since.elapsed() < CREATION_TIMEOUT);
             let (in_sync, in_sync_for) = state.in_sync;
             RecentActivity {
                 topic_changed: is_recent(state.topic_changed),
                 group_changed: is_recent(state.group_changed),
                 unconfirmed_creation: creation.map(|(topic, _)| topic.clone()),
-                in_sync: if in_sync_for == generation { in_sync } else { InSync::default() },
+                in_sync: if in_sync_for == generation {
+                    in_sync
+                } else {
+                    InSync::default()
+                },
                 restores,
                 ..RecentActivity::default()
             }
@@ -135,16 +169,25 @@ impl ObjectStates {
     }
 
     pub fn forget(&self, namespace: &str, name: &str) {
-        self.objects.lock().remove(&(namespace.to_owned(), name.to_owned()));
+        self.objects
+            .lock()
+            .remove(&(namespace.to_owned(), name.to_owned()));
     }
 
     /// Runs `update` on the object's state. The state is reset if the object was recreated.
-    fn with_state<T>(&self, object: &ShareGroupDLQ, update: impl FnOnce(&mut ObjectState) -> T) -> T {
+    fn with_state<T>(
+        &self,
+        object: &ShareGroupDLQ,
+        update: impl FnOnce(&mut ObjectState) -> T,
+    ) -> T {
         let name = (object.namespace().unwrap_or_default(), object.name_any());
         let mut objects = self.objects.lock();
         let state = objects.entry(name).or_default();
         if state.uid != object.uid() {
-            *state = ObjectState { uid: object.uid(), ..Default::default() };
+            *state = ObjectState {
+                uid: object.uid(),
+                ..Default::default()
+            };
         }
         update(state)
     }
@@ -152,7 +195,10 @@ impl ObjectStates {
 
 /// The resourceVersions of one resource are ordered numbers (Kubernetes API concepts, since 1.35).
 fn version_of(object: &ShareGroupDLQ) -> u64 {
-    object.resource_version().and_then(|version| version.parse().ok()).unwrap_or(0)
+    object
+        .resource_version()
+        .and_then(|version| version.parse().ok())
+        .unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -170,13 +216,19 @@ mod tests {
         written.metadata.resource_version = Some("10".into());
         written.status.get_or_insert_default().observed_generation = Some(5);
         states.record_status_write(&written);
-        assert_eq!(states.latest(&object).and_then(|latest| latest.status), written.status);
+        assert_eq!(
+            states.latest(&object).and_then(|latest| latest.status),
+            written.status
+        );
         object.metadata.resource_version = Some("11".into());
         assert!(states.latest(&object).is_none());
         states.record_watch_event(&object);
         object.metadata.resource_version = Some("7".into());
         states.record_status_write(&written);
-        assert!(states.latest(&object).is_none(), "the watch has delivered a newer version");
+        assert!(
+            states.latest(&object).is_none(),
+            "the watch has delivered a newer version"
+        );
     }
 
     #[test]
@@ -186,14 +238,39 @@ mod tests {
         let topic = "dlq.orders".to_owned();
         let plan = plan(&object, &fixtures::without_topic());
         let create = plan.actions[0].clone();
-        let unconfirmed = AdminError::CreationUnconfirmed { topic: topic.clone() };
-        let exists = AdminError::TopicExists { topic: topic.clone() };
-        let broker_error = BrokerError { code: 29, message: String::new() };
-        let rejected = AdminError::Rejected { action: "create it".into(), broker_error };
-        for (error, is_kept) in [(exists.clone(), false), (unconfirmed, true), (exists, true), (rejected, false)] {
+        let unconfirmed = AdminError::CreationUnconfirmed {
+            topic: topic.clone(),
+        };
+        let exists = AdminError::TopicExists {
+            topic: topic.clone(),
+        };
+        let broker_error = BrokerError {
+            code: 29,
+            message: String::new(),
+        };
+        let rejected = AdminError::Rejected {
+            action: "create it".into(),
+            broker_error,
+        };
+        for (error, is_kept) in [
+            (exists.clone(), false),
+            (unconfirmed, true),
+            (exists, true),
+            (rejected, false),
+        ] {
             let failure = Some((create.clone(), error.into()));
-            states.record_applied(&object, &plan, &Applied { failure, ..Applied::default() });
-            assert_eq!(states.recent(&object).unconfirmed_creation, is_kept.then(|| topic.clone()));
+            states.record_applied(
+                &object,
+                &plan,
+                &Applied {
+                    failure,
+                    ..Applied::default()
+                },
+            );
+            assert_eq!(
+                states.recent(&object).unconfirmed_creation,
+                is_kept.then(|| topic.clone())
+            );
         }
     }
 
@@ -203,26 +280,50 @@ mod tests {
         let mut object = fixtures::object();
         let healthy = plan(&object, &fixtures::in_sync());
         states.record_applied(&object, &healthy, &Applied::default());
-        let all = InSync { topic: true, group: true };
+        let all = InSync {
+            topic: true,
+            group: true,
+        };
         assert_eq!(states.recent(&object).in_sync, all);
         let outage = plan(&object, &fixtures::unreachable());
         states.record_applied(&object, &outage, &Applied::default());
         assert_eq!(states.recent(&object).in_sync, all);
         object.metadata.generation = Some(2);
-        assert_eq!(states.recent(&object).in_sync, InSync::default(), "nothing is known about a new spec");
+        assert_eq!(
+            states.recent(&object).in_sync,
+            InSync::default(),
+            "nothing is known about a new spec"
+        );
     }
 
     #[test]
     fn recreated_object_starts_with_empty_state() {
         let states = ObjectStates::default();
         let mut object = fixtures::object();
-        let grown = Action::GrowPartitions { topic: "dlq.orders".into(), count: 3 };
-        let plan = Plan { actions: vec![grown], ..plan(&object, &fixtures::in_sync()) };
-        states.record_applied(&object, &plan, &Applied { completed: 1, ..Applied::default() });
+        let grown = Action::GrowPartitions {
+            topic: "dlq.orders".into(),
+            count: 3,
+        };
+        let plan = Plan {
+            actions: vec![grown],
+            ..plan(&object, &fixtures::in_sync())
+        };
+        states.record_applied(
+            &object,
+            &plan,
+            &Applied {
+                completed: 1,
+                ..Applied::default()
+            },
+        );
         let recent = states.recent(&object);
         assert_eq!((recent.topic_changed, recent.group_changed), (true, false));
         object.metadata.generation = Some(2);
-        assert_eq!(states.recent(&object), RecentActivity::default(), "a new spec is applied at once");
+        assert_eq!(
+            states.recent(&object),
+            RecentActivity::default(),
+            "a new spec is applied at once"
+        );
         object.metadata.uid = Some("another".into());
         assert_eq!(states.recent(&object), RecentActivity::default());
     }

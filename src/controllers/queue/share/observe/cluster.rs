@@ -61,12 +61,14 @@ struct CacheEntry {
 #[derive(Clone, Default)]
 pub struct ClusterCache {
     slots: IdleCache<Settings, Slot>,
-    /// Cluster IDs are kept outside the slots so that they stay available during a refresh or an outage.
+    /// Cluster IDs are kept outside the slots so that they stay available during a refresh or an
+    /// outage.
     ids: IdleCache<Settings, String>,
 }
 
 impl ClusterCache {
-    /// Failures are cached too, so an unreachable cluster costs one timeout rather than one per object.
+    /// Failures are cached too, so an unreachable cluster costs one timeout rather than one per
+    /// object.
     pub async fn get(&self, settings: &Settings, admin: &Admin, ledger: &LedgerSpec) -> ReadResult {
         let slot = self.slot(settings);
         let mut slot = slot.lock().await;
@@ -76,11 +78,17 @@ impl ClusterCache {
             return result.clone();
         }
         let started_at = Instant::now();
-        let result = Box::pin(read(settings, admin, ledger, &mut slot.inventory)).await.map(Arc::new).map_err(Arc::new);
+        let result = Box::pin(read(settings, admin, ledger, &mut slot.inventory))
+            .await
+            .map(Arc::new)
+            .map_err(Arc::new);
         if let Ok(info) = &result {
             self.ids.insert(settings.clone(), info.id.clone());
         }
-        slot.info = Some((Instant::now() + ttl(&result, started_at.elapsed()), result.clone()));
+        slot.info = Some((
+            Instant::now() + ttl(&result, started_at.elapsed()),
+            result.clone(),
+        ));
         result
     }
 
@@ -101,13 +109,19 @@ impl ClusterCache {
     }
 
     fn slot(&self, settings: &Settings) -> Slot {
-        self.slots.get_or_insert_with(settings.clone(), Slot::default)
+        self.slots
+            .get_or_insert_with(settings.clone(), Slot::default)
     }
 }
 
-/// A failure is cached for as long as the attempt took. Otherwise each wave of reconciles would wait for its own timeout.
+/// A failure is cached for as long as the attempt took. Otherwise each wave of reconciles would
+/// wait for its own timeout.
 fn ttl(result: &ReadResult, duration: Duration) -> Duration {
-    if result.is_err() { duration.max(CACHE_TTL) } else { CACHE_TTL }
+    if result.is_err() {
+        duration.max(CACHE_TTL)
+    } else {
+        CACHE_TTL
+    }
 }
 
 async fn read(
@@ -118,7 +132,12 @@ async fn read(
 ) -> Result<ClusterInfo, AdminError> {
     let cluster = admin.cluster().await?;
     let brokers = broker_settings(admin).await?;
-    let groups = admin.groups().await?.into_iter().map(|group| (group.id, group.kind)).collect();
+    let groups = admin
+        .groups()
+        .await?
+        .into_iter()
+        .map(|group| (group.id, group.kind))
+        .collect();
     let inventory = match inventory {
         Some((read_at, cached)) if read_at.elapsed() < INVENTORY_TTL => cached.clone(),
         _ => {
@@ -149,9 +168,19 @@ async fn read_inventory(
     previous: Option<&ClusterInventory>,
 ) -> Result<ClusterInventory, AdminError> {
     let (routes, without_dlq) = dlq_routes::read(admin, groups).await?;
-    let previous_acls = || previous.map(|previous| previous.broker_acls.clone()).unwrap_or_default();
-    let broker_acls = BrokerAcls::read(admin).await.map_or_else(previous_acls, Arc::new);
-    Ok(ClusterInventory { routes: Arc::new(routes), without_dlq: Arc::new(without_dlq), broker_acls })
+    let previous_acls = || {
+        previous
+            .map(|previous| previous.broker_acls.clone())
+            .unwrap_or_default()
+    };
+    let broker_acls = BrokerAcls::read(admin)
+        .await
+        .map_or_else(previous_acls, Arc::new);
+    Ok(ClusterInventory {
+        routes: Arc::new(routes),
+        without_dlq: Arc::new(without_dlq),
+        broker_acls,
+    })
 }
 
 #[cfg(test)]
@@ -161,11 +190,16 @@ mod tests {
 
     #[test]
     fn failure_is_cached_for_as_long_as_it_took() {
-        let unreachable =
-            Err(Arc::new(AdminError::Unreachable { address: "kafka:9092".into(), reason: "silence".into() }));
+        let unreachable = Err(Arc::new(AdminError::Unreachable {
+            address: "kafka:9092".into(),
+            reason: "silence".into(),
+        }));
         let long = Duration::from_secs(10);
         let short = Duration::from_millis(1);
-        assert_eq!((ttl(&unreachable, long), ttl(&unreachable, short)), (long, CACHE_TTL));
+        assert_eq!(
+            (ttl(&unreachable, long), ttl(&unreachable, short)),
+            (long, CACHE_TTL)
+        );
         assert_eq!(ttl(&Ok(kafka().cluster), long), CACHE_TTL);
     }
 

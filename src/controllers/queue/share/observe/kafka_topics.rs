@@ -1,4 +1,5 @@
-//! Decides when to search for the topic's KafkaTopic, and how recent the shared listing must be. An idle queue lists nothing.
+//! Decides when to search for the topic's KafkaTopic, and how recent the shared listing must be. An
+//! idle queue lists nothing.
 
 use super::snapshot::{KafkaObservation, ShareQueueObservation};
 use crate::api::{Provisioner, ShareGroupDLQ, conditions};
@@ -21,10 +22,16 @@ pub async fn observe(
     }
     let started_at = Instant::now();
     if object.spec.topic.provisioner == Provisioner::KafkaTopic {
-        // A KafkaTopic that appeared since the listing may explain why the topic is not ready. Resyncs are aligned, so all
-        // such queues share one listing per resync.
-        let recently = started_at.checked_sub(context.config.resync() / 2).unwrap_or(started_at);
-        let not_before = if is_idle(object) { None } else { Some(recently) };
+        // A KafkaTopic that appeared since the listing may explain why the topic is not ready.
+        // Resyncs are aligned, so all such queues share one listing per resync.
+        let recently = started_at
+            .checked_sub(context.config.resync() / 2)
+            .unwrap_or(started_at);
+        let not_before = if is_idle(object) {
+            None
+        } else {
+            Some(recently)
+        };
         search(context, finder, object, observed, not_before).await;
     } else if plan::assumes_no_kafka_topic(object, observed) {
         search(context, finder, object, observed, None).await;
@@ -37,8 +44,9 @@ pub async fn observe(
 }
 
 fn is_idle(object: &ShareGroupDLQ) -> bool {
-    conditions::find(object.conditions(), conditions::TOPIC_READY)
-        .is_some_and(|ready| ready.status == "True" && ready.observed_generation == object.metadata.generation)
+    conditions::find(object.conditions(), conditions::TOPIC_READY).is_some_and(|ready| {
+        ready.status == "True" && ready.observed_generation == object.metadata.generation
+    })
 }
 
 async fn search(
@@ -48,20 +56,32 @@ async fn search(
     observed: &mut ShareQueueObservation,
     not_before: Option<Instant>,
 ) {
-    let KafkaObservation::Reached(kafka) = &mut observed.kafka else { return };
-    let Some(cluster) = &object.spec.kafka.strimzi_cluster else { return };
+    let KafkaObservation::Reached(kafka) = &mut observed.kafka else {
+        return;
+    };
+    let Some(cluster) = &object.spec.kafka.strimzi_cluster else {
+        return;
+    };
     let namespace = object.namespace().unwrap_or_default();
     let owner = object.uid().unwrap_or_default();
-    let search = Search { namespace: &namespace, owner: &owner, cluster, topic: &kafka.topic_name };
+    let search = Search {
+        namespace: &namespace,
+        owner: &owner,
+        cluster,
+        topic: &kafka.topic_name,
+    };
     let result = Box::pin(finder.find(&context.client, &search, not_before)).await;
     if object.spec.topic.provisioner == Provisioner::KafkaTopic {
         kafka.kafka_topic = Some(result.lookup);
         kafka.kafka_topic_search_error = result.error;
         return;
     }
-    // A failed search does not block direct changes. If it missed a KafkaTopic, the queue reports ConfigReverted.
+    // A failed search does not block direct changes. If it missed a KafkaTopic, the queue reports
+    // ConfigReverted.
     kafka.managed_by = match result.lookup {
-        Ok(KafkaTopicLookup::Found { topic, .. }) if topic.is_managed && search.matches(&topic) => Some(topic),
+        Ok(KafkaTopicLookup::Found { topic, .. }) if topic.is_managed && search.matches(&topic) => {
+            Some(topic)
+        }
         _ => None,
     };
 }

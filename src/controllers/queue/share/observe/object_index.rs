@@ -44,16 +44,23 @@ pub struct ObjectIndex {
 
 impl ObjectIndex {
     pub fn new(stores: Vec<Store<Guarded>>) -> Self {
-        Self { stores, entries: Mutex::default(), synced: OnceCell::new() }
+        Self {
+            stores,
+            entries: Mutex::default(),
+            synced: OnceCell::new(),
+        }
     }
 
-    /// Waits for every watch's initial list. Until then, a group that another object holds would appear free. A namespace
-    /// that cannot be listed delays the others by at most [`SYNC_TIMEOUT`].
+    /// Waits for every watch's initial list. Until then, a group that another object holds would
+    /// appear free. A namespace that cannot be listed delays the others by at most
+    /// [`SYNC_TIMEOUT`].
     pub async fn wait_until_synced(&self) {
         let wait = async {
             let ready = join_all(self.stores.iter().map(Store::wait_until_ready));
             if timeout(SYNC_TIMEOUT, ready).await.is_err() {
-                tracing::warn!("cannot list the ShareGroupDLQs of some namespaces; continuing without them");
+                tracing::warn!(
+                    "cannot list the ShareGroupDLQs of some namespaces; continuing without them"
+                );
             }
         };
         self.synced.get_or_init(|| wait).await;
@@ -63,22 +70,37 @@ impl ObjectIndex {
     pub fn update(&self, watch: usize, event: &Event<Guarded>) {
         match event {
             Event::Apply(object) => self.entries.lock().put(watch, object),
-            Event::Delete(object) => self.entries.lock().remove(&(watch, ObjectRef::from_obj(object))),
+            Event::Delete(object) => self
+                .entries
+                .lock()
+                .remove(&(watch, ObjectRef::from_obj(object))),
             // A restarted watch does not report the deletions that it missed.
-            Event::InitDone => self.entries.lock().replace(watch, &self.stores[watch].state()),
+            Event::InitDone => self
+                .entries
+                .lock()
+                .replace(watch, &self.stores[watch].state()),
             Event::Init | Event::InitApply(_) => {}
         }
     }
 
-    /// Returns the objects that name this group, topic name or topic ID. `id` is in the format of the status.
+    /// Returns the objects that name this group, topic name or topic ID. `id` is in the format of
+    /// the status.
     pub fn candidates(&self, group: &str, topic: &str, id: Option<String>) -> Vec<Arc<Guarded>> {
         let targets = [Target::Group(group.into()), Target::TopicName(topic.into())];
-        let keys = self.entries.lock().find(targets.into_iter().chain(id.map(Target::TopicId)));
-        keys.iter().filter_map(|key| self.stores[key.0].get(&key.1)).collect()
+        let keys = self
+            .entries
+            .lock()
+            .find(targets.into_iter().chain(id.map(Target::TopicId)));
+        keys.iter()
+            .filter_map(|key| self.stores[key.0].get(&key.1))
+            .collect()
     }
 
     pub fn with_group(&self, group: &str) -> Vec<Arc<Guarded>> {
-        self.in_group(group).iter().filter_map(|key| self.stores[key.0].get(&key.1)).collect()
+        self.in_group(group)
+            .iter()
+            .filter_map(|key| self.stores[key.0].get(&key.1))
+            .collect()
     }
 
     pub fn in_group(&self, group: &str) -> HashSet<Arc<ObjectKey>> {
@@ -95,7 +117,10 @@ impl Entries {
         }
         self.remove(&key);
         for target in &targets {
-            self.by_target.entry(target.clone()).or_default().push(key.clone());
+            self.by_target
+                .entry(target.clone())
+                .or_default()
+                .push(key.clone());
         }
         self.by_object.insert(key, targets);
     }
@@ -114,22 +139,46 @@ impl Entries {
     }
 
     fn replace(&mut self, watch: usize, objects: &[Arc<Guarded>]) {
-        let old_keys: Vec<_> = self.by_object.keys().filter(|key| key.0 == watch).cloned().collect();
+        let old_keys: Vec<_> = self
+            .by_object
+            .keys()
+            .filter(|key| key.0 == watch)
+            .cloned()
+            .collect();
         old_keys.iter().for_each(|key| self.remove(key));
         objects.iter().for_each(|object| self.put(watch, object));
     }
 
     fn find(&self, targets: impl IntoIterator<Item = Target>) -> HashSet<Arc<ObjectKey>> {
-        targets.into_iter().filter_map(|target| self.by_target.get(&target)).flatten().cloned().collect()
+        targets
+            .into_iter()
+            .filter_map(|target| self.by_target.get(&target))
+            .flatten()
+            .cloned()
+            .collect()
     }
 }
 
 fn targets(object: &ShareGroupDLQ) -> Vec<Target> {
-    let status = object.status.as_ref().and_then(|status| status.topic.as_ref());
-    let names = object.spec.topic.name.iter().chain(status.map(|topic| &topic.name));
+    let status = object
+        .status
+        .as_ref()
+        .and_then(|status| status.topic.as_ref());
+    let names = object
+        .spec
+        .topic
+        .name
+        .iter()
+        .chain(status.map(|topic| &topic.name));
     let names = names.cloned().map(Target::TopicName);
-    let id = status.and_then(|topic| topic.id.clone()).map(Target::TopicId);
-    [Target::Group(object.spec.group_id.clone())].into_iter().chain(names).chain(id).collect()
+    let id = status
+        .and_then(|topic| topic.id.clone())
+        .map(Target::TopicId);
+    [Target::Group(object.spec.group_id.clone())]
+        .into_iter()
+        .chain(names)
+        .chain(id)
+        .collect()
 }
 
 #[cfg(test)]
@@ -148,7 +197,10 @@ mod tests {
     impl Fixture {
         fn new() -> Self {
             let (store, writer) = reflector::store();
-            Self { index: ObjectIndex::new(vec![store]), writer }
+            Self {
+                index: ObjectIndex::new(vec![store]),
+                writer,
+            }
         }
 
         fn deliver(&mut self, event: Event<Guarded>) {
@@ -158,9 +210,15 @@ mod tests {
 
         fn candidates(&self, group: &str, topic: &str, id: Option<&str>) -> Vec<String> {
             let candidates = self.index.candidates(group, topic, id.map(str::to_owned));
-            let mut names: Vec<_> = candidates.iter().map(|object| object.0.as_ref().expect("parsed")).collect();
+            let mut names: Vec<_> = candidates
+                .iter()
+                .map(|object| object.0.as_ref().expect("parsed"))
+                .collect();
             names.sort_by_key(|object| object.metadata.name.clone());
-            names.iter().filter_map(|object| object.metadata.name.clone()).collect()
+            names
+                .iter()
+                .filter_map(|object| object.metadata.name.clone())
+                .collect()
         }
     }
 
@@ -180,14 +238,22 @@ mod tests {
     #[test]
     fn index_follows_updates_and_deletions() {
         let mut fixture = Fixture::new();
-        fixture.deliver(Event::Apply(guarded(object("a", "orders", Some("dlq.orders")))));
+        fixture.deliver(Event::Apply(guarded(object(
+            "a",
+            "orders",
+            Some("dlq.orders"),
+        ))));
         let mut other = object("b", "carts", None);
         fixture.deliver(Event::Apply(guarded(other.clone())));
         assert_eq!(fixture.candidates("orders", "dlq.carts", None), ["a"]);
         assert_eq!(fixture.candidates("carts", "dlq.orders", None), ["a", "b"]);
         assert!(fixture.candidates("none", "none", Some("id")).is_empty());
 
-        let topic = TopicStatus { name: "dlq.carts".into(), id: Some("id".into()), ..TopicStatus::default() };
+        let topic = TopicStatus {
+            name: "dlq.carts".into(),
+            id: Some("id".into()),
+            ..TopicStatus::default()
+        };
         other.status.get_or_insert_default().topic = Some(topic);
         fixture.deliver(Event::Apply(guarded(other.clone())));
         assert_eq!(fixture.candidates("none", "dlq.carts", None), ["b"]);
@@ -195,7 +261,11 @@ mod tests {
 
         other.status = None;
         fixture.deliver(Event::Apply(guarded(other.clone())));
-        assert!(fixture.candidates("none", "dlq.carts", Some("id")).is_empty());
+        assert!(
+            fixture
+                .candidates("none", "dlq.carts", Some("id"))
+                .is_empty()
+        );
         fixture.deliver(Event::Delete(guarded(other)));
         assert!(fixture.candidates("carts", "dlq.carts", None).is_empty());
     }
@@ -206,7 +276,11 @@ mod tests {
         fixture.deliver(Event::Apply(guarded(object("a", "orders", None))));
         fixture.deliver(Event::Init);
         fixture.deliver(Event::InitApply(guarded(object("b", "orders", None))));
-        assert_eq!(fixture.candidates("orders", "", None), ["a"], "unchanged until the list is complete");
+        assert_eq!(
+            fixture.candidates("orders", "", None),
+            ["a"],
+            "unchanged until the list is complete"
+        );
         fixture.deliver(Event::InitDone);
         assert_eq!(fixture.candidates("orders", "", None), ["b"]);
         assert_eq!(fixture.index.in_group("orders").len(), 1);

@@ -12,16 +12,28 @@ type Age = (Option<jiff::Timestamp>, Option<String>);
 /// How another object relates to this one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Relation {
-    /// It declares the same group on the same cluster. `retains` means that it keeps the topic and group when deleted.
-    SameGroup { name: String, is_older: bool, same_topic: bool, retains: bool },
-    /// It sends another group's dead letters to the same topic. With `has_priority`, only it may change the topic; otherwise
-    /// the two would revert each other's changes forever.
-    SameTopic { name: String, group: String, has_priority: bool },
-    /// It names the same group or topic, but its cluster is not known yet. This matters only when this object is deleted.
+    /// It declares the same group on the same cluster. `retains` means that it keeps the topic and
+    /// group when deleted.
+    SameGroup {
+        name: String,
+        is_older: bool,
+        same_topic: bool,
+        retains: bool,
+    },
+    /// It sends another group's dead letters to the same topic. With `has_priority`, only it may
+    /// change the topic; otherwise the two would revert each other's changes forever.
+    SameTopic {
+        name: String,
+        group: String,
+        has_priority: bool,
+    },
+    /// It names the same group or topic, but its cluster is not known yet. This matters only when
+    /// this object is deleted.
     UnknownCluster { name: String, was_reconciled: bool },
 }
 
-/// Returns how each of `others` relates to `object`, omitting unrelated ones. The topic is the one just observed for `object`.
+/// Returns how each of `others` relates to `object`, omitting unrelated ones. The topic is the one
+/// just observed for `object`.
 pub fn find(
     lookup: (&ClusterCache, &ConnectionResolver),
     object: &ShareGroupDLQ,
@@ -30,11 +42,14 @@ pub fn find(
     others: &[&ShareGroupDLQ],
 ) -> Vec<Relation> {
     let others = others.iter().filter(|other| other.uid() != object.uid());
-    let mut relations: Vec<_> =
-        others.filter_map(|other| relation_to(lookup, object, cluster_id, (topic, topic_id), other)).collect();
+    let mut relations: Vec<_> = others
+        .filter_map(|other| relation_to(lookup, object, cluster_id, (topic, topic_id), other))
+        .collect();
     relations.sort_by_key(|relation| match relation {
         Relation::SameGroup { name, is_older, .. } => (!is_older, name.clone()),
-        Relation::SameTopic { name, .. } | Relation::UnknownCluster { name, .. } => (true, name.clone()),
+        Relation::SameTopic { name, .. } | Relation::UnknownCluster { name, .. } => {
+            (true, name.clone())
+        }
     });
     relations
 }
@@ -46,18 +61,27 @@ fn relation_to(
     (topic, topic_id): (&str, Option<TopicId>),
     other: &ShareGroupDLQ,
 ) -> Option<Relation> {
-    let name = format!("{}/{}", other.namespace().unwrap_or_default(), other.name_any());
+    let name = format!(
+        "{}/{}",
+        other.namespace().unwrap_or_default(),
+        other.name_any()
+    );
     let same_group = other.spec.group_id == object.spec.group_id;
     let same_name = topic_name_of(other) == Some(topic);
     let cluster = cluster_of(lookup, other);
-    if cluster.is_none() && is_deleting(object) && !is_deleting(other) && (same_group || same_name) {
-        return Some(Relation::UnknownCluster { name, was_reconciled: !other.conditions().is_empty() });
+    if cluster.is_none() && is_deleting(object) && !is_deleting(other) && (same_group || same_name)
+    {
+        return Some(Relation::UnknownCluster {
+            name,
+            was_reconciled: !other.conditions().is_empty(),
+        });
     }
     let same_cluster = cluster.as_deref() == Some(cluster_id);
     if same_group {
-        // A deleted object keeps the group while one of its replays runs, but not while its deletion is blocked for another
-        // reason. Two deleted objects ignore each other.
-        let claims_group = !is_deleting(other) || !(is_deleting(object) || is_deletion_blocked(other));
+        // A deleted object keeps the group while one of its replays runs, but not while its
+        // deletion is blocked for another reason. Two deleted objects ignore each other.
+        let claims_group =
+            !is_deleting(other) || !(is_deleting(object) || is_deletion_blocked(other));
         let same_topic = topic_name_of(other).is_none_or(|name| name == topic);
         let retains = retains(other);
         return (claims_group && same_cluster).then(|| Relation::SameGroup {
@@ -67,7 +91,8 @@ fn relation_to(
             retains,
         });
     }
-    let same_topic = topic_id.is_some() && (topic_id_of(other) == topic_id || (same_name && same_cluster));
+    let same_topic =
+        topic_id.is_some() && (topic_id_of(other) == topic_id || (same_name && same_cluster));
     let has_priority = may_change(other) && priority(other) < priority(object);
     (same_topic && !is_deleting(other)).then(|| Relation::SameTopic {
         name,
@@ -77,12 +102,18 @@ fn relation_to(
 }
 
 fn retains(object: &ShareGroupDLQ) -> bool {
-    object.spec.deletion_policy == DeletionPolicy::Retain || is_orphaned(object) || object.retained_by().is_some()
+    object.spec.deletion_policy == DeletionPolicy::Retain
+        || is_orphaned(object)
+        || object.retained_by().is_some()
 }
 
 /// Returns whether the orphan annotation is set, in any common spelling of true.
 pub fn is_orphaned(object: &impl ResourceExt) -> bool {
-    let is_yes = |value: &String| ["true", "yes", "on", "1"].iter().any(|yes| value.trim().eq_ignore_ascii_case(yes));
+    let is_yes = |value: &String| {
+        ["true", "yes", "on", "1"]
+            .iter()
+            .any(|yes| value.trim().eq_ignore_ascii_case(yes))
+    };
     object.annotations().get(ORPHAN).is_some_and(is_yes)
 }
 
@@ -98,7 +129,10 @@ fn is_deletion_blocked(object: &ShareGroupDLQ) -> bool {
 }
 
 fn created_topic(object: &ShareGroupDLQ) -> bool {
-    let topic = object.status.as_ref().and_then(|status| status.topic.as_ref());
+    let topic = object
+        .status
+        .as_ref()
+        .and_then(|status| status.topic.as_ref());
     topic.is_some_and(|topic| topic.origin == Some(TopicOrigin::Created))
 }
 
@@ -117,8 +151,12 @@ fn age(object: &ShareGroupDLQ) -> Age {
 }
 
 /// Returns the object's cluster ID. Addresses cannot be compared, because one cluster has many.
-fn cluster_of((clusters, connections): (&ClusterCache, &ConnectionResolver), object: &ShareGroupDLQ) -> Option<String> {
-    let settings = connections.last_resolved(&object.namespace().unwrap_or_default(), &object.spec.kafka);
+fn cluster_of(
+    (clusters, connections): (&ClusterCache, &ConnectionResolver),
+    object: &ShareGroupDLQ,
+) -> Option<String> {
+    let settings =
+        connections.last_resolved(&object.namespace().unwrap_or_default(), &object.spec.kafka);
     let cached = settings.and_then(|settings| clusters.cluster_id(&settings));
     let reported = || object.status.as_ref()?.broker.as_ref()?.cluster_id.clone();
     cached.or_else(reported)
@@ -126,12 +164,26 @@ fn cluster_of((clusters, connections): (&ClusterCache, &ConnectionResolver), obj
 
 /// Returns the topic name from the spec, or else from the status.
 fn topic_name_of(object: &ShareGroupDLQ) -> Option<&str> {
-    let in_use = || object.status.as_ref()?.topic.as_ref().map(|topic| topic.name.as_str());
+    let in_use = || {
+        object
+            .status
+            .as_ref()?
+            .topic
+            .as_ref()
+            .map(|topic| topic.name.as_str())
+    };
     object.spec.topic.name.as_deref().or_else(in_use)
 }
 
 fn topic_id_of(object: &ShareGroupDLQ) -> Option<TopicId> {
-    object.status.as_ref()?.topic.as_ref()?.id.as_deref().and_then(parse_topic_id)
+    object
+        .status
+        .as_ref()?
+        .topic
+        .as_ref()?
+        .id
+        .as_deref()
+        .and_then(parse_topic_id)
 }
 
 #[cfg(test)]
@@ -151,10 +203,18 @@ mod tests {
         object.metadata.creation_timestamp = Some(time(second));
         object.spec.group_id = group.into();
         let status = object.status.get_or_insert_default();
-        status.broker = Some(BrokerStatus { cluster_id: Some("c1".into()), ..BrokerStatus::default() });
+        status.broker = Some(BrokerStatus {
+            cluster_id: Some("c1".into()),
+            ..BrokerStatus::default()
+        });
         let name = "dlq.orders".into();
         let id = Some(topic_id_text(TOPIC_ID));
-        status.topic = Some(TopicStatus { name, id, origin: Some(TopicOrigin::Adopted), ..TopicStatus::default() });
+        status.topic = Some(TopicStatus {
+            name,
+            id,
+            origin: Some(TopicOrigin::Adopted),
+            ..TopicStatus::default()
+        });
         change(&mut object);
         object
     }
@@ -162,7 +222,13 @@ mod tests {
     fn takes_precedence(other: &ShareGroupDLQ, object: &ShareGroupDLQ) -> Option<bool> {
         let clusters = ClusterCache::default();
         let connections = ConnectionResolver::default();
-        let related = find((&clusters, &connections), object, "c1", ("dlq.orders", Some(TOPIC_ID)), &[other]);
+        let related = find(
+            (&clusters, &connections),
+            object,
+            "c1",
+            ("dlq.orders", Some(TOPIC_ID)),
+            &[other],
+        );
         related.into_iter().next().map(|relation| match relation {
             Relation::SameGroup { is_older, .. } => is_older,
             Relation::SameTopic { has_priority, .. } => has_priority,
@@ -176,11 +242,23 @@ mod tests {
         let relations_of = |object: &ShareGroupDLQ| {
             let clusters = ClusterCache::default();
             let connections = ConnectionResolver::default();
-            find((&clusters, &connections), object, "c1", ("dlq.orders", Some(TOPIC_ID)), &[&new])
+            find(
+                (&clusters, &connections),
+                object,
+                "c1",
+                ("dlq.orders", Some(TOPIC_ID)),
+                &[&new],
+            )
         };
         assert_eq!(relations_of(&created_at(1, "orders", |_| {})), []);
-        let unknown = Relation::UnknownCluster { name: "shop/orders".into(), was_reconciled: false };
-        assert_eq!(relations_of(&created_at(1, "orders", mark_deleted)), [unknown]);
+        let unknown = Relation::UnknownCluster {
+            name: "shop/orders".into(),
+            was_reconciled: false,
+        };
+        assert_eq!(
+            relations_of(&created_at(1, "orders", mark_deleted)),
+            [unknown]
+        );
     }
 
     fn mark_deleted(object: &mut ShareGroupDLQ) {
@@ -191,10 +269,26 @@ mod tests {
     fn older_object_holds_group_until_gone() {
         let old = created_at(1, "orders", |_| {});
         let newer = created_at(2, "orders", |_| {});
-        assert_eq!((takes_precedence(&old, &newer), takes_precedence(&newer, &old)), (Some(true), Some(false)));
+        assert_eq!(
+            (
+                takes_precedence(&old, &newer),
+                takes_precedence(&newer, &old)
+            ),
+            (Some(true), Some(false))
+        );
         let old = created_at(1, "orders", mark_deleted);
-        assert_eq!((takes_precedence(&old, &newer), takes_precedence(&newer, &old)), (Some(true), Some(false)));
-        assert_eq!(takes_precedence(&old, &created_at(2, "orders", mark_deleted)), None, "both are being deleted");
+        assert_eq!(
+            (
+                takes_precedence(&old, &newer),
+                takes_precedence(&newer, &old)
+            ),
+            (Some(true), Some(false))
+        );
+        assert_eq!(
+            takes_precedence(&old, &created_at(2, "orders", mark_deleted)),
+            None,
+            "both are being deleted"
+        );
         let stalled = created_at(1, "orders", |object| {
             mark_deleted(object);
             let status = object.status.get_or_insert_default();
@@ -202,21 +296,48 @@ mod tests {
             let type_ = conditions::READY;
             let no = conditions::ConditionStatus::False;
             let now = now.expect("a time");
-            conditions::set(&mut status.conditions, type_, no, DlqReason::DeletionBlocked, "", None, &now);
+            conditions::set(
+                &mut status.conditions,
+                type_,
+                no,
+                DlqReason::DeletionBlocked,
+                "",
+                None,
+                &now,
+            );
         });
-        assert_eq!(takes_precedence(&stalled, &newer), None, "a blocked deletion does not hold the group");
+        assert_eq!(
+            takes_precedence(&stalled, &newer),
+            None,
+            "a blocked deletion does not hold the group"
+        );
     }
 
     #[test]
     fn topic_creator_precedes_oldest_adopter() {
         let old = created_at(1, "orders", ADOPTING);
         let newer = created_at(2, "carts", ADOPTING);
-        assert_eq!((takes_precedence(&old, &newer), takes_precedence(&newer, &old)), (Some(true), Some(false)));
+        assert_eq!(
+            (
+                takes_precedence(&old, &newer),
+                takes_precedence(&newer, &old)
+            ),
+            (Some(true), Some(false))
+        );
         let creator = created_at(3, "fees", |object| {
-            let topic = object.status.as_mut().and_then(|status| status.topic.as_mut());
+            let topic = object
+                .status
+                .as_mut()
+                .and_then(|status| status.topic.as_mut());
             topic.expect("a topic").origin = Some(TopicOrigin::Created);
         });
-        assert_eq!((takes_precedence(&creator, &old), takes_precedence(&old, &creator)), (Some(true), Some(false)));
+        assert_eq!(
+            (
+                takes_precedence(&creator, &old),
+                takes_precedence(&old, &creator)
+            ),
+            (Some(true), Some(false))
+        );
         assert_eq!(
             takes_precedence(&created_at(1, "orders", |_| {}), &newer),
             Some(false),

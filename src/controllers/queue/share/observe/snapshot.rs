@@ -3,7 +3,9 @@
 use super::cluster::ClusterInfo;
 use super::related_objects::Relation;
 use crate::connect::ConnectError;
-use crate::controllers::queue::common::observe::snapshot::{BacklogStats, Denials, Ownership, QueueState};
+use crate::controllers::queue::common::observe::snapshot::{
+    BacklogStats, Denials, Ownership, QueueState,
+};
 use crate::controllers::queue::common::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
 use crate::controllers::queue::common::strimzi::kafka_topic::KafkaTopic;
 use crate::controllers::queue::share::plan::Restores;
@@ -20,7 +22,8 @@ pub struct ShareQueueObservation {
     pub kafka: KafkaObservation,
     /// Other objects on the same cluster that use the same group or topic.
     pub relations: Vec<Relation>,
-    /// The cluster's share groups that have neither a dead-letter topic nor a ShareGroupDLQ, sorted.
+    /// The cluster's share groups that have neither a dead-letter topic nor a ShareGroupDLQ,
+    /// sorted.
     pub uncovered_groups: Vec<String>,
     pub schemas: SchemaHealth,
     pub recent: RecentActivity,
@@ -36,9 +39,11 @@ pub struct RecentActivity {
     pub topic_changed: bool,
     /// Whether Redrive changed the group so recently that brokers may still describe the old state.
     pub group_changed: bool,
-    /// The topic whose creation Kafka did not confirm. If a topic with this name appears, Redrive created it.
+    /// The topic whose creation Kafka did not confirm. If a topic with this name appears, Redrive
+    /// created it.
     pub unconfirmed_creation: Option<String>,
-    /// When the last observation of Kafka began that found no source topic recreated, in milliseconds since the epoch.
+    /// When the last observation of Kafka began that found no source topic recreated, in
+    /// milliseconds since the epoch.
     pub last_observed_at: Option<i64>,
     /// Whether the topic and group matched the current spec when they were last observed.
     pub in_sync: InSync,
@@ -56,7 +61,8 @@ pub enum KafkaObservation {
     /// The connection settings could not be resolved.
     NotConnected(ConnectError),
     Failed(Arc<AdminError>),
-    /// The brokers predate share groups, so they would reject the requests for the rest of the state.
+    /// The brokers predate share groups, so they would reject the requests for the rest of the
+    /// state.
     NoShareGroups,
     Reached(Box<KafkaState>),
 }
@@ -71,7 +77,8 @@ pub struct KafkaState {
     pub kafka_topic: Option<Result<KafkaTopicLookup, KafkaTopicError>>,
     /// Set if a namespace could not be searched, so that `kafka_topic` may have missed one.
     pub kafka_topic_search_error: Option<KafkaTopicError>,
-    /// The KafkaTopic that manages the topic. Looked up only when Redrive is about to alter the topic directly.
+    /// The KafkaTopic that manages the topic. Looked up only when Redrive is about to alter the
+    /// topic directly.
     pub managed_by: Option<Box<KafkaTopic>>,
     pub topic_configs: Option<Result<Configs, BrokerError>>,
     pub ownership: Ownership,
@@ -84,7 +91,8 @@ pub struct KafkaState {
     pub sources: BTreeSet<String>,
     /// The authorization error, if ACLs hide the source topics.
     pub hidden_sources: Option<String>,
-    /// The size limit, cleanup policy and retention of each source topic that can be described. The entry of a deleted topic is empty.
+    /// The size limit, cleanup policy and retention of each source topic that can be described. The
+    /// entry of a deleted topic is empty.
     pub source_configs: BTreeMap<String, Configs>,
     /// The ID of each source topic that can be described.
     pub source_ids: BTreeMap<String, TopicId>,
@@ -124,7 +132,8 @@ impl KafkaState {
     }
 }
 
-/// The groups that are configured to use the dead-letter topic, including those that no consumer has joined.
+/// The groups that are configured to use the dead-letter topic, including those that no consumer
+/// has joined.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicUsers {
     pub groups: BTreeSet<String>,

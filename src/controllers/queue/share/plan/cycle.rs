@@ -1,11 +1,16 @@
-//! Detects dead letters that return through other groups to a source topic or to the same dead-letter topic. A message that
-//! keeps failing would loop forever.
+//! Detects dead letters that return through other groups to a source topic or to the same
+//! dead-letter topic. A message that keeps failing would loop forever.
 
 use crate::controllers::queue::share::observe::dlq_routes::Route;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// Returns the shortest chain of groups that leads from `topic` to one of `sources` or back to `topic`.
-pub fn find<'r>(topic: &str, sources: &BTreeSet<String>, routes: &'r [Route]) -> Option<Vec<&'r Route>> {
+/// Returns the shortest chain of groups that leads from `topic` to one of `sources` or back to
+/// `topic`.
+pub fn find<'r>(
+    topic: &str,
+    sources: &BTreeSet<String>,
+    routes: &'r [Route],
+) -> Option<Vec<&'r Route>> {
     let mut reached_by = BTreeMap::<&str, (&Route, Option<&str>)>::new();
     let mut queue: VecDeque<Option<&str>> = [None].into();
     while let Some(from) = queue.pop_front() {
@@ -25,7 +30,10 @@ pub fn find<'r>(topic: &str, sources: &BTreeSet<String>, routes: &'r [Route]) ->
     None
 }
 
-fn path<'r>(to: &str, reached_by: &BTreeMap<&'r str, (&'r Route, Option<&'r str>)>) -> Vec<&'r Route> {
+fn path<'r>(
+    to: &str,
+    reached_by: &BTreeMap<&'r str, (&'r Route, Option<&'r str>)>,
+) -> Vec<&'r Route> {
     let mut path = vec![];
     let mut step = reached_by.get(to);
     while let Some((route, from)) = step {
@@ -42,27 +50,54 @@ mod tests {
 
     fn route(group: &str, reads: &[&str], to: &str) -> Route {
         let reads = reads.iter().map(|topic| (*topic).to_owned()).collect();
-        Route { group: group.into(), reads, dead_letter_topic: to.into() }
+        Route {
+            group: group.into(),
+            reads,
+            dead_letter_topic: to.into(),
+        }
     }
 
     #[test]
     fn finds_shortest_cycle_of_any_length() {
         let rows: [(&str, Vec<Route>, &[&str]); 8] = [
             ("nobody reads them", vec![route("b", &["x"], "orders")], &[]),
-            ("straight back", vec![route("b", &["dlq"], "orders")], &["b"]),
+            (
+                "straight back",
+                vec![route("b", &["dlq"], "orders")],
+                &["b"],
+            ),
             ("elsewhere", vec![route("b", &["dlq"], "dlq.b")], &[]),
-            ("two groups", vec![route("c", &["dlq.b"], "orders"), route("b", &["dlq"], "dlq.b")], &["b", "c"]),
+            (
+                "two groups",
+                vec![
+                    route("c", &["dlq.b"], "orders"),
+                    route("b", &["dlq"], "dlq.b"),
+                ],
+                &["b", "c"],
+            ),
             (
                 "the shortest",
-                vec![route("b", &["dlq"], "dlq.b"), route("c", &["dlq.b"], "orders"), route("d", &["dlq"], "orders")],
+                vec![
+                    route("b", &["dlq"], "dlq.b"),
+                    route("c", &["dlq.b"], "orders"),
+                    route("d", &["dlq"], "orders"),
+                ],
                 &["d"],
             ),
             (
                 "a cycle among other groups is ignored",
-                vec![route("b", &["dlq"], "dlq.b"), route("c", &["dlq.b"], "dlq.c"), route("d", &["dlq.c"], "dlq.b")],
+                vec![
+                    route("b", &["dlq"], "dlq.b"),
+                    route("c", &["dlq.b"], "dlq.c"),
+                    route("d", &["dlq.c"], "dlq.b"),
+                ],
                 &[],
             ),
-            ("a group reads its own dead letters", vec![route("b", &["dlq"], "dlq")], &["b"]),
+            (
+                "a group reads its own dead letters",
+                vec![route("b", &["dlq"], "dlq")],
+                &["b"],
+            ),
             (
                 "back to the dead-letter topic through two groups",
                 vec![route("b", &["dlq"], "dlq.b"), route("c", &["dlq.b"], "dlq")],
@@ -71,7 +106,13 @@ mod tests {
         ];
         for (name, routes, groups) in rows {
             let path = find("dlq", &["orders".to_owned()].into(), &routes).unwrap_or_default();
-            assert_eq!(path.iter().map(|route| route.group.as_str()).collect::<Vec<_>>(), groups, "{name}");
+            assert_eq!(
+                path.iter()
+                    .map(|route| route.group.as_str())
+                    .collect::<Vec<_>>(),
+                groups,
+                "{name}"
+            );
         }
     }
 }

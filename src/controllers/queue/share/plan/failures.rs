@@ -6,7 +6,8 @@ use crate::controllers::queue::common::strimzi::client::KafkaTopicError;
 use crate::controllers::queue::share::apply::error::ApplyError;
 use crate::kafka::admin::AdminError;
 
-/// Kafka's error code for an illegal topic name, or one that differs from another only in `.` and `_`.
+/// Kafka's error code for an illegal topic name, or one that differs from another only in `.` and
+/// `_`.
 const INVALID_TOPIC: i16 = 17;
 
 impl Checks {
@@ -15,16 +16,21 @@ impl Checks {
         match error {
             ApplyError::Kafka(error) => self.after_kafka_error(action, error),
             ApplyError::KafkaTopic(KafkaTopicError::Conflict { .. }) => self,
-            ApplyError::KafkaTopic(error @ KafkaTopicError::Forbidden { .. }) => {
-                Self { topic: Check::stalled(Reason::NotAuthorized, error.to_string()), ..self }
-            }
+            ApplyError::KafkaTopic(error @ KafkaTopicError::Forbidden { .. }) => Self {
+                topic: Check::stalled(Reason::NotAuthorized, error.to_string()),
+                ..self
+            },
             ApplyError::KafkaTopic(error @ KafkaTopicError::Unavailable { .. }) => {
                 let message = format!("{error}. Redrive will retry");
-                Self { topic: Check::progressing(Reason::TopicOperatorSilent, message), ..self }
+                Self {
+                    topic: Check::progressing(Reason::TopicOperatorSilent, message),
+                    ..self
+                }
             }
-            ApplyError::KafkaTopic(error) => {
-                Self { topic: Check::stalled(Reason::InvalidConfig, error.to_string()), ..self }
-            }
+            ApplyError::KafkaTopic(error) => Self {
+                topic: Check::stalled(Reason::InvalidConfig, error.to_string()),
+                ..self
+            },
         }
     }
 
@@ -34,7 +40,10 @@ impl Checks {
             (_, AdminError::TopicExists { .. } | AdminError::LeadersPending { .. }) => return self,
             (_, AdminError::CreationUnconfirmed { .. }) => {
                 let message = format!("{error}. Redrive will check whether the topic appears");
-                return Self { topic: Check::progressing(Reason::Creating, message), ..self };
+                return Self {
+                    topic: Check::progressing(Reason::Creating, message),
+                    ..self
+                };
             }
             (Reason::KafkaUnreachable | Reason::KafkaAuthFailed | Reason::SecretInvalid, _) => {
                 return self.disconnected(error);
@@ -48,11 +57,15 @@ impl Checks {
             }
             Some(broker_error) if broker_error.code == INVALID_TOPIC => Check::stalled(
                 Reason::InvalidTopicName,
-                format!("{error}. Delete this ShareGroupDLQ and create one with another spec.topic.name"),
+                format!(
+                    "{error}. Delete this ShareGroupDLQ and create one with another \
+                     spec.topic.name"
+                ),
             ),
-            _ if reason == Reason::InvalidConfig && action.concerns_topic() => {
-                Check::stalled(reason, format!("{error}. Correct or remove that setting in spec.topic"))
-            }
+            _ if reason == Reason::InvalidConfig && action.concerns_topic() => Check::stalled(
+                reason,
+                format!("{error}. Correct or remove that setting in spec.topic"),
+            ),
             _ => Check::stalled(reason, error.to_string()),
         };
         if action.concerns_topic() {
@@ -65,6 +78,11 @@ impl Checks {
 
     fn disconnected(self, error: &AdminError) -> Self {
         let unknown = Self::without_kafka(Check::kafka_error(error), self.kind, self.suspended);
-        Self { schemas: self.schemas, conflict: self.conflict, warnings: self.warnings, ..unknown }
+        Self {
+            schemas: self.schemas,
+            conflict: self.conflict,
+            warnings: self.warnings,
+            ..unknown
+        }
     }
 }

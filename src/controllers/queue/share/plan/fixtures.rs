@@ -1,15 +1,17 @@
 //! Test fixtures for objects and observations.
 
 use crate::api::ShareGroupDLQ;
-use crate::controllers::queue::common::observe::snapshot::{BacklogStats, OpenCount, OpenSummary, Ownership};
+use crate::controllers::queue::common::observe::snapshot::{
+    BacklogStats, OpenCount, OpenSummary, Ownership,
+};
 use crate::controllers::queue::share::observe::cluster::{ClusterInfo, ClusterInventory};
 use crate::controllers::queue::share::observe::snapshot::{
     KafkaObservation, KafkaState, RecentActivity, ShareQueueObservation,
 };
 use crate::kafka::TopicId;
 use crate::kafka::admin::{
-    Acl, AclOperation, AclPattern, AdminError, ConfigEntry, ConfigSource, Configs, Operations, Partition, Topic,
-    TopicLookup,
+    Acl, AclOperation, AclPattern, AdminError, ConfigEntry, ConfigSource, Configs, Operations,
+    Partition, Topic, TopicLookup,
 };
 use crate::kafka::config;
 use crate::kafka::share_groups::GroupKind;
@@ -32,15 +34,34 @@ pub fn object() -> ShareGroupDLQ {
 }
 
 pub fn configs(entries: &[(&str, &str)]) -> Configs {
-    let entry = |value: &str| ConfigEntry { value: Some(value.into()), is_default: false, source: ConfigSource::Topic };
-    Configs(entries.iter().map(|(name, value)| ((*name).to_owned(), entry(value))).collect())
+    let entry = |value: &str| ConfigEntry {
+        value: Some(value.into()),
+        is_default: false,
+        source: ConfigSource::Topic,
+    };
+    Configs(
+        entries
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), entry(value)))
+            .collect(),
+    )
 }
 
 /// Returns the topic `dlq.orders` with two partitions of two replicas.
 pub fn topic() -> Topic {
-    let partition = |id| Partition { id, leader: Some(1), replicas: vec![1, 2], isr: vec![1, 2] };
+    let partition = |id| Partition {
+        id,
+        leader: Some(1),
+        replicas: vec![1, 2],
+        isr: vec![1, 2],
+    };
     let operations = Operations::default();
-    Topic { name: "dlq.orders".into(), id: TOPIC_ID, partitions: vec![partition(0), partition(1)], operations }
+    Topic {
+        name: "dlq.orders".into(),
+        id: TOPIC_ID,
+        partitions: vec![partition(0), partition(1)],
+        operations,
+    }
 }
 
 /// Returns ACLs that give `users` ClusterAction and no access to any topic.
@@ -57,7 +78,11 @@ pub fn broker_acls(users: &[&str]) -> BrokerAcls {
 
 /// Returns a two-broker cluster whose state matches [`object`].
 pub fn kafka() -> KafkaState {
-    let broker = || BrokerSettings { prefix: "dlq.".into(), max_message_bytes: Some(1500), ..Default::default() };
+    let broker = || BrokerSettings {
+        prefix: "dlq.".into(),
+        max_message_bytes: Some(1500),
+        ..Default::default()
+    };
     let cluster = ClusterInfo {
         id: "c1".into(),
         share_version: 2,
@@ -76,15 +101,24 @@ pub fn kafka() -> KafkaState {
         kafka_topic: None,
         kafka_topic_search_error: None,
         managed_by: None,
-        topic_configs: Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), (config::CLEANUP, "delete")]))),
+        topic_configs: Some(Ok(configs(&[
+            (config::DLQ_ENABLED, "true"),
+            (config::CLEANUP, "delete"),
+        ]))),
         ownership: Ownership::Unknown,
         topic_users: None,
-        group_configs: Ok(configs(&[(config::TOPIC_NAME, "dlq.orders"), (config::COPY_RECORD, "false")])),
+        group_configs: Ok(configs(&[
+            (config::TOPIC_NAME, "dlq.orders"),
+            (config::COPY_RECORD, "false"),
+        ])),
         group_config_error: None,
         sources: ["orders".to_owned()].into(),
         hidden_sources: None,
-        source_configs: [("orders".to_owned(), configs(&[(config::MAX_MESSAGE, "1000"), (config::RETENTION, "1000")]))]
-            .into(),
+        source_configs: [(
+            "orders".to_owned(),
+            configs(&[(config::MAX_MESSAGE, "1000"), (config::RETENTION, "1000")]),
+        )]
+        .into(),
         source_ids: [("orders".to_owned(), SOURCE_ID)].into(),
         source_denials: Default::default(),
         prerequisites: Some(Arc::default()),
@@ -92,7 +126,11 @@ pub fn kafka() -> KafkaState {
             messages: 40,
             spans: vec![],
             open: OpenCount::Counted {
-                summary: OpenSummary { count: 30, oldest_failure: Some(2_000), ..OpenSummary::default() },
+                summary: OpenSummary {
+                    count: 30,
+                    oldest_failure: Some(2_000),
+                    ..OpenSummary::default()
+                },
                 is_provisional: false,
             },
             oldest: Some(1_001),
@@ -120,8 +158,14 @@ pub fn in_sync() -> ShareQueueObservation {
 }
 
 pub fn unreachable() -> ShareQueueObservation {
-    let error = AdminError::Unreachable { address: "kafka:9092".into(), reason: "connection refused".into() };
-    ShareQueueObservation { kafka: KafkaObservation::Failed(Arc::new(error)), ..in_sync() }
+    let error = AdminError::Unreachable {
+        address: "kafka:9092".into(),
+        reason: "connection refused".into(),
+    };
+    ShareQueueObservation {
+        kafka: KafkaObservation::Failed(Arc::new(error)),
+        ..in_sync()
+    }
 }
 
 /// Returns a cluster that auto-creates dead-letter topics and has none yet.
@@ -130,8 +174,14 @@ pub fn without_topic() -> ShareQueueObservation {
     kafka.topic = TopicLookup::Missing;
     kafka.topic_configs = None;
     kafka.backlog = None;
-    kafka.group_configs = Ok(configs(&[(config::TOPIC_NAME, ""), (config::COPY_RECORD, "false")]));
+    kafka.group_configs = Ok(configs(&[
+        (config::TOPIC_NAME, ""),
+        (config::COPY_RECORD, "false"),
+    ]));
     let cluster = Arc::make_mut(&mut kafka.cluster);
-    cluster.brokers.values_mut().for_each(|broker| broker.auto_create = true);
+    cluster
+        .brokers
+        .values_mut()
+        .for_each(|broker| broker.auto_create = true);
     observed(kafka)
 }

@@ -19,14 +19,21 @@ pub fn plan(
     hold: Option<&Hold>,
 ) -> (Check, Vec<Action>) {
     let group = &object.spec.group_id;
-    if let Some(kind) = kafka.cluster.groups.get(group).filter(|kind| **kind != GroupKind::Share) {
+    if let Some(kind) = kafka
+        .cluster
+        .groups
+        .get(group)
+        .filter(|kind| **kind != GroupKind::Share)
+    {
         return (not_a_share_group(group, kind), vec![]);
     }
     let configs = match &kafka.group_configs {
         Ok(configs) => configs,
         Err(broker_error) => return (unreadable(group, broker_error), vec![]),
     };
-    if let Some(invalid) = config_validation::check_syntax("spec.groupConfig", &object.spec.group_config) {
+    if let Some(invalid) =
+        config_validation::check_syntax("spec.groupConfig", &object.spec.group_config)
+    {
         return (invalid, vec![]);
     }
     if let Some(broker_error) = &kafka.group_config_error {
@@ -38,48 +45,85 @@ pub fn plan(
         return (enforced(object), vec![]);
     }
     let drift = was_in_sync(object, observed, conditions::GROUP_CONFIGURED);
-    // A topic that is only being reconfigured still accepts dead letters, so correcting group drift need not wait for it. An
-    // under-replicated topic still accepts them on its healthy partitions.
-    let topic_is_usable =
-        topic.is_true() || topic.reason == Reason::UnderReplicated || (drift && topic.reason == Reason::Changing);
+    // A topic that is only being reconfigured still accepts dead letters, so correcting group drift
+    // need not wait for it. An under-replicated topic still accepts them on its healthy partitions.
+    let topic_is_usable = topic.is_true()
+        || topic.reason == Reason::UnderReplicated
+        || (drift && topic.reason == Reason::Changing);
     if let Some(blocker) = blocked(&diff, topic, topic_is_usable, hold) {
         return (blocker, vec![]);
     }
     if observed.recent.group_changed {
         return (enforced(object), vec![]);
     }
-    let check = if drift { corrected(group, &diff) } else { enforced(object) };
-    (check, vec![Action::AlterGroup { group: group.clone(), changes: diff, drift }])
+    let check = if drift {
+        corrected(group, &diff)
+    } else {
+        enforced(object)
+    };
+    (
+        check,
+        vec![Action::AlterGroup {
+            group: group.clone(),
+            changes: diff,
+            drift,
+        }],
+    )
 }
 
-fn desired_configs<'a>(object: &'a ShareGroupDLQ, topic: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
-    let copy_records = if object.spec.copy_records { "true" } else { "false" };
-    spec_configs(object).chain([(config::TOPIC_NAME, topic), (config::COPY_RECORD, copy_records)])
+fn desired_configs<'a>(
+    object: &'a ShareGroupDLQ,
+    topic: &'a str,
+) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let copy_records = if object.spec.copy_records {
+        "true"
+    } else {
+        "false"
+    };
+    spec_configs(object).chain([
+        (config::TOPIC_NAME, topic),
+        (config::COPY_RECORD, copy_records),
+    ])
 }
 
-/// Returns the valid entries of `spec.groupConfig`. Invalid ones never reach Kafka, as some could redirect dead letters.
+/// Returns the valid entries of `spec.groupConfig`. Invalid ones never reach Kafka, as some could
+/// redirect dead letters.
 fn spec_configs(object: &ShareGroupDLQ) -> impl Iterator<Item = (&str, &str)> {
     config_values::valid_entries(&object.spec.group_config)
 }
 
 /// Returns the configs that were removed from the spec but are still set.
-fn stale_configs<'a>(object: &'a ShareGroupDLQ, configs: &'a Configs) -> impl Iterator<Item = &'a str> {
-    config_values::removed_names(tracked_configs(object), &object.spec.group_config).filter(|name| configs.is_set(name))
+fn stale_configs<'a>(
+    object: &'a ShareGroupDLQ,
+    configs: &'a Configs,
+) -> impl Iterator<Item = &'a str> {
+    config_values::removed_names(tracked_configs(object), &object.spec.group_config)
+        .filter(|name| configs.is_set(name))
 }
 
 fn tracked_configs(object: &ShareGroupDLQ) -> &[String] {
-    object.status.as_ref().map_or(&[], |status| &status.group_configs)
+    object
+        .status
+        .as_ref()
+        .map_or(&[], |status| &status.group_configs)
 }
 
-/// Returns the extra configs that were set for the object: those in the status, plus those that already match the spec, in
-/// case the operator crashed before writing the status.
-pub fn owned_configs<'a>(object: &'a ShareGroupDLQ, configs: &'a Configs) -> impl Iterator<Item = &'a str> {
+/// Returns the extra configs that were set for the object: those in the status, plus those that
+/// already match the spec, in case the operator crashed before writing the status.
+pub fn owned_configs<'a>(
+    object: &'a ShareGroupDLQ,
+    configs: &'a Configs,
+) -> impl Iterator<Item = &'a str> {
     let is_set = |(name, value): &(&str, &str)| changes(configs, [(*name, *value)]).is_empty();
-    tracked_configs(object).iter().map(String::as_str).chain(spec_configs(object).filter(is_set).map(|(name, _)| name))
+    tracked_configs(object)
+        .iter()
+        .map(String::as_str)
+        .chain(spec_configs(object).filter(is_set).map(|(name, _)| name))
 }
 
-/// Returns the config names to track in the status after the actions, so that later removals from the spec can be detected.
-/// Returns `None` to keep the current list while the group does not match the spec.
+/// Returns the config names to track in the status after the actions, so that later removals from
+/// the spec can be detected. Returns `None` to keep the current list while the group does not match
+/// the spec.
 pub fn configs_to_track(
     object: &ShareGroupDLQ,
     kafka: &KafkaState,
@@ -94,20 +138,31 @@ pub fn configs_to_track(
         Action::AlterGroup { changes, .. } => Some(changes),
         _ => None,
     });
-    let reset: BTreeSet<_> =
-        changes.flatten().filter(|change| change.value.is_none()).map(|c| c.name.as_str()).collect();
+    let reset: BTreeSet<_> = changes
+        .flatten()
+        .filter(|change| change.value.is_none())
+        .map(|c| c.name.as_str())
+        .collect();
     let remaining = stale_configs(object, configs).filter(|name| !reset.contains(name));
-    let names: BTreeSet<_> = spec_configs(object).map(|(name, _)| name).chain(remaining).collect();
+    let names: BTreeSet<_> = spec_configs(object)
+        .map(|(name, _)| name)
+        .chain(remaining)
+        .collect();
     Some(names.into_iter().map(str::to_owned).collect())
 }
 
 /// Returns the names of the group configs that the object sets or used to set.
 pub fn group_keys(object: &ShareGroupDLQ) -> BTreeSet<&str> {
-    let names = spec_configs(object).map(|(name, _)| name).chain(tracked_configs(object).iter().map(String::as_str));
-    names.chain([config::TOPIC_NAME, config::COPY_RECORD]).collect()
+    let names = spec_configs(object)
+        .map(|(name, _)| name)
+        .chain(tracked_configs(object).iter().map(String::as_str));
+    names
+        .chain([config::TOPIC_NAME, config::COPY_RECORD])
+        .collect()
 }
 
-/// Returns the pending changes from `spec.groupConfig`. Kafka validates them in a dry run before anything is created.
+/// Returns the pending changes from `spec.groupConfig`. Kafka validates them in a dry run before
+/// anything is created.
 pub fn changes_to_validate(object: &ShareGroupDLQ, configs: &Configs) -> Vec<ConfigChange> {
     changes(configs, spec_configs(object))
 }
@@ -115,43 +170,55 @@ pub fn changes_to_validate(object: &ShareGroupDLQ, configs: &Configs) -> Vec<Con
 fn rejected(group: &str, broker_error: &BrokerError) -> Check {
     if broker_error.is_not_authorized() {
         let message = format!(
-            "the operator is not allowed to change the configs of group {group}. Grant it AlterConfigs on the group"
+            "the operator is not allowed to change the configs of group {group}. Grant it \
+             AlterConfigs on the group"
         );
         return Check::stalled(Reason::NotAuthorized, message);
     }
-    let message =
-        format!("Kafka rejected spec.groupConfig for group {group}: {broker_error}. Correct or remove that config");
+    let message = format!(
+        "Kafka rejected spec.groupConfig for group {group}: {broker_error}. Correct or remove \
+         that config"
+    );
     Check::stalled(Reason::InvalidConfig, message)
 }
 
 fn not_a_share_group(group: &str, kind: &GroupKind) -> Check {
     let message = format!(
-        "{group} is a group of type {kind:?}, and only share groups have dead letters. Give the share consumers \
-         their own group.id, and create a new ShareGroupDLQ for it"
+        "{group} is a group of type {kind:?}, and only share groups have dead letters. Give the \
+         share consumers their own group.id, and create a new ShareGroupDLQ for it"
     );
     Check::stalled(Reason::NotAShareGroup, message)
 }
 
 fn unreadable(group: &str, broker_error: &BrokerError) -> Check {
     if broker_error.is_retriable() {
-        let message =
-            format!("Kafka did not describe the configs of group {group}: {broker_error}. Redrive will retry");
+        let message = format!(
+            "Kafka did not describe the configs of group {group}: {broker_error}. Redrive will \
+             retry"
+        );
         return Check::progressing(Reason::KafkaRefused, message);
     }
     if !broker_error.is_not_authorized() {
-        return Check::not_supported(format!("it refuses to describe the configs of group {group} ({broker_error})"));
+        return Check::not_supported(format!(
+            "it refuses to describe the configs of group {group} ({broker_error})"
+        ));
     }
     let message = format!(
-        "the operator is not allowed to read the configs of group {group}. Grant it DescribeConfigs and AlterConfigs on the group"
+        "the operator is not allowed to read the configs of group {group}. Grant it \
+         DescribeConfigs and AlterConfigs on the group"
     );
     Check::stalled(Reason::NotAuthorized, message)
 }
 
-/// A drift correction stays in the condition until the spec changes, because its Event may expire before a user sees it.
+/// A drift correction stays in the condition until the spec changes, because its Event may expire
+/// before a user sees it.
 fn enforced(object: &ShareGroupDLQ) -> Check {
     let before = conditions::find(object.conditions(), conditions::GROUP_CONFIGURED);
     let is_current = |before: &&Condition| before.observed_generation == object.metadata.generation;
-    match before.filter(|before| before.reason == "DriftCorrected").filter(is_current) {
+    match before
+        .filter(|before| before.reason == "DriftCorrected")
+        .filter(is_current)
+    {
         Some(before) => Check::passed(Reason::DriftCorrected, before.message.clone()),
         None => Check::passed(Reason::Enforced, "the group's configs match the spec"),
     }
@@ -167,19 +234,33 @@ fn corrected(group: &str, diff: &[ConfigChange]) -> Check {
     )
 }
 
-fn blocked(diff: &[ConfigChange], topic: &Check, topic_is_usable: bool, hold: Option<&Hold>) -> Option<Check> {
+fn blocked(
+    diff: &[ConfigChange],
+    topic: &Check,
+    topic_is_usable: bool,
+    hold: Option<&Hold>,
+) -> Option<Check> {
     match hold {
         Some(Hold::Conflict(older)) => {
             let message = format!("the group's configs are managed by {older}, which is older");
             Some(Check::stalled(Reason::ResourceConflict, message))
         }
         Some(Hold::Suspended) => {
-            let message = format!("will be set once spec.suspend is false: {}", format_changes(diff));
+            let message = format!(
+                "will be set once spec.suspend is false: {}",
+                format_changes(diff)
+            );
             Some(Check::stalled(Reason::Suspended, message))
         }
         None if !topic_is_usable => {
-            let message = format!("will be set once the topic is ready: {}", format_changes(diff));
-            Some(Check { health: topic.health, ..Check::progressing(Reason::WaitingForTopic, message) })
+            let message = format!(
+                "will be set once the topic is ready: {}",
+                format_changes(diff)
+            );
+            Some(Check {
+                health: topic.health,
+                ..Check::progressing(Reason::WaitingForTopic, message)
+            })
         }
         None => None,
     }

@@ -9,12 +9,24 @@ use redrive_core::queue::loss::{self, Loss, LossCause, LossInputs};
 
 /// Returns the loss with this cause, given the topic's current configs.
 pub fn with_cause(cause: LossCause, object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Loss> {
-    after_changes(&[], object, kafka).into_iter().find(|loss| loss.cause == cause)
+    after_changes(&[], object, kafka)
+        .into_iter()
+        .find(|loss| loss.cause == cause)
 }
 
-/// Returns the losses that would remain after applying `changes` to the topic and pointing the group at it.
-pub fn after_changes(changes: &[ConfigChange], object: &ShareGroupDLQ, kafka: &KafkaState) -> Vec<Loss> {
-    let configs = kafka.topic_configs.clone().and_then(Result::ok).unwrap_or_default().with_changes(changes);
+/// Returns the losses that would remain after applying `changes` to the topic and pointing the
+/// group at it.
+pub fn after_changes(
+    changes: &[ConfigChange],
+    object: &ShareGroupDLQ,
+    kafka: &KafkaState,
+) -> Vec<Loss> {
+    let configs = kafka
+        .topic_configs
+        .clone()
+        .and_then(Result::ok)
+        .unwrap_or_default()
+        .with_changes(changes);
     loss::losses(&LossInputs {
         share_version: kafka.cluster.share_version,
         brokers: &kafka.cluster.brokers,
@@ -34,17 +46,24 @@ pub fn fixable_in_spec(loss: &Loss) -> Option<(&'static str, Check)> {
         LossCause::SizeLimitTooSmall => (config::MAX_MESSAGE, Reason::MessageSizeTooSmall),
         _ => return None,
     };
-    let alternative =
-        "Alternatively, set it in spec.topic.config, with spec.topic.adopt true if Redrive did not create the topic";
-    Some((name, Check::stalled(reason, format!("{loss}\n{alternative}"))))
+    let alternative = "Alternatively, set it in spec.topic.config, with spec.topic.adopt true if \
+                       Redrive did not create the topic";
+    Some((
+        name,
+        Check::stalled(reason, format!("{loss}\n{alternative}")),
+    ))
 }
 
-/// Checks for losses on a topic that matches the spec. Losses inferred from ACLs are uncertain, so they are only warnings.
+/// Checks for losses on a topic that matches the spec. Losses inferred from ACLs are uncertain, so
+/// they are only warnings.
 pub fn remaining(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Check> {
-    after_changes(&[], object, kafka).iter().find_map(|loss| match loss.cause {
-        LossCause::BelowMinInSync | LossCause::NoLeader => {
-            Some(Check::progressing(Reason::UnderReplicated, loss.to_string()))
-        }
-        _ => fixable_in_spec(loss).map(|(_, check)| check),
-    })
+    after_changes(&[], object, kafka)
+        .iter()
+        .find_map(|loss| match loss.cause {
+            LossCause::BelowMinInSync | LossCause::NoLeader => Some(Check::progressing(
+                Reason::UnderReplicated,
+                loss.to_string(),
+            )),
+            _ => fixable_in_spec(loss).map(|(_, check)| check),
+        })
 }

@@ -1,4 +1,5 @@
-//! Table-driven tests of the planner. Each row changes a healthy fixture and states the expected plan and conditions.
+//! Table-driven tests of the planner. Each row changes a healthy fixture and states the expected
+//! plan and conditions.
 
 mod common_status;
 mod states;
@@ -63,7 +64,11 @@ fn action_names(actions: &[Action]) -> Vec<&'static str> {
 }
 
 fn status_of(plan: &Plan, type_: &str) -> Option<ConditionStatus> {
-    plan.checks.conditions().iter().find(|condition| condition.type_ == type_).map(|condition| condition.status)
+    plan.checks
+        .conditions()
+        .iter()
+        .find(|condition| condition.type_ == type_)
+        .map(|condition| condition.status)
 }
 
 fn missing(kafka: &mut KafkaState) {
@@ -73,11 +78,17 @@ fn missing(kafka: &mut KafkaState) {
 }
 
 fn enable_auto_create(kafka: &mut KafkaState) {
-    Arc::make_mut(&mut kafka.cluster).brokers.values_mut().for_each(|broker| broker.auto_create = true);
+    Arc::make_mut(&mut kafka.cluster)
+        .brokers
+        .values_mut()
+        .for_each(|broker| broker.auto_create = true);
 }
 
 fn broker_error() -> BrokerError {
-    BrokerError { code: 29, message: String::new() }
+    BrokerError {
+        code: 29,
+        message: String::new(),
+    }
 }
 
 /// Records in the status that Redrive created the topic.
@@ -85,7 +96,12 @@ fn mark_created(object: &mut ShareGroupDLQ) {
     let status = object.status.get_or_insert_default();
     let id = Some(TOPIC_ID.to_string());
     let origin = Some(TopicOrigin::Created);
-    status.topic = Some(TopicStatus { name: "dlq.orders".into(), id, origin, ..Default::default() });
+    status.topic = Some(TopicStatus {
+        name: "dlq.orders".into(),
+        id,
+        origin,
+        ..Default::default()
+    });
 }
 
 /// Records in the status that the object was Ready for the current spec.
@@ -93,15 +109,33 @@ fn was_ready(object: &mut ShareGroupDLQ) {
     let now = crate::api::Time(jiff::Timestamp::UNIX_EPOCH);
     let generation = object.metadata.generation;
     let conditions = &mut object.status.get_or_insert_default().conditions;
-    for type_ in [conditions::TOPIC_READY, conditions::GROUP_CONFIGURED, conditions::READY] {
-        conditions::set(conditions, type_, ConditionStatus::True, "Enforced", "", generation, &now);
+    for type_ in [
+        conditions::TOPIC_READY,
+        conditions::GROUP_CONFIGURED,
+        conditions::READY,
+    ] {
+        conditions::set(
+            conditions,
+            type_,
+            ConditionStatus::True,
+            "Enforced",
+            "",
+            generation,
+            &now,
+        );
     }
 }
 
 fn with_replicas(kafka: &mut KafkaState, replicas: &[i32]) {
-    let partition = |partition: Partition| Partition { replicas: replicas.to_vec(), ..partition };
+    let partition = |partition: Partition| Partition {
+        replicas: replicas.to_vec(),
+        ..partition
+    };
     let partitions = topic().partitions.into_iter().map(partition).collect();
-    kafka.topic = TopicLookup::Found(Topic { partitions, ..topic() });
+    kafka.topic = TopicLookup::Found(Topic {
+        partitions,
+        ..topic()
+    });
 }
 
 /// Applies `degrade` to the second partition and sets `min.insync.replicas`.
@@ -109,15 +143,25 @@ fn with_degraded_partition(kafka: &mut KafkaState, degrade: fn(&mut Partition), 
     let mut degraded = topic();
     degrade(&mut degraded.partitions[1]);
     kafka.topic = TopicLookup::Found(degraded);
-    kafka.topic_configs = Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), (config::MIN_IN_SYNC, min_isr)])));
+    kafka.topic_configs = Some(Ok(configs(&[
+        (config::DLQ_ENABLED, "true"),
+        (config::MIN_IN_SYNC, min_isr),
+    ])));
 }
 
 /// Replaces Redrive's topic with a recreated one that lacks a config from the spec.
 fn replaced(object: &mut ShareGroupDLQ, kafka: &mut KafkaState, set: &[(&str, &str)]) {
     mark_created(object);
     enable_auto_create(kafka);
-    object.spec.topic.config.insert("retention.ms".into(), "1000".into());
-    kafka.topic = TopicLookup::Found(Topic { id: TopicId::from_u128(0xd2), ..topic() });
+    object
+        .spec
+        .topic
+        .config
+        .insert("retention.ms".into(), "1000".into());
+    kafka.topic = TopicLookup::Found(Topic {
+        id: TopicId::from_u128(0xd2),
+        ..topic()
+    });
     kafka.topic_configs = Some(Ok(configs(set)));
 }
 
@@ -126,7 +170,10 @@ fn disable_dlq(kafka: &mut KafkaState) {
 }
 
 fn drifted(kafka: &mut KafkaState) {
-    kafka.group_configs = Ok(configs(&[(config::TOPIC_NAME, ""), (config::COPY_RECORD, "false")]));
+    kafka.group_configs = Ok(configs(&[
+        (config::TOPIC_NAME, ""),
+        (config::COPY_RECORD, "false"),
+    ]));
 }
 
 #[test]
@@ -135,7 +182,12 @@ fn each_state_has_expected_reason_actions_and_message() {
         let (object, observed) = scenario(row.change);
         let plan = plan(&object, &observed);
         let ready = plan.checks.ready();
-        assert_eq!((ready.reason, action_names(&plan.actions).as_slice()), (row.reason, row.actions), "{}", row.name);
+        assert_eq!(
+            (ready.reason, action_names(&plan.actions).as_slice()),
+            (row.reason, row.actions),
+            "{}",
+            row.name
+        );
         assert!(
             ready.message.contains(row.message_fragment),
             "{}: {:?} does not contain {:?}",
@@ -144,7 +196,12 @@ fn each_state_has_expected_reason_actions_and_message() {
             row.message_fragment
         );
         let stalled = ConditionStatus::from(row.stalled);
-        assert_eq!(status_of(&plan, conditions::STALLED), Some(stalled), "{}", row.name);
+        assert_eq!(
+            status_of(&plan, conditions::STALLED),
+            Some(stalled),
+            "{}",
+            row.name
+        );
     }
 }
 
@@ -154,7 +211,12 @@ fn ready_and_kstatus_never_contradict() {
         let (object, observed) = scenario(row.change);
         let plan = plan(&object, &observed);
         let is = |type_| status_of(&plan, type_) == Some(ConditionStatus::True);
-        let active = [conditions::READY, conditions::STALLED, conditions::RECONCILING].map(is);
+        let active = [
+            conditions::READY,
+            conditions::STALLED,
+            conditions::RECONCILING,
+        ]
+        .map(is);
         let is_suspended = object.spec.suspend && !is(conditions::READY);
         assert_eq!(
             active.iter().filter(|is_true| **is_true).count(),
@@ -183,7 +245,12 @@ fn suspended_object_has_no_actions() {
         object.spec.suspend = true;
         let plan = plan(&object, &observed);
         assert_eq!(action_names(&plan.actions), [""; 0], "{}", row.name);
-        assert_eq!(status_of(&plan, conditions::SUSPENDED), Some(ConditionStatus::True), "{}", row.name);
+        assert_eq!(
+            status_of(&plan, conditions::SUSPENDED),
+            Some(ConditionStatus::True),
+            "{}",
+            row.name
+        );
         assert_ne!(plan.requeue, Requeue::Soon, "{}", row.name);
     }
 }
@@ -192,8 +259,17 @@ fn suspended_object_has_no_actions() {
 fn recent_change_is_not_repeated() {
     for row in rows() {
         let (object, mut observed) = scenario(row.change);
-        observed.recent = RecentActivity { topic_changed: true, group_changed: true, ..RecentActivity::default() };
-        assert_eq!(action_names(&plan(&object, &observed).actions), [""; 0], "{}", row.name);
+        observed.recent = RecentActivity {
+            topic_changed: true,
+            group_changed: true,
+            ..RecentActivity::default()
+        };
+        assert_eq!(
+            action_names(&plan(&object, &observed).actions),
+            [""; 0],
+            "{}",
+            row.name
+        );
     }
 }
 
@@ -212,7 +288,10 @@ fn group_drift_is_corrected_before_topic_changes() {
         drifted(kafka);
         object.spec.topic.partitions = Some(6);
     });
-    assert_eq!(action_names(&plan(&object, &observed).actions), ["group drift", "grow"]);
+    assert_eq!(
+        action_names(&plan(&object, &observed).actions),
+        ["group drift", "grow"]
+    );
 }
 
 #[test]
@@ -223,7 +302,10 @@ fn offline_partition_does_not_block_group_correction() {
         with_degraded_partition(kafka, |partition| partition.leader = None, "1");
     });
     let plan = plan(&object, &observed);
-    assert_eq!((action_names(&plan.actions).as_slice(), plan.requeue), (&["group drift"][..], Requeue::AwaitExternal));
+    assert_eq!(
+        (action_names(&plan.actions).as_slice(), plan.requeue),
+        (&["group drift"][..], Requeue::AwaitExternal)
+    );
 }
 
 #[test]
@@ -248,9 +330,16 @@ fn change_during_outage_counts_as_drift() {
     for condition in &mut object.status.as_mut().expect("a status").conditions {
         condition.status = "Unknown".into();
     }
-    assert_eq!(action_names(&plan(&object, &observed).actions), ["group"], "it may never have matched the spec");
+    assert_eq!(
+        action_names(&plan(&object, &observed).actions),
+        ["group"],
+        "it may never have matched the spec"
+    );
     observed.recent.in_sync.group = true;
-    assert_eq!(action_names(&plan(&object, &observed).actions), ["group drift"]);
+    assert_eq!(
+        action_names(&plan(&object, &observed).actions),
+        ["group drift"]
+    );
 }
 
 #[test]
@@ -258,13 +347,25 @@ fn new_topic_matches_spec_and_is_dlq_enabled() {
     let mut object = object();
     object.spec.topic.partitions = Some(6);
     object.spec.topic.replication_factor = Some(3);
-    object.spec.topic.config.insert("retention.ms".into(), "1000".into());
+    object
+        .spec
+        .topic
+        .config
+        .insert("retention.ms".into(), "1000".into());
     let plan = plan(&object, &without_topic());
-    let [Action::CreateTopic(new)] = plan.actions.as_slice() else { panic!("{:?}", plan.actions) };
+    let [Action::CreateTopic(new)] = plan.actions.as_slice() else {
+        panic!("{:?}", plan.actions)
+    };
     let configs = [(config::DLQ_ENABLED, "true"), ("retention.ms", "1000")];
     let configs = configs.map(|(name, value)| (name.to_owned(), value.to_owned()));
-    assert_eq!((new.partitions, new.replication_factor, &new.configs), (Some(6), Some(3), &configs.into()));
-    assert_eq!((plan.requeue, plan.topic), (Requeue::Soon, StatusUpdate::Clear));
+    assert_eq!(
+        (new.partitions, new.replication_factor, &new.configs),
+        (Some(6), Some(3), &configs.into())
+    );
+    assert_eq!(
+        (plan.requeue, plan.topic),
+        (Requeue::Soon, StatusUpdate::Clear)
+    );
 }
 
 #[test]
@@ -274,13 +375,22 @@ fn new_topic_fits_payloads_and_headers() {
         object.spec.copy_records = true;
         change(&mut object);
         let plan = plan(&object, &without_topic());
-        let [Action::CreateTopic(new)] = plan.actions.as_slice() else { panic!("{:?}", plan.actions) };
+        let [Action::CreateTopic(new)] = plan.actions.as_slice() else {
+            panic!("{:?}", plan.actions)
+        };
         new.configs.get(config::MAX_MESSAGE).cloned()
     };
     // The brokers' own limit is 1500, that of the source 1000.
     assert_eq!(limit(|_| {}).as_deref(), Some("3548"));
-    let explicit =
-        |object: &mut ShareGroupDLQ| drop(object.spec.topic.config.insert(config::MAX_MESSAGE.into(), "999".into()));
+    let explicit = |object: &mut ShareGroupDLQ| {
+        drop(
+            object
+                .spec
+                .topic
+                .config
+                .insert(config::MAX_MESSAGE.into(), "999".into()),
+        )
+    };
     assert_eq!(limit(explicit).as_deref(), Some("999"));
     assert_eq!(limit(|object| object.spec.copy_records = false), None);
 }
@@ -293,54 +403,103 @@ fn ownership_is_recorded_once() {
             Action::RecordOwnership { adopted, .. } => Some(adopted),
             other => panic!("{other:?}"),
         };
-        plan(&object, &observed).actions.into_iter().find_map(recorded)
+        plan(&object, &observed)
+            .actions
+            .into_iter()
+            .find_map(recorded)
     };
-    assert_eq!(recorded(|_, kafka| kafka.ownership = Ownership::NotRecorded), None, "the topic is pre-existing");
+    assert_eq!(
+        recorded(|_, kafka| kafka.ownership = Ownership::NotRecorded),
+        None,
+        "the topic is pre-existing"
+    );
     fn owned(object: &mut ShareGroupDLQ, ownership: Ownership, kafka: &mut KafkaState) {
         mark_created(object);
         kafka.ownership = ownership;
     }
-    assert_eq!(recorded(|object, kafka| owned(object, Ownership::NotRecorded, kafka)), Some(false));
-    assert_eq!(recorded(|object, kafka| owned(object, Ownership::Created, kafka)), None);
-    assert_eq!(recorded(|object, kafka| owned(object, Ownership::Unknown, kafka)), None, "the ledger is unavailable");
+    assert_eq!(
+        recorded(|object, kafka| owned(object, Ownership::NotRecorded, kafka)),
+        Some(false)
+    );
+    assert_eq!(
+        recorded(|object, kafka| owned(object, Ownership::Created, kafka)),
+        None
+    );
+    assert_eq!(
+        recorded(|object, kafka| owned(object, Ownership::Unknown, kafka)),
+        None,
+        "the ledger is unavailable"
+    );
     let lost = |object: &mut ShareGroupDLQ, kafka: &mut KafkaState| {
         owned(object, Ownership::NotRecorded, kafka);
-        let broker = BrokerStatus { ledger_topic_id: Some(TOPIC_ID.to_string()), ..Default::default() };
+        let broker = BrokerStatus {
+            ledger_topic_id: Some(TOPIC_ID.to_string()),
+            ..Default::default()
+        };
         object.status.get_or_insert_default().broker = Some(broker);
     };
-    assert_eq!(recorded(lost), None, "a lost ledger is not silently recreated");
+    assert_eq!(
+        recorded(lost),
+        None,
+        "a lost ledger is not silently recreated"
+    );
 }
 
 #[test]
 fn shared_topic_is_not_inherited_from_ledger() {
     let (object, mut observed) = scenario(|object, kafka| {
         kafka.ownership = Ownership::Created;
-        object.spec.topic.config.insert("retention.ms".into(), "1000".into());
+        object
+            .spec
+            .topic
+            .config
+            .insert("retention.ms".into(), "1000".into());
     });
-    observed.relations =
-        vec![Relation::SameTopic { name: "shop/other".into(), group: "other".into(), has_priority: false }];
-    assert_eq!(plan(&object, &observed).checks.ready().reason, Reason::AdoptionNotAllowed);
+    observed.relations = vec![Relation::SameTopic {
+        name: "shop/other".into(),
+        group: "other".into(),
+        has_priority: false,
+    }];
+    assert_eq!(
+        plan(&object, &observed).checks.ready().reason,
+        Reason::AdoptionNotAllowed
+    );
 }
 
 #[test]
 fn only_object_with_priority_changes_shared_topic() {
     let (object, mut observed) = scenario(|object, _| {
         object.spec.topic.adopt = true;
-        object.spec.topic.config.insert("retention.ms".into(), "1000".into());
+        object
+            .spec
+            .topic
+            .config
+            .insert("retention.ms".into(), "1000".into());
     });
     assert_eq!(action_names(&plan(&object, &observed).actions), ["topic"]);
-    observed.relations =
-        vec![Relation::SameTopic { name: "shop/other".into(), group: "other".into(), has_priority: true }];
+    observed.relations = vec![Relation::SameTopic {
+        name: "shop/other".into(),
+        group: "other".into(),
+        has_priority: true,
+    }];
     let shared_plan = plan(&object, &observed);
     let ready = shared_plan.checks.ready();
-    assert_eq!((ready.reason, shared_plan.actions.len()), (Reason::AdoptionNotAllowed, 0));
+    assert_eq!(
+        (ready.reason, shared_plan.actions.len()),
+        (Reason::AdoptionNotAllowed, 0)
+    );
     assert!(ready.message.contains("shop/other"), "{}", ready.message);
-    let KafkaObservation::Reached(kafka) = &mut observed.kafka else { panic!("expected Kafka to be reachable") };
+    let KafkaObservation::Reached(kafka) = &mut observed.kafka else {
+        panic!("expected Kafka to be reachable")
+    };
     disable_dlq(kafka);
     let [Action::AlterTopic { changes, .. }] = &plan(&object, &observed).actions[..] else {
         panic!("expected one AlterTopic")
     };
-    assert_eq!(format_changes(changes), "errors.deadletterqueue.group.enable=true");
+    assert_eq!(
+        format_changes(changes),
+        "errors.deadletterqueue.group.enable=true"
+    );
 }
 
 #[test]
@@ -349,26 +508,38 @@ fn external_topic_deletion_is_reported() {
         let (mut object, mut observed) = scenario(|object, _| {
             mark_created(object);
             let status = object.status.get_or_insert_default();
-            status.broker = Some(BrokerStatus { cluster_id: Some("c1".into()), ..Default::default() });
-            status.backlog = Some(Backlog { messages: 40, ..Default::default() });
+            status.broker = Some(BrokerStatus {
+                cluster_id: Some("c1".into()),
+                ..Default::default()
+            });
+            status.backlog = Some(Backlog {
+                messages: 40,
+                ..Default::default()
+            });
         });
-        let KafkaObservation::Reached(kafka) = &mut observed.kafka else { panic!("expected Kafka to be reachable") };
+        let KafkaObservation::Reached(kafka) = &mut observed.kafka else {
+            panic!("expected Kafka to be reachable")
+        };
         change(&mut object, kafka);
         plan(&object, &observed).loss
     };
     let recreated = |_: &mut ShareGroupDLQ, kafka: &mut KafkaState| {
-        kafka.topic = TopicLookup::Found(Topic { id: TopicId::from_u128(9), ..topic() });
+        kafka.topic = TopicLookup::Found(Topic {
+            id: TopicId::from_u128(9),
+            ..topic()
+        });
     };
     assert_eq!(topic_loss(|_, _| {}), None);
-    assert!(topic_loss(recreated).is_some_and(|loss| loss.message.contains("about 40 dead letters")));
+    assert!(
+        topic_loss(recreated).is_some_and(|loss| loss.message.contains("about 40 dead letters"))
+    );
     assert!(topic_loss(|_, kafka| missing(kafka)).is_some());
     let empty = topic_loss(|object, kafka| {
         missing(kafka);
         object.status.get_or_insert_default().backlog = Some(Backlog::default());
     });
-    assert!(
-        empty.is_some_and(|loss| loss.reason == "TopicDeleted" && loss.message.contains("written since then are lost"))
-    );
+    assert!(empty.is_some_and(|loss| loss.reason == "TopicDeleted"
+        && loss.message.contains("written since then are lost")));
     let accepted = |object: &mut ShareGroupDLQ, kafka: &mut KafkaState| {
         missing(kafka);
         Arc::make_mut(&mut kafka.cluster).id = "c2".into();
@@ -381,17 +552,35 @@ fn external_topic_deletion_is_reported() {
 fn removed_group_configs_are_reset() {
     let (mut object, observed) = scenario(|object, kafka| {
         object.spec.group_config = [("a.kept".to_owned(), "1".to_owned())].into();
-        object.status.get_or_insert_default().group_configs = ["a.gone", "a.kept", "a.reset"].map(Into::into).into();
-        let set =
-            [(config::TOPIC_NAME, "dlq.orders"), (config::COPY_RECORD, "false"), ("a.kept", "1"), ("a.gone", "2")];
+        object.status.get_or_insert_default().group_configs =
+            ["a.gone", "a.kept", "a.reset"].map(Into::into).into();
+        let set = [
+            (config::TOPIC_NAME, "dlq.orders"),
+            (config::COPY_RECORD, "false"),
+            ("a.kept", "1"),
+            ("a.gone", "2"),
+        ];
         let mut configs = configs(&[&set[..], &[("a.of-others", "3")]].concat());
         let default = crate::kafka::admin::ConfigSource::Default;
-        let entry = crate::kafka::admin::ConfigEntry { value: Some("4".into()), is_default: true, source: default };
+        let entry = crate::kafka::admin::ConfigEntry {
+            value: Some("4".into()),
+            is_default: true,
+            source: default,
+        };
         configs.0.insert("a.reset".into(), entry);
         kafka.group_configs = Ok(configs);
     });
     let first = plan(&object, &observed);
-    let [Action::AlterGroup { changes, drift: false, .. }] = first.actions.as_slice() else { panic!("{first:?}") };
+    let [
+        Action::AlterGroup {
+            changes,
+            drift: false,
+            ..
+        },
+    ] = first.actions.as_slice()
+    else {
+        panic!("{first:?}")
+    };
     assert_eq!(format_changes(changes), "a.gone (default)");
     assert_eq!(first.group_configs, Some(vec!["a.kept".into()]));
     // The tracked names are kept while the reset is on hold.
@@ -406,13 +595,25 @@ fn ready_message_lists_skipped_checks() {
         let (object, observed) = scenario(change);
         plan(&object, &observed).checks.ready().message
     };
-    assert_eq!(ready_message(|_, _| {}), "dead letters of orders go to dlq.orders");
-    assert!(ready_message(|_, kafka| kafka.source_configs.clear()).contains("not compared with orders"));
-    assert!(ready_message(|_, kafka| kafka.sources.clear()).contains("or the operator lacks Describe on them"));
+    assert_eq!(
+        ready_message(|_, _| {}),
+        "dead letters of orders go to dlq.orders"
+    );
+    assert!(
+        ready_message(|_, kafka| kafka.source_configs.clear()).contains("not compared with orders")
+    );
+    assert!(
+        ready_message(|_, kafka| kafka.sources.clear())
+            .contains("or the operator lacks Describe on them")
+    );
     let deleted = |_: &mut ShareGroupDLQ, kafka: &mut KafkaState| {
         drop(kafka.source_configs.insert("orders".into(), configs(&[])))
     };
-    assert_eq!(ready_message(deleted), ready_message(|_, _| {}), "there is nothing to compare with");
+    assert_eq!(
+        ready_message(deleted),
+        ready_message(|_, _| {}),
+        "there is nothing to compare with"
+    );
     let no_group = |_: &mut ShareGroupDLQ, kafka: &mut KafkaState| {
         kafka.sources.clear();
         Arc::make_mut(&mut kafka.cluster).groups.clear();
@@ -426,7 +627,9 @@ fn adopted_topic_has_origin_adopted() {
         disable_dlq(kafka);
         object.spec.topic.adopt = true;
     });
-    let StatusUpdate::Set(topic) = plan(&object, &observed).topic else { panic!("expected a topic status") };
+    let StatusUpdate::Set(topic) = plan(&object, &observed).topic else {
+        panic!("expected a topic status")
+    };
     assert_eq!(topic.origin, Some(TopicOrigin::Adopted));
 }
 
@@ -434,31 +637,52 @@ fn adopted_topic_has_origin_adopted() {
 fn drift_correction_is_reported_until_spec_changes() {
     let (mut object, observed) = scenario(|object, _| was_ready(object));
     let conditions = &mut object.status.get_or_insert_default().conditions;
-    let condition = conditions.iter_mut().find(|condition| condition.type_ == conditions::GROUP_CONFIGURED);
+    let condition = conditions
+        .iter_mut()
+        .find(|condition| condition.type_ == conditions::GROUP_CONFIGURED);
     if let Some(condition) = condition {
         (condition.reason, condition.message) = ("DriftCorrected".into(), "put back".into());
     }
     let group = plan(&object, &observed).checks.group;
-    assert_eq!((group.reason, group.message.as_str()), (Reason::DriftCorrected, "put back"));
+    assert_eq!(
+        (group.reason, group.message.as_str()),
+        (Reason::DriftCorrected, "put back")
+    );
     object.metadata.generation = Some(2);
-    assert_eq!(plan(&object, &observed).checks.group.reason, Reason::Enforced);
+    assert_eq!(
+        plan(&object, &observed).checks.group.reason,
+        Reason::Enforced
+    );
 }
 
 #[test]
 fn older_object_wins_group_conflict() {
     for is_older in [true, false] {
         let (object, mut observed) = scenario(|_, kafka| drifted(kafka));
-        observed.relations =
-            vec![Relation::SameGroup { name: "shop/first".into(), is_older, same_topic: true, retains: false }];
+        observed.relations = vec![Relation::SameGroup {
+            name: "shop/first".into(),
+            is_older,
+            same_topic: true,
+            retains: false,
+        }];
         let plan = plan(&object, &observed);
         let ready = plan.checks.ready();
         let actions = action_names(&plan.actions);
         if is_older {
-            assert_eq!((ready.reason, actions.as_slice()), (Reason::ResourceConflict, &[][..]));
+            assert_eq!(
+                (ready.reason, actions.as_slice()),
+                (Reason::ResourceConflict, &[][..])
+            );
             assert!(ready.message.contains("shop/first"));
-            assert_eq!(status_of(&plan, conditions::STALLED), Some(ConditionStatus::True));
+            assert_eq!(
+                status_of(&plan, conditions::STALLED),
+                Some(ConditionStatus::True)
+            );
         } else {
-            assert_eq!((ready.reason, actions.as_slice()), (Reason::Ready, &["group"][..]));
+            assert_eq!(
+                (ready.reason, actions.as_slice()),
+                (Reason::Ready, &["group"][..])
+            );
         }
     }
 }
@@ -468,7 +692,10 @@ fn unreachable_kafka_sets_unknown_and_backs_off() {
     let plan = plan(&object(), &unreachable());
     let ready = plan.checks.ready();
     assert_eq!(ready.reason, Reason::KafkaUnreachable);
-    assert!(ready.message.contains("kafka:9092") && ready.message.contains("spec.kafka.bootstrapServers"));
+    assert!(
+        ready.message.contains("kafka:9092")
+            && ready.message.contains("spec.kafka.bootstrapServers")
+    );
     for (type_, status) in [
         (conditions::SUPPORTED, ConditionStatus::False),
         (conditions::TOPIC_READY, ConditionStatus::Unknown),
@@ -478,34 +705,90 @@ fn unreachable_kafka_sets_unknown_and_backs_off() {
     ] {
         assert_eq!(status_of(&plan, type_), Some(status), "{type_}");
     }
-    assert_eq!((plan.requeue, plan.broker, plan.topic), (Requeue::BackOff, None, StatusUpdate::Keep));
+    assert_eq!(
+        (plan.requeue, plan.broker, plan.topic),
+        (Requeue::BackOff, None, StatusUpdate::Keep)
+    );
 }
 
 #[test]
 fn failed_action_updates_matching_condition() {
-    let rejected =
-        |code| AdminError::Rejected { action: "x".into(), broker_error: BrokerError { code, message: "m".into() } };
-    let alter = Action::AlterGroup { group: "orders".into(), changes: vec![], drift: false };
-    let create = Action::GrowPartitions { topic: "dlq.orders".into(), count: 3 };
+    let rejected = |code| AdminError::Rejected {
+        action: "x".into(),
+        broker_error: BrokerError {
+            code,
+            message: "m".into(),
+        },
+    };
+    let alter = Action::AlterGroup {
+        group: "orders".into(),
+        changes: vec![],
+        drift: false,
+    };
+    let create = Action::GrowPartitions {
+        topic: "dlq.orders".into(),
+        count: 3,
+    };
     let checks = plan(&object(), &in_sync()).checks;
-    let after = |action: &Action, error: &AdminError| checks.clone().after_failure(action, &error.clone().into());
-    assert_eq!(after(&alter, &rejected(40)).group.reason, Reason::InvalidConfig);
-    assert_eq!(after(&create, &rejected(40)).topic.reason, Reason::InvalidConfig);
+    let after = |action: &Action, error: &AdminError| {
+        checks.clone().after_failure(action, &error.clone().into())
+    };
+    assert_eq!(
+        after(&alter, &rejected(40)).group.reason,
+        Reason::InvalidConfig
+    );
+    assert_eq!(
+        after(&create, &rejected(40)).topic.reason,
+        Reason::InvalidConfig
+    );
     let collision = after(&create, &rejected(17)).topic;
-    assert!(collision.reason == Reason::InvalidTopicName && collision.message.contains("another spec.topic.name"));
-    let denied = AdminError::NotAuthorized { action: "x".into(), acl: "Create".into(), broker_error: broker_error() };
+    assert!(
+        collision.reason == Reason::InvalidTopicName
+            && collision.message.contains("another spec.topic.name")
+    );
+    let denied = AdminError::NotAuthorized {
+        action: "x".into(),
+        acl: "Create".into(),
+        broker_error: broker_error(),
+    };
     assert_eq!(after(&alter, &denied).group.reason, Reason::NotAuthorized);
-    let unreachable = AdminError::Unreachable { address: "a:1".into(), reason: "r".into() };
-    assert_eq!(after(&create, &unreachable).ready().reason, Reason::KafkaUnreachable);
-    assert_eq!(after(&create, &rejected(7)).topic.health, Health::Progressing, "a timeout is transient");
-    let write = |error| checks.clone().after_failure(&create, &ApplyError::KafkaTopic(error)).topic;
+    let unreachable = AdminError::Unreachable {
+        address: "a:1".into(),
+        reason: "r".into(),
+    };
+    assert_eq!(
+        after(&create, &unreachable).ready().reason,
+        Reason::KafkaUnreachable
+    );
+    assert_eq!(
+        after(&create, &rejected(7)).topic.health,
+        Health::Progressing,
+        "a timeout is transient"
+    );
+    let write = |error| {
+        checks
+            .clone()
+            .after_failure(&create, &ApplyError::KafkaTopic(error))
+            .topic
+    };
     let name = "dlq.orders".to_owned();
     let reason = "too many requests".to_owned();
-    let busy = write(KafkaTopicError::Unavailable { name: name.clone(), reason: reason.clone() });
-    assert_eq!((busy.reason, busy.health), (Reason::TopicOperatorSilent, Health::Progressing));
+    let busy = write(KafkaTopicError::Unavailable {
+        name: name.clone(),
+        reason: reason.clone(),
+    });
+    assert_eq!(
+        (busy.reason, busy.health),
+        (Reason::TopicOperatorSilent, Health::Progressing)
+    );
     let wrong = write(KafkaTopicError::Rejected { name, reason });
-    assert_eq!((wrong.reason, wrong.health), (Reason::InvalidConfig, Health::Stalled));
-    let exists = AdminError::TopicExists { topic: "dlq.orders".into() };
+    assert_eq!(
+        (wrong.reason, wrong.health),
+        (Reason::InvalidConfig, Health::Stalled)
+    );
+    let exists = AdminError::TopicExists {
+        topic: "dlq.orders".into(),
+    };
     assert_eq!(after(&create, &exists), checks);
 }
 
@@ -514,14 +797,31 @@ fn hidden_ledger_is_not_reported_as_lost() {
     let mut object = object();
     let mut kafka = kafka();
     let ledger_id = topic_id_text(TopicId::from_u128(1));
-    let broker = BrokerStatus { ledger_topic_id: Some(ledger_id.clone()), ..Default::default() };
-    object.status = Some(crate::api::ShareGroupDLQStatus { broker: Some(broker), ..Default::default() });
+    let broker = BrokerStatus {
+        ledger_topic_id: Some(ledger_id.clone()),
+        ..Default::default()
+    };
+    object.status = Some(crate::api::ShareGroupDLQStatus {
+        broker: Some(broker),
+        ..Default::default()
+    });
     Arc::make_mut(&mut kafka.cluster).hidden_ledger = Some("redrive.ledger".into());
     let plan = plan(&object, &observed(kafka));
-    let [warning] = plan.checks.warnings.as_slice() else { panic!("{:?}", plan.checks.warnings) };
+    let [warning] = plan.checks.warnings.as_slice() else {
+        panic!("{:?}", plan.checks.warnings)
+    };
     assert_eq!(warning.reason, Reason::NotAuthorized);
-    assert!(warning.message.contains("not allowed to describe the ledger topic redrive.ledger"), "{}", warning.message);
-    assert_eq!(plan.broker.and_then(|broker| broker.ledger_topic_id), Some(ledger_id));
+    assert!(
+        warning
+            .message
+            .contains("not allowed to describe the ledger topic redrive.ledger"),
+        "{}",
+        warning.message
+    );
+    assert_eq!(
+        plan.broker.and_then(|broker| broker.ledger_topic_id),
+        Some(ledger_id)
+    );
 }
 
 #[test]
@@ -529,7 +829,8 @@ fn ledger_id_is_kept_until_another_is_accepted() {
     let id = |number| topic_id_text(TopicId::from_u128(number));
     let uuid = |number| TopicId::from_u128(number).to_string();
     let rows = [
-        // Columns: previous ID, current ID, annotation, expected ID in the status, and whether the ledger counts as lost.
+        // Columns: previous ID, current ID, annotation, expected ID in the status, and whether the
+        // ledger counts as lost.
         (None, None, None, None, false),
         (None, Some(1), None, Some(id(1)), false),
         (Some(1), Some(1), None, Some(id(1)), false),
@@ -538,26 +839,66 @@ fn ledger_id_is_kept_until_another_is_accepted() {
         (Some(1), Some(2), Some(id(2)), Some(id(2)), false),
         (Some(1), Some(2), Some(uuid(2)), Some(id(2)), false),
         (Some(1), Some(3), Some(id(2)), Some(id(1)), true),
-        (Some(1), None, Some(no_ledger_annotation_value(TopicId::from_u128(1))), None, false),
-        (Some(2), None, Some(no_ledger_annotation_value(TopicId::from_u128(1))), Some(id(2)), true),
+        (
+            Some(1),
+            None,
+            Some(no_ledger_annotation_value(TopicId::from_u128(1))),
+            None,
+            false,
+        ),
+        (
+            Some(2),
+            None,
+            Some(no_ledger_annotation_value(TopicId::from_u128(1))),
+            Some(id(2)),
+            true,
+        ),
     ];
     let forms = [id, uuid].map(|form| rows.clone().map(|(before, ..)| before.map(form)));
-    let rows = forms.into_iter().flat_map(|befores| befores.into_iter().zip(rows.clone()));
+    let rows = forms
+        .into_iter()
+        .flat_map(|befores| befores.into_iter().zip(rows.clone()));
     for (before, (_, current, accepted, expected, lost)) in rows {
         let mut object = object();
         let mut kafka = kafka();
-        let broker = BrokerStatus { ledger_topic_id: before.clone(), ..Default::default() };
-        object.status = Some(crate::api::ShareGroupDLQStatus { broker: Some(broker), ..Default::default() });
+        let broker = BrokerStatus {
+            ledger_topic_id: before.clone(),
+            ..Default::default()
+        };
+        object.status = Some(crate::api::ShareGroupDLQStatus {
+            broker: Some(broker),
+            ..Default::default()
+        });
         object.metadata.annotations = accepted.map(|id| [(ACCEPT_LEDGER.to_owned(), id)].into());
         let mut cluster = (*kafka.cluster).clone();
         cluster.ledger = current.map(TopicId::from_u128);
         kafka.cluster = Arc::new(cluster);
         let plan = plan(&object, &observed(kafka));
-        assert_eq!(plan.broker.as_ref().and_then(|broker| broker.ledger_topic_id.clone()), expected);
-        let reasons: Vec<_> = plan.checks.warnings.iter().map(|warning| warning.reason).collect();
-        assert_eq!(reasons.contains(&Reason::LedgerLost), lost, "{before:?} {current:?}");
-        let StatusUpdate::Set(backlog) = plan.backlog else { panic!("expected a backlog status") };
-        assert_eq!(backlog.not_replayed, (!lost).then_some(30), "a lost ledger gives no open count");
+        assert_eq!(
+            plan.broker
+                .as_ref()
+                .and_then(|broker| broker.ledger_topic_id.clone()),
+            expected
+        );
+        let reasons: Vec<_> = plan
+            .checks
+            .warnings
+            .iter()
+            .map(|warning| warning.reason)
+            .collect();
+        assert_eq!(
+            reasons.contains(&Reason::LedgerLost),
+            lost,
+            "{before:?} {current:?}"
+        );
+        let StatusUpdate::Set(backlog) = plan.backlog else {
+            panic!("expected a backlog status")
+        };
+        assert_eq!(
+            backlog.not_replayed,
+            (!lost).then_some(30),
+            "a lost ledger gives no open count"
+        );
     }
 }
 
@@ -566,12 +907,26 @@ fn removed_topic_config_is_reset_if_topic_is_owned() {
     let mut object = object();
     let mut kafka = kafka();
     mark_created(&mut object);
-    let recorded = object.status.as_mut().and_then(|status| status.topic.as_mut()).expect("a topic");
+    let recorded = object
+        .status
+        .as_mut()
+        .and_then(|status| status.topic.as_mut())
+        .expect("a topic");
     recorded.configs = ["retention.ms", "segment.ms"].map(Into::into).into();
-    kafka.topic_configs = Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), ("retention.ms", "5000")])));
+    kafka.topic_configs = Some(Ok(configs(&[
+        (config::DLQ_ENABLED, "true"),
+        ("retention.ms", "5000"),
+    ])));
     let first = plan(&object, &observed(kafka.clone()));
     let changes = vec![ConfigChange::delete("retention.ms")];
-    assert_eq!(first.actions.first(), Some(&Action::AlterTopic { topic: "dlq.orders".into(), changes, drift: false }));
+    assert_eq!(
+        first.actions.first(),
+        Some(&Action::AlterTopic {
+            topic: "dlq.orders".into(),
+            changes,
+            drift: false
+        })
+    );
     let tracked = |plan: &Plan| match &plan.topic {
         StatusUpdate::Set(topic) => topic.configs.clone(),
         other => panic!("{other:?}"),
@@ -579,19 +934,42 @@ fn removed_topic_config_is_reset_if_topic_is_owned() {
     assert!(tracked(&first).is_empty());
 
     object.spec.suspend = true;
-    assert_eq!(tracked(&plan(&object, &observed(kafka.clone()))), ["retention.ms"], "the reset is still pending");
+    assert_eq!(
+        tracked(&plan(&object, &observed(kafka.clone()))),
+        ["retention.ms"],
+        "the reset is still pending"
+    );
     object.spec.suspend = false;
-    let recorded = object.status.as_mut().and_then(|status| status.topic.as_mut()).expect("a topic");
+    let recorded = object
+        .status
+        .as_mut()
+        .and_then(|status| status.topic.as_mut())
+        .expect("a topic");
     recorded.origin = Some(TopicOrigin::Existing);
     let unowned = plan(&object, &observed(kafka.clone()));
-    assert_eq!(tracked(&unowned), ["retention.ms", "segment.ms"], "until the topic may be changed again");
+    assert_eq!(
+        tracked(&unowned),
+        ["retention.ms", "segment.ms"],
+        "until the topic may be changed again"
+    );
     mark_created(&mut object);
-    object.status.as_mut().and_then(|status| status.topic.as_mut()).expect("a topic").configs =
-        vec!["retention.ms".into()];
-    object.spec.topic.config.insert("retention.ms".into(), "5000".into());
+    object
+        .status
+        .as_mut()
+        .and_then(|status| status.topic.as_mut())
+        .expect("a topic")
+        .configs = vec!["retention.ms".into()];
+    object
+        .spec
+        .topic
+        .config
+        .insert("retention.ms".into(), "5000".into());
     let kept = plan(&object, &observed(kafka));
     assert_eq!(
-        (action_names(&kept.actions).contains(&"topic"), tracked(&kept)),
+        (
+            action_names(&kept.actions).contains(&"topic"),
+            tracked(&kept)
+        ),
         (false, vec!["retention.ms".to_owned()])
     );
 }

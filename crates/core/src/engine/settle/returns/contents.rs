@@ -1,5 +1,6 @@
-//! Compares a record with the keys and values that a replay sent. They are read back from the target, and only when a record has
-//! nothing else to identify it, so they survive a restart without being stored anywhere.
+//! Compares a record with the keys and values that a replay sent. They are read back from the
+//! target, and only when a record has nothing else to identify it, so they survive a restart
+//! without being stored anywhere.
 
 use crate::api::CopyFidelity;
 use crate::engine::settle::offsets::Offsets;
@@ -12,7 +13,8 @@ use crate::message::Answer;
 use crate::message::resolve::KeyDigest;
 use std::collections::{BTreeMap, HashMap};
 
-/// Beyond this many messages in flight, a record may be a copy of any, because an equal one may lie past the limit.
+/// Beyond this many messages in flight, a record may be a copy of any, because an equal one may lie
+/// past the limit.
 const MAX_RECORDS: usize = 50_000;
 
 #[derive(Clone, Debug)]
@@ -24,7 +26,10 @@ struct Digest {
 
 impl Digest {
     fn new(record: &Record) -> Self {
-        Self { key: KeyDigest::from_record(record), values: ContentHash::of_copies(record).collect() }
+        Self {
+            key: KeyDigest::from_record(record),
+            values: ContentHash::of_copies(record).collect(),
+        }
     }
 }
 
@@ -69,41 +74,83 @@ impl SentContents {
         let mut known = BTreeMap::new();
         for (value, records) in &self.by_value {
             for (at, key) in records {
-                known.entry(at).or_insert(Digest { key: *key, values: Vec::new() }).values.push(*value);
+                known
+                    .entry(at)
+                    .or_insert(Digest {
+                        key: *key,
+                        values: Vec::new(),
+                    })
+                    .values
+                    .push(*value);
             }
         }
-        let missing: Vec<_> = positions.iter().filter(|at| !known.contains_key(at)).collect();
-        let fetched = Fetcher::new(settings).fetch_as(missing, |record, _| Digest::new(&record)).await?;
-        let digests =
-            positions.iter().filter_map(|at| Some((at.clone(), known.get(at).or(fetched.get(at))?.clone()))).collect();
+        let missing: Vec<_> = positions
+            .iter()
+            .filter(|at| !known.contains_key(at))
+            .collect();
+        let fetched = Fetcher::new(settings)
+            .fetch_as(missing, |record, _| Digest::new(&record))
+            .await?;
+        let digests = positions
+            .iter()
+            .filter_map(|at| Some((at.clone(), known.get(at).or(fetched.get(at))?.clone())))
+            .collect();
         *self = Self::new(wanted, digests);
         Ok(())
     }
 
     fn new(loaded: Offsets, digests: Vec<(Coordinates, Digest)>) -> Self {
-        let is_complete = loaded.values().map(|offsets| offsets.len()).sum::<u64>() == digests.len() as u64;
+        let is_complete =
+            loaded.values().map(|offsets| offsets.len()).sum::<u64>() == digests.len() as u64;
         let mut by_value: HashMap<_, Vec<_>> = HashMap::new();
         for (at, digest) in digests {
             for value in digest.values {
-                by_value.entry(value).or_default().push((at.clone(), digest.key));
+                by_value
+                    .entry(value)
+                    .or_default()
+                    .push((at.clone(), digest.key));
             }
         }
-        Self { loaded, by_value, is_complete }
+        Self {
+            loaded,
+            by_value,
+            is_complete,
+        }
     }
 
-    /// `copy` is what the record's queue declares. Without one, only an equal value is a sign of anything.
+    /// `copy` is what the record's queue declares. Without one, only an equal value is a sign of
+    /// anything.
     pub fn find(&self, record: &Record, copy: Option<CopyFidelity>) -> Copies {
-        if copy.is_some() && self.loaded.values().map(|offsets| offsets.len()).sum::<u64>() > MAX_RECORDS as u64 {
+        if copy.is_some()
+            && self
+                .loaded
+                .values()
+                .map(|offsets| offsets.len())
+                .sum::<u64>()
+                > MAX_RECORDS as u64
+        {
             return Copies::OfAny;
         }
         let own_key = KeyDigest::from_record(record);
-        let same_value = self.by_value.get(&ContentHash::of(record)).map(Vec::as_slice).unwrap_or_default();
+        let same_value = self
+            .by_value
+            .get(&ContentHash::of(record))
+            .map(Vec::as_slice)
+            .unwrap_or_default();
         let may_lack_key = copy == Some(CopyFidelity::ExactValue)
             || (record.key.is_none() && !copy.is_some_and(CopyFidelity::is_trusted));
-        let equal: Vec<_> =
-            same_value.iter().filter(|(_, key)| may_lack_key || *key == own_key).map(|(at, _)| at.clone()).collect();
-        let may_differ = copy.is_some_and(|copy| copy == CopyFidelity::Reserialized || !self.is_complete);
-        if equal.is_empty() && may_differ { Copies::OfAny } else { Copies::Of(equal) }
+        let equal: Vec<_> = same_value
+            .iter()
+            .filter(|(_, key)| may_lack_key || *key == own_key)
+            .map(|(at, _)| at.clone())
+            .collect();
+        let may_differ =
+            copy.is_some_and(|copy| copy == CopyFidelity::Reserialized || !self.is_complete);
+        if equal.is_empty() && may_differ {
+            Copies::OfAny
+        } else {
+            Copies::Of(equal)
+        }
     }
 }
 
@@ -128,9 +175,15 @@ mod tests {
     fn contents(sent: i64) -> SentContents {
         let records = (0..).zip([("a", "x"), ("b", "x"), ("c", "y")]);
         let digests = records.map(|(offset, (key, value))| {
-            (Coordinates::new("orders", 0, offset), Digest::new(&record(Some(key), value)))
+            (
+                Coordinates::new("orders", 0, offset),
+                Digest::new(&record(Some(key), value)),
+            )
         });
-        SentContents::new([(TopicPartition::new("orders", 0), (0..sent).collect())].into(), digests.collect())
+        SentContents::new(
+            [(TopicPartition::new("orders", 0), (0..sent).collect())].into(),
+            digests.collect(),
+        )
     }
 
     #[test]
@@ -143,17 +196,27 @@ mod tests {
             (Some("d"), "x", Some(Exact), Answer::No),
             (Some("a"), "z", None, Answer::No),
         ] {
-            assert_eq!(contents(3).find(&record(key, value), copy).answer(), expected, "{key:?} {value} {copy:?}");
+            assert_eq!(
+                contents(3).find(&record(key, value), copy).answer(),
+                expected,
+                "{key:?} {value} {copy:?}"
+            );
         }
     }
 
     #[test]
     fn record_that_could_not_be_read_matches_anything() {
-        assert_eq!(contents(4).find(&record(None, "z"), Some(Exact)), Copies::OfAny);
+        assert_eq!(
+            contents(4).find(&record(None, "z"), Some(Exact)),
+            Copies::OfAny
+        );
     }
 
     #[test]
     fn match_proves_nothing_past_the_limit() {
-        assert_eq!(contents(MAX_RECORDS as i64 + 1).find(&record(Some("a"), "x"), Some(Exact)), Copies::OfAny);
+        assert_eq!(
+            contents(MAX_RECORDS as i64 + 1).find(&record(Some("a"), "x"), Some(Exact)),
+            Copies::OfAny
+        );
     }
 }

@@ -1,7 +1,9 @@
-//! Watches the topics in which a failure is possible but not expected: those of the group's other queues, and those that are named
-//! like a dead-letter topic of the target, of a source that it stands for, or of the group.
+//! Watches the topics in which a failure is possible but not expected: those of the group's other
+//! queues, and those that are named like a dead-letter topic of the target, of a source that it
+//! stands for, or of the group.
 //!
-//! They may belong to other teams, so one that is denied, deleted or truncated weakens the result but never ends the replay.
+//! They may belong to other teams, so one that is denied, deleted or truncated weakens the result
+//! but never ends the replay.
 
 use super::cursor::{self, TopicCursor};
 use super::search::Search;
@@ -27,7 +29,8 @@ pub struct OtherTopics {
 }
 
 impl OtherTopics {
-    /// Adds the topics that are not watched yet. They are read from `since`, the time of the first send, or else from their ends.
+    /// Adds the topics that are not watched yet. They are read from `since`, the time of the first
+    /// send, or else from their ends.
     pub async fn discover(
         &mut self,
         job: &Job,
@@ -38,11 +41,18 @@ impl OtherTopics {
         let mut names = candidates(job, admin.topic_names().await?);
         names.retain(|name| expected.iter().all(|cursor| cursor.start.topic != *name));
         self.unread.extend(names.get(MAX_TOPICS).cloned());
-        let lookups = admin.topics(&names.into_iter().take(MAX_TOPICS).collect()).await?;
+        let lookups = admin
+            .topics(&names.into_iter().take(MAX_TOPICS).collect())
+            .await?;
         let mut new = Vec::new();
         for (name, lookup) in &lookups {
             match lookup {
-                TopicLookup::Found(topic) if self.cursors.iter().all(|cursor| cursor.start.id != topic.id) => {
+                TopicLookup::Found(topic)
+                    if self
+                        .cursors
+                        .iter()
+                        .all(|cursor| cursor.start.id != topic.id) =>
+                {
                     new.push(topic)
                 }
                 TopicLookup::NotAuthorized => {
@@ -63,15 +73,31 @@ impl OtherTopics {
                 let firsts = cursor::offsets(admin, &partitions(topic).collect(), spec).await?;
                 ends.extend(firsts.into_iter().filter(|(_, offset)| *offset >= 0));
             }
-            self.cursors.push(TopicCursor::new(WatchStart { topic: topic.name.clone(), id: topic.id, ends }));
+            self.cursors.push(TopicCursor::new(WatchStart {
+                topic: topic.name.clone(),
+                id: topic.id,
+                ends,
+            }));
         }
         Ok(())
     }
 
     /// Polls the end offsets of all topics together, and reads only those that have grown.
-    pub async fn read(&mut self, queue: &QueueHandle, search: &mut Search<'_>) -> Result<(), WatchError> {
+    pub async fn read(
+        &mut self,
+        queue: &QueueHandle,
+        search: &mut Search<'_>,
+    ) -> Result<(), WatchError> {
         let admin = &queue.admin;
-        let lookups = admin.topics(&self.cursors.iter().map(|cursor| cursor.start.topic.clone()).collect()).await?;
+        let lookups = admin
+            .topics(
+                &self
+                    .cursors
+                    .iter()
+                    .map(|cursor| cursor.start.topic.clone())
+                    .collect(),
+            )
+            .await?;
         let mut topics = Vec::new();
         for cursor in std::mem::take(&mut self.cursors) {
             match lookups.get(&cursor.start.topic) {
@@ -104,17 +130,26 @@ fn candidates(job: &Job, existing: BTreeSet<String>) -> Vec<String> {
     // A message without a source is read from the dead-letter topic, which is no target.
     targets.remove(&job.dead_letter_topic);
     let queues = job.directory.find(&job.cluster_id, group, &BTreeSet::new());
-    let declared: BTreeSet<_> =
-        queues.into_iter().map(|queue| queue.topic).chain([job.dead_letter_topic.clone()]).collect();
+    let declared: BTreeSet<_> = queues
+        .into_iter()
+        .map(|queue| queue.topic)
+        .chain([job.dead_letter_topic.clone()])
+        .collect();
     let mut subjects = BTreeSet::from([group.clone()]);
     subjects.extend(targets.iter().cloned());
     if job.start.stands_for_source() {
-        subjects.extend(job.live_topics().into_iter().chain(job.start.topics.keys().cloned()));
+        subjects.extend(
+            job.live_topics()
+                .into_iter()
+                .chain(job.start.topics.keys().cloned()),
+        );
         subjects.remove(&job.dead_letter_topic);
     }
-    let named = existing
-        .difference(&declared)
-        .filter(|name| subjects.iter().any(|subject| is_named_for_failures_of(name, subject)));
+    let named = existing.difference(&declared).filter(|name| {
+        subjects
+            .iter()
+            .any(|subject| is_named_for_failures_of(name, subject))
+    });
     declared
         .iter()
         .chain(named)
@@ -133,7 +168,11 @@ async fn read_what_is_left(
     loop {
         let visitor = search.in_topic(&cursor.start, false);
         match cursor.read(&queue.admin, &queue.settings, visitor).await {
-            Err(WatchError::DeadLettersMissed { partition, log_start, .. }) => {
+            Err(WatchError::DeadLettersMissed {
+                partition,
+                log_start,
+                ..
+            }) => {
                 cursor.positions.insert(partition.partition, log_start);
                 is_complete = false;
             }
@@ -144,7 +183,10 @@ async fn read_what_is_left(
 }
 
 /// Returns the end offsets of each topic, by partition.
-async fn end_offsets(admin: &Admin, topics: &[&Topic]) -> Result<Vec<BTreeMap<i32, i64>>, WatchError> {
+async fn end_offsets(
+    admin: &Admin,
+    topics: &[&Topic],
+) -> Result<Vec<BTreeMap<i32, i64>>, WatchError> {
     if topics.is_empty() {
         return Ok(Vec::new());
     }
@@ -152,10 +194,17 @@ async fn end_offsets(admin: &Admin, topics: &[&Topic]) -> Result<Vec<BTreeMap<i3
     let ends = sampler::end_offsets(admin, &all).await?;
     Ok(topics
         .iter()
-        .map(|topic| partitions(topic).filter_map(|at| Some((at.partition, *ends.get(&at)?))).collect())
+        .map(|topic| {
+            partitions(topic)
+                .filter_map(|at| Some((at.partition, *ends.get(&at)?)))
+                .collect()
+        })
         .collect())
 }
 
 fn partitions(topic: &Topic) -> impl Iterator<Item = TopicPartition> {
-    topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id))
+    topic
+        .partitions
+        .iter()
+        .map(|partition| TopicPartition::new(&topic.name, partition.id))
 }

@@ -1,4 +1,5 @@
-//! Gathers the clues about each new record of a watched topic. The rules are in `evidence::returns`.
+//! Gathers the clues about each new record of a watched topic. The rules are in
+//! `evidence::returns`.
 
 use super::contents::{Copies, SentContents};
 use super::cursor::Visitor;
@@ -21,7 +22,8 @@ use std::collections::BTreeSet;
 #[derive(Default)]
 pub struct Findings {
     pub returned: Vec<Returned>,
-    /// The sent records that may or may not have failed, and a topic with a record that suggests so.
+    /// The sent records that may or may not have failed, and a topic with a record that suggests
+    /// so.
     pub ambiguous: Offsets,
     pub ambiguous_topic: Option<String>,
 }
@@ -63,7 +65,9 @@ impl TopicSearch<'_, '_> {
         let (job, group) = (self.search.poll.job, self.search.group);
         let mut queues = Vec::new();
         if !self.is_own || group != job.group {
-            queues = job.directory.find(&job.cluster_id, group, &BTreeSet::from([self.name.clone()]));
+            queues =
+                job.directory
+                    .find(&job.cluster_id, group, &BTreeSet::from([self.name.clone()]));
             queues.retain(|queue| queue.topic == self.name);
         }
         let queue = queues.iter().find(|queue| queue.group == group).cloned();
@@ -79,11 +83,22 @@ impl TopicSearch<'_, '_> {
         };
         let mut formats = vec![first];
         if matches!(place, Place::Undeclared | Place::Foreign) {
-            let specs = DeadLetterFormat::named()
-                .map(|format| ConsumerGroupDLQSpec::new(Kafka::default(), group, &self.name, format));
-            formats.extend(specs.map(|spec| Format::of_application(&spec)).chain([Format::default()]));
+            let specs = DeadLetterFormat::named().map(|format| {
+                ConsumerGroupDLQSpec::new(Kafka::default(), group, &self.name, format)
+            });
+            formats.extend(
+                specs
+                    .map(|spec| Format::of_application(&spec))
+                    .chain([Format::default()]),
+            );
         }
-        WatchedTopic { name: self.name.clone(), is_own: self.is_own, place, queue, formats }
+        WatchedTopic {
+            name: self.name.clone(),
+            is_own: self.is_own,
+            place,
+            queue,
+            formats,
+        }
     }
 }
 
@@ -100,7 +115,9 @@ struct WatchedTopic {
 
 impl WatchedTopic {
     fn declared_format(&self) -> Option<&Format> {
-        self.formats.first().filter(|_| self.is_own || matches!(self.place, Place::Expected | Place::OtherQueue))
+        self.formats
+            .first()
+            .filter(|_| self.is_own || matches!(self.place, Place::Expected | Place::OtherQueue))
     }
 
     /// Finds the queue that shows the record as one of its dead letters.
@@ -111,14 +128,21 @@ impl WatchedTopic {
         {
             return (OpenIn::SameQueue, Some(parsed));
         }
-        // A broker's dead letter says nothing but its cause, so that may be shown wherever the group is configured to write it.
-        let brokers = Format::default().parse(record).ok().filter(|_| self.place == Place::Expected);
+        // A broker's dead letter says nothing but its cause, so that may be shown wherever the
+        // group is configured to write it.
+        let brokers = Format::default()
+            .parse(record)
+            .ok()
+            .filter(|_| self.place == Place::Expected);
         if let Some(queue) = &self.queue
             && let Ok(parsed) = queue.format.parse(record)
             && parsed.group == queue.group
         {
             if queue.namespace == job.start.namespace {
-                return (OpenIn::OtherQueue(Some(queue.reference.clone())), Some(parsed));
+                return (
+                    OpenIn::OtherQueue(Some(queue.reference.clone())),
+                    Some(parsed),
+                );
             }
             return (OpenIn::OtherQueue(None), brokers);
         }
@@ -128,26 +152,49 @@ impl WatchedTopic {
 
 impl<'a> Search<'a> {
     pub fn new(poll: &'a ReturnPoll<'a>, group: &'a str, contents: &'a mut SentContents) -> Self {
-        Self { findings: Findings::default(), poll, group, contents, are_contents_loaded: false, other_readers: None }
+        Self {
+            findings: Findings::default(),
+            poll,
+            group,
+            contents,
+            are_contents_loaded: false,
+            other_readers: None,
+        }
     }
 
-    pub fn in_topic<'s>(&'s mut self, start: &WatchStart, is_expected: bool) -> TopicSearch<'s, 'a> {
+    pub fn in_topic<'s>(
+        &'s mut self,
+        start: &WatchStart,
+        is_expected: bool,
+    ) -> TopicSearch<'s, 'a> {
         let is_own = start.id == self.poll.job.queue.dead_letter_topic_id;
-        TopicSearch { search: self, name: start.topic.clone(), is_own, is_expected }
+        TopicSearch {
+            search: self,
+            name: start.topic.clone(),
+            is_own,
+            is_expected,
+        }
     }
 
     async fn inspect(&mut self, topic: &WatchedTopic, record: &Record) -> Result<(), WatchError> {
         let (clues, named) = self.clues(topic, record);
-        let copies = if clues.needs_content() { self.compare(topic, record).await? } else { Copies::Of(Vec::new()) };
+        let copies = if clues.needs_content() {
+            self.compare(topic, record).await?
+        } else {
+            Copies::Of(Vec::new())
+        };
         let content = copies.answer();
         let suspects = named.map_or(copies, |target| Copies::Of(vec![target]));
-        let writer =
-            if clues.needs_writer(content) { self.is_writer(topic, &suspects).await? } else { Answer::Unknown };
+        let writer = if clues.needs_writer(content) {
+            self.is_writer(topic, &suspects).await?
+        } else {
+            Answer::Unknown
+        };
         match (clues.is_return(content, writer), suspects) {
             (Answer::No, _) => {}
-            (Answer::Yes, Copies::Of(targets)) => {
-                targets.into_iter().for_each(|target| self.add_return(topic, record, target))
-            }
+            (Answer::Yes, Copies::Of(targets)) => targets
+                .into_iter()
+                .for_each(|target| self.add_return(topic, record, target)),
             (_, suspects) => self.add_ambiguous(topic, suspects),
         }
         Ok(())
@@ -155,16 +202,30 @@ impl<'a> Search<'a> {
 
     /// Also returns the sent record that the position or the headers name.
     fn clues(&self, topic: &WatchedTopic, record: &Record) -> (Clues, Option<Coordinates>) {
-        let mut clues =
-            Clues { place: topic.place, owner: Answer::Unknown, position: Answer::Unknown, headers: Answer::Unknown };
+        let mut clues = Clues {
+            place: topic.place,
+            owner: Answer::Unknown,
+            position: Answer::Unknown,
+            headers: Answer::Unknown,
+        };
         for format in &topic.formats {
             if clues.owner == Answer::Unknown {
                 clues.owner = format.names_owner(record, self.group);
             }
-            let Ok(DeadLetter { source: Source::Known(position), .. }) = format.parse(record) else { continue };
+            let Ok(DeadLetter {
+                source: Source::Known(position),
+                ..
+            }) = format.parse(record)
+            else {
+                continue;
+            };
             if self.poll.index.dead_letter_sent_to(&position).is_some() {
                 return (
-                    Clues { owner: format.names_owner(record, self.group), position: Answer::Yes, ..clues },
+                    Clues {
+                        owner: format.names_owner(record, self.group),
+                        position: Answer::Yes,
+                        ..clues
+                    },
                     Some(position),
                 );
             }
@@ -174,30 +235,52 @@ impl<'a> Search<'a> {
             return (clues, None);
         }
         let target = self.named_by_headers(record);
-        (Clues { headers: if target.is_some() { Answer::Yes } else { Answer::No }, ..clues }, target)
+        (
+            Clues {
+                headers: if target.is_some() {
+                    Answer::Yes
+                } else {
+                    Answer::No
+                },
+                ..clues
+            },
+            target,
+        )
     }
 
     fn named_by_headers(&self, record: &Record) -> Option<Coordinates> {
         if record.header(REPLAY)? != self.poll.job.route.provenance.replay.as_bytes() {
             return None;
         }
-        let at = Coordinates::parse(str::from_utf8(record.header(DEAD_LETTER)?).ok()?).filter(|at| at.offset >= 0)?;
+        let at = Coordinates::parse(str::from_utf8(record.header(DEAD_LETTER)?).ok()?)
+            .filter(|at| at.offset >= 0)?;
         self.poll.index.target_of(at.partition, at.offset)
     }
 
-    async fn compare(&mut self, topic: &WatchedTopic, record: &Record) -> Result<Copies, WatchError> {
+    async fn compare(
+        &mut self,
+        topic: &WatchedTopic,
+        record: &Record,
+    ) -> Result<Copies, WatchError> {
         let copy = match topic.declared_format().map(Format::identifying_copy) {
-            // In this format, a return would have a position or the headers. A home-made retry may have neither.
+            // In this format, a return would have a position or the headers. A home-made retry may
+            // have neither.
             Some(None)
                 if record.header(REPLAY).is_none()
-                    && !self.poll.job.declared_queue.settlement.is_retry_topic(&topic.name) =>
+                    && !self
+                        .poll
+                        .job
+                        .declared_queue
+                        .settlement
+                        .is_retry_topic(&topic.name) =>
             {
                 return Ok(Copies::Of(Vec::new()));
             }
             copy => copy.flatten(),
         };
         if !self.are_contents_loaded {
-            // A new watch reads old records again, and must not take an earlier return for that of a pending message.
+            // A new watch reads old records again, and must not take an earlier return for that of
+            // a pending message.
             let account = &self.poll.account;
             let mut earlier = account.uncertain.clone();
             earlier.add(account.returned_offsets());
@@ -213,37 +296,65 @@ impl<'a> Search<'a> {
         Ok(self.contents.find(record, copy))
     }
 
-    async fn is_writer(&mut self, topic: &WatchedTopic, suspects: &Copies) -> Result<Answer, WatchError> {
-        let Copies::Of(suspects) = suspects else { return Ok(Answer::Unknown) };
-        let Some(target) = suspects.first() else { return Ok(Answer::Unknown) };
+    async fn is_writer(
+        &mut self,
+        topic: &WatchedTopic,
+        suspects: &Copies,
+    ) -> Result<Answer, WatchError> {
+        let Copies::Of(suspects) = suspects else {
+            return Ok(Answer::Unknown);
+        };
+        let Some(target) = suspects.first() else {
+            return Ok(Answer::Unknown);
+        };
         if self.other_readers.is_none() {
             let job = self.poll.job;
             let readers = job.queue.admin.readers(&job.targets()).await?.into_iter();
             let others = readers.filter(|reader| reader.members > 0 && reader.group != self.group);
             self.other_readers = Some(others.map(|reader| reader.group).collect());
         }
-        Ok(returns::is_writer(self.group, &topic.name, &target.topic, self.other_readers.get_or_insert_default()))
+        Ok(returns::is_writer(
+            self.group,
+            &topic.name,
+            &target.topic,
+            self.other_readers.get_or_insert_default(),
+        ))
     }
 
     fn add_return(&mut self, topic: &WatchedTopic, record: &Record, target: Coordinates) {
-        let Some(replayed) = self.poll.index.dead_letter_sent_to(&target) else { return };
+        let Some(replayed) = self.poll.index.dead_letter_sent_to(&target) else {
+            return;
+        };
         let (open_in, shown) = topic.open_in(self.poll.job, record);
         let (cause, message, deliveries) = match shown {
             Some(parsed) => (parsed.cause, parsed.message.into_owned(), parsed.deliveries),
             None => (Cause::Other, String::new(), None),
         };
         let at = Coordinates::new(&topic.name, record.partition, record.offset);
-        self.findings.returned.push(Returned { replayed, target, at, cause, message, deliveries, open_in });
+        self.findings.returned.push(Returned {
+            replayed,
+            target,
+            at,
+            cause,
+            message,
+            deliveries,
+            open_in,
+        });
     }
 
     fn add_ambiguous(&mut self, topic: &WatchedTopic, suspects: Copies) {
-        self.findings.ambiguous_topic.get_or_insert_with(|| topic.name.clone());
+        self.findings
+            .ambiguous_topic
+            .get_or_insert_with(|| topic.name.clone());
         let ambiguous = &mut self.findings.ambiguous;
         match suspects {
             Copies::OfAny => add_pending(ambiguous, self.poll),
             Copies::Of(targets) => {
                 for target in targets {
-                    ambiguous.entry(target.topic_partition()).or_default().insert(target.offset);
+                    ambiguous
+                        .entry(target.topic_partition())
+                        .or_default()
+                        .insert(target.offset);
                 }
             }
         }
@@ -252,6 +363,9 @@ impl<'a> Search<'a> {
 
 fn add_pending(offsets: &mut Offsets, poll: &ReturnPoll<'_>) {
     for (partition, pending) in poll.watched.iter().flat_map(|watched| watched.unsettled()) {
-        offsets.entry(partition.clone()).or_default().union_with(pending);
+        offsets
+            .entry(partition.clone())
+            .or_default()
+            .union_with(pending);
     }
 }

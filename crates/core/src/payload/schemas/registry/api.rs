@@ -27,8 +27,14 @@ pub enum Location {
 impl Location {
     /// Returns `None` if the schema's ID is the same in every context.
     pub fn with_subject(&self, subject: &str) -> Option<Self> {
-        let Self::Confluent(path) = self else { return None };
-        path.starts_with("schemas/ids/").then_some(Self::Confluent(format!("{path}?subject={}", segment(subject)?)))
+        let Self::Confluent(path) = self else {
+            return None;
+        };
+        path.starts_with("schemas/ids/")
+            .then_some(Self::Confluent(format!(
+                "{path}?subject={}",
+                segment(subject)?
+            )))
     }
 }
 
@@ -54,22 +60,41 @@ impl Api {
         }
     }
 
-    /// Returns `None` for an ID that no registry assigns, and an error for a kind of ID that this API cannot resolve.
+    /// Returns `None` for an ID that no registry assigns, and an error for a kind of ID that this
+    /// API cannot resolve.
     pub fn locate(self, id: SchemaId) -> Result<Option<Location>, SchemaError> {
-        let apicurio = |path: String| Location::Apicurio { references: format!("{path}/references"), content: path };
-        let max = if self == Self::Confluent { i32::MAX as u64 } else { i64::MAX as u64 };
+        let apicurio = |path: String| Location::Apicurio {
+            references: format!("{path}/references"),
+            content: path,
+        };
+        let max = if self == Self::Confluent {
+            i32::MAX as u64
+        } else {
+            i64::MAX as u64
+        };
         // Apicurio's Confluent-compatible API uses content IDs.
-        let id = if let SchemaId::Id(number) = id { SchemaId::ContentId(number.into()) } else { id };
+        let id = if let SchemaId::Id(number) = id {
+            SchemaId::ContentId(number.into())
+        } else {
+            id
+        };
         let location = match (self, id) {
-            (_, SchemaId::ContentId(number) | SchemaId::GlobalId(number)) if number > max => return Ok(None),
-            (Self::Confluent, SchemaId::Guid(guid)) => Location::Confluent(format!("schemas/guids/{guid}")),
+            (_, SchemaId::ContentId(number) | SchemaId::GlobalId(number)) if number > max => {
+                return Ok(None);
+            }
+            (Self::Confluent, SchemaId::Guid(guid)) => {
+                Location::Confluent(format!("schemas/guids/{guid}"))
+            }
             (Self::Confluent, SchemaId::GlobalId(_)) => {
                 return Err(SchemaError::new(
-                    "it is an Apicurio global ID, so the registry's URL must end with /apis/registry/v2 or /apis/registry/v3",
+                    "it is an Apicurio global ID, so the registry's URL must end with \
+                     /apis/registry/v2 or /apis/registry/v3",
                 ));
             }
             (Self::Confluent, _) => Location::Confluent(format!("schemas/ids/{id}")),
-            (_, SchemaId::Guid(_)) => return Err(SchemaError::new("Apicurio's API does not support GUIDs")),
+            (_, SchemaId::Guid(_)) => {
+                return Err(SchemaError::new("Apicurio's API does not support GUIDs"));
+            }
             (_, SchemaId::GlobalId(_)) => apicurio(format!("ids/globalIds/{id}")),
             (_, _) => apicurio(format!("ids/contentIds/{id}")),
         };
@@ -87,19 +112,31 @@ impl Api {
         };
         if self == Self::Confluent {
             // A soft-deleted version still serves the schemas that refer to it.
-            return Some(Location::Confluent(format!("subjects/{subject}/versions/{version}?deleted=true")));
+            return Some(Location::Confluent(format!(
+                "subjects/{subject}/versions/{version}?deleted=true"
+            )));
         }
         let group = segment(reference.group_id.as_deref().unwrap_or("default"))?;
         let path = format!("groups/{group}/artifacts/{subject}/versions/{version}");
         let references = format!("{path}/references");
-        let content = if self == Self::Apicurio3 { format!("{path}/content") } else { path };
-        Some(Location::Apicurio { content, references })
+        let content = if self == Self::Apicurio3 {
+            format!("{path}/content")
+        } else {
+            path
+        };
+        Some(Location::Apicurio {
+            content,
+            references,
+        })
     }
 }
 
 /// Escapes a name from a response, so that it cannot lead outside the registry's URL.
 fn segment(name: &str) -> Option<String> {
-    let escapes = name.is_empty() || name.split(['/', '\\']).any(|part| part == "." || part == "..");
+    let escapes = name.is_empty()
+        || name
+            .split(['/', '\\'])
+            .any(|part| part == "." || part == "..");
     (!escapes).then(|| utf8_percent_encode(name, RESERVED).to_string())
 }
 
@@ -119,10 +156,19 @@ impl Document {
     }
 }
 
-/// A reference belongs to the context of its parent, whose subject then looks like `:.CONTEXT:NAME`.
+/// A reference belongs to the context of its parent, whose subject then looks like
+/// `:.CONTEXT:NAME`.
 fn qualify(references: &mut [Reference], parent: &str) {
-    let Some((context, _)) = parent.strip_prefix(":.").and_then(|rest| rest.split_once(':')) else { return };
-    for reference in references.iter_mut().filter(|reference| !reference.subject.starts_with(":.")) {
+    let Some((context, _)) = parent
+        .strip_prefix(":.")
+        .and_then(|rest| rest.split_once(':'))
+    else {
+        return;
+    };
+    for reference in references
+        .iter_mut()
+        .filter(|reference| !reference.subject.starts_with(":."))
+    {
         reference.subject = format!(":.{context}:{}", reference.subject);
     }
 }
@@ -161,21 +207,33 @@ pub struct ConfluentSchema {
 impl ConfluentSchema {
     /// Whether a rule encrypts some fields or the whole payload.
     pub fn encrypts(&self) -> bool {
-        let mut rules = self.rule_set["encodingRules"].as_array().into_iter().flatten();
+        let mut rules = self.rule_set["encodingRules"]
+            .as_array()
+            .into_iter()
+            .flatten();
         !self.encryption().rules.is_empty()
             || rules.any(|rule| rule["type"] == "ENCRYPT_PAYLOAD" && rule["disabled"] != true)
     }
 
     fn encryption(&self) -> Encryption {
         let tags = |tags: &Value| {
-            tags.as_array().into_iter().flatten().filter_map(|tag| Some(tag.as_str()?.to_owned())).collect()
+            tags.as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(|tag| Some(tag.as_str()?.to_owned()))
+                .collect()
         };
-        let rules = self.rule_set["domainRules"].as_array().into_iter().flatten();
+        let rules = self.rule_set["domainRules"]
+            .as_array()
+            .into_iter()
+            .flatten();
         let rules = rules.filter(|rule| rule["type"] == "ENCRYPT" && rule["disabled"] != true);
         let tagged = self.metadata["tags"].as_object().into_iter().flatten();
         Encryption {
             rules: rules.map(|rule| tags(&rule["tags"])).collect(),
-            tags: tagged.map(|(pattern, list)| (pattern.clone(), tags(list))).collect(),
+            tags: tagged
+                .map(|(pattern, list)| (pattern.clone(), tags(list)))
+                .collect(),
         }
     }
 }
@@ -191,12 +249,21 @@ impl From<ConfluentSchema> for Document {
         let encryption = response.encryption();
         let mut references = response.references.unwrap_or_default();
         qualify(&mut references, &response.subject.unwrap_or_default());
-        Self { kind, text: response.schema, references, encryption }
+        Self {
+            kind,
+            text: response.schema,
+            references,
+            encryption,
+        }
     }
 }
 
 /// Returns the body of a successful response, or `None` if the registry has no such schema.
-pub fn interpret(status: StatusCode, body: Bytes, has_login: bool) -> Result<Option<Bytes>, RegistryError> {
+pub fn interpret(
+    status: StatusCode,
+    body: Bytes,
+    has_login: bool,
+) -> Result<Option<Bytes>, RegistryError> {
     match status.as_u16() {
         200 => Ok(Some(body)),
         300..=399 => Err(RegistryError::Redirected(status)),
@@ -208,18 +275,23 @@ pub fn interpret(status: StatusCode, body: Bytes, has_login: bool) -> Result<Opt
     }
 }
 
-/// A wrong URL or a proxy without a backend also responds with 404. Taking that for a missing schema would make every record
-/// look malformed, so only the registry's own error codes count.
+/// A wrong URL or a proxy without a backend also responds with 404. Taking that for a missing
+/// schema would make every record look malformed, so only the registry's own error codes count.
 fn says_not_found(body: &[u8]) -> bool {
     #[derive(Deserialize)]
     struct ErrorBody {
         error_code: Option<u32>,
         name: Option<String>,
     }
-    let Ok(ErrorBody { error_code, name }) = serde_json::from_slice(body) else { return false };
+    let Ok(ErrorBody { error_code, name }) = serde_json::from_slice(body) else {
+        return false;
+    };
     let apicurio_errors = ["Artifact", "Content", "Group", "Version"];
-    let missing = name.as_deref().and_then(|name| name.strip_suffix("NotFoundException"));
-    matches!(error_code, Some(40401..=40403)) || missing.is_some_and(|missing| apicurio_errors.contains(&missing))
+    let missing = name
+        .as_deref()
+        .and_then(|name| name.strip_suffix("NotFoundException"));
+    matches!(error_code, Some(40401..=40403))
+        || missing.is_some_and(|missing| apicurio_errors.contains(&missing))
 }
 
 #[cfg(test)]
@@ -235,37 +307,86 @@ mod tests {
 
     #[test]
     fn each_id_uses_its_own_endpoint() {
-        let locate = |base, id| Api::detect(base).locate(id).map(|location| location.map(path)).map_err(drop);
+        let locate = |base, id| {
+            Api::detect(base)
+                .locate(id)
+                .map(|location| location.map(path))
+                .map_err(drop)
+        };
         for (base, id, expected) in [
             ("/", SchemaId::Id(7), Ok(Some("schemas/ids/7"))),
-            ("/apis/ccompat/v7", SchemaId::ContentId(7), Ok(Some("schemas/ids/7"))),
+            (
+                "/apis/ccompat/v7",
+                SchemaId::ContentId(7),
+                Ok(Some("schemas/ids/7")),
+            ),
             ("/apis/ccompat/v7", SchemaId::GlobalId(7), Err(())),
             ("/", SchemaId::Id(u32::MAX), Ok(None)),
-            ("/apis/registry/v2/", SchemaId::Id(7), Ok(Some("ids/contentIds/7"))),
-            ("/sr/apis/registry/v3", SchemaId::GlobalId(7), Ok(Some("ids/globalIds/7"))),
+            (
+                "/apis/registry/v2/",
+                SchemaId::Id(7),
+                Ok(Some("ids/contentIds/7")),
+            ),
+            (
+                "/sr/apis/registry/v3",
+                SchemaId::GlobalId(7),
+                Ok(Some("ids/globalIds/7")),
+            ),
             ("/apis/registry/v3", SchemaId::GlobalId(u64::MAX), Ok(None)),
         ] {
-            assert_eq!(locate(base, id), expected.map(|path| path.map(String::from)), "{base} {id:?}");
+            assert_eq!(
+                locate(base, id),
+                expected.map(|path| path.map(String::from)),
+                "{base} {id:?}"
+            );
         }
     }
 
     #[test]
     fn reference_paths_follow_the_api_version() {
-        let locate = |api: Api, reference| api.locate_reference(&serde_json::from_value(reference).unwrap()).map(path);
+        let locate = |api: Api, reference| {
+            api.locate_reference(&serde_json::from_value(reference).unwrap())
+                .map(path)
+        };
         let confluent = json!({"name": "n", "subject": "a/b c.proto", "version": 2});
-        assert_eq!(locate(Api::Confluent, confluent).unwrap(), "subjects/a%2Fb%20c.proto/versions/2?deleted=true");
+        assert_eq!(
+            locate(Api::Confluent, confluent).unwrap(),
+            "subjects/a%2Fb%20c.proto/versions/2?deleted=true"
+        );
         let apicurio = json!({"name": "n", "groupId": null, "artifactId": "a", "version": "1.0"});
-        assert_eq!(locate(Api::Apicurio2, apicurio.clone()).unwrap(), "groups/default/artifacts/a/versions/1.0");
-        assert_eq!(locate(Api::Apicurio3, apicurio).unwrap(), "groups/default/artifacts/a/versions/1.0/content");
-        assert_eq!(locate(Api::Confluent, json!({"name": "n", "subject": "../admin", "version": 1})), None);
+        assert_eq!(
+            locate(Api::Apicurio2, apicurio.clone()).unwrap(),
+            "groups/default/artifacts/a/versions/1.0"
+        );
+        assert_eq!(
+            locate(Api::Apicurio3, apicurio).unwrap(),
+            "groups/default/artifacts/a/versions/1.0/content"
+        );
+        assert_eq!(
+            locate(
+                Api::Confluent,
+                json!({"name": "n", "subject": "../admin", "version": 1})
+            ),
+            None
+        );
     }
 
     #[test]
     fn only_a_registry_error_means_missing() {
-        let is_missing = |body: &'static str| interpret(StatusCode::NOT_FOUND, body.into(), false) == Ok(None);
-        assert!(is_missing(r#"{"error_code": 40403, "message": "Schema 7 not found"}"#));
-        assert!(is_missing(r#"{"status": 404, "name": "ContentNotFoundException"}"#));
-        for body in ["", "404 page not found", r#"{"error_code": 404}"#, r#"{"name": "NotFoundException"}"#] {
+        let is_missing =
+            |body: &'static str| interpret(StatusCode::NOT_FOUND, body.into(), false) == Ok(None);
+        assert!(is_missing(
+            r#"{"error_code": 40403, "message": "Schema 7 not found"}"#
+        ));
+        assert!(is_missing(
+            r#"{"status": 404, "name": "ContentNotFoundException"}"#
+        ));
+        for body in [
+            "",
+            "404 page not found",
+            r#"{"error_code": 404}"#,
+            r#"{"name": "NotFoundException"}"#,
+        ] {
             assert!(!is_missing(body), "{body}");
         }
     }
@@ -284,7 +405,8 @@ mod tests {
     fn encryption_rules_are_read() {
         let response = r#"{"schema": "{}", "metadata": {"tags": {"**.ssn": ["PII"]}}, "ruleSet": {"domainRules": [
             {"type": "ENCRYPT", "tags": ["PII"]}, {"type": "ENCRYPT", "disabled": true}, {"type": "CEL"}]}}"#;
-        let document = Document::from(serde_json::from_str::<ConfluentSchema>(response).expect("a schema"));
+        let document =
+            Document::from(serde_json::from_str::<ConfluentSchema>(response).expect("a schema"));
         assert_eq!(document.encryption.rules, [["PII"]]);
         assert_eq!(document.encryption.tags["**.ssn"], ["PII"]);
     }

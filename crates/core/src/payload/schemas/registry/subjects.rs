@@ -10,7 +10,8 @@ const MAX_VERSIONS: usize = 20;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SubjectFit {
-    /// The target has each subject that the source has. With another naming strategy, neither has any.
+    /// The target has each subject that the source has. With another naming strategy, neither has
+    /// any.
     Fits,
     /// Holds a subject that the target lacks.
     Missing(String),
@@ -20,17 +21,31 @@ pub enum SubjectFit {
 }
 
 impl RegistryClient {
-    pub async fn subject_fit(&self, source: &str, target: &str, deadline: Instant) -> Result<SubjectFit, PayloadError> {
+    pub async fn subject_fit(
+        &self,
+        source: &str,
+        target: &str,
+        deadline: Instant,
+    ) -> Result<SubjectFit, PayloadError> {
         let fit = timeout_at(deadline, self.compare_subjects(source, target)).await;
-        fit.unwrap_or(Err(RegistryError::TimedOut)).map_err(|error| self.with_url(error))
+        fit.unwrap_or(Err(RegistryError::TimedOut))
+            .map_err(|error| self.with_url(error))
     }
 
-    async fn compare_subjects(&self, source: &str, target: &str) -> Result<SubjectFit, RegistryError> {
+    async fn compare_subjects(
+        &self,
+        source: &str,
+        target: &str,
+    ) -> Result<SubjectFit, RegistryError> {
         let mut fit = SubjectFit::Fits;
         for part in ["key", "value"] {
             let paths = self.version_paths(&format!("{source}-{part}")).await?;
             for path in &paths {
-                if self.get_json::<ConfluentSchema>(path).await?.is_some_and(|schema| schema.encrypts()) {
+                if self
+                    .get_json::<ConfluentSchema>(path)
+                    .await?
+                    .is_some_and(|schema| schema.encrypts())
+                {
                     return Ok(SubjectFit::Encrypted);
                 }
             }
@@ -43,8 +58,15 @@ impl RegistryClient {
     }
 
     async fn version_paths(&self, subject: &str) -> Result<Vec<String>, RegistryError> {
-        let Some(path) = self.api.subject_path(subject) else { return Ok(Vec::new()) };
+        let Some(path) = self.api.subject_path(subject) else {
+            return Ok(Vec::new());
+        };
         let versions = self.get_json::<Vec<u32>>(&path).await?.unwrap_or_default();
-        Ok(versions.iter().rev().take(MAX_VERSIONS).map(|version| format!("{path}/{version}")).collect())
+        Ok(versions
+            .iter()
+            .rev()
+            .take(MAX_VERSIONS)
+            .map(|version| format!("{path}/{version}"))
+            .collect())
     }
 }

@@ -12,7 +12,8 @@ enum Handling {
     Harmless,
     /// Its messages are parked until a user replays or dismisses them.
     Holds,
-    /// Its messages wait for a later run, because the cause may pass. A problem with the whole replay affects all of them.
+    /// Its messages wait for a later run, because the cause may pass. A problem with the whole
+    /// replay affects all of them.
     Blocks,
 }
 
@@ -21,7 +22,11 @@ fn handling(problem: &Problem) -> Handling {
         Some(subtype) => subtype.parse().map_or(Handling::Blocks, of_subtype),
         None => of_type(problem.type_),
     };
-    if handling == Handling::Harmless && problem.blocking { Handling::Blocks } else { handling }
+    if handling == Handling::Harmless && problem.blocking {
+        Handling::Blocks
+    } else {
+        handling
+    }
 }
 
 fn of_type(type_: Type) -> Handling {
@@ -96,17 +101,27 @@ fn of_subtype(subtype: Subtype) -> Handling {
         | Subtype::ReturnsUnrecognized
         | Subtype::SchemaUnchecked
         | Subtype::SubjectMissing => Handling::Harmless,
-        // It applies to every replay of a Streams application, so whoever sets the policy has accepted it.
+        // It applies to every replay of a Streams application, so whoever sets the policy has
+        // accepted it.
         Subtype::RepeatsEffects => Handling::Harmless,
     }
 }
 
-/// Leaves out the messages that have a problem, and those that would overtake an earlier message with their key.
-pub(super) fn evaluate(input: &RuleInput<'_>, of_messages: Vec<MessageProblem>, of_replay: Vec<Problem>) -> Evaluation {
+/// Leaves out the messages that have a problem, and those that would overtake an earlier message
+/// with their key.
+pub(super) fn evaluate(
+    input: &RuleInput<'_>,
+    of_messages: Vec<MessageProblem>,
+    of_replay: Vec<Problem>,
+) -> Evaluation {
     let selected = &input.observed.scan.selected;
     let mut holds = Holds::default();
     let mut skipped = PartitionSets::new();
-    for MessageProblem { problem, dead_letters } in &of_messages {
+    for MessageProblem {
+        problem,
+        dead_letters,
+    } in &of_messages
+    {
         match handling(problem) {
             Handling::Harmless => continue,
             Handling::Holds => holds.add(&problem.name(), dead_letters.clone()),
@@ -122,15 +137,34 @@ pub(super) fn evaluate(input: &RuleInput<'_>, of_messages: Vec<MessageProblem>, 
     let sendable = selected.count().saturating_sub(skipped.count());
     for MessageProblem { problem, .. } in of_messages {
         let blocks = sendable == 0 && handling(&problem) == Handling::Blocks;
-        problems.push(if blocks { Problem { blocking: true, ..problem } } else { as_skipped(&problem) });
+        problems.push(if blocks {
+            Problem {
+                blocking: true,
+                ..problem
+            }
+        } else {
+            as_skipped(&problem)
+        });
     }
     for problem in of_replay {
-        problems.push(Problem { blocking: handling(&problem) != Handling::Harmless, ..problem });
+        problems.push(Problem {
+            blocking: handling(&problem) != Handling::Harmless,
+            ..problem
+        });
     }
-    Evaluation { problems, skipped, sendable, holds }
+    Evaluation {
+        problems,
+        skipped,
+        sendable,
+        holds,
+    }
 }
 
-fn key_order(input: &RuleInput<'_>, skipped: &PartitionSets, holds: &Holds) -> Option<MessageProblem> {
+fn key_order(
+    input: &RuleInput<'_>,
+    skipped: &PartitionSets,
+    holds: &Holds,
+) -> Option<MessageProblem> {
     let (attempts, policy) = input.observed.attempts.as_ref()?;
     let mut held = holds.dead_letters().clone();
     // A run excludes what earlier runs have held.
@@ -141,7 +175,10 @@ fn key_order(input: &RuleInput<'_>, skipped: &PartitionSets, holds: &Holds) -> O
     sending.subtract(skipped);
     let overtaking = attempts.overtaking(policy, &held, &sending);
     let found = MessageProblem::new(Type::PartitionsDiffer, &overtaking, |count| {
-        format!("{count} <message waits|messages wait> for a later run, behind an earlier message with the same key")
+        format!(
+            "{count} <message waits|messages wait> for a later run, behind an earlier message \
+             with the same key"
+        )
     });
     found.map(|found| found.with_subtype(Subtype::KeyOrder))
 }

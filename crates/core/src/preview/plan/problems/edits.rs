@@ -21,49 +21,101 @@ fn unsendable(
 }
 
 pub(super) fn edit_failed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let Some(edit) = &input.observed.scan.edit else { return Vec::new() };
+    let Some(edit) = &input.observed.scan.edit else {
+        return Vec::new();
+    };
     let found = MessageProblem::new(ProblemType::PayloadUnavailable, &edit.failed, |count| {
         format!(
-            "{count} message<|s> cannot be edited, and <is|are> never sent unedited. Depending on the cause, correct the edit, replace <its|each> whole value, or replay <it|them> without an edit"
+            "{count} message<|s> cannot be edited, and <is|are> never sent unedited. Depending on \
+             the cause, correct the edit, replace <its|each> whole value, or replay <it|them> \
+             without an edit"
         )
     });
-    let Some(mut found) = found else { return Vec::new() };
+    let Some(mut found) = found else {
+        return Vec::new();
+    };
     // The cause is added separately, because it may contain the markup of plurals.
     if let Some((cause, _)) = edit.causes_by_count().first() {
-        let label = if edit.causes.len() > 1 { "One cause" } else { "The cause" };
+        let label = if edit.causes.len() > 1 {
+            "One cause"
+        } else {
+            "The cause"
+        };
         found.problem.message += &format!(". {label}: {}", cause.replace("; ", ", "));
     }
-    vec![found.with_subtype(ProblemSubtype::EditFailed).with_exclusion()]
+    vec![
+        found
+            .with_subtype(ProblemSubtype::EditFailed)
+            .with_exclusion(),
+    ]
 }
 
 /// jq reads a mistyped path as null, so copying it erases the field that it was meant to set.
 pub(super) fn edit_erases(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let Some(edit) = &input.observed.scan.edit else { return Vec::new() };
-    let Some(typo) = edit.typos.iter().find(|typo| typo.effect == TypoEffect::Erases) else { return Vec::new() };
-    let found = MessageProblem::new(ProblemType::PayloadUnavailable, &edit.changed, |_| String::new());
+    let Some(edit) = &input.observed.scan.edit else {
+        return Vec::new();
+    };
+    let Some(typo) = edit
+        .typos
+        .iter()
+        .find(|typo| typo.effect == TypoEffect::Erases)
+    else {
+        return Vec::new();
+    };
+    let found = MessageProblem::new(ProblemType::PayloadUnavailable, &edit.changed, |_| {
+        String::new()
+    });
     Vec::from_iter(found.map(|mut found| {
         found.problem.message = describe(typo);
         found.with_subtype(ProblemSubtype::EditFailed)
     }))
 }
 
-fn describe(Typo { path, nearest, effect }: &Typo) -> String {
+fn describe(
+    Typo {
+        path,
+        nearest,
+        effect,
+    }: &Typo,
+) -> String {
     let short = |path: &str| clip(path, MAX_FILTER_REPORT_CHARS);
-    let nearest = nearest.as_deref().map(|nearest| format!(" (the nearest path is {})", short(nearest)));
+    let nearest = nearest
+        .as_deref()
+        .map(|nearest| format!(" (the nearest path is {})", short(nearest)));
     let effect = match effect {
-        TypoEffect::Erases => "would replace a value with null. Correct the path, or assign null if that is meant",
+        TypoEffect::Erases => {
+            "would replace a value with null. Correct the path, or assign null if that is meant"
+        }
         TypoEffect::ReadsNull => "finds nothing there",
         TypoEffect::AddsField => "adds it as a new field",
     };
-    format!("no message has {}{}, so the edit {effect}", short(path), nearest.unwrap_or_default())
+    format!(
+        "no message has {}{}, so the edit {effect}",
+        short(path),
+        nearest.unwrap_or_default()
+    )
 }
 
 /// An edit that changes nothing usually has a mistyped path or header name.
 pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Problem> {
-    let Some(edit) = &input.observed.scan.edit else { return Vec::new() };
-    let typos = edit.typos.iter().filter(|typo| typo.effect != TypoEffect::Erases).take(MAX_TYPOS);
-    let warn = |typo| problem(ProblemType::ExclusionUnused, input.observed.scan.messages, describe(typo));
-    let warnings: Vec<_> = typos.map(|typo| warn(typo).with_subtype(ProblemSubtype::EditUnused)).collect();
+    let Some(edit) = &input.observed.scan.edit else {
+        return Vec::new();
+    };
+    let typos = edit
+        .typos
+        .iter()
+        .filter(|typo| typo.effect != TypoEffect::Erases)
+        .take(MAX_TYPOS);
+    let warn = |typo| {
+        problem(
+            ProblemType::ExclusionUnused,
+            input.observed.scan.messages,
+            describe(typo),
+        )
+    };
+    let warnings: Vec<_> = typos
+        .map(|typo| warn(typo).with_subtype(ProblemSubtype::EditUnused))
+        .collect();
     if !warnings.is_empty() {
         return warnings;
     }
@@ -75,21 +127,36 @@ pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     let message = "the edit changes none of the messages; check its paths and header names".into();
-    vec![problem(ProblemType::ExclusionUnused, unchanged, message).with_subtype(ProblemSubtype::EditUnused)]
+    vec![
+        problem(ProblemType::ExclusionUnused, unchanged, message)
+            .with_subtype(ProblemSubtype::EditUnused),
+    ]
 }
 
 pub(super) fn schema_unchecked(input: &RuleInput<'_>) -> Vec<Problem> {
-    let Some(edit) = &input.observed.scan.edit else { return Vec::new() };
-    let warnings =
-        edit.schema_warnings.iter().map(|text| problem(ProblemType::HeadersLost, edit.changed.count(), text.clone()));
-    warnings.map(|warning| warning.with_subtype(ProblemSubtype::SchemaUnchecked)).collect()
+    let Some(edit) = &input.observed.scan.edit else {
+        return Vec::new();
+    };
+    let warnings = edit
+        .schema_warnings
+        .iter()
+        .map(|text| problem(ProblemType::HeadersLost, edit.changed.count(), text.clone()));
+    warnings
+        .map(|warning| warning.with_subtype(ProblemSubtype::SchemaUnchecked))
+        .collect()
 }
 
 /// A rule such as one that adds a prefix corrupts a message that already has it.
 pub(super) fn edited_before(input: &RuleInput<'_>) -> Vec<Problem> {
-    let count = input.observed.scan.edit.as_ref().map_or(0, |edit| edit.changed_again.count());
+    let count = input
+        .observed
+        .scan
+        .edit
+        .as_ref()
+        .map_or(0, |edit| edit.changed_again.count());
     let message = format!(
-        "{count} <message|messages> returned from a replay with another edit, and this edit changes the edited <version|versions>; check the differences"
+        "{count} <message|messages> returned from a replay with another edit, and this edit \
+         changes the edited <version|versions>; check the differences"
     );
     already_replayed(ProblemSubtype::EditedBefore, count, &message)
 }
@@ -97,12 +164,18 @@ pub(super) fn edited_before(input: &RuleInput<'_>) -> Vec<Problem> {
 /// Warns a user who replays, without any edit, what an edited replay left unsent.
 pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let spec = input.request.spec;
-    let is_remainder = spec.selection.as_ref().is_some_and(|selection| selection.remainder_of.is_some());
+    let is_remainder = spec
+        .selection
+        .as_ref()
+        .is_some_and(|selection| selection.remainder_of.is_some());
     if spec.edit.is_some() || is_remainder || spec.action == Action::Dismiss {
         return Vec::new();
     }
     let mut problems = Vec::new();
-    for replay in earlier_replays(input).values().filter(|replay| replay.start().edit.is_some()) {
+    for replay in earlier_replays(input)
+        .values()
+        .filter(|replay| replay.start().edit.is_some())
+    {
         let start = replay.start();
         let mut unsent = intersection(&input.observed.scan.selected, &start.selected);
         unsent.subtract(&start.skipped);
@@ -110,7 +183,8 @@ pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         unsent.add(&returned_unedited(input, start));
         let found = MessageProblem::new(ProblemType::AlreadyReplayed, &unsent, |count| {
             format!(
-                "{} was to send {count} of these messages with an edit, and this replay sends <it|them> unedited; to keep the edit, continue that replay instead",
+                "{} was to send {count} of these messages with an edit, and this replay sends \
+                 <it|them> unedited; to keep the edit, continue that replay instead",
                 start.name
             )
         });
@@ -123,59 +197,100 @@ fn already_replayed(subtype: ProblemSubtype, count: u64, message: &str) -> Vec<P
     if count == 0 {
         return Vec::new();
     }
-    vec![problem(ProblemType::AlreadyReplayed, count, pluralize(count, message)).with_subtype(subtype)]
+    vec![
+        problem(
+            ProblemType::AlreadyReplayed,
+            count,
+            pluralize(count, message),
+        )
+        .with_subtype(subtype),
+    ]
 }
 
-/// A remainder inherits no edit, so it would otherwise send the rest of an edited replay differently from its beginning.
+/// A remainder inherits no edit, so it would otherwise send the rest of an edited replay
+/// differently from its beginning.
 pub(super) fn remainder_has_other_edit(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let name = input.request.spec.selection.as_ref().and_then(|selection| selection.remainder_of.as_ref());
+    let name = input
+        .request
+        .spec
+        .selection
+        .as_ref()
+        .and_then(|selection| selection.remainder_of.as_ref());
     let earlier = name.and_then(|name| input.observed.history.find(input.request.group, name));
     let start = earlier.as_ref().map(StartedReplay::start);
-    let Some(start) = start.filter(|start| start.edit.is_some() && !has_same_edit(input, start)) else {
+    let Some(start) = start.filter(|start| start.edit.is_some() && !has_same_edit(input, start))
+    else {
         return Vec::new();
     };
     let mut unsent = intersection(&input.observed.scan.selected, &start.selected);
     unsent.add(&returned_unedited(input, start));
     unsendable(ProblemSubtype::EditMismatch, &unsent, |count| {
         format!(
-            "{} was to send {count} of these messages with an edit, which a remainder does not inherit. State the same edit, or select <it|them> from the whole queue instead of as a remainder",
+            "{} was to send {count} of these messages with an edit, which a remainder does not \
+             inherit. State the same edit, or select <it|them> from the whole queue instead of as \
+             a remainder",
             start.name
         )
     })
 }
 
-/// A message without a position that returns is read from its original again, and so loses the replay's edit.
+/// A message without a position that returns is read from its original again, and so loses the
+/// replay's edit.
 fn returned_unedited(input: &RuleInput<'_>, start: &Start) -> PartitionSets {
     let mut returned = PartitionSets::new();
-    let Some(lookups) = &input.observed.lookups else { return returned };
+    let Some(lookups) = &input.observed.lookups else {
+        return returned;
+    };
     for (id, _) in input.observed.scan.originals.iter() {
-        if lookups.returned(id).is_some_and(|from| from.replay.uid == start.uid) {
+        if lookups
+            .returned(id)
+            .is_some_and(|from| from.replay.uid == start.uid)
+        {
             id.add_to(&mut returned);
         }
     }
     returned
 }
 
-/// Another version needs an edit, even one that changes nothing, because that is what the verb `edit` and approvals guard.
+/// Another version needs an edit, even one that changes nothing, because that is what the verb
+/// `edit` and approvals guard.
 fn may_change_version(input: &RuleInput<'_>) -> bool {
     let spec = input.request.spec;
-    spec.edit.is_some() && spec.selection.as_ref().is_some_and(|selection| selection.include_replayed)
+    spec.edit.is_some()
+        && spec
+            .selection
+            .as_ref()
+            .is_some_and(|selection| selection.include_replayed)
 }
 
 pub(super) fn other_version_sent(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if may_change_version(input) {
         return Vec::new();
     }
-    unsendable(ProblemSubtype::OtherVersionSent, &other_versions(input), |count| {
-        format!(
-            "{count} <message was|messages were> sent before with a different edit or none. State the same edit as then. To send another version, include replayed messages and give an edit. One that only sets a header sends the original value"
-        )
-    })
+    unsendable(
+        ProblemSubtype::OtherVersionSent,
+        &other_versions(input),
+        |count| {
+            format!(
+                "{count} <message was|messages were> sent before with a different edit or none. \
+                 State the same edit as then. To send another version, include replayed messages \
+                 and give an edit. One that only sets a header sends the original value"
+            )
+        },
+    )
 }
 
 /// Says how the version to send relates to the last one that the consumer has received.
 pub(super) fn version_differs(input: &RuleInput<'_>) -> Vec<Problem> {
-    let Some(edit) = input.observed.scan.edit.as_ref().filter(|_| may_change_version(input)) else { return Vec::new() };
+    let Some(edit) = input
+        .observed
+        .scan
+        .edit
+        .as_ref()
+        .filter(|_| may_change_version(input))
+    else {
+        return Vec::new();
+    };
     let mut remaining = other_versions(input);
     let mut problems = Vec::new();
     for replay in earlier_replays(input).values().rev() {
@@ -185,16 +300,25 @@ pub(super) fn version_differs(input: &RuleInput<'_>) -> Vec<Problem> {
         if has_same_edit(input, start) {
             continue;
         }
-        let last =
-            start.edit.as_ref().map_or("unedited".into(), |edit| format!("with another edit ({})", edit.description));
-        for (dead_letters, next) in [(&edit.changed, "the original with this edit"), (&edit.unchanged, "the original")]
-        {
+        let last = start.edit.as_ref().map_or("unedited".into(), |edit| {
+            format!("with another edit ({})", edit.description)
+        });
+        for (dead_letters, next) in [
+            (&edit.changed, "the original with this edit"),
+            (&edit.unchanged, "the original"),
+        ] {
             let count = intersection(&resent, dead_letters).count();
             let message = format!(
-                "{count} <message was|messages were> sent before {last}, last by {}. The consumer receives <it|them> AGAIN, as {next}, and nothing undoes what the earlier version did",
+                "{count} <message was|messages were> sent before {last}, last by {}. The consumer \
+                 receives <it|them> AGAIN, as {next}, and nothing undoes what the earlier version \
+                 did",
                 start.name
             );
-            problems.extend(already_replayed(ProblemSubtype::EditedBefore, count, &message));
+            problems.extend(already_replayed(
+                ProblemSubtype::EditedBefore,
+                count,
+                &message,
+            ));
         }
     }
     problems
@@ -203,8 +327,17 @@ pub(super) fn version_differs(input: &RuleInput<'_>) -> Vec<Problem> {
 /// The selected dead letters of which another version was sent.
 fn other_versions(input: &RuleInput<'_>) -> PartitionSets {
     let mut found = PartitionSets::new();
-    if input.request.spec.selection.as_ref().is_some_and(|selection| selection.may_resend()) {
-        for replay in earlier_replays(input).values().filter(|replay| !has_same_edit(input, replay.start())) {
+    if input
+        .request
+        .spec
+        .selection
+        .as_ref()
+        .is_some_and(|selection| selection.may_resend())
+    {
+        for replay in earlier_replays(input)
+            .values()
+            .filter(|replay| !has_same_edit(input, replay.start()))
+        {
             found.add(&sent_differently(input, replay));
         }
     }
@@ -214,10 +347,15 @@ fn other_versions(input: &RuleInput<'_>) -> PartitionSets {
 /// The group's replays that may have handled a selected message, by their start time and UID.
 fn earlier_replays(input: &RuleInput<'_>) -> BTreeMap<(i64, String), StartedReplay> {
     let (history, scan) = (&input.observed.history, &input.observed.scan);
-    let by_message = scan.earlier.replayed_by.keys().filter_map(|uid| history.started(uid));
+    let by_message = scan
+        .earlier
+        .replayed_by
+        .keys()
+        .filter_map(|uid| history.started(uid));
     let replays = history.candidates_for(&scan.selected).chain(by_message);
     let own = replays.filter(|replay| replay.is_for_group(input.request.group));
-    own.map(|replay| ((replay.start().at, replay.start().uid.clone()), replay)).collect()
+    own.map(|replay| ((replay.start().at, replay.start().uid.clone()), replay))
+        .collect()
 }
 
 /// The selected dead letters whose messages the replay has sent to this one's target.
@@ -227,24 +365,44 @@ fn sent_by(input: &RuleInput<'_>, replay: &StartedReplay) -> PartitionSets {
     let target = target_topic(input.request.spec).map(String::as_str);
     let mut sent = intersection(&scan.selected, &replay.sent_or_uncertain_to(target));
     if start.edit.is_some() && start.destination.topic.as_deref() == target {
-        // Other dead letters of those messages hold the original too, unless they are newer than the replay.
-        for (partition, offsets) in scan.earlier.replayed_by.get(&start.uid).into_iter().flatten() {
+        // Other dead letters of those messages hold the original too, unless they are newer than
+        // the replay.
+        for (partition, offsets) in scan
+            .earlier
+            .replayed_by
+            .get(&start.uid)
+            .into_iter()
+            .flatten()
+        {
             let end = start.dead_letter_ends.get(partition).copied().unwrap_or(0);
-            sent.partition_mut(*partition).union_with(&offsets.within(0, end));
+            sent.partition_mut(*partition)
+                .union_with(&offsets.within(0, end));
         }
     }
     sent
 }
 
-/// The selected dead letters that conflict with what a replay with another edit, or with none, has sent for them.
+/// The selected dead letters that conflict with what a replay with another edit, or with none, has
+/// sent for them.
 fn sent_differently(input: &RuleInput<'_>, replay: &StartedReplay) -> PartitionSets {
     let (start, sent) = (replay.start(), sent_by(input, replay));
-    let changed = input.observed.scan.edit.as_ref().map(|edit| intersection(&sent, &edit.changed)).unwrap_or_default();
+    let changed = input
+        .observed
+        .scan
+        .edit
+        .as_ref()
+        .map(|edit| intersection(&sent, &edit.changed))
+        .unwrap_or_default();
     let mut unconfirmed = replay.uncertain_offsets();
-    for offsets in replay.unconfirmed.iter().flat_map(|entry| [&entry.expired, &entry.skipped]) {
+    for offsets in replay
+        .unconfirmed
+        .iter()
+        .flat_map(|entry| [&entry.expired, &entry.skipped])
+    {
         unconfirmed.add(offsets);
     }
-    // A user who resends an unconfirmed message has found that it was not processed, and may edit it again.
+    // A user who resends an unconfirmed message has found that it was not processed, and may edit
+    // it again.
     let edited_again = intersection(&changed, &unconfirmed);
     let mut conflicts = if start.edit.is_some() { sent } else { changed };
     conflicts.subtract(&edited_again);
@@ -252,5 +410,6 @@ fn sent_differently(input: &RuleInput<'_>, replay: &StartedReplay) -> PartitionS
 }
 
 fn has_same_edit(input: &RuleInput<'_>, start: &Start) -> bool {
-    start.edit.as_ref().map(|edit| &edit.digest) == input.observed.scan.edit.as_ref().map(|edit| &edit.digest)
+    start.edit.as_ref().map(|edit| &edit.digest)
+        == input.observed.scan.edit.as_ref().map(|edit| &edit.digest)
 }

@@ -2,7 +2,8 @@
 
 use super::rule::{MessageProblem, RuleInput, if_any, problem};
 use crate::api::{
-    Problem, ProblemSubtype, ProblemType, QueueKind, Remedy, Selection, SpecField, addresses, text::pluralize,
+    Problem, ProblemSubtype, ProblemType, QueueKind, Remedy, Selection, SpecField, addresses,
+    text::pluralize,
 };
 use crate::kafka::offset_set::PartitionSets;
 use crate::preview::left_out::first_ranges;
@@ -14,7 +15,12 @@ const MAX_ADDRESS_BYTES: usize = 500;
 
 pub(super) fn predates_queue(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let scan = &input.observed.scan;
-    let Some(adoption) = input.observed.adoption.as_ref().filter(|adoption| adoption.is_suspect()) else {
+    let Some(adoption) = input
+        .observed
+        .adoption
+        .as_ref()
+        .filter(|adoption| adoption.is_suspect())
+    else {
         return Vec::new();
     };
     if scan.republished.is_some() {
@@ -22,70 +28,121 @@ pub(super) fn predates_queue(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     }
 
     let history = &adoption.history;
-    let failed = if input.observed.has_original_timestamps { "<was|were> produced" } else { "failed" };
-    let Some(found) = MessageProblem::new(ProblemType::AlreadyReplayed, &scan.before_queue, |count| {
-        format!(
-            "{count} message<|s> {failed} before the queue was declared, <|the oldest >at {:.0}{}. <It|They> may have been handled already",
-            history.oldest_time.0,
-            history.read_by()
-        )
-    }) else {
+    let failed = if input.observed.has_original_timestamps {
+        "<was|were> produced"
+    } else {
+        "failed"
+    };
+    let Some(found) =
+        MessageProblem::new(ProblemType::AlreadyReplayed, &scan.before_queue, |count| {
+            format!(
+                "{count} message<|s> {failed} before the queue was declared, <|the oldest >at \
+                 {:.0}{}. <It|They> may have been handled already",
+                history.oldest_time.0,
+                history.read_by()
+            )
+        })
+    else {
         return Vec::new();
     };
-    let skip = Remedy::set("leave out what was copied back to the source", [SpecField::SkipRepublished.to(true)]);
-    let found = found.with_subtype(ProblemSubtype::PredatesQueue).with_remedy(skip);
-    // A status cannot quote the user's filters, and a time alone would close the messages that they leave out.
-    let filter = if input.request.spec.selection.as_ref().is_some_and(|selection| *selection != Selection::default()) {
+    let skip = Remedy::set(
+        "leave out what was copied back to the source",
+        [SpecField::SkipRepublished.to(true)],
+    );
+    let found = found
+        .with_subtype(ProblemSubtype::PredatesQueue)
+        .with_remedy(skip);
+    // A status cannot quote the user's filters, and a time alone would close the messages that they
+    // leave out.
+    let filter = if input
+        .request
+        .spec
+        .selection
+        .as_ref()
+        .is_some_and(|selection| *selection != Selection::default())
+    {
         message_flag(&scan.before_queue)
     } else {
         Some(format!("--until {}", to_second(adoption.declared_at)))
     };
     let dismiss = filter.map(|filter| {
-        Remedy::run("close <it|them all>, if nothing that old is still needed", dismiss_command(input, &filter))
+        Remedy::run(
+            "close <it|them all>, if nothing that old is still needed",
+            dismiss_command(input, &filter),
+        )
     });
     vec![dismiss.into_iter().fold(found, MessageProblem::with_remedy)]
 }
 
 /// Finding no copy does not prove that there is none.
 fn without_copy(input: &RuleInput<'_>) -> Option<MessageProblem> {
-    let found = MessageProblem::new(ProblemType::AlreadyReplayed, &input.observed.scan.before_queue, |count| {
-        format!(
-            "{count} message<|s> without a copy <is|are> older than the queue, and may still have been handled. The search \
-             misses a copy that lost its key, went to another topic or has expired"
-        )
-    })?;
+    let found = MessageProblem::new(
+        ProblemType::AlreadyReplayed,
+        &input.observed.scan.before_queue,
+        |count| {
+            format!(
+                "{count} message<|s> without a copy <is|are> older than the queue, and may still \
+                 have been handled. The search misses a copy that lost its key, went to another \
+                 topic or has expired"
+            )
+        },
+    )?;
     Some(found.with_subtype(ProblemSubtype::PredatesQueue))
 }
 
-/// A dismissal often means that the message was handled by hand, and nothing watched the group for it in the meantime.
+/// A dismissal often means that the message was handled by hand, and nothing watched the group for
+/// it in the meantime.
 pub(super) fn reopened(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let found = MessageProblem::new(ProblemType::AlreadyReplayed, &input.observed.scan.earlier.reopened, |count| {
-        format!(
-            "{count} <message was|messages were> dismissed and then reopened. <It|They> may have been handled already"
-        )
-    });
-    Vec::from_iter(found.map(|found| found.with_subtype(ProblemSubtype::Reopened).with_exclusion()))
+    let found = MessageProblem::new(
+        ProblemType::AlreadyReplayed,
+        &input.observed.scan.earlier.reopened,
+        |count| {
+            format!(
+                "{count} <message was|messages were> dismissed and then reopened. <It|They> may \
+                 have been handled already"
+            )
+        },
+    );
+    Vec::from_iter(found.map(|found| {
+        found
+            .with_subtype(ProblemSubtype::Reopened)
+            .with_exclusion()
+    }))
 }
 
 /// Blocks if not every message could be checked.
 pub(super) fn republished(input: &RuleInput<'_>) -> Vec<Problem> {
-    let Some(republished) = &input.observed.scan.republished else { return Vec::new() };
+    let Some(republished) = &input.observed.scan.republished else {
+        return Vec::new();
+    };
     if republished.is_incomplete {
         let message = format!(
-            "skipping republished messages cannot check every message: it needs Read on a known source topic, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow the selection by source partition or time"
+            "skipping republished messages cannot check every message: it needs Read on a known \
+             source topic, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow \
+             the selection by source partition or time"
         );
         return vec![
-            Problem { blocking: true, ..problem(ProblemType::AlreadyReplayed, 0, message) }
-                .with_subtype(ProblemSubtype::Republished),
+            Problem {
+                blocking: true,
+                ..problem(ProblemType::AlreadyReplayed, 0, message)
+            }
+            .with_subtype(ProblemSubtype::Republished),
         ];
     }
     if_any(republished.dead_letters.count(), |count| {
         let message = format!(
-            "{count} <message has|messages have> a later copy in the source topic. <It is|They are> left out, and stay<s|> open until you dismiss <it|them>"
+            "{count} <message has|messages have> a later copy in the source topic. <It is|They \
+             are> left out, and stay<s|> open until you dismiss <it|them>"
         );
-        let found = problem(ProblemType::AlreadyReplayed, count, pluralize(count, &message))
-            .with_subtype(ProblemSubtype::Republished);
-        let Some(filter) = message_flag(&republished.dead_letters) else { return found };
+        let found = problem(
+            ProblemType::AlreadyReplayed,
+            count,
+            pluralize(count, &message),
+        )
+        .with_subtype(ProblemSubtype::Republished);
+        let Some(filter) = message_flag(&republished.dead_letters) else {
+            return found;
+        };
         found.with_remedy(Remedy::run(
             "close <it|them> once you have checked the application",
             dismiss_command(input, &filter),
@@ -102,6 +159,13 @@ pub(super) fn message_flag(dead_letters: &PartitionSets) -> Option<String> {
 
 pub(super) fn dismiss_command(input: &RuleInput<'_>, filter: &str) -> String {
     let queue = &input.request.spec.dlq_ref;
-    let kind = if queue.kind == QueueKind::ConsumerGroupDLQ { "cgdlq" } else { "sgdlq" };
-    format!("kubectl redrive dismiss {kind}/{} {filter} -n {}", queue.name, input.request.namespace)
+    let kind = if queue.kind == QueueKind::ConsumerGroupDLQ {
+        "cgdlq"
+    } else {
+        "sgdlq"
+    };
+    format!(
+        "kubectl redrive dismiss {kind}/{} {filter} -n {}",
+        queue.name, input.request.namespace
+    )
 }

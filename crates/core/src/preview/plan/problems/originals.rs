@@ -13,7 +13,9 @@ use crate::queue::topics::TopicInfo;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let RuleInput { request, observed, .. } = input;
+    let RuleInput {
+        request, observed, ..
+    } = input;
     if needs_format(input) {
         return Vec::from_iter(format_pending(input));
     }
@@ -22,10 +24,16 @@ pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         return Vec::new();
     }
     let sources = Vec::from_iter(
-        observed.application.iter().flat_map(|application| &application.main_sources).map(String::as_str),
+        observed
+            .application
+            .iter()
+            .flat_map(|application| &application.main_sources)
+            .map(String::as_str),
     );
-    let has_other_sources =
-        observed.format.assumed_topic().is_some_and(|assumed| sources.iter().any(|topic| *topic != assumed));
+    let has_other_sources = observed
+        .format
+        .assumed_topic()
+        .is_some_and(|assumed| sources.iter().any(|topic| *topic != assumed));
     let dead_letters = if request.is_automatic || has_other_sources {
         observed.scan.without_source.clone()
     } else {
@@ -33,17 +41,27 @@ pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     };
 
     let example = sources[..sources.len().min(3)].join(", ");
-    let example = if example.is_empty() { example } else { format!(" (the group reads {example})") };
+    let example = if example.is_empty() {
+        example
+    } else {
+        format!(" (the group reads {example})")
+    };
     let found = MessageProblem::new(ProblemType::TargetMissing, &dead_letters, |count| {
         format!(
-            "{count} dead <letter does|letters do> not say which topic <its message|their messages> came from{example}"
+            "{count} dead <letter does|letters do> not say which topic <its message|their \
+             messages> came from{example}"
         )
     });
-    let Some(found) = found.map(|found| found.with_subtype(ProblemSubtype::NoCoordinates)) else { return Vec::new() };
+    let Some(found) = found.map(|found| found.with_subtype(ProblemSubtype::NoCoordinates)) else {
+        return Vec::new();
+    };
 
     // With several sources, one target would receive the messages of the others too.
     vec![if sources.len() <= 1 {
-        found.with_remedy(Remedy::set("name the target", [SpecField::TargetTopic.to_choose()]))
+        found.with_remedy(Remedy::set(
+            "name the target",
+            [SpecField::TargetTopic.to_choose()],
+        ))
     } else if observed.lookups.is_none() && !request.is_automatic {
         found.with_remedy(enable_search(input))
     } else {
@@ -53,7 +71,11 @@ pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 
 /// Without its format, a dead letter may be an envelope, so nothing may advise sending it as it is.
 pub(super) fn needs_format(input: &RuleInput<'_>) -> bool {
-    input.observed.application.as_ref().is_some_and(|application| application.is_format_pending)
+    input
+        .observed
+        .application
+        .as_ref()
+        .is_some_and(|application| application.is_format_pending)
         && !input.observed.scan.without_source.is_empty()
         && !input.request.spec.allow_inexact_copies
 }
@@ -63,11 +85,18 @@ fn format_pending(input: &RuleInput<'_>) -> Option<MessageProblem> {
     dead_letters.add(&input.observed.scan.payloads.inexact);
     let found = MessageProblem::new(ProblemType::TargetMissing, &dead_letters, |count| {
         format!(
-            "the queue was created before its first dead letter, so it does not know the format of {count} message<|s>"
+            "the queue was created before its first dead letter, so it does not know the format \
+             of {count} message<|s>"
         )
     })?;
-    let detect = Remedy::manual("run kubectl redrive create again with this group and its --dead-letter-topic");
-    Some(found.with_subtype(ProblemSubtype::NoCoordinates).with_remedy(detect))
+    let detect = Remedy::manual(
+        "run kubectl redrive create again with this group and its --dead-letter-topic",
+    );
+    Some(
+        found
+            .with_subtype(ProblemSubtype::NoCoordinates)
+            .with_remedy(detect),
+    )
 }
 
 fn enable_search(input: &RuleInput<'_>) -> Remedy {
@@ -75,16 +104,29 @@ fn enable_search(input: &RuleInput<'_>) -> Remedy {
     let patch = r#"{"spec":{"findOriginals":true}}"#;
     Remedy::run(
         "have the queue find <its original|their originals>",
-        format!("kubectl -n {namespace} patch consumergroupdlq {name} {FIELD_MANAGER_FLAG} --type=merge -p '{patch}'"),
+        format!(
+            "kubectl -n {namespace} patch consumergroupdlq {name} {FIELD_MANAGER_FLAG} \
+             --type=merge -p '{patch}'"
+        ),
     )
 }
 
 /// Only a warning, because the rules for copies decide whether the replay is blocked.
 pub(super) fn not_found(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let Some(lookups) = input.observed.lookups.as_ref().filter(|_| !needs_format(input)) else { return Vec::new() };
+    let Some(lookups) = input
+        .observed
+        .lookups
+        .as_ref()
+        .filter(|_| !needs_format(input))
+    else {
+        return Vec::new();
+    };
     let mut by_cause = BTreeMap::<Miss, PartitionSets>::new();
     for (&partition, offsets) in &input.observed.scan.without_source {
-        for id in offsets.iter().map(|offset| DeadLetterId { partition, offset }) {
+        for id in offsets
+            .iter()
+            .map(|offset| DeadLetterId { partition, offset })
+        {
             if let Err(miss) = lookups.original(id) {
                 id.add_to(by_cause.entry(miss).or_default());
             }
@@ -92,63 +134,105 @@ pub(super) fn not_found(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     }
     let problems = by_cause.into_iter().filter_map(|(miss, dead_letters)| {
         MessageProblem::new(ProblemType::HeadersLost, &dead_letters, |count| {
-            format!("{count} <original was|originals were> not found, because {}", explain(miss))
+            format!(
+                "{count} <original was|originals were> not found, because {}",
+                explain(miss)
+            )
         })
     });
-    problems.map(|found| found.with_subtype(ProblemSubtype::OriginalNotFound)).collect()
+    problems
+        .map(|found| found.with_subtype(ProblemSubtype::OriginalNotFound))
+        .collect()
 }
 
 fn explain(miss: Miss) -> String {
     match miss {
-        Miss::NoMatch => "no source record shortly before the failure has the copy's value. The application may change its copies, a producer's clock may be ahead, or the queue's mapping may be wrong".into(),
+        Miss::NoMatch => "no source record shortly before the failure has the copy's value. The \
+                          application may change its copies, a producer's clock may be ahead, or \
+                          the queue's mapping may be wrong"
+            .into(),
         Miss::Ambiguous => "several different source records have the copy's value".into(),
         Miss::Deleted => "a source topic has deleted records from around that time".into(),
-        Miss::ReadDenied => "a source topic cannot be read. Grant the queue's Kafka user Read on every topic of the group".into(),
+        Miss::ReadDenied => "a source topic cannot be read. Grant the queue's Kafka user Read on \
+                             every topic of the group"
+            .into(),
         Miss::PastLimit => format!(
-            "one search covers at most {MAX_DEAD_LETTERS} dead letters and {} million source records. Replay the others first, or select a shorter period",
+            "one search covers at most {MAX_DEAD_LETTERS} dead letters and {} million source \
+             records. Replay the others first, or select a shorter period",
             MAX_RECORDS / 1_000_000
         ),
     }
 }
 
-/// A consumer that restarts before its commit fails on the same record again. Without a position, that counts as another message.
+/// A consumer that restarts before its commit fails on the same record again. Without a position,
+/// that counts as another message.
 pub(super) fn same_original(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let Some(lookups) = &input.observed.lookups else { return Vec::new() };
+    let Some(lookups) = &input.observed.lookups else {
+        return Vec::new();
+    };
     let sent = sent_originals(input);
     let mut seen = BTreeSet::new();
     let mut repeated = PartitionSets::new();
     for (id, original) in input.observed.scan.originals.iter() {
         let was_sent = original.returns == 0 && sent.contains(&original.at);
-        if lookups.original(id).is_ok_and(|original| original.is_unique) && (was_sent || !seen.insert(&original.at)) {
+        if lookups
+            .original(id)
+            .is_ok_and(|original| original.is_unique)
+            && (was_sent || !seen.insert(&original.at))
+        {
             id.add_to(&mut repeated);
         }
     }
     let found = MessageProblem::new(ProblemType::PayloadUnavailable, &repeated, |count| {
         format!(
-            "{count} dead <letter has|letters have> the same original as another one that is selected or was replayed, so the consumer would receive <it|those> twice"
+            "{count} dead <letter has|letters have> the same original as another one that is \
+             selected or was replayed, so the consumer would receive <it|those> twice"
         )
     });
-    let Some(found) = found.map(|found| found.with_subtype(ProblemSubtype::SameOriginal)) else { return Vec::new() };
-    vec![match message_flag(&repeated).filter(|_| input.observed.scan.earlier.repeated == 0) {
-        Some(filter) => found.with_remedy(Remedy::run("close the extra <one|ones>", dismiss_command(input, &filter))),
-        None => found.with_exclusion(),
-    }]
+    let Some(found) = found.map(|found| found.with_subtype(ProblemSubtype::SameOriginal)) else {
+        return Vec::new();
+    };
+    vec![
+        match message_flag(&repeated).filter(|_| input.observed.scan.earlier.repeated == 0) {
+            Some(filter) => found.with_remedy(Remedy::run(
+                "close the extra <one|ones>",
+                dismiss_command(input, &filter),
+            )),
+            None => found.with_exclusion(),
+        },
+    ]
 }
 
-/// The originals that the group's replays have sent, as far as those are loaded. A user who resends messages accepts duplicates.
+/// The originals that the group's replays have sent, as far as those are loaded. A user who resends
+/// messages accepts duplicates.
 fn sent_originals(input: &RuleInput<'_>) -> BTreeSet<Coordinates> {
-    let RuleInput { request, observed, .. } = input;
+    let RuleInput {
+        request, observed, ..
+    } = input;
     let mut originals = BTreeSet::new();
-    if request.spec.selection.as_ref().is_some_and(|selection| selection.may_resend())
+    if request
+        .spec
+        .selection
+        .as_ref()
+        .is_some_and(|selection| selection.may_resend())
         || input.settling_group != Some(request.group)
     {
         return originals;
     }
     for replay in observed.history.candidates_for(&observed.scan.selected) {
         let (start, sent) = (replay.start(), replay.sent());
-        for (id, original) in start.originals.iter().filter(|_| start.settling_group == request.group) {
-            let topic = observed.topics.get(&original.at.topic).and_then(TopicInfo::found);
-            if id.is_in(&sent) && topic.map(|topic| &topic.id) == start.topics.get(&original.at.topic) {
+        for (id, original) in start
+            .originals
+            .iter()
+            .filter(|_| start.settling_group == request.group)
+        {
+            let topic = observed
+                .topics
+                .get(&original.at.topic)
+                .and_then(TopicInfo::found);
+            if id.is_in(&sent)
+                && topic.map(|topic| &topic.id) == start.topics.get(&original.at.topic)
+            {
                 originals.insert(original.at.clone());
             }
         }

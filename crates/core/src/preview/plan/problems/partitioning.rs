@@ -1,4 +1,5 @@
-//! Warnings about messages that would be separated from, or reordered with, other records of their key.
+//! Warnings about messages that would be separated from, or reordered with, other records of their
+//! key.
 
 use super::rule::{RuleInput, if_any, problem};
 use crate::api::text::pluralize;
@@ -7,8 +8,11 @@ use crate::kafka::partitioner::KeyHash;
 use crate::preview::plan::input::key_hash;
 use crate::queue::routing::Routing;
 
-const CLIENT_HASHES: [(KeyHash, &str); 3] =
-    [(KeyHash::Murmur2, "Java and KafkaJS do"), (KeyHash::Crc32, "librdkafka does"), (KeyHash::Fnv1a, "Sarama does")];
+const CLIENT_HASHES: [(KeyHash, &str); 3] = [
+    (KeyHash::Murmur2, "Java and KafkaJS do"),
+    (KeyHash::Crc32, "librdkafka does"),
+    (KeyHash::Fnv1a, "Sarama does"),
+];
 const KEEP_KEYS_TOGETHER: &str = "keep records with the same key together";
 
 fn key_hash_setting(hash: KeyHash) -> crate::api::Setting {
@@ -19,24 +23,44 @@ pub(super) fn keys_change_partition(input: &RuleInput<'_>) -> Vec<Problem> {
     Placement::new(input).problems()
 }
 
-/// A tolerated message is sent again after the later messages of its key, and compaction keeps whichever comes last. An
-/// automatic replay holds such a message instead.
+/// A tolerated message is sent again after the later messages of its key, and compaction keeps
+/// whichever comes last. An automatic replay holds such a message instead.
 pub(super) fn tolerance_reorders_keys(input: &RuleInput<'_>) -> Vec<Problem> {
-    if input.request.spec.canary.max_returned.is_zero() || input.settling_group.is_none() || input.request.is_automatic
+    if input.request.spec.canary.max_returned.is_zero()
+        || input.settling_group.is_none()
+        || input.request.is_automatic
     {
         return Vec::new();
     }
-    let is_compacted =
-        |target: &&PreviewTarget| input.observed.topics.get(&target.topic).is_some_and(|info| info.is_compacted());
+    let is_compacted = |target: &&PreviewTarget| {
+        input
+            .observed
+            .topics
+            .get(&target.topic)
+            .is_some_and(|info| info.is_compacted())
+    };
     let to_problem = |target: &PreviewTarget| {
         let message = format!(
-            "{} is compacted, and the tolerance lets the replay continue past a returned message. Replaying that message later would overwrite any newer value of its key",
+            "{} is compacted, and the tolerance lets the replay continue past a returned message. \
+             Replaying that message later would overwrite any newer value of its key",
             target.topic
         );
-        problem(ProblemType::NewerRecordSameKey, target.messages.unsigned_abs(), message)
-            .with_remedy(Remedy::set("stop at the first return", [SpecField::MaxReturned.to(0)]))
+        problem(
+            ProblemType::NewerRecordSameKey,
+            target.messages.unsigned_abs(),
+            message,
+        )
+        .with_remedy(Remedy::set(
+            "stop at the first return",
+            [SpecField::MaxReturned.to(0)],
+        ))
     };
-    input.targets.iter().filter(is_compacted).map(to_problem).collect()
+    input
+        .targets
+        .iter()
+        .filter(is_compacted)
+        .map(to_problem)
+        .collect()
 }
 
 /// The selected messages of one source partition, and the topic that they are sent to.
@@ -55,10 +79,13 @@ impl Flow<'_> {
         self.source_partition < self.target_partitions
     }
 
-    /// Whether keeping the partition number can put a key where its hash would not. If the target's count divides the
-    /// source's, a key from a partition that the target has hashes to that same partition.
+    /// Whether keeping the partition number can put a key where its hash would not. If the target's
+    /// count divides the source's, a key from a partition that the target has hashes to that same
+    /// partition.
     fn misplaces_keys(&self) -> bool {
-        let is_incompatible = self.source_partitions.is_some_and(|count| !count.is_multiple_of(self.target_partitions));
+        let is_incompatible = self
+            .source_partitions
+            .is_some_and(|count| !count.is_multiple_of(self.target_partitions));
         self.has_keys && self.target_has_partition() && is_incompatible
     }
 }
@@ -76,7 +103,8 @@ impl<'a> Placement<'a> {
     fn new(input: &RuleInput<'a>) -> Self {
         let spec = input.request.spec;
         let scan = &input.observed.scan;
-        let partitions = |topic: &str| Some(input.observed.topics.get(topic)?.found()?.partitions.len());
+        let partitions =
+            |topic: &str| Some(input.observed.topics.get(topic)?.found()?.partitions.len());
         let earlier_layouts = scan.keys.added_partitions.earlier_layouts();
         let mut hash_mismatches = scan.keys.hash_mismatches;
         // These keys did match the hash when they were written.
@@ -85,9 +113,16 @@ impl<'a> Placement<'a> {
         }
         let mut flows = Vec::new();
         for (source, dead_letters) in scan.by_main_source().iter() {
-            let target = input.observed.topics.get(&*input.request.routing.target_of(&source.topic));
-            let Some(target) = target.and_then(|info| info.found()) else { continue };
-            let earlier_count = earlier_layouts.get(source.topic.as_str()).map(|layout| layout.partitions as usize);
+            let target = input
+                .observed
+                .topics
+                .get(&*input.request.routing.target_of(&source.topic));
+            let Some(target) = target.and_then(|info| info.found()) else {
+                continue;
+            };
+            let earlier_count = earlier_layouts
+                .get(source.topic.as_str())
+                .map(|layout| layout.partitions as usize);
             let earlier_count = earlier_count.filter(|count| (source.partition as usize) < *count);
             let flow = Flow {
                 messages: dead_letters.count(),
@@ -97,14 +132,18 @@ impl<'a> Placement<'a> {
                 target: &target.name,
                 target_partitions: target.partitions.len(),
             };
-            // A dead letter that names a partition that its own topic lacks is reported as unsendable instead.
+            // A dead letter that names a partition that its own topic lacks is reported as
+            // unsendable instead.
             if input.request.routing != Routing::Source || flow.target_has_partition() {
                 flows.push(flow);
             }
         }
         Self {
             flows,
-            by_key: spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key),
+            by_key: spec
+                .target
+                .as_ref()
+                .is_some_and(|target| target.partitioning == Partitioning::Key),
             chosen_hash: key_hash(spec).unwrap_or_default(),
             hash_mismatches,
         }
@@ -124,34 +163,73 @@ impl<'a> Placement<'a> {
         problems
     }
 
-    /// Messages keep their partition number if the target has it. The others are partitioned by key, which can reorder them.
+    /// Messages keep their partition number if the target has it. The others are partitioned by
+    /// key, which can reorder them.
     fn partitions_missing(&self) -> Vec<Problem> {
-        let unmapped: Vec<_> = self.flows.iter().filter(|flow| !flow.target_has_partition()).collect();
-        let Some(Flow { target, target_partitions, .. }) = unmapped.first() else { return Vec::new() };
+        let unmapped: Vec<_> = self
+            .flows
+            .iter()
+            .filter(|flow| !flow.target_has_partition())
+            .collect();
+        let Some(Flow {
+            target,
+            target_partitions,
+            ..
+        }) = unmapped.first()
+        else {
+            return Vec::new();
+        };
         let messages = unmapped.iter().map(|flow| flow.messages).sum();
         let message = format!(
-            "{messages} <message is from a partition|messages are from partitions> that {target} does not have (it has {target_partitions}) and will be partitioned by key, so <its|their> order may change"
+            "{messages} <message is from a partition|messages are from partitions> that {target} \
+             does not have (it has {target_partitions}) and will be partitioned by key, so \
+             <its|their> order may change"
         );
-        vec![problem(ProblemType::PartitionsDiffer, messages, pluralize(messages, &message))]
+        vec![problem(
+            ProblemType::PartitionsDiffer,
+            messages,
+            pluralize(messages, &message),
+        )]
     }
 
     fn keys_misplaced(&self) -> Option<Problem> {
-        let misplaced: Vec<_> = self.flows.iter().filter(|flow| flow.misplaces_keys()).collect();
-        let Flow { target, target_partitions, source_partitions, .. } = misplaced.first()?;
+        let misplaced: Vec<_> = self
+            .flows
+            .iter()
+            .filter(|flow| flow.misplaces_keys())
+            .collect();
+        let Flow {
+            target,
+            target_partitions,
+            source_partitions,
+            ..
+        } = misplaced.first()?;
         let messages = misplaced.iter().map(|flow| flow.messages).sum();
         let message = format!(
-            "{messages} <message keeps its|messages keep their> partition number, but {target} has {target_partitions} partitions and the source had {} when <it was|they were> written, so a producer may now put the same key on a different partition",
+            "{messages} <message keeps its|messages keep their> partition number, but {target} \
+             has {target_partitions} partitions and the source had {} when <it was|they were> \
+             written, so a producer may now put the same key on a different partition",
             (*source_partitions)?
         );
-        let mut problem = problem(ProblemType::PartitionsDiffer, messages, pluralize(messages, &message));
+        let mut problem = problem(
+            ProblemType::PartitionsDiffer,
+            messages,
+            pluralize(messages, &message),
+        );
         let by_key = SpecField::Partitioning.to("Key");
         if let [hash] = self.matching_hashes()[..] {
-            return Some(problem.with_remedy(Remedy::set(KEEP_KEYS_TOGETHER, [by_key, key_hash_setting(hash)])));
+            return Some(problem.with_remedy(Remedy::set(
+                KEEP_KEYS_TOGETHER,
+                [by_key, key_hash_setting(hash)],
+            )));
         }
         // The keys fit several hashes or none, so the user chooses by client library.
         for (hash, clients) in CLIENT_HASHES {
             let description = format!("partition by key as {clients}");
-            problem = problem.with_remedy(Remedy::set(description, [by_key.clone(), key_hash_setting(hash)]));
+            problem = problem.with_remedy(Remedy::set(
+                description,
+                [by_key.clone(), key_hash_setting(hash)],
+            ));
         }
         Some(problem)
     }
@@ -161,12 +239,16 @@ impl<'a> Placement<'a> {
         if_any(self.hash_mismatches[chosen as usize], |count| {
             let Some(&hash) = self.matching_hashes().first() else {
                 let message = format!(
-                    "the source topic's partitioning matches no known hash, or partitions were added, so {chosen:?} may send a message to a different partition than other records with its key"
+                    "the source topic's partitioning matches no known hash, or partitions were \
+                     added, so {chosen:?} may send a message to a different partition than other \
+                     records with its key"
                 );
                 return problem(ProblemType::KeyHashDiffers, count, message);
             };
-            let cause =
-                format!("the source topic is partitioned with the hash {hash:?}, but this replay uses {chosen:?}");
+            let cause = format!(
+                "the source topic is partitioned with the hash {hash:?}, but this replay uses \
+                 {chosen:?}"
+            );
             problem(ProblemType::KeyHashDiffers, count, cause)
                 .with_remedy(Remedy::set(KEEP_KEYS_TOGETHER, [key_hash_setting(hash)]))
         })
@@ -174,7 +256,10 @@ impl<'a> Placement<'a> {
 
     /// The hashes that map every selected key to its source partition.
     fn matching_hashes(&self) -> Vec<KeyHash> {
-        KeyHash::ALL.into_iter().filter(|hash| self.hash_mismatches[*hash as usize] == 0).collect()
+        KeyHash::ALL
+            .into_iter()
+            .filter(|hash| self.hash_mismatches[*hash as usize] == 0)
+            .collect()
     }
 }
 
@@ -201,7 +286,11 @@ mod tests {
     }
 
     fn found(placement: &Placement<'_>) -> Vec<(ProblemType, i64)> {
-        placement.problems().iter().map(|problem| (problem.type_, problem.messages)).collect()
+        placement
+            .problems()
+            .iter()
+            .map(|problem| (problem.type_, problem.messages))
+            .collect()
     }
 
     #[test]
@@ -209,30 +298,57 @@ mod tests {
         use ProblemType::{KeyHashDiffers, PartitionsDiffer};
         assert_eq!(found(&placement(6, 6)), []);
         assert_eq!(found(&placement(6, 12)), [(PartitionsDiffer, 30)]);
-        assert_eq!(found(&placement(6, 4)), [(PartitionsDiffer, 10), (PartitionsDiffer, 20)]);
-        assert_eq!(found(&placement(6, 3)), [(PartitionsDiffer, 15), (KeyHashDiffers, 25)]);
+        assert_eq!(
+            found(&placement(6, 4)),
+            [(PartitionsDiffer, 10), (PartitionsDiffer, 20)]
+        );
+        assert_eq!(
+            found(&placement(6, 3)),
+            [(PartitionsDiffer, 15), (KeyHashDiffers, 25)]
+        );
     }
 
     #[test]
     fn remedy_names_the_hash_only_if_it_is_certain() {
         for (hash_mismatches, choices) in [([25, 0, 24], 1), ([0, 0, 0], 3), ([9, 9, 9], 3)] {
-            let problem = &Placement { hash_mismatches, ..placement(6, 12) }.problems()[0];
-            assert!(problem.message.contains("target.partitioning: Key and target.keyHash: Crc32"), "{problem:?}");
+            let problem = &Placement {
+                hash_mismatches,
+                ..placement(6, 12)
+            }
+            .problems()[0];
+            assert!(
+                problem
+                    .message
+                    .contains("target.partitioning: Key and target.keyHash: Crc32"),
+                "{problem:?}"
+            );
             assert_eq!(problem.remedies.len(), choices, "{problem:?}");
         }
     }
 
     #[test]
     fn remedy_clears_the_warnings() {
-        let by_key = Placement { by_key: true, ..placement(6, 12) };
+        let by_key = Placement {
+            by_key: true,
+            ..placement(6, 12)
+        };
         assert_eq!(found(&by_key), [(ProblemType::KeyHashDiffers, 25)]);
-        assert_eq!(found(&Placement { chosen_hash: KeyHash::Crc32, ..by_key }), []);
+        assert_eq!(
+            found(&Placement {
+                chosen_hash: KeyHash::Crc32,
+                ..by_key
+            }),
+            []
+        );
     }
 
     #[test]
     fn messages_without_keys_cannot_be_misplaced() {
         let mut keyless = placement(6, 12);
-        keyless.flows.iter_mut().for_each(|flow| flow.has_keys = false);
+        keyless
+            .flows
+            .iter_mut()
+            .for_each(|flow| flow.has_keys = false);
         assert_eq!(found(&keyless), []);
     }
 }

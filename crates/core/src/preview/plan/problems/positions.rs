@@ -4,11 +4,14 @@ use super::rule::{MessageProblem, RuleInput, if_any_of, problem};
 use crate::api::text::pluralize;
 use crate::api::{ProblemSubtype, ProblemType};
 
-/// Only a warning, because the rules for copies and for messages without one decide whether the replay is blocked.
+/// Only a warning, because the rules for copies and for messages without one decide whether the
+/// replay is blocked.
 pub(super) fn positions_differ(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if_any_of(&input.observed.scan.positions.misplaced, |count| {
         let message = format!(
-            "the source <position|positions> in {count} dead <letter does|letters do> not match the <record|records> there, as after a migration that shifted the offsets. <That record is|Those records are> never sent, so only a dead letter's own copy can be"
+            "the source <position|positions> in {count} dead <letter does|letters do> not match \
+             the <record|records> there, as after a migration that shifted the offsets. <That \
+             record is|Those records are> never sent, so only a dead letter's own copy can be"
         );
         problem(ProblemType::HeadersLost, count, pluralize(count, &message))
             .with_subtype(ProblemSubtype::PositionsDiffer)
@@ -20,11 +23,18 @@ pub(super) fn positions_suspect(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     for (topic, dead_letters) in &input.observed.scan.positions.suspected_shifts {
         let found = MessageProblem::new(ProblemType::SourceRecreated, dead_letters, |count| {
             format!(
-                "{count} dead <letter|letters> may name <a healthy record|healthy records> of {topic}: <its position|their positions> cannot be proven, and others from the same partition and period are wrong, as after a migration"
+                "{count} dead <letter|letters> may name <a healthy record|healthy records> of \
+                 {topic}: <its position|their positions> cannot be proven, and others from the \
+                 same partition and period are wrong, as after a migration"
             )
         });
-        // `trustSources` overrides this too, but it is not offered, because other positions are known to be wrong.
-        problems.extend(found.map(|found| found.with_subtype(ProblemSubtype::PositionsSuspect).with_exclusion()));
+        // `trustSources` overrides this too, but it is not offered, because other positions are
+        // known to be wrong.
+        problems.extend(found.map(|found| {
+            found
+                .with_subtype(ProblemSubtype::PositionsSuspect)
+                .with_exclusion()
+        }));
     }
     problems
 }

@@ -18,7 +18,14 @@ const MAX_ENTRIES: usize = 100;
 type GroupsByEntry<'a> = BTreeMap<String, BTreeMap<&'a str, &'a TargetGroup>>;
 
 pub(super) fn other_readers(input: &RuleInput<'_>) -> Vec<Problem> {
-    [not_allowed(input), allowed_by_wildcard(input), hidden(input)].into_iter().flatten().collect()
+    [
+        not_allowed(input),
+        allowed_by_wildcard(input),
+        hidden(input),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
 fn hidden(input: &RuleInput<'_>) -> Option<Problem> {
@@ -26,24 +33,43 @@ fn hidden(input: &RuleInput<'_>) -> Option<Problem> {
     if evidence.are_all_known == Answer::Yes {
         return None;
     }
-    let note = problem(ProblemType::OtherReaders, input.observed.scan.messages, evidence.cause)
-        .with_subtype(ProblemSubtype::HiddenReaders)
-        .with_remedy(Remedy::manual(readers::REMEDY));
-    Some(Problem { blocking: false, ..note })
+    let note = problem(
+        ProblemType::OtherReaders,
+        input.observed.scan.messages,
+        evidence.cause,
+    )
+    .with_subtype(ProblemSubtype::HiddenReaders)
+    .with_remedy(Remedy::manual(readers::REMEDY));
+    Some(Problem {
+        blocking: false,
+        ..note
+    })
 }
 
 /// A wildcard also covers groups that its author has never seen.
 fn allowed_by_wildcard(input: &RuleInput<'_>) -> Option<Problem> {
     let entries = &input.request.spec.allow_other_readers;
-    let (groups, messages) =
-        receivers(input, |group| is_allowed(input, group) && !entries.iter().any(|entry| entry == group))?;
-    let cause = format!("other groups also receive the messages, as allowed: {}", list(input, &groups));
-    let note = problem(ProblemType::OtherReaders, messages, cause).with_subtype(ProblemSubtype::AllowedReaders);
-    Some(Problem { blocking: false, ..note })
+    let (groups, messages) = receivers(input, |group| {
+        is_allowed(input, group) && !entries.iter().any(|entry| entry == group)
+    })?;
+    let cause = format!(
+        "other groups also receive the messages, as allowed: {}",
+        list(input, &groups)
+    );
+    let note = problem(ProblemType::OtherReaders, messages, cause)
+        .with_subtype(ProblemSubtype::AllowedReaders);
+    Some(Problem {
+        blocking: false,
+        ..note
+    })
 }
 
-/// Returns the matching groups besides the intended one, if there are any, and how many messages they receive.
-fn receivers<'a>(input: &RuleInput<'a>, matches: impl Fn(&str) -> bool) -> Option<(GroupsByEntry<'a>, u64)> {
+/// Returns the matching groups besides the intended one, if there are any, and how many messages
+/// they receive.
+fn receivers<'a>(
+    input: &RuleInput<'a>,
+    matches: impl Fn(&str) -> bool,
+) -> Option<(GroupsByEntry<'a>, u64)> {
     let mut groups = GroupsByEntry::new();
     let mut messages = 0;
     for target in input.targets {
@@ -65,7 +91,11 @@ fn receivers<'a>(input: &RuleInput<'a>, matches: impl Fn(&str) -> bool) -> Optio
 fn list(input: &RuleInput<'_>, groups_by_entry: &GroupsByEntry<'_>) -> String {
     let mut listed = Vec::new();
     for (entry, groups) in groups_by_entry.iter().take(MAX_LISTED) {
-        listed.push(describe_groups(input, entry, &groups.values().copied().collect::<Vec<_>>()));
+        listed.push(describe_groups(
+            input,
+            entry,
+            &groups.values().copied().collect::<Vec<_>>(),
+        ));
     }
     if groups_by_entry.len() > MAX_LISTED {
         listed.push(format!("and {} more", groups_by_entry.len() - MAX_LISTED));
@@ -76,67 +106,107 @@ fn list(input: &RuleInput<'_>, groups_by_entry: &GroupsByEntry<'_>) -> String {
 fn not_allowed(input: &RuleInput<'_>) -> Option<Problem> {
     let (groups_by_entry, messages) = receivers(input, |group| !is_allowed(input, group))?;
     // The suggested list replaces the current one, so it must repeat the current entries.
-    let entries = input.request.spec.allow_other_readers.iter().chain(groups_by_entry.keys());
-    let allow =
-        Remedy::set("accept the duplicates", [SpecField::AllowOtherReaders.to_all(entries.take(MAX_ENTRIES).cloned())]);
+    let entries = input
+        .request
+        .spec
+        .allow_other_readers
+        .iter()
+        .chain(groups_by_entry.keys());
+    let allow = Remedy::set(
+        "accept the duplicates",
+        [SpecField::AllowOtherReaders.to_all(entries.take(MAX_ENTRIES).cloned())],
+    );
     let cause = format!(
-        "other groups would also receive the messages: {}. They would process them again even if they had not failed there. Consumers without a group cannot be detected",
+        "other groups would also receive the messages: {}. They would process them again even if \
+         they had not failed there. Consumers without a group cannot be detected",
         list(input, &groups_by_entry)
     );
-    let remedies = replay_topic::recommendation(input).into_iter().chain([allow]);
-    Some(remedies.fold(problem(ProblemType::OtherReaders, messages, cause), Problem::with_remedy))
+    let remedies = replay_topic::recommendation(input)
+        .into_iter()
+        .chain([allow]);
+    Some(remedies.fold(
+        problem(ProblemType::OtherReaders, messages, cause),
+        Problem::with_remedy,
+    ))
 }
 
 fn is_intended(input: &RuleInput<'_>, group: &str) -> bool {
     // If another group settles the messages, the queue's own group counts as another reader.
     let is_own = group == input.request.group && target_topic(input.request.spec).is_none();
-    input.settling_group.map_or(is_own, |settling| settling == group)
+    input
+        .settling_group
+        .map_or(is_own, |settling| settling == group)
 }
 
 fn is_allowed(input: &RuleInput<'_>, group: &str) -> bool {
-    input.request.spec.allow_other_readers.iter().any(|entry| covers(entry, group))
+    input
+        .request
+        .spec
+        .allow_other_readers
+        .iter()
+        .any(|entry| covers(entry, group))
 }
 
-/// Whether an `allowOtherReaders` entry matches the group. A trailing `*` is a wildcard, and `\*` is a literal asterisk.
+/// Whether an `allowOtherReaders` entry matches the group. A trailing `*` is a wildcard, and `\*`
+/// is a literal asterisk.
 fn covers(entry: &str, group: &str) -> bool {
     if entry == group {
         return true;
     }
     match entry.strip_suffix(r"\*") {
         Some(name) => group.strip_suffix('*') == Some(name),
-        None => entry.strip_suffix('*').is_some_and(|prefix| group.starts_with(prefix)),
+        None => entry
+            .strip_suffix('*')
+            .is_some_and(|prefix| group.starts_with(prefix)),
     }
 }
 
-/// Suggests an `allowOtherReaders` entry. A group ID that looks generated gets a wildcard, such as `cache-*` for
-/// `cache-<uuid>`, so that the entry still matches after the consumer restarts.
+/// Suggests an `allowOtherReaders` entry. A group ID that looks generated gets a wildcard, such as
+/// `cache-*` for `cache-<uuid>`, so that the entry still matches after the consumer restarts.
 fn entry_for(group: &str) -> String {
     const SEPARATORS: [char; 4] = ['-', '_', '.', ':'];
     let is_random = |word: &str| {
         let digits = word.bytes().filter(u8::is_ascii_digit).count();
         digits >= 5 || (word.len() >= 8 && word.bytes().all(|byte| byte.is_ascii_hexdigit()))
     };
-    let stable_words =
-        group.split_inclusive(SEPARATORS).take_while(|word| !is_random(word.trim_end_matches(SEPARATORS)));
+    let stable_words = group
+        .split_inclusive(SEPARATORS)
+        .take_while(|word| !is_random(word.trim_end_matches(SEPARATORS)));
     match stable_words.collect::<String>() {
         prefix if !prefix.is_empty() && prefix != group => prefix + "*",
-        _ => group.strip_suffix('*').map_or(group.into(), |name| format!(r"{name}\*")),
+        _ => group
+            .strip_suffix('*')
+            .map_or(group.into(), |name| format!(r"{name}\*")),
     }
 }
 
-/// The dashboards of released plugins find single groups in the message by the pattern ` <group> (`.
+/// The dashboards of released plugins find single groups in the message by the pattern
+/// ` <group> (`.
 fn describe_groups(input: &RuleInput<'_>, entry: &str, groups: &[&TargetGroup]) -> String {
-    let dormant = groups.iter().filter(|group| input.observed.dormant.contains(&group.group_id)).count();
+    let dormant = groups
+        .iter()
+        .filter(|group| input.observed.dormant.contains(&group.group_id))
+        .count();
     if let [group] = groups {
-        let idle = if dormant > 0 { ", over a day behind" } else { "" };
+        let idle = if dormant > 0 {
+            ", over a day behind"
+        } else {
+            ""
+        };
         let members = counted(group.members, "member");
         return format!("{} ({:?}, {members}{idle})", group.group_id, group.type_);
     }
     let live = groups.iter().filter(|group| group.members > 0).count();
-    let kinds =
-        [(live, "with members"), (groups.len() - live - dormant, "empty"), (dormant, "empty and over a day behind")];
-    let kinds: Vec<_> =
-        kinds.iter().filter(|(count, _)| *count > 0).map(|(count, kind)| format!("{count} {kind}")).collect();
+    let kinds = [
+        (live, "with members"),
+        (groups.len() - live - dormant, "empty"),
+        (dormant, "empty and over a day behind"),
+    ];
+    let kinds: Vec<_> = kinds
+        .iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, kind)| format!("{count} {kind}"))
+        .collect();
     format!("{entry} ({} groups: {})", groups.len(), kinds.join(", "))
 }
 
@@ -155,7 +225,10 @@ mod tests {
         ];
         for (group, entry) in rows {
             assert_eq!(entry_for(group), entry);
-            assert!(covers(entry, group) && !covers(entry, "analytics"), "{entry}");
+            assert!(
+                covers(entry, group) && !covers(entry, "analytics"),
+                "{entry}"
+            );
         }
     }
 }

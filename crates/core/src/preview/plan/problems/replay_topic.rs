@@ -1,4 +1,5 @@
-//! Problems with the queue's replay topic. A message that is sent there before the group reads it may never be processed.
+//! Problems with the queue's replay topic. A message that is sent there before the group reads it
+//! may never be processed.
 
 use super::messages::{for_target, is_describe_denied};
 use super::rule::{MessageProblem, RuleInput};
@@ -10,8 +11,15 @@ pub(super) fn unusable(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let mut problems = Vec::new();
     for target in input.targets {
         if let Some((type_, subtype, cause)) = obstacle(input, target) {
-            let bypass = Remedy::set("use the source topic instead", [SpecField::ToSource.to(true)]);
-            problems.push(for_target(input, type_, target, cause).with_subtype(subtype).with_remedy(bypass));
+            let bypass = Remedy::set(
+                "use the source topic instead",
+                [SpecField::ToSource.to(true)],
+            );
+            problems.push(
+                for_target(input, type_, target, cause)
+                    .with_subtype(subtype)
+                    .with_remedy(bypass),
+            );
         }
     }
     problems
@@ -22,16 +30,26 @@ pub(super) fn is_unusable(input: &RuleInput<'_>, target: &PreviewTarget) -> bool
     obstacle(input, target).is_some()
 }
 
-fn obstacle(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<(ProblemType, ProblemSubtype, String)> {
+fn obstacle(
+    input: &RuleInput<'_>,
+    target: &PreviewTarget,
+) -> Option<(ProblemType, ProblemSubtype, String)> {
     let replay_topic = input.request.routing.replay_topic()?;
     let (name, group) = (&target.topic, input.settling_group?);
-    let traits = input
-        .observed
-        .topics
-        .get(name)
-        .map(|topic| TopicTraits { accepts_dead_letters: topic.is_dlq_enabled(), is_compacted: topic.is_compacted() });
-    if let Some(cause) = input.request.reserved.rejection(name, traits.unwrap_or_default()) {
-        return Some((ProblemType::TargetMissing, ProblemSubtype::ReplayTopicInvalid, cause));
+    let traits = input.observed.topics.get(name).map(|topic| TopicTraits {
+        accepts_dead_letters: topic.is_dlq_enabled(),
+        is_compacted: topic.is_compacted(),
+    });
+    if let Some(cause) = input
+        .request
+        .reserved
+        .rejection(name, traits.unwrap_or_default())
+    {
+        return Some((
+            ProblemType::TargetMissing,
+            ProblemSubtype::ReplayTopicInvalid,
+            cause,
+        ));
     }
     if is_describe_denied(input, name) {
         return None;
@@ -40,26 +58,42 @@ fn obstacle(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<(ProblemTyp
         let remedy = if replay_topic.create {
             "The queue's Replayable condition says why Redrive has not created it"
         } else {
-            "Check spec.replayTopic.name of the queue. Then create the topic, or set spec.replayTopic.create"
+            "Check spec.replayTopic.name of the queue. Then create the topic, or set \
+             spec.replayTopic.create"
         };
         let cause = format!("the replay topic {name} does not exist. {remedy}");
-        return Some((ProblemType::TargetMissing, ProblemSubtype::ReplayTopicMissing, cause));
+        return Some((
+            ProblemType::TargetMissing,
+            ProblemSubtype::ReplayTopicMissing,
+            cause,
+        ));
     }
-    // Offsets alone may be left from a version of the application that read the topic. Only a streams group has no other evidence.
+    // Offsets alone may be left from a version of the application that read the topic. Only a
+    // streams group has no other evidence.
     let is_read = match input.observed.groups.get(group).and_then(|info| info.kind) {
         Some(GroupKind::Streams) => target.groups.iter().any(|reader| reader.group_id == group),
         _ => target.live_consumers > 0,
     };
     let cause = format!(
-        "no member of group {group} reads the replay topic {name}. Subscribe its consumers to it as well as to the source, and start them"
+        "no member of group {group} reads the replay topic {name}. Subscribe its consumers to it \
+         as well as to the source, and start them"
     );
-    (!is_read).then_some((ProblemType::GroupNotInitialised, ProblemSubtype::ReplayTopicUnread, cause))
+    (!is_read).then_some((
+        ProblemType::GroupNotInitialised,
+        ProblemSubtype::ReplayTopicUnread,
+        cause,
+    ))
 }
 
-/// Returns the remedy for other readers of the source topics, unless the queue has a replay topic or the user chose the target.
+/// Returns the remedy for other readers of the source topics, unless the queue has a replay topic
+/// or the user chose the target.
 pub(super) fn recommendation(input: &RuleInput<'_>) -> Option<Remedy> {
     let request = input.request;
-    let is_chosen = request.spec.target.as_ref().is_some_and(|target| target.topic.is_some() || target.to_source);
+    let is_chosen = request
+        .spec
+        .target
+        .as_ref()
+        .is_some_and(|target| target.topic.is_some() || target.to_source);
     if is_chosen || request.routing.replay_topic().is_some() {
         return None;
     }
@@ -68,7 +102,12 @@ pub(super) fn recommendation(input: &RuleInput<'_>) -> Option<Remedy> {
         [target] => replay_topic.for_source(&target.topic),
         _ => replay_topic.name.clone(),
     };
-    let description =
-        format!("reach only this group, declare a replay topic and then subscribe the group to {topics} too");
-    Some(Remedy::run(description, replay_topic.patch_command(request.namespace, &request.spec.dlq_ref)))
+    let description = format!(
+        "reach only this group, declare a replay topic and then subscribe the group to {topics} \
+         too"
+    );
+    Some(Remedy::run(
+        description,
+        replay_topic.patch_command(request.namespace, &request.spec.dlq_ref),
+    ))
 }

@@ -25,8 +25,13 @@ pub(super) struct MessageProblem {
 }
 
 impl MessageProblem {
-    /// Returns `None` if there are no dead letters. `cause` receives their count, and is pluralized by it.
-    pub fn new(type_: ProblemType, dead_letters: &PartitionSets, cause: impl FnOnce(u64) -> String) -> Option<Self> {
+    /// Returns `None` if there are no dead letters. `cause` receives their count, and is pluralized
+    /// by it.
+    pub fn new(
+        type_: ProblemType,
+        dead_letters: &PartitionSets,
+        cause: impl FnOnce(u64) -> String,
+    ) -> Option<Self> {
         let count = dead_letters.count();
         (count > 0).then(|| Self {
             problem: problem(type_, count, pluralize(count, &cause(count))),
@@ -35,11 +40,17 @@ impl MessageProblem {
     }
 
     pub fn with_subtype(self, subtype: ProblemSubtype) -> Self {
-        Self { problem: self.problem.with_subtype(subtype), ..self }
+        Self {
+            problem: self.problem.with_subtype(subtype),
+            ..self
+        }
     }
 
     pub fn with_remedy(self, remedy: Remedy) -> Self {
-        Self { problem: self.problem.with_remedy(remedy), ..self }
+        Self {
+            problem: self.problem.with_remedy(remedy),
+            ..self
+        }
     }
 
     /// Adds the remedy that excludes the dead letters from the selection.
@@ -55,7 +66,11 @@ pub(super) fn problem(type_: ProblemType, messages: u64, message: String) -> Pro
 
 /// Builds one problem if `count` is not zero.
 pub(super) fn if_any(count: u64, build: impl FnOnce(u64) -> Problem) -> Vec<Problem> {
-    if count == 0 { Vec::new() } else { vec![build(count)] }
+    if count == 0 {
+        Vec::new()
+    } else {
+        vec![build(count)]
+    }
 }
 
 pub(super) fn intersection(first: &PartitionSets, second: &PartitionSets) -> PartitionSets {
@@ -67,9 +82,15 @@ pub(super) fn intersection(first: &PartitionSets, second: &PartitionSets) -> Par
 }
 
 /// Builds one problem from the number of dead letters, if there are any.
-pub(super) fn if_any_of(dead_letters: &PartitionSets, build: impl FnOnce(u64) -> Problem) -> Vec<MessageProblem> {
+pub(super) fn if_any_of(
+    dead_letters: &PartitionSets,
+    build: impl FnOnce(u64) -> Problem,
+) -> Vec<MessageProblem> {
     match dead_letters.count() {
         0 => Vec::new(),
-        count => vec![MessageProblem { problem: build(count), dead_letters: dead_letters.clone() }],
+        count => vec![MessageProblem {
+            problem: build(count),
+            dead_letters: dead_letters.clone(),
+        }],
     }
 }

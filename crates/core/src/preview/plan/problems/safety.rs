@@ -9,19 +9,31 @@ use crate::queue::internal_topics::UncreatableTopic;
 use crate::queue::replayable::{TOO_OLD, Verification};
 use crate::scan::newer_records::MAX_MESSAGES;
 
-/// Consumers of a dead-letter topic would mistake replayed records for dead letters written by the broker.
+/// Consumers of a dead-letter topic would mistake replayed records for dead letters written by the
+/// broker.
 pub(super) fn target_is_dead_letter_topic(input: &RuleInput<'_>) -> Vec<Problem> {
-    let Some(topic) = target_topic(input.request.spec) else { return Vec::new() };
-    let is_dlq_enabled = input.observed.topics.get(topic).is_some_and(|info| info.is_dlq_enabled());
+    let Some(topic) = target_topic(input.request.spec) else {
+        return Vec::new();
+    };
+    let is_dlq_enabled = input
+        .observed
+        .topics
+        .get(topic)
+        .is_some_and(|info| info.is_dlq_enabled());
     if !is_dlq_enabled && *topic != input.observed.dead_letter_topic.name {
         return Vec::new();
     }
     let message = format!(
-        "{topic} is a dead-letter topic, so messages sent there would count as replayed without reaching their consumers"
+        "{topic} is a dead-letter topic, so messages sent there would count as replayed without \
+         reaching their consumers"
     );
     vec![
-        problem(ProblemType::TargetIsDeadLetterTopic, input.observed.scan.messages, message)
-            .with_remedy(another_target()),
+        problem(
+            ProblemType::TargetIsDeadLetterTopic,
+            input.observed.scan.messages,
+            message,
+        )
+        .with_remedy(another_target()),
     ]
 }
 
@@ -29,7 +41,11 @@ pub(super) fn target_is_dead_letter_topic(input: &RuleInput<'_>) -> Vec<Problem>
 pub(super) fn ledger_unwritable(input: &RuleInput<'_>) -> Vec<Problem> {
     match &input.observed.ledger {
         Some(ledger) if !ledger.is_writable() => {
-            vec![problem(ProblemType::NotAuthorized, input.observed.scan.messages, ledger_unwritable_message(ledger))]
+            vec![problem(
+                ProblemType::NotAuthorized,
+                input.observed.scan.messages,
+                ledger_unwritable_message(ledger),
+            )]
         }
         _ => Vec::new(),
     }
@@ -38,7 +54,8 @@ pub(super) fn ledger_unwritable(input: &RuleInput<'_>) -> Vec<Problem> {
 /// Returns the message for a missing Write ACL on the ledger.
 pub fn ledger_unwritable_message(ledger: &Ledger) -> String {
     format!(
-        "not authorized to write to the ledger topic {}, which must record every message that is sent or dismissed; grant Write on it to the queue's Kafka user",
+        "not authorized to write to the ledger topic {}, which must record every message that is \
+         sent or dismissed; grant Write on it to the queue's Kafka user",
         ledger.topic
     )
 }
@@ -46,18 +63,37 @@ pub fn ledger_unwritable_message(ledger: &Ledger) -> String {
 pub(super) fn cluster_not_ready(input: &RuleInput<'_>) -> Vec<Problem> {
     let to_problem = |topic: &UncreatableTopic| Problem {
         blocking: topic.is_certain,
-        ..problem(ProblemType::ClusterNotReady, input.observed.scan.messages, topic.message.clone())
+        ..problem(
+            ProblemType::ClusterNotReady,
+            input.observed.scan.messages,
+            topic.message.clone(),
+        )
     };
-    input.observed.uncreatable_topics.iter().map(to_problem).collect()
+    input
+        .observed
+        .uncreatable_topics
+        .iter()
+        .map(to_problem)
+        .collect()
 }
 
 pub(super) fn not_fenceable(input: &RuleInput<'_>) -> Vec<Problem> {
     let brokers = |state| {
-        let matching = input.observed.verification.iter().filter(|(_, other)| **other == state);
+        let matching = input
+            .observed
+            .verification
+            .iter()
+            .filter(|(_, other)| **other == state);
         let ids: Vec<_> = matching.map(|(id, _)| id.to_string()).collect();
         (!ids.is_empty()).then(|| ids.join(", "))
     };
-    let to_problem = |message| problem(ProblemType::NotFenceable, input.observed.scan.messages, message);
+    let to_problem = |message| {
+        problem(
+            ProblemType::NotFenceable,
+            input.observed.scan.messages,
+            message,
+        )
+    };
     if brokers(Verification::Unsupported).is_some() {
         return vec![to_problem(TOO_OLD.into())];
     }
@@ -66,41 +102,68 @@ pub(super) fn not_fenceable(input: &RuleInput<'_>) -> Vec<Problem> {
     }
     if let Some(disabled) = brokers(Verification::Off) {
         return vec![to_problem(format!(
-            "transaction.partition.verification.enable is off on broker {disabled}, so a delayed write from a stopped operator could duplicate messages; set it to true"
+            "transaction.partition.verification.enable is off on broker {disabled}, so a delayed \
+             write from a stopped operator could duplicate messages; set it to true"
         ))];
     }
-    let Some(hidden) = brokers(Verification::Hidden) else { return Vec::new() };
+    let Some(hidden) = brokers(Verification::Hidden) else {
+        return Vec::new();
+    };
     let warning = to_problem(format!(
-        "broker {hidden} does not reveal transaction.partition.verification.enable, which is on by default; if it was turned off, a delayed write from a stopped operator could duplicate messages"
+        "broker {hidden} does not reveal transaction.partition.verification.enable, which is on \
+         by default; if it was turned off, a delayed write from a stopped operator could \
+         duplicate messages"
     ));
-    vec![Problem { blocking: false, ..warning }]
+    vec![Problem {
+        blocking: false,
+        ..warning
+    }]
 }
 
 /// Blocks a replay that promises to leave superseded messages out, if not all could be checked.
 pub(super) fn newer_records_unknown(input: &RuleInput<'_>) -> Vec<Problem> {
-    let skips = input.request.spec.selection.as_ref().is_some_and(|selection| selection.skip_superseded);
+    let skips = input
+        .request
+        .spec
+        .selection
+        .as_ref()
+        .is_some_and(|selection| selection.skip_superseded);
     if !input.observed.superseded.is_incomplete || !(skips || input.request.is_automatic) {
         return Vec::new();
     }
     let message = format!(
-        "skipping superseded messages cannot check every message: it needs Read on the source topics, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow the selection by source partition or time"
+        "skipping superseded messages cannot check every message: it needs Read on the source \
+         topics, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow the \
+         selection by source partition or time"
     );
-    vec![Problem { blocking: true, ..problem(ProblemType::NewerRecordSameKey, 0, message) }]
+    vec![Problem {
+        blocking: true,
+        ..problem(ProblemType::NewerRecordSameKey, 0, message)
+    }]
 }
 
-/// A tombstone removes the original and later disappears itself, so only a user can tell whether the copy is stale.
+/// A tombstone removes the original and later disappears itself, so only a user can tell whether
+/// the copy is stale.
 pub(super) fn originals_gone(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if !input.request.is_automatic {
         return Vec::new();
     }
     let topics = &input.observed.topics;
-    let compacted =
-        dead_letters_from(input, |source| topics.get(&source.topic).is_some_and(|topic| topic.is_compacted()));
+    let compacted = dead_letters_from(input, |source| {
+        topics
+            .get(&source.topic)
+            .is_some_and(|topic| topic.is_compacted())
+    });
     let mut gone = intersection(&compacted, &input.observed.scan.payloads.embedded);
     gone.subtract(&input.observed.superseded.dead_letters);
-    Vec::from_iter(MessageProblem::new(ProblemType::NewerRecordSameKey, &gone, |count| {
-        format!(
-            "{count} <message is|messages are> no longer in <its|their> compacted topic, so <its key|their keys> may have been updated or deleted"
-        )
-    }))
+    Vec::from_iter(MessageProblem::new(
+        ProblemType::NewerRecordSameKey,
+        &gone,
+        |count| {
+            format!(
+                "{count} <message is|messages are> no longer in <its|their> compacted topic, so \
+                 <its key|their keys> may have been updated or deleted"
+            )
+        },
+    ))
 }

@@ -5,46 +5,78 @@ use crate::api::{Problem, ProblemSubtype, ProblemType, Remedy, SpecField};
 use crate::payload::schemas::SubjectFit;
 use crate::preview::observe::SubjectChange;
 
-/// A deserializer that finds no key can hand the ciphertext to the application, so no canary would notice.
+/// A deserializer that finds no key can hand the ciphertext to the application, so no canary would
+/// notice.
 pub(super) fn encrypted_for_source(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let mut problems = Vec::new();
-    for SubjectChange { source, target, dead_letters, fit } in &input.observed.subject_changes {
+    for SubjectChange {
+        source,
+        target,
+        dead_letters,
+        fit,
+    } in &input.observed.subject_changes
+    {
         if !matches!(fit, Ok(SubjectFit::Encrypted)) {
             continue;
         }
         let found = MessageProblem::new(ProblemType::PayloadUnavailable, dead_letters, |count| {
             format!(
-                "the schema of {source} encrypts data with a key that belongs to that topic's subject. On {target}, a consumer cannot decrypt {count} message<|s>, and may take the ciphertext for data"
+                "the schema of {source} encrypts data with a key that belongs to that topic's \
+                 subject. On {target}, a consumer cannot decrypt {count} message<|s>, and may \
+                 take the ciphertext for data"
             )
         });
         let remedy = match input.request.routing.replay_topic() {
-            Some(_) => Remedy::set("use the source topic instead", [SpecField::ToSource.to(true)]),
+            Some(_) => Remedy::set(
+                "use the source topic instead",
+                [SpecField::ToSource.to(true)],
+            ),
             None => Remedy::manual("replay <it|them> to the source topic"),
         };
-        problems.extend(found.map(|found| found.with_subtype(ProblemSubtype::EncryptedForSource).with_remedy(remedy)));
+        problems.extend(found.map(|found| {
+            found
+                .with_subtype(ProblemSubtype::EncryptedForSource)
+                .with_remedy(remedy)
+        }));
     }
     problems
 }
 
 pub(super) fn subject_missing(input: &RuleInput<'_>) -> Vec<Problem> {
-    const RISK: &str =
-        "Consumers that derive the subject from the topic may fail, or receive encrypted fields as ciphertext";
+    const RISK: &str = "Consumers that derive the subject from the topic may fail, or receive \
+                        encrypted fields as ciphertext";
     let mut problems = Vec::new();
-    for SubjectChange { source, target, dead_letters, fit } in &input.observed.subject_changes {
+    for SubjectChange {
+        source,
+        target,
+        dead_letters,
+        fit,
+    } in &input.observed.subject_changes
+    {
         let message = match fit {
             Ok(SubjectFit::Fits | SubjectFit::Encrypted) => continue,
             Ok(SubjectFit::Missing(subject)) => format!(
-                "the registry has no subject {subject}. Consumers that derive it from the topic, such as Connect's AvroConverter, may fail. Register the schemas of {source} under it"
+                "the registry has no subject {subject}. Consumers that derive it from the topic, \
+                 such as Connect's AvroConverter, may fail. Register the schemas of {source} \
+                 under it"
             ),
             Ok(SubjectFit::NoRegistry) => format!(
-                "the messages seem to name a schema, and the subject of {target} was not checked. {RISK}. To have it checked, set spec.payload.schemaRegistry of the queue"
+                "the messages seem to name a schema, and the subject of {target} was not checked. \
+                 {RISK}. To have it checked, set spec.payload.schemaRegistry of the queue"
             ),
-            Err(error) => format!("the subject of {target} was not checked: {}. {RISK}", error.cause()),
+            Err(error) => format!(
+                "the subject of {target} was not checked: {}. {RISK}",
+                error.cause()
+            ),
         };
         let found = problem(ProblemType::HeadersLost, dead_letters.count(), message)
             .with_subtype(ProblemSubtype::SubjectMissing);
-        // An outage of the registry must not let an automatic replay send what it would otherwise refuse.
-        problems.push(Problem { blocking: input.request.is_automatic && fit.is_err(), ..found });
+        // An outage of the registry must not let an automatic replay send what it would otherwise
+        // refuse.
+        problems.push(Problem {
+            blocking: input.request.is_automatic && fit.is_err(),
+            ..found
+        });
     }
     problems
 }

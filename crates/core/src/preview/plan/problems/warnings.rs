@@ -17,73 +17,124 @@ pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
         let categories = [
             (
                 scan.earlier.repeated,
-                "already replayed: consumers would receive <it|them> A SECOND TIME. If a message returned, select its newer dead letter instead, which is still open",
+                "already replayed: consumers would receive <it|them> A SECOND TIME. If a message \
+                 returned, select its newer dead letter instead, which is still open",
             ),
             (
                 scan.earlier.unconfirmed,
-                "possibly processed already: a consumer that did process <it|them> gets a duplicate",
+                "possibly processed already: a consumer that did process <it|them> gets a \
+                 duplicate",
             ),
             (scan.earlier.dismissed, "already dismissed"),
-            (scan.earlier.returned, "already replayed and dead-lettered again; check that the cause is fixed"),
+            (
+                scan.earlier.returned,
+                "already replayed and dead-lettered again; check that the cause is fixed",
+            ),
         ];
-        let parts = categories.iter().filter(|(count, _)| *count > 0).map(|(count, description)| {
-            pluralize(*count, &format!("{count} <message was|messages were> {description}"))
-        });
-        problem(ProblemType::AlreadyReplayed, count, parts.collect::<Vec<_>>().join("; "))
+        let parts =
+            categories
+                .iter()
+                .filter(|(count, _)| *count > 0)
+                .map(|(count, description)| {
+                    pluralize(
+                        *count,
+                        &format!("{count} <message was|messages were> {description}"),
+                    )
+                });
+        problem(
+            ProblemType::AlreadyReplayed,
+            count,
+            parts.collect::<Vec<_>>().join("; "),
+        )
     })
 }
 
 pub(super) fn received_since(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let Some(received) = &input.observed.scan.earlier.received else { return Vec::new() };
+    let Some(received) = &input.observed.scan.earlier.received else {
+        return Vec::new();
+    };
     if_any_of(&received.dead_letters, |count| {
         let message = format!(
-            "group {} has received {count} of the messages since, through the replay {}, and <it|they> did not fail again. Replaying would deliver <it|them> A SECOND TIME; dismiss <it|them> instead",
+            "group {} has received {count} of the messages since, through the replay {}, and \
+             <it|they> did not fail again. Replaying would deliver <it|them> A SECOND TIME; \
+             dismiss <it|them> instead",
             input.request.group, received.replay
         );
-        problem(ProblemType::AlreadyReplayed, count, pluralize(count, &message))
-            .with_subtype(ProblemSubtype::ReceivedSince)
+        problem(
+            ProblemType::AlreadyReplayed,
+            count,
+            pluralize(count, &message),
+        )
+        .with_subtype(ProblemSubtype::ReceivedSince)
     })
 }
 
 pub(super) fn ledger_was_lost(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if input.observed.is_ledger_lost {
-        let found = MessageProblem::new(ProblemType::AlreadyReplayed, &input.observed.scan.selected, |count| {
-            format!(
-                "the ledger is gone or incomplete, so {count} message<|s> may have been replayed or dismissed already. No replay starts until you accept the loss, as the queue's Degraded condition describes"
-            )
-        });
-        return Vec::from_iter(found.map(|found| found.with_subtype(ProblemSubtype::LedgerWasLost)));
+        let found = MessageProblem::new(
+            ProblemType::AlreadyReplayed,
+            &input.observed.scan.selected,
+            |count| {
+                format!(
+                    "the ledger is gone or incomplete, so {count} message<|s> may have been \
+                     replayed or dismissed already. No replay starts until you accept the loss, \
+                     as the queue's Degraded condition describes"
+                )
+            },
+        );
+        return Vec::from_iter(
+            found.map(|found| found.with_subtype(ProblemSubtype::LedgerWasLost)),
+        );
     }
-    let Some(loss) = &input.observed.history.loss else { return Vec::new() };
+    let Some(loss) = &input.observed.history.loss else {
+        return Vec::new();
+    };
     let mut older = PartitionSets::new();
     for (partition, offsets) in &input.observed.scan.selected {
-        *older.partition_mut(*partition) = offsets.within(0, loss.ends.get(partition).copied().unwrap_or(0));
+        *older.partition_mut(*partition) =
+            offsets.within(0, loss.ends.get(partition).copied().unwrap_or(0));
     }
     older.remove_empty_partitions();
     let found = MessageProblem::new(ProblemType::AlreadyReplayed, &older, |count| {
         format!(
-            "{count} message<|s> failed before the ledger was lost, and may have been replayed or dismissed already. One that had returned from a replay counts once for each failure"
+            "{count} message<|s> failed before the ledger was lost, and may have been replayed or \
+             dismissed already. One that had returned from a replay counts once for each failure"
         )
     });
     let check = Remedy::manual("check the application, and dismiss what it has processed");
-    Vec::from_iter(
-        found.map(|found| found.with_subtype(ProblemSubtype::LedgerWasLost).with_remedy(check).with_exclusion()),
-    )
+    Vec::from_iter(found.map(|found| {
+        found
+            .with_subtype(ProblemSubtype::LedgerWasLost)
+            .with_remedy(check)
+            .with_exclusion()
+    }))
 }
 
-/// A mistyped offset would send the very message that the user meant to exclude. An open-ended range is not reported, because
-/// it is meant to exclude future dead letters.
+/// A mistyped offset would send the very message that the user meant to exclude. An open-ended
+/// range is not reported, because it is meant to exclude future dead letters.
 pub(super) fn exclusion_unused(input: &RuleInput<'_>) -> Vec<Problem> {
-    let is_beyond_end =
-        |partition, first| !input.observed.bounds.iter().any(|span| span.partition == partition && first < span.until);
-    for excluded in input.request.spec.selection.iter().flat_map(|selection| &selection.exclude_offsets) {
+    let is_beyond_end = |partition, first| {
+        !input
+            .observed
+            .bounds
+            .iter()
+            .any(|span| span.partition == partition && first < span.until)
+    };
+    for excluded in input
+        .request
+        .spec
+        .selection
+        .iter()
+        .flat_map(|selection| &selection.exclude_offsets)
+    {
         let partition = excluded.partition;
         // The matcher has already validated these ranges.
         for range in parse_ranges(&excluded.ranges).into_iter().flatten() {
             let is_open_ended = *range.end() >= i64::MAX - 1;
             if !is_open_ended && is_beyond_end(partition, *range.start()) {
                 let message = format!(
-                    "the dead-letter topic has no {partition}@{}, so excluding it has no effect; check the partition and offset",
+                    "the dead-letter topic has no {partition}@{}, so excluding it has no effect; \
+                     check the partition and offset",
                     range.start()
                 );
                 return vec![problem(ProblemType::ExclusionUnused, 0, message)];
@@ -93,19 +144,42 @@ pub(super) fn exclusion_unused(input: &RuleInput<'_>) -> Vec<Problem> {
     Vec::new()
 }
 
-/// Reports a mistyped source address. It shares the problem type of exclusions, because older plugins know no further types.
+/// Reports a mistyped source address. It shares the problem type of exclusions, because older
+/// plugins know no further types.
 pub(super) fn source_address_unmatched(input: &RuleInput<'_>) -> Vec<Problem> {
     const MAX_NAMED: usize = 3;
     let mut problems = Vec::new();
-    for unmatched in input.observed.scan.matching.unmatched_addresses.chunk_by(|a, b| a.0 == b.0) {
-        let verb = if unmatched[0].0 == Filter::ExcludeSourceOffsets { "excluding" } else { "selecting" };
-        let mut names = Vec::from_iter(unmatched.iter().take(MAX_NAMED).map(|(_, address)| address.to_string()));
-        names.extend((unmatched.len() > MAX_NAMED).then(|| format!("{} more", unmatched.len() - MAX_NAMED)));
+    for unmatched in input
+        .observed
+        .scan
+        .matching
+        .unmatched_addresses
+        .chunk_by(|a, b| a.0 == b.0)
+    {
+        let verb = if unmatched[0].0 == Filter::ExcludeSourceOffsets {
+            "excluding"
+        } else {
+            "selecting"
+        };
+        let mut names = Vec::from_iter(
+            unmatched
+                .iter()
+                .take(MAX_NAMED)
+                .map(|(_, address)| address.to_string()),
+        );
+        names.extend(
+            (unmatched.len() > MAX_NAMED).then(|| format!("{} more", unmatched.len() - MAX_NAMED)),
+        );
         let names = names.join(" or ");
         let message = format!(
-            "no dead letter is for {names}, so {verb} <it|them> has no effect; check the topic, partition and offset"
+            "no dead letter is for {names}, so {verb} <it|them> has no effect; check the topic, \
+             partition and offset"
         );
-        problems.push(problem(ProblemType::ExclusionUnused, 0, pluralize(unmatched.len(), &message)));
+        problems.push(problem(
+            ProblemType::ExclusionUnused,
+            0,
+            pluralize(unmatched.len(), &message),
+        ));
     }
     problems
 }
@@ -121,22 +195,36 @@ pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<MessageProblem> {
             replaced => format!("; for {replaced} of them, the topic was recreated"),
         };
         let message = format!(
-            "{embedded} <message is|messages are> no longer in <its|their> source topic and would be sent from the payload embedded in the dead letter, without <its|their> headers{replaced}"
+            "{embedded} <message is|messages are> no longer in <its|their> source topic and would \
+             be sent from the payload embedded in the dead letter, without <its|their> \
+             headers{replaced}"
         );
-        problem(ProblemType::HeadersLost, embedded, pluralize(embedded, &message) + &unreadable_without_headers(input))
+        problem(
+            ProblemType::HeadersLost,
+            embedded,
+            pluralize(embedded, &message) + &unreadable_without_headers(input),
+        )
     })
 }
 
 fn unreadable_without_headers(input: &RuleInput<'_>) -> String {
     let observed = input.observed;
     let sentence = |(topic, required): (&String, &RequiredHeaders)| {
-        let count = observed.scan.payloads.embedded_by_topic.get(topic).copied().unwrap_or_default();
+        let count = observed
+            .scan
+            .payloads
+            .embedded_by_topic
+            .get(topic)
+            .copied()
+            .unwrap_or_default();
         let content = match required {
             RequiredHeaders::SchemaId => "schema ID",
             RequiredHeaders::CloudEvents => "CloudEvents attributes",
         };
         let message = format!(
-            ". The records of {topic} keep their {content} in headers, so its consumers will not be able to read <this message|these {count} messages>: exclude <it|them>, or have the producer send <it|them> again"
+            ". The records of {topic} keep their {content} in headers, so its consumers will not \
+             be able to read <this message|these {count} messages>: exclude <it|them>, or have \
+             the producer send <it|them> again"
         );
         pluralize(count, &message)
     };
@@ -146,47 +234,78 @@ fn unreadable_without_headers(input: &RuleInput<'_>) -> String {
 pub(super) fn payload_expires_soon(input: &RuleInput<'_>) -> Vec<Problem> {
     if_any(input.observed.scan.records.expires_soon, |count| {
         let message = format!(
-            "{count} <message is|messages are> in the last tenth of <its|their> source topic's retention; replay <it|them> soon, or increase the topic's retention.ms"
+            "{count} <message is|messages are> in the last tenth of <its|their> source topic's \
+             retention; replay <it|them> soon, or increase the topic's retention.ms"
         );
-        problem(ProblemType::PayloadExpiresSoon, count, pluralize(count, &message))
+        problem(
+            ProblemType::PayloadExpiresSoon,
+            count,
+            pluralize(count, &message),
+        )
     })
 }
 
 pub(super) fn duplicate_entries(input: &RuleInput<'_>) -> Vec<Problem> {
     let scan = &input.observed.scan;
     if_any(scan.dead_letters - scan.messages, |count| {
-        let message =
-            format!("{count} dead <letter is a duplicate|letters are duplicates>; each message is sent only once");
-        problem(ProblemType::DuplicateEntries, count, pluralize(count, &message))
+        let message = format!(
+            "{count} dead <letter is a duplicate|letters are duplicates>; each message is sent \
+             only once"
+        );
+        problem(
+            ProblemType::DuplicateEntries,
+            count,
+            pluralize(count, &message),
+        )
     })
 }
 
-/// Warns only if the user has shortened the timeout and some messages hit the delivery limit, which suggests that consumers
-/// crashed or hung.
+/// Warns only if the user has shortened the timeout and some messages hit the delivery limit, which
+/// suggests that consumers crashed or hung.
 pub(super) fn step_timeout_short(input: &RuleInput<'_>) -> Vec<Problem> {
-    let Policy { step_timeout, redelivery_time, .. } = input.policy;
+    let Policy {
+        step_timeout,
+        redelivery_time,
+        ..
+    } = input.policy;
     let commits_offsets = input
         .settling_group
         .and_then(|group| input.observed.groups.get(group))
         .is_some_and(|group| group.commits_offsets());
-    let is_shortened = input.request.spec.canary.step_timeout_seconds < Canary::default().step_timeout_seconds;
+    let is_shortened =
+        input.request.spec.canary.step_timeout_seconds < Canary::default().step_timeout_seconds;
     let hit_delivery_limit = input.observed.scan.records.at_delivery_limit > 0;
     let is_too_short = is_shortened && step_timeout < redelivery_time;
     if !is_too_short || !hit_delivery_limit || commits_offsets || input.settling_group.is_none() {
         return Vec::new();
     }
     let message = format!(
-        "if a consumer crashes, its message takes {} s (delivery limit x lock duration) to be dead-lettered again, which is longer than the step timeout of {} s",
+        "if a consumer crashes, its message takes {} s (delivery limit x lock duration) to be \
+         dead-lettered again, which is longer than the step timeout of {} s",
         redelivery_time / 1000,
         step_timeout / 1000
     );
-    let remedy = wait_for(redelivery_time / 1000 + i64::from(Canary::default().step_timeout_seconds));
-    vec![problem(ProblemType::StepTimeoutShort, input.observed.scan.messages, message).with_remedy(remedy)]
+    let remedy =
+        wait_for(redelivery_time / 1000 + i64::from(Canary::default().step_timeout_seconds));
+    vec![
+        problem(
+            ProblemType::StepTimeoutShort,
+            input.observed.scan.messages,
+            message,
+        )
+        .with_remedy(remedy),
+    ]
 }
 
 /// Blocks if the target would reject the records, or could delete them before they are read.
 pub(super) fn original_timestamps(input: &RuleInput<'_>) -> Vec<Problem> {
-    if !input.request.spec.target.as_ref().is_some_and(Target::keeps_time) {
+    if !input
+        .request
+        .spec
+        .target
+        .as_ref()
+        .is_some_and(Target::keeps_time)
+    {
         return Vec::new();
     }
     let age_millis = age_when_sent(input).as_millis() as i64;
@@ -195,52 +314,78 @@ pub(super) fn original_timestamps(input: &RuleInput<'_>) -> Vec<Problem> {
         if let Some(info) = input.observed.topics.get(&target.topic)
             && let Some((blocking, message)) = old_records_problem(&target.topic, info, age_millis)
         {
-            let mut problem =
-                Problem { blocking, ..Problem::new(ProblemType::OriginalTimestamps, target.messages, message) };
+            let mut problem = Problem {
+                blocking,
+                ..Problem::new(ProblemType::OriginalTimestamps, target.messages, message)
+            };
             if blocking {
                 let use_now = Remedy::set("use the current time", [SpecField::Timestamp.to("Now")]);
-                problem = problem.with_remedy(Remedy::manual("increase that config")).with_remedy(use_now);
+                problem = problem
+                    .with_remedy(Remedy::manual("increase that config"))
+                    .with_remedy(use_now);
             }
             problems.push(problem);
         }
     }
-    problems.extend(if_any(input.observed.scan.payloads.embedded_only, |count| {
-        let message = format!(
-            "{count} <message gets|messages get> the current time, because an embedded payload lacks the original timestamp"
-        );
-        problem(ProblemType::OriginalTimestamps, count, pluralize(count, &message))
-    }));
+    problems.extend(if_any(
+        input.observed.scan.payloads.embedded_only,
+        |count| {
+            let message = format!(
+                "{count} <message gets|messages get> the current time, because an embedded \
+                 payload lacks the original timestamp"
+            );
+            problem(
+                ProblemType::OriginalTimestamps,
+                count,
+                pluralize(count, &message),
+            )
+        },
+    ));
     problems
 }
 
-/// Describes what the topic does with records of the given age, and returns whether that blocks the replay.
+/// Describes what the topic does with records of the given age, and returns whether that blocks the
+/// replay.
 fn old_records_problem(topic: &str, info: &TopicInfo, age_millis: i64) -> Option<(bool, String)> {
     const MAX_AGE_CONFIG: &str = "message.timestamp.before.max.ms";
     const CENTURY_MILLIS: i64 = 100 * 365 * 86_400_000;
     if info.value(TIMESTAMP_TYPE) == Some("LogAppendTime") {
-        let message = format!("{topic} gives every record the current time (message.timestamp.type: LogAppendTime)");
+        let message = format!(
+            "{topic} gives every record the current time (message.timestamp.type: LogAppendTime)"
+        );
         return Some((false, message));
     }
-    if info.number(MAX_AGE_CONFIG).is_some_and(|max_age| age_millis > max_age) {
-        return Some((true, format!("{topic} rejects records as old as these ({MAX_AGE_CONFIG})")));
+    if info
+        .number(MAX_AGE_CONFIG)
+        .is_some_and(|max_age| age_millis > max_age)
+    {
+        return Some((
+            true,
+            format!("{topic} rejects records as old as these ({MAX_AGE_CONFIG})"),
+        ));
     }
     let retention = info.retention().filter(|millis| *millis < CENTURY_MILLIS)?;
     let time_left = jiff::SignedDuration::from_mins((retention - age_millis) / 60_000);
     if time_left.is_positive() {
         let message = format!(
-            "retention is based on the original timestamps, so {topic} may delete the oldest record in {time_left:#}"
+            "retention is based on the original timestamps, so {topic} may delete the oldest \
+             record in {time_left:#}"
         );
         return Some((false, message));
     }
-    let message =
-        format!("{topic} could delete records before they are read, because they are older than its retention.ms");
+    let message = format!(
+        "{topic} could delete records before they are read, because they are older than its \
+         retention.ms"
+    );
     Some((true, message))
 }
 
 pub(super) fn superseded(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if_any_of(&input.observed.scan.payloads.compacted_away, |count| {
         let message = format!(
-            "{count} <message is|messages are> superseded: compaction removed <it|them> because <a newer record has the same key|newer records have the same keys>. <It is|They are> skipped, and stay<s|> open until you dismiss <it|them>"
+            "{count} <message is|messages are> superseded: compaction removed <it|them> because \
+             <a newer record has the same key|newer records have the same keys>. <It is|They are> \
+             skipped, and stay<s|> open until you dismiss <it|them>"
         );
         problem(ProblemType::Superseded, count, pluralize(count, &message))
     })
@@ -249,51 +394,93 @@ pub(super) fn superseded(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 pub(super) fn timestamps_implausible(input: &RuleInput<'_>) -> Vec<Problem> {
     if_any(input.observed.scan.records.implausible, |count| {
         let message = format!(
-            "{count} <message or its dead letter has|messages or their dead letters have> implausible timestamps (in the future, or decades ago), so a recreated source topic could go undetected; ignore this if the topic was not recreated"
+            "{count} <message or its dead letter has|messages or their dead letters have> \
+             implausible timestamps (in the future, or decades ago), so a recreated source topic \
+             could go undetected; ignore this if the topic was not recreated"
         );
-        problem(ProblemType::TimestampsImplausible, count, pluralize(count, &message))
+        problem(
+            ProblemType::TimestampsImplausible,
+            count,
+            pluralize(count, &message),
+        )
     })
 }
 
 pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let superseded = &input.observed.superseded;
-    let skips = input.request.spec.selection.as_ref().is_some_and(|selection| selection.skip_superseded);
+    let skips = input
+        .request
+        .spec
+        .selection
+        .as_ref()
+        .is_some_and(|selection| selection.skip_superseded);
     if_any_of(&superseded.dead_letters, |count| {
-        let mut names: Vec<_> = superseded.examples.iter().map(ToString::to_string).collect();
+        let mut names: Vec<_> = superseded
+            .examples
+            .iter()
+            .map(ToString::to_string)
+            .collect();
         if count > names.len() as u64 {
             names.push("...".into());
         }
-        let found =
-            format!("{count} <message has|messages have> a newer record with the same key ({})", names.join(", "));
+        let found = format!(
+            "{count} <message has|messages have> a newer record with the same key ({})",
+            names.join(", ")
+        );
         if skips {
-            let message = format!("{found}. <It is|They are> left out, and stay<s|> open until you dismiss <it|them>");
+            let message = format!(
+                "{found}. <It is|They are> left out, and stay<s|> open until you dismiss <it|them>"
+            );
             return problem(ProblemType::Superseded, count, pluralize(count, &message));
         }
-        let mut topics = superseded.examples.iter().filter_map(|example| input.observed.topics.get(&example.topic));
+        let mut topics = superseded
+            .examples
+            .iter()
+            .filter_map(|example| input.observed.topics.get(&example.topic));
         let cause = if topics.all(TopicInfo::is_compacted) {
             format!(
-                "{found}. The source topic is compacted, so a replayed record would overwrite the newer value, or bring back a deleted key"
+                "{found}. The source topic is compacted, so a replayed record would overwrite the \
+                 newer value, or bring back a deleted key"
             )
         } else if input.request.is_automatic {
-            format!("{found}. A tombstone has deleted the key since, so a replayed record would bring it back")
+            format!(
+                "{found}. A tombstone has deleted the key since, so a replayed record would bring \
+                 it back"
+            )
         } else {
             format!(
-                "{found}. If the application keeps one row for each key, a replayed record would revert it, or bring back one that a tombstone has deleted"
+                "{found}. If the application keeps one row for each key, a replayed record would \
+                 revert it, or bring back one that a tombstone has deleted"
             )
         };
-        let found = problem(ProblemType::NewerRecordSameKey, count, pluralize(count, &cause));
+        let found = problem(
+            ProblemType::NewerRecordSameKey,
+            count,
+            pluralize(count, &cause),
+        );
         if input.request.is_automatic {
-            return found.with_remedy(Remedy::manual("dismiss <it|them>, unless the older value is the right one"));
+            return found.with_remedy(Remedy::manual(
+                "dismiss <it|them>, unless the older value is the right one",
+            ));
         }
-        found.with_remedy(Remedy::set("leave out superseded messages", [SpecField::SkipSuperseded.to(true)]))
+        found.with_remedy(Remedy::set(
+            "leave out superseded messages",
+            [SpecField::SkipSuperseded.to(true)],
+        ))
     })
 }
 
 pub(super) fn aborted_original(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if_any_of(&input.observed.scan.records.aborted, |count| {
         let message = format!(
-            "{count} <message is from an aborted transaction|messages are from aborted transactions>, so consumers with read_committed were never meant to see <it|them>; exclude <it|them> unless you are sure"
+            "{count} <message is from an aborted transaction|messages are from aborted \
+             transactions>, so consumers with read_committed were never meant to see <it|them>; \
+             exclude <it|them> unless you are sure"
         );
-        problem(ProblemType::AbortedOriginal, count, pluralize(count, &message))
+        problem(
+            ProblemType::AbortedOriginal,
+            count,
+            pluralize(count, &message),
+        )
     })
 }

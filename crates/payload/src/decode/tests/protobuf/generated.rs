@@ -2,7 +2,9 @@
 
 use std::sync::LazyLock;
 
-use prost_reflect::{DynamicMessage, Kind, MapKey, MessageDescriptor, ReflectMessage, Value as Proto};
+use prost_reflect::{
+    DynamicMessage, Kind, MapKey, MessageDescriptor, ReflectMessage, Value as Proto,
+};
 
 use super::*;
 
@@ -19,18 +21,23 @@ const ALL_TYPES: &str = r#"syntax = "proto3";
 
 pub(crate) static DESCRIPTOR: LazyLock<MessageDescriptor> =
     LazyLock::new(|| reference_pool(ALL_TYPES).get_message_by_name("A").unwrap());
-pub(crate) static DECODER: LazyLock<Decoder> =
-    LazyLock::new(|| with_local(Schema::from_proto_files(&[file("a.proto", ALL_TYPES)], None).unwrap()));
+pub(crate) static DECODER: LazyLock<Decoder> = LazyLock::new(|| {
+    with_local(Schema::from_proto_files(&[file("a.proto", ALL_TYPES)], None).unwrap())
+});
 
 /// Sets about half of the fields, taking each decision and value from `random`.
 fn generate(random: &mut impl Iterator<Item = u64>, depth: usize) -> DynamicMessage {
     let mut message = DynamicMessage::new(DESCRIPTOR.clone());
     for field in DESCRIPTOR.fields() {
-        let Some(bits) = random.next().filter(|bits| bits.is_multiple_of(2)) else { continue };
+        let Some(bits) = random.next().filter(|bits| bits.is_multiple_of(2)) else {
+            continue;
+        };
         // The signed shift yields positive and negative numbers of every length.
         let bits = (bits as i64 >> (bits % 61)) as u64;
         let value = match field.kind() {
-            _ if field.is_map() => Proto::Map([(MapKey::I32(bits as i32), Proto::String("v".into()))].into()),
+            _ if field.is_map() => {
+                Proto::Map([(MapKey::I32(bits as i32), Proto::String("v".into()))].into())
+            }
             Kind::Message(_) if depth == 0 => continue,
             Kind::Message(_) => Proto::Message(generate(random, depth - 1)),
             Kind::Double => Proto::F64(f64::from_bits(bits)),
@@ -44,7 +51,14 @@ fn generate(random: &mut impl Iterator<Item = u64>, depth: usize) -> DynamicMess
             Kind::Bytes => Proto::Bytes(bits.to_le_bytes().to_vec().into()),
             Kind::Enum(_) => Proto::EnumNumber(bits as i32 % 3),
         };
-        message.set_field(&field, if field.is_list() { Proto::List(vec![value; 2]) } else { value });
+        message.set_field(
+            &field,
+            if field.is_list() {
+                Proto::List(vec![value; 2])
+            } else {
+                value
+            },
+        );
     }
     message
 }
@@ -64,18 +78,27 @@ pub(crate) fn to_tree(value: &Proto) -> Value {
         Proto::EnumNumber(1) => "ONE".into(),
         Proto::EnumNumber(number) => (*number).into(),
         Proto::List(items) => Value::Array(items.iter().map(to_tree).collect()),
-        Proto::Map(map) => {
-            Value::Object(map.iter().map(|(key, value)| (key.as_i32().unwrap().to_string(), to_tree(value))).collect())
-        }
+        Proto::Map(map) => Value::Object(
+            map.iter()
+                .map(|(key, value)| (key.as_i32().unwrap().to_string(), to_tree(value)))
+                .collect(),
+        ),
         Proto::Message(message) => {
             let descriptor = message.descriptor();
-            let shown = descriptor.fields().filter(|field| !field.supports_presence() || message.has_field(field));
-            Value::Object(shown.map(|field| (field.name().to_owned(), to_tree(&message.get_field(&field)))).collect())
+            let shown = descriptor
+                .fields()
+                .filter(|field| !field.supports_presence() || message.has_field(field));
+            Value::Object(
+                shown
+                    .map(|field| (field.name().to_owned(), to_tree(&message.get_field(&field))))
+                    .collect(),
+            )
         }
     }
 }
 
-/// Sorts fields and drops the unknown ones, because prost-reflect shuffles maps and keeps unknown fields apart.
+/// Sorts fields and drops the unknown ones, because prost-reflect shuffles maps and keeps unknown
+/// fields apart.
 pub(crate) fn normalize(value: &Value) -> Value {
     match value {
         Value::Array(items) => Value::Array(items.iter().map(normalize).collect()),
@@ -83,14 +106,20 @@ pub(crate) fn normalize(value: &Value) -> Value {
             let mut fields = object.distinct();
             fields.retain(|(name, _)| !name.starts_with('#'));
             fields.sort_by_key(|(name, _)| *name);
-            Value::Object(fields.into_iter().map(|(name, value)| (name, normalize(value))).collect())
+            Value::Object(
+                fields
+                    .into_iter()
+                    .map(|(name, value)| (name, normalize(value)))
+                    .collect(),
+            )
         }
         scalar => scalar.clone(),
     }
 }
 
 pub(crate) fn any_message() -> impl Strategy<Value = DynamicMessage> {
-    prop::collection::vec(any::<u64>(), 0..100).prop_map(|random| generate(&mut random.into_iter(), 2))
+    prop::collection::vec(any::<u64>(), 0..100)
+        .prop_map(|random| generate(&mut random.into_iter(), 2))
 }
 
 proptest! {
@@ -117,7 +146,8 @@ proptest! {
             let bytes = mutate(&message.encode_to_vec(), &mutations);
             let decoded = decode_value(&DECODER, &bytes);
             assert_sound(&decoded, &bytes);
-            // Only one direction holds, because prost rejects a wrong wire type where other parsers skip the field.
+            // Only one direction holds, because prost rejects a wrong wire type where other parsers
+            // skip the field.
             if let Ok(expected) = DynamicMessage::decode(DESCRIPTOR.clone(), &bytes[..]) {
                 prop_assert_eq!(normalize(&decoded.value.unwrap()), normalize(&to_tree(&Proto::Message(expected))));
             }

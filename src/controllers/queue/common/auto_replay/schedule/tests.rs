@@ -6,12 +6,26 @@ use proptest::test_runner::RngSeed;
 const MINUTE: Millis = 60_000;
 
 fn failure(key: u64, attempts: u32, minute: i64) -> Failure {
-    Failure { key, attempts, failed_at: minute * MINUTE, ..Failure::default() }
+    Failure {
+        key,
+        attempts,
+        failed_at: minute * MINUTE,
+        ..Failure::default()
+    }
 }
 
 /// A failure's index is its offset, and its position in the source.
-fn schedule<T>(failures: &[Failure], health: Health, now: Millis, ask: impl Fn(Schedule<'_>) -> T) -> T {
-    let failures = (0..).zip(failures).map(|(offset, failure)| Failure { offset, sequence: offset, ..*failure });
+fn schedule<T>(
+    failures: &[Failure],
+    health: Health,
+    now: Millis,
+    ask: impl Fn(Schedule<'_>) -> T,
+) -> T {
+    let failures = (0..).zip(failures).map(|(offset, failure)| Failure {
+        offset,
+        sequence: offset,
+        ..*failure
+    });
     let policy = &serde_json::from_str("{}").expect("a policy");
     ask(Schedule {
         policy,
@@ -28,37 +42,69 @@ fn minutes_until_run(failure: Failure, health: Health) -> Option<i64> {
 }
 
 fn selected(failures: &[Failure], health: Health, now: Millis) -> Vec<i64> {
-    schedule(failures, health, now, |schedule| schedule.select(2)).values().flat_map(|set| set.iter()).collect()
+    schedule(failures, health, now, |schedule| schedule.select(2))
+        .values()
+        .flat_map(|set| set.iter())
+        .collect()
 }
 
 #[test]
 fn delay_doubles_until_the_message_is_parked() {
-    let waits = [0, 1, 2, 3, 4, 5].map(|attempts| minutes_until_run(failure(0, attempts, 0), Normal));
+    let waits =
+        [0, 1, 2, 3, 4, 5].map(|attempts| minutes_until_run(failure(0, attempts, 0), Normal));
     assert_eq!(waits, [Some(1), Some(2), Some(4), Some(8), Some(16), None]);
 }
 
 #[test]
 fn only_the_last_attempt_waits_for_the_group() {
-    let waits =
-        |attempts| [Doubtful, Returning, Failing].map(|health| minutes_until_run(failure(0, attempts, 0), health));
+    let waits = |attempts| {
+        [Doubtful, Returning, Failing]
+            .map(|health| minutes_until_run(failure(0, attempts, 0), health))
+    };
     assert_eq!(waits(3), [Some(8); 3]);
     assert_eq!(waits(4), [Some(60), Some(60), None]);
 }
 
 #[test]
 fn near_deadline_shortens_the_wait_down_to_the_delay() {
-    let wait = |expires_at| minutes_until_run(Failure { expires_at: Some(expires_at), ..failure(0, 4, 0) }, Doubtful);
-    assert_eq!([10 * MINUTE, 0, Millis::MIN].map(wait), [Some(5), Some(1), Some(1)]);
+    let wait = |expires_at| {
+        minutes_until_run(
+            Failure {
+                expires_at: Some(expires_at),
+                ..failure(0, 4, 0)
+            },
+            Doubtful,
+        )
+    };
+    assert_eq!(
+        [10 * MINUTE, 0, Millis::MIN].map(wait),
+        [Some(5), Some(1), Some(1)]
+    );
 }
 
 #[test]
 fn failure_in_the_future_is_not_postponed() {
-    assert_eq!(minutes_until_run(Failure { failed_at: Millis::MAX, ..failure(0, 1, 0) }, Normal), Some(0));
+    assert_eq!(
+        minutes_until_run(
+            Failure {
+                failed_at: Millis::MAX,
+                ..failure(0, 1, 0)
+            },
+            Normal
+        ),
+        Some(0)
+    );
 }
 
 #[test]
 fn run_takes_all_that_is_due_and_a_probe_those_with_the_fewest_attempts() {
-    let failures = [failure(0, 3, 0), failure(1, 0, 8), failure(2, 0, 10), failure(3, 1, 0), failure(4, 4, 0)];
+    let failures = [
+        failure(0, 3, 0),
+        failure(1, 0, 8),
+        failure(2, 0, 10),
+        failure(3, 1, 0),
+        failure(4, 4, 0),
+    ];
     assert_eq!(selected(&failures, Normal, 10 * MINUTE), [0, 1, 3]);
     assert_eq!(selected(&failures, Failing, 10 * MINUTE), [1, 3]);
 }
@@ -93,7 +139,9 @@ fn waiting_behind_poison_is_not_overdue() {
     let behind = [failure(0, 3, 100), failure(0, 0, 0)];
     assert_eq!(selected(&behind, Normal, 110 * MINUTE), [0]);
     for (failures, minute) in [(behind, 108), ([failure(0, 5, 100), failure(0, 0, 0)], 100)] {
-        let since = schedule(&failures, Normal, 101 * MINUTE, |schedule| schedule.due_since());
+        let since = schedule(&failures, Normal, 101 * MINUTE, |schedule| {
+            schedule.due_since()
+        });
         assert_eq!(since.map(|since| since / MINUTE), Some(minute));
     }
 }

@@ -87,7 +87,10 @@ pub(super) const ROWS: &[Row] = &[
         name: "name outside the operator's prefix where brokers have none",
         change: |_, kafka| {
             kafka.topic_name = "orders-dlq".into();
-            Arc::make_mut(&mut kafka.cluster).brokers.values_mut().for_each(|broker| broker.prefix.clear());
+            Arc::make_mut(&mut kafka.cluster)
+                .brokers
+                .values_mut()
+                .for_each(|broker| broker.prefix.clear());
         },
         reason: Reason::PrefixMismatch,
         actions: &[],
@@ -166,7 +169,10 @@ pub(super) const ROWS: &[Row] = &[
         change: |object, kafka| {
             disable_dlq(kafka);
             mark_created(object);
-            kafka.topic = TopicLookup::Found(Topic { id: TopicId::from_u128(0xd2), ..topic() });
+            kafka.topic = TopicLookup::Found(Topic {
+                id: TopicId::from_u128(0xd2),
+                ..topic()
+            });
         },
         reason: Reason::NotEnabledForGroups,
         actions: &[],
@@ -183,7 +189,13 @@ pub(super) const ROWS: &[Row] = &[
     },
     Row {
         name: "owned topic recreated with extra overrides",
-        change: |object, kafka| replaced(object, kafka, &[(config::DLQ_ENABLED, "true"), ("segment.ms", "1000")]),
+        change: |object, kafka| {
+            replaced(
+                object,
+                kafka,
+                &[(config::DLQ_ENABLED, "true"), ("segment.ms", "1000")],
+            )
+        },
         reason: Reason::AdoptionNotAllowed,
         actions: &[],
         stalled: true,
@@ -194,7 +206,11 @@ pub(super) const ROWS: &[Row] = &[
         change: |object, kafka| {
             mark_created(object);
             kafka.managed_by = Some(Box::default());
-            object.spec.topic.config.insert("retention.ms".into(), "1000".into());
+            object
+                .spec
+                .topic
+                .config
+                .insert("retention.ms".into(), "1000".into());
         },
         reason: Reason::AdoptionNotAllowed,
         actions: &[],
@@ -224,7 +240,9 @@ pub(super) const ROWS: &[Row] = &[
     Row {
         name: "min ISR exceeds the replica count",
         change: |_, kafka| {
-            let alone = |partition: &mut Partition| (partition.replicas, partition.isr) = (vec![1], vec![1]);
+            let alone = |partition: &mut Partition| {
+                (partition.replicas, partition.isr) = (vec![1], vec![1])
+            };
             with_degraded_partition(kafka, alone, "2");
         },
         reason: Reason::Ready,
@@ -236,7 +254,11 @@ pub(super) const ROWS: &[Row] = &[
         name: "a partition without a leader, and another config that may not be set",
         change: |object, kafka| {
             with_degraded_partition(kafka, |partition| partition.leader = None, "1");
-            object.spec.topic.config.insert("retention.ms".into(), "1000".into());
+            object
+                .spec
+                .topic
+                .config
+                .insert("retention.ms".into(), "1000".into());
         },
         reason: Reason::AdoptionNotAllowed,
         actions: &[],
@@ -246,7 +268,11 @@ pub(super) const ROWS: &[Row] = &[
     Row {
         name: "another config, no adoption",
         change: |object, _| {
-            object.spec.topic.config.insert("retention.ms".into(), "1000".into());
+            object
+                .spec
+                .topic
+                .config
+                .insert("retention.ms".into(), "1000".into());
         },
         reason: Reason::AdoptionNotAllowed,
         actions: &[],
@@ -266,7 +292,11 @@ pub(super) const ROWS: &[Row] = &[
         change: |object, _| {
             mark_created(object);
             object.spec.topic.partitions = Some(5);
-            object.spec.topic.config.insert("retention.ms".into(), "1000".into());
+            object
+                .spec
+                .topic
+                .config
+                .insert("retention.ms".into(), "1000".into());
         },
         reason: Reason::Changing,
         actions: &["grow", "topic"],
@@ -310,7 +340,14 @@ pub(super) const ROWS: &[Row] = &[
             with_replicas(kafka, &[1, 2, 3]);
             object.spec.topic.replication_factor = Some(2);
             mark_created(object);
-            object.status.as_mut().unwrap().topic.as_mut().unwrap().replication_factor = Some(2);
+            object
+                .status
+                .as_mut()
+                .unwrap()
+                .topic
+                .as_mut()
+                .unwrap()
+                .replication_factor = Some(2);
         },
         reason: Reason::Ready,
         actions: &[],
@@ -323,7 +360,14 @@ pub(super) const ROWS: &[Row] = &[
             with_replicas(kafka, &[1, 2, 3]);
             object.spec.topic.replication_factor = Some(2);
             mark_created(object);
-            object.status.as_mut().unwrap().topic.as_mut().unwrap().replication_factor = Some(3);
+            object
+                .status
+                .as_mut()
+                .unwrap()
+                .topic
+                .as_mut()
+                .unwrap()
+                .replication_factor = Some(3);
         },
         reason: Reason::ReplicationFactorDiffers,
         actions: &[],
@@ -333,8 +377,15 @@ pub(super) const ROWS: &[Row] = &[
     Row {
         name: "compacted, another config and no adoption",
         change: |object, kafka| {
-            object.spec.topic.config.insert(config::CLEANUP.into(), "delete".into());
-            kafka.topic_configs = Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), (config::CLEANUP, "compact")])));
+            object
+                .spec
+                .topic
+                .config
+                .insert(config::CLEANUP.into(), "delete".into());
+            kafka.topic_configs = Some(Ok(configs(&[
+                (config::DLQ_ENABLED, "true"),
+                (config::CLEANUP, "compact"),
+            ])));
         },
         reason: Reason::CompactedTopic,
         actions: &[],
@@ -346,7 +397,11 @@ pub(super) const ROWS: &[Row] = &[
         change: |object, kafka| {
             disable_dlq(kafka);
             kafka.ownership = Ownership::Created;
-            object.spec.topic.config.insert("retention.ms".into(), "1000".into());
+            object
+                .spec
+                .topic
+                .config
+                .insert("retention.ms".into(), "1000".into());
         },
         reason: Reason::Changing,
         actions: &["topic"],
@@ -356,7 +411,10 @@ pub(super) const ROWS: &[Row] = &[
     Row {
         name: "size limit too small for any dead letter",
         change: |_, kafka| {
-            kafka.topic_configs = Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), (config::MAX_MESSAGE, "100")])));
+            kafka.topic_configs = Some(Ok(configs(&[
+                (config::DLQ_ENABLED, "true"),
+                (config::MAX_MESSAGE, "100"),
+            ])));
         },
         reason: Reason::MessageSizeTooSmall,
         actions: &[],
@@ -366,8 +424,10 @@ pub(super) const ROWS: &[Row] = &[
     Row {
         name: "compacted",
         change: |_, kafka| {
-            kafka.topic_configs =
-                Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), (config::CLEANUP, "compact,delete")])));
+            kafka.topic_configs = Some(Ok(configs(&[
+                (config::DLQ_ENABLED, "true"),
+                (config::CLEANUP, "compact,delete"),
+            ])));
         },
         reason: Reason::CompactedTopic,
         actions: &[],
@@ -378,8 +438,15 @@ pub(super) const ROWS: &[Row] = &[
         name: "compacted, fixed by the spec",
         change: |object, kafka| {
             mark_created(object);
-            object.spec.topic.config.insert(config::CLEANUP.into(), "delete".into());
-            kafka.topic_configs = Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), (config::CLEANUP, "compact")])));
+            object
+                .spec
+                .topic
+                .config
+                .insert(config::CLEANUP.into(), "delete".into());
+            kafka.topic_configs = Some(Ok(configs(&[
+                (config::DLQ_ENABLED, "true"),
+                (config::CLEANUP, "compact"),
+            ])));
         },
         reason: Reason::Changing,
         actions: &["topic"],
@@ -390,7 +457,11 @@ pub(super) const ROWS: &[Row] = &[
         name: "compaction in the spec",
         change: |object, _| {
             mark_created(object);
-            object.spec.topic.config.insert(config::CLEANUP.into(), "compact".into());
+            object
+                .spec
+                .topic
+                .config
+                .insert(config::CLEANUP.into(), "compact".into());
         },
         reason: Reason::CompactedTopic,
         actions: &[],
@@ -402,7 +473,11 @@ pub(super) const ROWS: &[Row] = &[
         change: |object, kafka| {
             missing(kafka);
             object.spec.topic.create = CreatePolicy::Always;
-            object.spec.topic.config.insert(config::CLEANUP.into(), "compact,delete".into());
+            object
+                .spec
+                .topic
+                .config
+                .insert(config::CLEANUP.into(), "compact,delete".into());
         },
         reason: Reason::CompactedTopic,
         actions: &[],
@@ -414,7 +489,11 @@ pub(super) const ROWS: &[Row] = &[
         change: |object, kafka| {
             missing(kafka);
             object.spec.topic.create = CreatePolicy::Always;
-            object.spec.topic.config.insert(config::DLQ_ENABLED.into(), "false".into());
+            object
+                .spec
+                .topic
+                .config
+                .insert(config::DLQ_ENABLED.into(), "false".into());
         },
         reason: Reason::NotEnabledForGroups,
         actions: &[],
@@ -425,7 +504,10 @@ pub(super) const ROWS: &[Row] = &[
         name: "group configs that Kafka rejects",
         change: |_, kafka| {
             drifted(kafka);
-            kafka.group_config_error = Some(BrokerError { code: 40, message: "Unknown group config name: x.y".into() });
+            kafka.group_config_error = Some(BrokerError {
+                code: 40,
+                message: "Unknown group config name: x.y".into(),
+            });
         },
         reason: Reason::InvalidConfig,
         actions: &[],
@@ -436,7 +518,10 @@ pub(super) const ROWS: &[Row] = &[
         name: "group configs that may not be changed",
         change: |_, kafka| {
             drifted(kafka);
-            kafka.group_config_error = Some(BrokerError { code: 30, message: String::new() });
+            kafka.group_config_error = Some(BrokerError {
+                code: 30,
+                message: String::new(),
+            });
         },
         reason: Reason::NotAuthorized,
         actions: &[],
@@ -487,7 +572,10 @@ pub(super) const ROWS: &[Row] = &[
     Row {
         name: "extra group configs",
         change: |object, _| {
-            object.spec.group_config.insert("share.delivery.count.limit".into(), "3".into());
+            object
+                .spec
+                .group_config
+                .insert("share.delivery.count.limit".into(), "3".into());
         },
         reason: Reason::Ready,
         actions: &["group"],
@@ -497,7 +585,9 @@ pub(super) const ROWS: &[Row] = &[
     Row {
         name: "a consumer group",
         change: |_, kafka| {
-            Arc::make_mut(&mut kafka.cluster).groups.insert("orders".into(), GroupKind::Consumer);
+            Arc::make_mut(&mut kafka.cluster)
+                .groups
+                .insert("orders".into(), GroupKind::Consumer);
         },
         reason: Reason::NotAShareGroup,
         actions: &[],
@@ -554,20 +644,29 @@ pub(super) const ROWS: &[Row] = &[
     Row {
         name: "another cluster",
         change: |object, _| {
-            let broker = BrokerStatus { cluster_id: Some("c0".into()), ..Default::default() };
+            let broker = BrokerStatus {
+                cluster_id: Some("c0".into()),
+                ..Default::default()
+            };
             object.status.get_or_insert_default().broker = Some(broker);
         },
         reason: Reason::ClusterChanged,
         actions: &[],
         stalled: true,
-        message_fragment: "kubectl annotate sharegroupdlq orders -n shop --overwrite --field-manager=redrive-cli redrive.dev/accept-cluster=c1",
+        message_fragment: "kubectl annotate sharegroupdlq orders -n shop --overwrite \
+                           --field-manager=redrive-cli redrive.dev/accept-cluster=c1",
     },
     Row {
         name: "another cluster, accepted",
         change: |object, _| {
-            let broker = BrokerStatus { cluster_id: Some("c0".into()), ..Default::default() };
+            let broker = BrokerStatus {
+                cluster_id: Some("c0".into()),
+                ..Default::default()
+            };
             object.status.get_or_insert_default().broker = Some(broker);
-            object.annotations_mut().insert(ACCEPT_CLUSTER.into(), "c1".into());
+            object
+                .annotations_mut()
+                .insert(ACCEPT_CLUSTER.into(), "c1".into());
         },
         reason: Reason::Ready,
         actions: &[],

@@ -10,8 +10,10 @@ fn use_strimzi(object: &mut ShareGroupDLQ, kafka: &mut KafkaState) {
     object.spec.topic.provisioner = Provisioner::KafkaTopic;
     object.spec.topic.create = CreatePolicy::Always;
     object.spec.kafka.bootstrap_servers = None;
-    object.spec.kafka.strimzi_cluster =
-        Some(serde_json::from_value::<StrimziCluster>(serde_json::json!({"name": "our"})).expect("a cluster"));
+    object.spec.kafka.strimzi_cluster = Some(
+        serde_json::from_value::<StrimziCluster>(serde_json::json!({"name": "our"}))
+            .expect("a cluster"),
+    );
     kafka.kafka_topic = Some(Ok(KafkaTopicLookup::Absent { version: "v1" }));
 }
 
@@ -31,7 +33,10 @@ fn with_owned_kafka_topic(object: &mut ShareGroupDLQ, kafka: &mut KafkaState) {
         status: OperatorStatus::Ready,
         ..KafkaTopic::default()
     };
-    kafka.kafka_topic = Some(Ok(KafkaTopicLookup::Found { version: "v1", topic: Box::new(topic) }));
+    kafka.kafka_topic = Some(Ok(KafkaTopicLookup::Found {
+        version: "v1",
+        topic: Box::new(topic),
+    }));
 }
 
 fn kafka_topic(kafka: &mut KafkaState) -> &mut KafkaTopic {
@@ -60,7 +65,9 @@ fn time_out_operator(kafka: &mut KafkaState) {
 fn forbid_search(object: &mut ShareGroupDLQ, kafka: &mut KafkaState, namespace: &str) {
     use_strimzi(object, kafka);
     object.spec.topic.adopt = true;
-    kafka.kafka_topic_search_error = Some(KafkaTopicError::SearchForbidden { namespace: namespace.into() });
+    kafka.kafka_topic_search_error = Some(KafkaTopicError::SearchForbidden {
+        namespace: namespace.into(),
+    });
 }
 
 const fn row(
@@ -71,11 +78,25 @@ const fn row(
     stalled: bool,
     message_fragment: &'static str,
 ) -> Row {
-    Row { name, change, reason, actions, stalled, message_fragment }
+    Row {
+        name,
+        change,
+        reason,
+        actions,
+        stalled,
+        message_fragment,
+    }
 }
 
 pub(super) const ROWS: &[Row] = &[
-    row("KafkaTopic: healthy", with_owned_kafka_topic, Reason::Ready, &[], false, "dlq.orders"),
+    row(
+        "KafkaTopic: healthy",
+        with_owned_kafka_topic,
+        Reason::Ready,
+        &[],
+        false,
+        "dlq.orders",
+    ),
     row(
         "KafkaTopic: no strimziCluster",
         |object, kafka| {
@@ -104,7 +125,11 @@ pub(super) const ROWS: &[Row] = &[
             use_strimzi(object, kafka);
             let name = "dlq.orders".into();
             let reason = "forbidden".into();
-            kafka.kafka_topic = Some(Err(KafkaTopicError::Forbidden { verb: "get", name, reason }));
+            kafka.kafka_topic = Some(Err(KafkaTopicError::Forbidden {
+                verb: "get",
+                name,
+                reason,
+            }));
         },
         Reason::NotAuthorized,
         &[],
@@ -191,7 +216,14 @@ pub(super) const ROWS: &[Row] = &[
         true,
         "search namespace kafka",
     ),
-    row("KafkaTopic: none, and none needed", use_strimzi, Reason::Ready, &[], false, "dlq.orders"),
+    row(
+        "KafkaTopic: none, and none needed",
+        use_strimzi,
+        Reason::Ready,
+        &[],
+        false,
+        "dlq.orders",
+    ),
     row(
         "KafkaTopic: none, topic not DLQ-enabled",
         |object, kafka| {
@@ -227,7 +259,14 @@ pub(super) const ROWS: &[Row] = &[
         true,
         "create is Never",
     ),
-    row("KafkaTopic: foreign", with_foreign_kafka_topic, Reason::NotEnabledForGroups, &[], true, "in its spec.config"),
+    row(
+        "KafkaTopic: foreign",
+        with_foreign_kafka_topic,
+        Reason::NotEnabledForGroups,
+        &[],
+        true,
+        "in its spec.config",
+    ),
     row(
         "KafkaTopic: foreign, adopted",
         |object, kafka| {
@@ -301,9 +340,14 @@ pub(super) const ROWS: &[Row] = &[
         "KafkaTopic: config removed from the spec",
         |object, kafka| {
             with_owned_kafka_topic(object, kafka);
-            let recorded = TopicStatus { configs: vec!["retention.ms".into()], ..TopicStatus::default() };
+            let recorded = TopicStatus {
+                configs: vec!["retention.ms".into()],
+                ..TopicStatus::default()
+            };
             object.status.get_or_insert_default().topic = Some(recorded);
-            kafka_topic(kafka).applied_config.insert("retention.ms".into(), "1000".into());
+            kafka_topic(kafka)
+                .applied_config
+                .insert("retention.ms".into(), "1000".into());
         },
         Reason::Changing,
         &["KafkaTopic"],
@@ -315,7 +359,9 @@ pub(super) const ROWS: &[Row] = &[
         |object, kafka| {
             with_owned_kafka_topic(object, kafka);
             was_ready(object);
-            kafka_topic(kafka).config.insert(config::DLQ_ENABLED.into(), "false".into());
+            kafka_topic(kafka)
+                .config
+                .insert(config::DLQ_ENABLED.into(), "false".into());
         },
         Reason::Changing,
         &["KafkaTopic drift"],
@@ -362,8 +408,10 @@ pub(super) const ROWS: &[Row] = &[
         "KafkaTopic: terminal failure",
         |object, kafka| {
             with_owned_kafka_topic(object, kafka);
-            kafka_topic(kafka).status =
-                OperatorStatus::NotReady { reason: "NotSupported".into(), message: "no fewer".into() };
+            kafka_topic(kafka).status = OperatorStatus::NotReady {
+                reason: "NotSupported".into(),
+                message: "no fewer".into(),
+            };
         },
         Reason::TopicOperatorRefused,
         &[],
@@ -374,8 +422,10 @@ pub(super) const ROWS: &[Row] = &[
         "KafkaTopic: transient failure",
         |object, kafka| {
             with_owned_kafka_topic(object, kafka);
-            kafka_topic(kafka).status =
-                OperatorStatus::NotReady { reason: "KafkaError".into(), message: "timed out".into() };
+            kafka_topic(kafka).status = OperatorStatus::NotReady {
+                reason: "KafkaError".into(),
+                message: "timed out".into(),
+            };
         },
         Reason::TopicOperatorRefused,
         &[],
@@ -408,7 +458,9 @@ pub(super) const ROWS: &[Row] = &[
         "KafkaTopic: compacted",
         |object, kafka| {
             with_owned_kafka_topic(object, kafka);
-            kafka_topic(kafka).config.insert(config::CLEANUP.into(), "compact".into());
+            kafka_topic(kafka)
+                .config
+                .insert(config::CLEANUP.into(), "compact".into());
         },
         Reason::CompactedTopic,
         &[],
@@ -421,8 +473,17 @@ pub(super) const ROWS: &[Row] = &[
 fn topic_is_never_changed_through_admin_api() {
     for row in ROWS {
         let (object, observed) = scenario(row.change);
-        let by_admin = |action: &Action| !matches!(action, Action::ApplyKafkaTopic(_) | Action::AlterGroup { .. });
-        assert!(!plan(&object, &observed).actions.iter().any(by_admin), "{}", row.name);
+        let by_admin = |action: &Action| {
+            !matches!(
+                action,
+                Action::ApplyKafkaTopic(_) | Action::AlterGroup { .. }
+            )
+        };
+        assert!(
+            !plan(&object, &observed).actions.iter().any(by_admin),
+            "{}",
+            row.name
+        );
     }
 }
 
@@ -449,10 +510,25 @@ fn lasting_drift_reports_silent_topic_operator() {
     let since = crate::api::Time(jiff::Timestamp::UNIX_EPOCH);
     let generation = object.metadata.generation;
     let conditions = &mut object.status.get_or_insert_default().conditions;
-    conditions::set(conditions, conditions::TOPIC_READY, ConditionStatus::False, "Changing", "", generation, &since);
-    for (now, reason) in [(100_000, Reason::Changing), (182_000, Reason::TopicOperatorSilent)] {
+    conditions::set(
+        conditions,
+        conditions::TOPIC_READY,
+        ConditionStatus::False,
+        "Changing",
+        "",
+        generation,
+        &since,
+    );
+    for (now, reason) in [
+        (100_000, Reason::Changing),
+        (182_000, Reason::TopicOperatorSilent),
+    ] {
         observed.now = now;
-        assert_eq!(plan(&object, &observed).checks.topic.reason, reason, "{now}");
+        assert_eq!(
+            plan(&object, &observed).checks.topic.reason,
+            reason,
+            "{now}"
+        );
     }
 }
 
@@ -460,17 +536,24 @@ fn lasting_drift_reports_silent_topic_operator() {
 fn topic_operator_warning_explains_drift() {
     fn warn(object: &mut ShareGroupDLQ, kafka: &mut KafkaState) {
         with_owned_kafka_topic(object, kafka);
-        kafka_topic(kafka).warnings = vec!["NotConfigurable: [errors.deadletterqueue.group.enable]".into()];
+        kafka_topic(kafka).warnings =
+            vec!["NotConfigurable: [errors.deadletterqueue.group.enable]".into()];
     }
     let (object, observed) = scenario(warn);
     let checks = plan(&object, &observed).checks;
-    assert!(checks.topic.is_true() && checks.warnings[0].reason == Reason::TopicOperatorWarning, "{checks:?}");
+    assert!(
+        checks.topic.is_true() && checks.warnings[0].reason == Reason::TopicOperatorWarning,
+        "{checks:?}"
+    );
     let (object, mut observed) = scenario(|object, kafka| {
         warn(object, kafka);
         disable_dlq(kafka);
     });
     observed.now = 100_000;
-    assert_eq!(plan(&object, &observed).checks.topic.reason, Reason::TopicOperatorRefused);
+    assert_eq!(
+        plan(&object, &observed).checks.topic.reason,
+        Reason::TopicOperatorRefused
+    );
 }
 
 #[test]
@@ -478,26 +561,53 @@ fn kafka_topic_matches_spec_and_keeps_overrides() {
     let (mut object, mut observed) = scenario(|object, kafka| {
         use_strimzi(object, kafka);
         missing(kafka);
-        (object.spec.topic.partitions, object.spec.topic.replication_factor) = (Some(6), Some(3));
-        object.spec.topic.config.insert("retention.ms".into(), "1000".into());
+        (
+            object.spec.topic.partitions,
+            object.spec.topic.replication_factor,
+        ) = (Some(6), Some(3));
+        object
+            .spec
+            .topic
+            .config
+            .insert("retention.ms".into(), "1000".into());
     });
     let declared =
-        |object: &ShareGroupDLQ, observed: &ShareQueueObservation| match plan(object, observed).actions.as_slice() {
+        |object: &ShareGroupDLQ, observed: &ShareQueueObservation| match plan(object, observed)
+            .actions
+            .as_slice()
+        {
             [Action::ApplyKafkaTopic(desired)] => (**desired).clone(),
             other => panic!("{other:?}"),
         };
     let first = declared(&object, &observed);
     let text = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
     let config = [(config::DLQ_ENABLED, "true"), ("retention.ms", "1000")].map(text);
-    assert_eq!((first.partitions, first.replicas, &first.config), (Some(6), Some(3), &config.into()));
-    assert_eq!((first.is_owned, first.uid, first.cluster.as_str()), (true, None, "our"));
+    assert_eq!(
+        (first.partitions, first.replicas, &first.config),
+        (Some(6), Some(3), &config.into())
+    );
+    assert_eq!(
+        (first.is_owned, first.uid, first.cluster.as_str()),
+        (true, None, "our")
+    );
 
     object.spec.topic.adopt = true;
-    (object.spec.topic.partitions, object.spec.topic.replication_factor) = (None, None);
-    let KafkaObservation::Reached(kafka) = &mut observed.kafka else { panic!("expected Kafka to be reachable") };
+    (
+        object.spec.topic.partitions,
+        object.spec.topic.replication_factor,
+    ) = (None, None);
+    let KafkaObservation::Reached(kafka) = &mut observed.kafka else {
+        panic!("expected Kafka to be reachable")
+    };
     kafka.topic = TopicLookup::Found(topic());
-    kafka.topic_configs = Some(Ok(configs(&[(config::DLQ_ENABLED, "false"), ("segment.bytes", "5")])));
+    kafka.topic_configs = Some(Ok(configs(&[
+        (config::DLQ_ENABLED, "false"),
+        ("segment.bytes", "5"),
+    ])));
     let kept = declared(&object, &observed).config;
     assert_eq!(kept.get("segment.bytes").map(String::as_str), Some("5"));
-    assert_eq!(kept.get(config::DLQ_ENABLED).map(String::as_str), Some("true"));
+    assert_eq!(
+        kept.get(config::DLQ_ENABLED).map(String::as_str),
+        Some("true")
+    );
 }

@@ -8,42 +8,94 @@ use redrive_core::backlog::Deadline;
 #[test]
 fn warnings_set_degraded_and_keep_ready() {
     let (object, mut observed) = scenario(|_, kafka| {
-        let under_replicated = Partition { id: 1, leader: Some(1), replicas: vec![1, 2], isr: vec![1] };
-        kafka.topic = TopicLookup::Found(Topic { partitions: vec![under_replicated], ..topic() });
+        let under_replicated = Partition {
+            id: 1,
+            leader: Some(1),
+            replicas: vec![1, 2],
+            isr: vec![1],
+        };
+        kafka.topic = TopicLookup::Found(Topic {
+            partitions: vec![under_replicated],
+            ..topic()
+        });
         if let Some(broker) = Arc::make_mut(&mut kafka.cluster).brokers.get_mut(&2) {
             broker.prefix = "dlq.or".into();
         }
     });
-    observed.relations =
-        vec![Relation::SameTopic { name: "shop/other".into(), group: "other".into(), has_priority: false }];
+    observed.relations = vec![Relation::SameTopic {
+        name: "shop/other".into(),
+        group: "other".into(),
+        has_priority: false,
+    }];
     let plan = plan(&object, &observed);
-    let reasons: Vec<_> = plan.checks.warnings.iter().map(|warning| warning.reason).collect();
-    assert_eq!(reasons, [Reason::UnderReplicated, Reason::PrefixDiffersBetweenBrokers, Reason::SharedTopic]);
+    let reasons: Vec<_> = plan
+        .checks
+        .warnings
+        .iter()
+        .map(|warning| warning.reason)
+        .collect();
+    assert_eq!(
+        reasons,
+        [
+            Reason::UnderReplicated,
+            Reason::PrefixDiffersBetweenBrokers,
+            Reason::SharedTopic
+        ]
+    );
     assert_eq!(plan.checks.ready().reason, Reason::Ready);
-    assert_eq!(status_of(&plan, conditions::DEGRADED), Some(ConditionStatus::True));
+    assert_eq!(
+        status_of(&plan, conditions::DEGRADED),
+        Some(ConditionStatus::True)
+    );
 }
 
 /// A name, a change to the fixture, and the expected warning's reason and message fragment.
-type WarningRow = (&'static str, fn(&mut ShareGroupDLQ, &mut KafkaState), Option<(Reason, &'static str)>);
+type WarningRow = (
+    &'static str,
+    fn(&mut ShareGroupDLQ, &mut KafkaState),
+    Option<(Reason, &'static str)>,
+);
 
 fn set_config(kafka: &mut KafkaState, name: &str, value: &str) {
-    let defaults = [(config::DLQ_ENABLED, "true"), (config::CLEANUP, "delete"), (name, value)];
+    let defaults = [
+        (config::DLQ_ENABLED, "true"),
+        (config::CLEANUP, "delete"),
+        (name, value),
+    ];
     kafka.topic_configs = Some(Ok(configs(&defaults)));
 }
 
 fn set_open(kafka: &mut KafkaState, summary: OpenSummary) {
-    kafka.backlog.get_or_insert_default().open = OpenCount::Counted { summary, is_provisional: false };
+    kafka.backlog.get_or_insert_default().open = OpenCount::Counted {
+        summary,
+        is_provisional: false,
+    };
 }
 
 /// Both topics have a retention of 1,000 ms, and the time is 3,000.
 fn set_deadline(kafka: &mut KafkaState, topic: &str, at: i64) {
     set_config(kafka, config::RETENTION, "1000");
-    let deadline = Some(Deadline { at, topic: topic.into(), retention: 1000 });
-    set_open(kafka, OpenSummary { count: 1, deadline, ..OpenSummary::default() });
+    let deadline = Some(Deadline {
+        at,
+        topic: topic.into(),
+        retention: 1000,
+    });
+    set_open(
+        kafka,
+        OpenSummary {
+            count: 1,
+            deadline,
+            ..OpenSummary::default()
+        },
+    );
 }
 
 fn route(group: &str, reads: &str, to: &str) -> Route {
-    Route { group: group.into(), reads: [reads.to_owned()].into(), dead_letter_topic: to.into() }
+    Route {
+        group: group.into(),
+        reads: [reads.to_owned()].into(),
+        dead_letter_topic: to.into(),
+    }
 }
 
 const WARNING_ROWS: &[WarningRow] = &[
@@ -51,9 +103,16 @@ const WARNING_ROWS: &[WarningRow] = &[
     (
         "a topic that the group reads may not be described",
         |_, kafka| kafka.hidden_sources = Some("Grant it Describe".into()),
-        Some((Reason::NotAuthorized, "cannot determine which topics group orders reads: Grant it Describe")),
+        Some((
+            Reason::NotAuthorized,
+            "cannot determine which topics group orders reads: Grant it Describe",
+        )),
     ),
-    ("lower size limit, no embedded payloads", |_, kafka| set_config(kafka, config::MAX_MESSAGE, "999"), None),
+    (
+        "lower size limit, no embedded payloads",
+        |_, kafka| set_config(kafka, config::MAX_MESSAGE, "999"),
+        None,
+    ),
     (
         "lower size limit",
         |object, kafka| {
@@ -68,7 +127,10 @@ const WARNING_ROWS: &[WarningRow] = &[
             object.spec.copy_records = true;
             set_config(kafka, config::MAX_MESSAGE, "3047");
         },
-        Some((Reason::MessageSizeBelowSource, "Set max.message.bytes: \"3048\"")),
+        Some((
+            Reason::MessageSizeBelowSource,
+            "Set max.message.bytes: \"3048\"",
+        )),
     ),
     (
         "room for the largest and its headers",
@@ -81,21 +143,35 @@ const WARNING_ROWS: &[WarningRow] = &[
     (
         "ledger hidden by ACLs",
         |object, kafka| {
-            let broker = BrokerStatus { ledger_topic_id: Some(TOPIC_ID.to_string()), ..Default::default() };
+            let broker = BrokerStatus {
+                ledger_topic_id: Some(TOPIC_ID.to_string()),
+                ..Default::default()
+            };
             object.status.get_or_insert_default().broker = Some(broker);
-            object.annotations_mut().insert(ACCEPT_LEDGER.into(), "none".into());
+            object
+                .annotations_mut()
+                .insert(ACCEPT_LEDGER.into(), "none".into());
             Arc::make_mut(&mut kafka.cluster).hidden_ledger = Some("redrive.ledger".into());
         },
-        Some((Reason::NotAuthorized, "Grant it Describe, DescribeConfigs, Read and Write on the topic")),
+        Some((
+            Reason::NotAuthorized,
+            "Grant it Describe, DescribeConfigs, Read and Write on the topic",
+        )),
     ),
     (
         "the ledger of another cluster, which was accepted",
         |object, _| {
             let cluster_id = Some("c0".into());
             let ledger_topic_id = Some(TOPIC_ID.to_string());
-            let broker = BrokerStatus { cluster_id, ledger_topic_id, ..Default::default() };
+            let broker = BrokerStatus {
+                cluster_id,
+                ledger_topic_id,
+                ..Default::default()
+            };
             object.status.get_or_insert_default().broker = Some(broker);
-            object.annotations_mut().insert(ACCEPT_CLUSTER.into(), "c1".into());
+            object
+                .annotations_mut()
+                .insert(ACCEPT_CLUSTER.into(), "c1".into());
         },
         None,
     ),
@@ -110,7 +186,10 @@ const WARNING_ROWS: &[WarningRow] = &[
             let routes = vec![route("fees"), route("orders")];
             Arc::make_mut(&mut kafka.cluster).inventory.routes = Arc::new(routes);
         },
-        Some((Reason::SharedTopic, "group fees also sends dead letters to dlq.orders")),
+        Some((
+            Reason::SharedTopic,
+            "group fees also sends dead letters to dlq.orders",
+        )),
     ),
     (
         "no user of the brokers may write to the topic",
@@ -120,7 +199,8 @@ const WARNING_ROWS: &[WarningRow] = &[
         },
         Some((
             Reason::BrokersNotAuthorized,
-            "--allow-principal 'User:a' --allow-principal 'User:b' --operation Write --topic dlq.orders",
+            "--allow-principal 'User:a' --allow-principal 'User:b' --operation Write --topic \
+             dlq.orders",
         )),
     ),
     (
@@ -129,9 +209,16 @@ const WARNING_ROWS: &[WarningRow] = &[
             set_config(kafka, config::RETENTION, "999");
             kafka.backlog = None;
         },
-        Some((Reason::RetentionBelowSource, "is 999, below that of orders (1000)")),
+        Some((
+            Reason::RetentionBelowSource,
+            "is 999, below that of orders (1000)",
+        )),
     ),
-    ("equal retention", |_, kafka| set_config(kafka, config::RETENTION, "1000"), None),
+    (
+        "equal retention",
+        |_, kafka| set_config(kafka, config::RETENTION, "1000"),
+        None,
+    ),
     (
         "source expires first",
         |_, kafka| set_config(kafka, config::RETENTION, "-1"),
@@ -158,11 +245,17 @@ const WARNING_ROWS: &[WarningRow] = &[
         "unlimited source retention",
         |_, kafka| {
             set_config(kafka, config::RETENTION, "1000000");
-            kafka.source_configs.insert("orders".into(), configs(&[(config::RETENTION, "-1")]));
+            kafka
+                .source_configs
+                .insert("orders".into(), configs(&[(config::RETENTION, "-1")]));
         },
         Some((Reason::RetentionBelowSource, "orders (-1)")),
     ),
-    ("distant deadline", |_, kafka| set_deadline(kafka, "orders", 4_000), None),
+    (
+        "distant deadline",
+        |_, kafka| set_deadline(kafka, "orders", 4_000),
+        None,
+    ),
     (
         "dead letters expire soon",
         |_, kafka| set_deadline(kafka, "dlq.orders", 3_000),
@@ -171,11 +264,23 @@ const WARNING_ROWS: &[WarningRow] = &[
     (
         "originals expire soon",
         |_, kafka| set_deadline(kafka, "orders", 3_000),
-        Some((Reason::BacklogExpiresSoon, "raise retention.ms of orders; set spec.copyRecords")),
+        Some((
+            Reason::BacklogExpiresSoon,
+            "raise retention.ms of orders; set spec.copyRecords",
+        )),
     ),
     (
         "originals are gone",
-        |_, kafka| set_open(kafka, OpenSummary { count: 3, lost: 1, ..OpenSummary::default() }),
+        |_, kafka| {
+            set_open(
+                kafka,
+                OpenSummary {
+                    count: 3,
+                    lost: 1,
+                    ..OpenSummary::default()
+                },
+            )
+        },
         Some((Reason::MessagesLost, "spec.copyRecords")),
     ),
     (
@@ -184,17 +289,24 @@ const WARNING_ROWS: &[WarningRow] = &[
             set_config(kafka, config::RETENTION, "1000");
             kafka.backlog.get_or_insert_default().open = OpenCount::Unknown;
         },
-        Some((Reason::BacklogExpiresSoon, "(it is unknown whether they were replayed)")),
+        Some((
+            Reason::BacklogExpiresSoon,
+            "(it is unknown whether they were replayed)",
+        )),
     ),
     (
         "dead letters return through two groups",
         |_, kafka| {
-            let routes = vec![route("b", "dlq.orders", "dlq.b"), route("c", "dlq.b", "orders")];
+            let routes = vec![
+                route("b", "dlq.orders", "dlq.b"),
+                route("c", "dlq.b", "orders"),
+            ];
             Arc::make_mut(&mut kafka.cluster).inventory.routes = Arc::new(routes);
         },
         Some((
             Reason::DeadLetterCycle,
-            "group b reads them and dead-letters to dlq.b; group c reads them and dead-letters to orders, which orders reads",
+            "group b reads them and dead-letters to dlq.b; group c reads them and dead-letters to \
+             orders, which orders reads",
         )),
     ),
     (
@@ -203,7 +315,10 @@ const WARNING_ROWS: &[WarningRow] = &[
             let routes = vec![route("b", "dlq.orders", "dlq.orders")];
             Arc::make_mut(&mut kafka.cluster).inventory.routes = Arc::new(routes);
         },
-        Some((Reason::DeadLetterCycle, "group b reads them and dead-letters to dlq.orders too: a message")),
+        Some((
+            Reason::DeadLetterCycle,
+            "group b reads them and dead-letters to dlq.orders too: a message",
+        )),
     ),
 ];
 
@@ -213,9 +328,14 @@ fn each_risk_has_expected_warning() {
         let (object, observed) = scenario(*change);
         let warnings = plan(&object, &observed).checks.warnings;
         let first = warnings.first();
-        assert_eq!(first.map(|warning| warning.reason), expected.map(|(reason, _)| reason), "{name}: {warnings:?}");
-        let has_fragment = expected
-            .is_none_or(|(_, message_fragment)| first.is_some_and(|first| first.message.contains(message_fragment)));
+        assert_eq!(
+            first.map(|warning| warning.reason),
+            expected.map(|(reason, _)| reason),
+            "{name}: {warnings:?}"
+        );
+        let has_fragment = expected.is_none_or(|(_, message_fragment)| {
+            first.is_some_and(|first| first.message.contains(message_fragment))
+        });
         assert!(has_fragment, "{name}: {warnings:?}");
     }
 }
