@@ -7,7 +7,7 @@ pub mod framework;
 mod invariants;
 mod user;
 
-use self::consumer::{Application, Behavior};
+use self::consumer::{Behavior, ConsumerApp};
 use self::framework::Framework::*;
 use self::invariants::Report;
 use super::api_server::kafka_spec;
@@ -35,7 +35,7 @@ const RESYNC: Millis = 60_000;
 const TIMEOUT: Millis = 240_000;
 
 pub struct Applications {
-    application: Application,
+    application: ConsumerApp,
     reports: Vec<Report>,
 }
 
@@ -52,7 +52,7 @@ impl Applications {
             ConnectWithoutHeaders,
             Streams,
         ];
-        let application = Application::deploy(rng.pick(&frameworks), &mut kafka, rng.fork());
+        let application = ConsumerApp::deploy(rng.pick(&frameworks), &mut kafka, rng.fork());
         let spec =
             json!({"kafka": kafka_spec(), "groupId": GROUP, "topic": {"name": DEAD_LETTERS}});
         let spec = serde_json::from_value(merge_patch(&spec, application.framework.spec()))
@@ -178,13 +178,12 @@ impl Workload for Applications {
 impl World<Applications> {
     fn produce(&mut self) {
         // A message that was once resent by hand still has some of the framework's headers.
-        let leftover = self
-            .workload
-            .application
-            .framework
-            .exception_header()
-            .filter(|_| self.rng.one_in(3));
-        let headers: Vec<_> = [OWN_HEADER].into_iter().chain(leftover).collect();
+        let mut headers = vec![OWN_HEADER];
+        if let Some(leftover) = self.workload.application.framework.exception_header()
+            && self.rng.one_in(3)
+        {
+            headers.push(leftover);
+        }
         self.kafka.produce_with_headers(&headers);
     }
 

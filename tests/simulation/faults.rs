@@ -6,7 +6,7 @@ use super::network::NetworkFault::{
     self, DelayedRequest, DelayedResponse, DuplicateResponse, HalfOpen, LostRequest, LostResponse,
     OrphanedRequest,
 };
-use super::network::{Network, Request};
+use super::network::{InFlightRequest, Network};
 use super::operators::Operator;
 use super::system::{Millis, now, trace};
 use super::world::{Workload, World};
@@ -104,7 +104,7 @@ impl<W: Workload> World<W> {
             .chain(NETWORK_FAULTS.map(|(name, _)| name))
     }
 
-    pub fn maybe_inject_faults(&mut self, request: &mut Request) {
+    pub fn maybe_inject_faults(&mut self, request: &mut InFlightRequest) {
         let api = api_key(&request.frame);
         let is_write = W::WRITE_APIS.contains(&api) && !is_probe(&request.frame);
         self.faults.warmup_writes -= i64::from(is_write);
@@ -122,7 +122,7 @@ impl<W: Workload> World<W> {
         }
     }
 
-    fn inject_fault(&mut self, request: &mut Request, duration: Millis) {
+    fn inject_fault(&mut self, request: &mut InFlightRequest, duration: Millis) {
         let api = api_key(&request.frame);
         let announce = |name| trace(format!("FAULT {name} (on {api:?}; duration {duration} ms)"));
         if request.fault.is_none() && self.rng.one_in(4) {

@@ -42,7 +42,7 @@ pub const DEAD_LETTERS: &str = "dlq.billing";
 pub const ARCHIVE: &str = "archive";
 pub const LEDGER: &str = "redrive.ledger";
 
-pub struct Topic {
+pub struct ModelTopic {
     pub name: String,
     pub id: Uuid,
     pub created: Millis,
@@ -51,7 +51,7 @@ pub struct Topic {
 }
 
 /// A change that a request made to a topic or to the configs of a group.
-pub enum Change {
+pub enum AdminChange {
     Created(Uuid),
     Altered(Uuid),
     Deleted(Uuid),
@@ -66,10 +66,10 @@ pub struct Kafka {
     pub brokers: Vec<bool>,
     /// The broker that coordinates the transactions and the groups.
     pub coordinator: i32,
-    pub topics: BTreeMap<String, Topic>,
+    pub topics: BTreeMap<String, ModelTopic>,
     /// Deleted topics, which the invariants need because the records written to them still count as
     /// sent.
-    pub deleted: Vec<Topic>,
+    pub deleted: Vec<ModelTopic>,
     pub transactions: Coordinator,
     pub group: ShareGroup,
     pub other_group: Option<ShareGroup>,
@@ -82,7 +82,7 @@ pub struct Kafka {
     pub lag: Option<Millis>,
     pub group_configs: BTreeMap<String, Configs>,
     pub broker_configs: Configs,
-    pub changes: Vec<Change>,
+    pub changes: Vec<AdminChange>,
     pub quota: Option<wire::Quota>,
     /// Events that have not been written to the trace yet.
     pub events: Vec<String>,
@@ -126,10 +126,10 @@ impl Kafka {
     }
 
     /// Creates a topic, replacing any existing topic of that name.
-    pub fn create_topic(&mut self, name: &str, partitions: usize) -> &mut Topic {
+    pub fn create_topic(&mut self, name: &str, partitions: usize) -> &mut ModelTopic {
         let id = Uuid::from_u64_pair(self.rng.next_u64(), self.rng.next_u64());
         let partitions = (0..partitions).map(|_| Log::led_by(self.elect())).collect();
-        let topic = Topic {
+        let topic = ModelTopic {
             name: name.into(),
             id,
             created: self.now,
@@ -145,7 +145,7 @@ impl Kafka {
     }
 
     /// Finds a topic, even if it was deleted.
-    pub fn topic_by_id(&self, id: Uuid) -> &Topic {
+    pub fn topic_by_id(&self, id: Uuid) -> &ModelTopic {
         self.topics
             .values()
             .chain(&self.deleted)

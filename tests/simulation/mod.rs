@@ -94,7 +94,7 @@ fn check_seeds<W: Workload>(seeds: Range<u64>) {
     let mut coverage = BTreeMap::<String, u64>::new();
     let mut failed = Vec::new();
     let mut run_count = 0;
-    for (seed, Run { trace, passed }) in run_in_parallel(W::TEST_NAME, &seeds) {
+    for (seed, SeedResult { trace, passed }) in run_in_parallel(W::TEST_NAME, &seeds) {
         run_count += 1;
         if seeds == (seed..seed + 1) || (!passed && failed.is_empty()) {
             println!("{trace}");
@@ -120,12 +120,11 @@ fn check_seeds<W: Workload>(seeds: Range<u64>) {
         failed[0],
         W::TEST_NAME
     );
-    let expected = World::<W>::fault_names()
-        .filter(|_| W::COVERS_ALL_FAULTS)
-        .chain(W::EXPECTED_OUTCOMES.iter().copied());
-    let missed: Vec<_> = expected
-        .filter(|name| !coverage.contains_key(*name))
-        .collect();
+    let mut missed = W::EXPECTED_OUTCOMES.to_vec();
+    if W::COVERS_ALL_FAULTS {
+        missed.extend(World::<W>::fault_names());
+    }
+    missed.retain(|name| !coverage.contains_key(*name));
     assert!(
         seeds != W::DEFAULT_SEEDS || missed.is_empty(),
         "no seed covered {missed:?}"
@@ -147,23 +146,23 @@ fn same_seed_gives_same_trace() {
         .into_iter()
         .flat_map(|(test, count)| (0..count).map(move |seed| (test, seed)))
     {
-        let trace = Run::in_child(test, seed).trace;
+        let trace = SeedResult::in_child(test, seed).trace;
         assert!(trace.contains("checksum"), "{test}, seed {seed}: {trace}");
         assert_eq!(
             trace,
-            Run::in_child(test, seed).trace,
+            SeedResult::in_child(test, seed).trace,
             "{test}, seed {seed}"
         );
     }
 }
 
 /// The result of simulating one seed.
-struct Run {
+struct SeedResult {
     trace: String,
     passed: bool,
 }
 
-impl Run {
+impl SeedResult {
     /// Re-executes `test` in a child process. The clocks are process-wide, as is the counter that
     /// seeds tokio's `select!`, so runs cannot share a process.
     fn in_child(test: &str, seed: u64) -> Self {
@@ -189,14 +188,14 @@ impl Run {
 }
 
 /// Runs the seeds on all available cores.
-fn run_in_parallel(test: &'static str, seeds: &Range<u64>) -> Receiver<(u64, Run)> {
+fn run_in_parallel(test: &'static str, seeds: &Range<u64>) -> Receiver<(u64, SeedResult)> {
     let workers = thread::available_parallelism().map_or(1, usize::from);
     let (sender, runs) = sync_channel(workers);
     for worker in 0..workers {
         let mut seeds = seeds.clone().skip(worker).step_by(workers);
         let sender = sender.clone();
         thread::spawn(move || {
-            seeds.try_for_each(|seed| sender.send((seed, Run::in_child(test, seed))))
+            seeds.try_for_each(|seed| sender.send((seed, SeedResult::in_child(test, seed))))
         });
     }
     runs
@@ -215,7 +214,7 @@ fn run_generated<W: Workload>(default_seeds: Range<u64>, script: fn(Rng) -> Worl
 fn run_as_current_test<W: Workload>(seeds: Range<u64>, script: fn(Rng) -> World<W>) {
     run_if_child(script);
     for seed in seeds {
-        let Run { trace, passed } = Run::in_child(
+        let SeedResult { trace, passed } = SeedResult::in_child(
             thread::current()
                 .name()
                 .expect("a test's thread has its name"),

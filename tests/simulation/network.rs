@@ -37,7 +37,7 @@ pub enum NetworkFault {
     HalfOpen,
 }
 
-pub struct Request {
+pub struct InFlightRequest {
     connection: usize,
     term: u64,
     pub frame: Bytes,
@@ -57,7 +57,7 @@ enum OrphanedCommit {
 
 #[derive(Default)]
 struct Connection {
-    requests: VecDeque<(Millis, Request)>,
+    requests: VecDeque<(Millis, InFlightRequest)>,
     responses: VecDeque<(Millis, Bytes)>,
     muted_until: Millis,
     is_half_open: bool,
@@ -98,7 +98,7 @@ impl Network {
         self.orphaned_commit = OrphanedCommit::Next;
     }
 
-    fn hold_commit(&mut self, request: &mut Request) {
+    fn hold_commit(&mut self, request: &mut InFlightRequest) {
         const MAX_DELAY: Millis = 5000;
         if self.orphaned_commit == OrphanedCommit::Next && api_key(&request.frame) == EndTxn {
             request.fault = Some((NetworkFault::OrphanedRequest, MAX_DELAY));
@@ -119,11 +119,11 @@ impl Network {
     }
 
     /// Takes the requests that the most recently run operator wrote to its sockets.
-    pub fn take_written(term: u64) -> Vec<Request> {
+    pub fn take_written(term: u64) -> Vec<InFlightRequest> {
         WRITTEN
             .take()
             .into_iter()
-            .map(|(connection, frame)| Request {
+            .map(|(connection, frame)| InFlightRequest {
                 connection,
                 term,
                 frame,
@@ -132,7 +132,7 @@ impl Network {
             .collect()
     }
 
-    pub fn send(&mut self, mut request: Request) {
+    pub fn send(&mut self, mut request: InFlightRequest) {
         let id = request.connection;
         if PEERS.with_borrow(|peers| peers[id].1.is_none()) {
             return;
@@ -192,12 +192,12 @@ impl Network {
 
     fn serve(
         &mut self,
-        Request {
+        InFlightRequest {
             connection: id,
             term,
             frame,
             fault,
-        }: Request,
+        }: InFlightRequest,
         kafka: &mut Kafka,
     ) {
         let broker = i32::from(PEERS.with_borrow(|peers| peers[id].0) - kafka.address.1);
@@ -247,7 +247,7 @@ impl Network {
 }
 
 impl Connection {
-    fn next_request(&mut self) -> Option<Request> {
+    fn next_request(&mut self) -> Option<InFlightRequest> {
         if now() < self.muted_until {
             None
         } else {

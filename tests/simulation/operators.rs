@@ -1,5 +1,5 @@
 //! Operator processes and their lease. Each process is a tokio runtime that runs a real controller.
-//! It is frozen whenever the simulation does not drive it, and dropping it simulates a crash.
+//! A process is frozen whenever the simulation does not drive it, and crashes when it is dropped.
 
 use super::api_server::ApiServer;
 use super::system::{self, Millis, now, trace};
@@ -24,7 +24,7 @@ const RENEW_INTERVAL: Millis = 500;
 /// The time from SIGTERM until the process is killed.
 const GRACE_PERIOD: Millis = 6000;
 
-type Controller = fn(Arc<Context>, CancellationToken) -> BoxFuture<'static, ()>;
+type ControllerFn = fn(Arc<Context>, CancellationToken) -> BoxFuture<'static, ()>;
 
 pub struct Operator {
     runtime: Runtime,
@@ -46,11 +46,11 @@ pub struct Operators {
     pub config: Config,
     /// How often the controller refreshes the cached state of a connection.
     refresh_interval: Duration,
-    pub controller: Controller,
+    pub controller: ControllerFn,
 }
 
 impl Operators {
-    pub fn new(refresh_interval: Duration, controller: Controller) -> Self {
+    pub fn new(refresh_interval: Duration, controller: ControllerFn) -> Self {
         let flags = Config::augment_args(Command::new("run")).get_matches_from(["run"]);
         let config = Config::from_arg_matches(&flags).expect("the default flags are valid");
         Self {
@@ -146,7 +146,7 @@ impl Operator {
         }
     }
 
-    fn lead(&mut self, term: u64, controller: Controller) {
+    fn lead(&mut self, term: u64, controller: ControllerFn) {
         let previous = &self.context.leadership;
         trace(format!(
             "{} becomes the leader in term {term}",

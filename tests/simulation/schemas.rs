@@ -69,7 +69,7 @@ async fn share_group_offsets_decoder_matches_kafka_schema() {
     });
     let jar = Jar::unpack();
     let sample = |side| {
-        Sample::new(
+        SampleMessage::new(
             &jar.schema(&format!("DescribeShareGroupOffsets{side}")),
             1,
             &overrides,
@@ -202,7 +202,7 @@ impl Jar {
 }
 
 fn check_message<M: Decodable + Encodable + Debug>(schema: &Value, version: i16) {
-    let sample = Sample::new(schema, version, &Value::Null);
+    let sample = SampleMessage::new(schema, version, &Value::Null);
     let label = format!("{} {version}", schema["name"]);
     let message = M::decode(&mut Bytes::from(sample.bytes.clone()), version).expect(&label);
     let mut written = BytesMut::new();
@@ -222,13 +222,13 @@ fn check_message<M: Decodable + Encodable + Debug>(schema: &Value, version: i16)
 
 /// A sample message with one element in each array and no tagged fields.
 #[derive(Default)]
-struct Sample {
+struct SampleMessage {
     bytes: Vec<u8>,
     /// Each field as `name: value`, with the name in lowercase.
     fields: Vec<String>,
 }
 
-impl Sample {
+impl SampleMessage {
     /// Builds a sample. `overrides` maps field names to values that replace the generated ones.
     fn new(schema: &Value, version: i16, overrides: &Value) -> Self {
         let mut sample = Self::default();

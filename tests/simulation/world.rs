@@ -87,8 +87,11 @@ impl<W: Workload> World<W> {
     }
 
     fn advance_clock(&mut self) {
-        let next_api_response = self.api.is_busy().then(|| now() + self.network.latency);
-        let next_delivery = self.network.due().chain(next_api_response).min();
+        let mut next_delivery = self.network.due().min();
+        if self.api.is_busy() {
+            let response = now() + self.network.latency;
+            next_delivery = Some(next_delivery.map_or(response, |due| due.min(response)));
+        }
         if next_delivery.is_some() {
             self.last_busy = now();
         }

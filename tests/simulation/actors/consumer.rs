@@ -2,7 +2,7 @@
 //! group.
 
 use super::{Actors, Kind};
-use crate::simulation::applications::consumer::{Application, Behavior};
+use crate::simulation::applications::consumer::{Behavior, ConsumerApp};
 use crate::simulation::applications::framework::Framework::{self, *};
 use crate::simulation::kafka::log::record;
 use crate::simulation::kafka::share_group::{ConsumerBehavior, DeadLetter, RecordPosition};
@@ -20,7 +20,7 @@ pub enum Consumer {
     Share {
         copy_records: bool,
     },
-    Application(Box<Application>),
+    Application(Box<ConsumerApp>),
 }
 
 impl Consumer {
@@ -54,7 +54,7 @@ impl Consumer {
     }
 
     pub fn deploy_application(framework: Framework, kafka: &mut Kafka, rng: Rng) -> Self {
-        let mut application = Application::deploy(framework, kafka, rng);
+        let mut application = ConsumerApp::deploy(framework, kafka, rng);
         application.behavior = Behavior::Accepts;
         Self::Application(Box::new(application))
     }
@@ -66,7 +66,7 @@ impl Consumer {
         }
     }
 
-    pub fn application(&mut self) -> &mut Application {
+    pub fn application(&mut self) -> &mut ConsumerApp {
         let Self::Application(application) = self else {
             panic!("a share group has no application")
         };
@@ -192,7 +192,7 @@ impl<K: Kind> World<Actors<K>> {
     pub(super) fn hang_consumer(&mut self, until: Millis) {
         match &mut self.workload.consumer {
             Consumer::Share { .. } => self.kafka.group.stuck_until = until,
-            Consumer::Application(application) => application.stuck = (0, until),
+            Consumer::Application(application) => application.stall.until = until,
         }
     }
 
@@ -232,8 +232,11 @@ impl<K: Kind> World<Actors<K>> {
     }
 
     pub(super) fn reset_to_end(&mut self) {
-        let replay_topic = self.workload.facts.is_subscribed.then_some(REPLAY_TOPIC);
-        for topic in [SOURCE].into_iter().chain(replay_topic) {
+        let mut topics = vec![SOURCE];
+        if self.workload.facts.is_subscribed {
+            topics.push(REPLAY_TOPIC);
+        }
+        for topic in topics {
             for partition in 0..self.kafka.logs(topic).len() {
                 let end = self.kafka.logs(topic)[partition].end;
                 self.alter_offset(topic, partition, end);

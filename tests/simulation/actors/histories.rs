@@ -40,7 +40,7 @@ fn generate<K: Kind>(rng: Rng) -> World<Actors<K>> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum State {
+enum ExpectedState {
     Pending,
     Unconfirmed,
     Sent,
@@ -49,14 +49,14 @@ enum State {
 
 /// What the consumer does when it receives a message again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Attempt {
+enum NextDelivery {
     Succeeds,
     Fails,
 }
 
-struct Message {
+struct ExpectedMessage {
     value: Bytes,
-    state: State,
+    state: ExpectedState,
     /// The dead letters that no send or dismissal has closed for good, oldest first. The message
     /// expires with the last.
     dead_letters: Vec<DeadLetter>,
@@ -66,7 +66,7 @@ struct Message {
 
 struct History<K> {
     world: World<Actors<K>>,
-    messages: Vec<Message>,
+    messages: Vec<ExpectedMessage>,
 }
 
 impl<K: Kind> History<K> {
@@ -96,24 +96,25 @@ impl<K: Kind> History<K> {
 
     fn add_random_event(&mut self) {
         let partition = self.world.rng.index(PARTITIONS);
-        let attempt = self
-            .world
-            .rng
-            .pick(&[Attempt::Succeeds, Attempt::Succeeds, Attempt::Fails]);
+        let delivery = self.world.rng.pick(&[
+            NextDelivery::Succeeds,
+            NextDelivery::Succeeds,
+            NextDelivery::Fails,
+        ]);
         let can_copy = self.world.workload.consumer.keeps_headers();
-        let pending = self.pick(State::Pending);
-        let dismissed = self.pick(State::Dismissed);
+        let pending = self.pick(ExpectedState::Pending);
+        let dismissed = self.pick(ExpectedState::Dismissed);
 
         match (self.world.rng.index(20), pending, dismissed) {
             (0..6, ..) => {
                 let fresh = self.fail(partition);
-                self.rewind_over(fresh, attempt);
+                self.rewind_over(fresh, delivery);
             }
             (6..9, Some(id), _) if can_copy => self.copy(id, partition),
             (9, Some(id), _) if can_copy && self.messages[id].dead_letters.len() == 1 => {
                 self.correct(id, partition)
             }
-            (10..13, Some(id), _) => self.send(id, attempt),
+            (10..13, Some(id), _) => self.send(id, delivery),
             (13, Some(id), _) => self.dismiss(id),
             (14, _, Some(id)) => self.reopen(id),
             // The first partition keeps its dead letters, so they outlive later ones, and their
@@ -124,12 +125,12 @@ impl<K: Kind> History<K> {
         }
     }
 
-    fn pick(&mut self, state: State) -> Option<usize> {
+    fn pick(&mut self, state: ExpectedState) -> Option<usize> {
         let ids: Vec<_> = self.in_state(state).map(|(id, _)| id).collect();
         (!ids.is_empty()).then(|| self.world.rng.pick(&ids))
     }
 
-    fn in_state(&self, state: State) -> impl Iterator<Item = (usize, &Message)> {
+    fn in_state(&self, state: ExpectedState) -> impl Iterator<Item = (usize, &ExpectedMessage)> {
         let messages = self.messages.iter().enumerate();
         messages
             .filter(move |(_, message)| message.state == state && !message.dead_letters.is_empty())
@@ -138,13 +139,13 @@ impl<K: Kind> History<K> {
     /// Automatic replay must deliver exactly the pending messages, except for reopened ones.
     fn finish(mut self) -> World<Actors<K>> {
         let due = self
-            .in_state(State::Pending)
+            .in_state(ExpectedState::Pending)
             .filter(|(id, message)| message.reopened != Some(self.latest(*id).location));
         let due: Vec<_> = due.map(|(id, _)| id).collect();
         let mut expected = self.processed();
         for id in due {
             expected.push(self.messages[id].value.clone());
-            self.messages[id].state = State::Sent;
+            self.messages[id].state = ExpectedState::Sent;
         }
         expected.sort();
 

@@ -1,7 +1,7 @@
 //! The invariants that hold among other actors. Each assertion message starts with the name that
 //! docs/design/simulation.md gives the invariant.
 
-use super::oracle::{Message, Oracle};
+use super::oracle::{MessageOrigin, Oracle};
 use super::{Actors, Kind, NOTICE_TIME};
 use crate::simulation::kafka::REPLAY_TOPIC;
 use crate::simulation::kafka::share_group::RecordPosition;
@@ -144,8 +144,9 @@ impl Oracle<'_> {
             {
                 self.check_no_second_send(send, earlier);
                 self.check_stays_dismissed(send);
-                self.known_rewinds()
-                    .for_each(|rewind| self.check_no_send_after_rewind(send, rewind));
+                for rewind in self.known_rewinds() {
+                    self.check_no_send_after_rewind(send, rewind);
+                }
             }
             if self.facts.is_automatic {
                 self.check_no_overwrite(send, earlier);
@@ -154,24 +155,22 @@ impl Oracle<'_> {
         }
     }
 
-    /// Only the ledger has them, and a recreated queue notices its loss only if a replay has used
-    /// it.
-    fn known_rewinds(&self) -> impl Iterator<Item = (RecordPosition, Millis)> {
+    /// Returns the rewinds that Redrive must know of. Only the ledger has them, and a recreated
+    /// queue notices its loss only if a replay has used it.
+    fn known_rewinds(&self) -> Vec<(RecordPosition, Millis)> {
         let facts = self.facts;
-        let is_forgotten = facts.ledger_lost_at.is_some() && facts.was_watch_disturbed;
-        let restart = facts
-            .restart
-            .filter(|_| !facts.has_leader_changed && !facts.was_watch_disturbed);
-        facts
-            .seen_rewinds
-            .iter()
-            .copied()
-            .chain(restart)
-            .filter(move |_| !is_forgotten)
+        if facts.ledger_lost_at.is_some() && facts.was_watch_disturbed {
+            return Vec::new();
+        }
+        let mut rewinds = facts.seen_rewinds.clone();
+        if !facts.has_leader_changed && !facts.was_watch_disturbed {
+            rewinds.extend(facts.restart);
+        }
+        rewinds
     }
 
     /// Whether nothing shows that the message's dead letters belong together.
-    fn may_count_twice(&self, message: Message) -> bool {
+    fn may_count_twice(&self, message: MessageOrigin) -> bool {
         let facts = self.facts;
         let copies = facts
             .copies
@@ -356,7 +355,7 @@ impl Oracle<'_> {
         }
     }
 
-    fn is_ahead_of(&self, message: Message, send: &WrittenRecord<'_>) -> bool {
+    fn is_ahead_of(&self, message: MessageOrigin, send: &WrittenRecord<'_>) -> bool {
         let last = self
             .sends_of(message)
             .filter(|other| other.position < send.position)

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const CLOCK_MARGIN: Millis = 15_000;
 
 /// A message, as the position of the first record that anyone could trace it to.
-pub type Message = RecordPosition;
+pub type MessageOrigin = RecordPosition;
 
 /// What the user and the other actors did.
 #[derive(Default)]
@@ -30,7 +30,7 @@ pub struct Facts {
     /// The dead-letter topic of each queue.
     pub queues: BTreeMap<&'static str, &'static str>,
     /// Every DLQReplay so far, by UID.
-    pub runs: BTreeMap<String, Run>,
+    pub runs: BTreeMap<String, ReplayFacts>,
     pub has_script_run: bool,
     /// For each copy by a script, the record that had failed. Only if a dead letter of the copy
     /// would name that record.
@@ -59,7 +59,7 @@ pub struct Facts {
     pub ledger_accepted_at: Option<Millis>,
 }
 
-pub struct Run {
+pub struct ReplayFacts {
     pub created_at: Millis,
     pub warned_of_empty_group: bool,
     /// Whether the other group is not there, or the user has allowed it.
@@ -100,7 +100,7 @@ impl<'w> Oracle<'w> {
         found.expect("right record: a replayed record names a dead letter")
     }
 
-    pub fn message_at(&self, position: RecordPosition) -> Message {
+    pub fn message_at(&self, position: RecordPosition) -> MessageOrigin {
         if let Some(send) = self.sends.iter().find(|send| send.position == position) {
             return self.message_at(self.dead_letter_of(send).source);
         }
@@ -110,7 +110,7 @@ impl<'w> Oracle<'w> {
         }
     }
 
-    pub fn sends_of(&self, message: Message) -> impl Iterator<Item = &WrittenRecord<'w>> {
+    pub fn sends_of(&self, message: MessageOrigin) -> impl Iterator<Item = &WrittenRecord<'w>> {
         self.sends
             .iter()
             .filter(move |send| self.message_at(send.position) == message)
@@ -158,7 +158,7 @@ impl<'w> Oracle<'w> {
     }
 
     /// Whether a script sent the message with another value, and that had failed by this time.
-    pub fn was_corrected(&self, message: Message, by: Millis) -> bool {
+    pub fn was_corrected(&self, message: MessageOrigin, by: Millis) -> bool {
         self.facts.copies.iter().any(|(copy, failed)| {
             self.message_at(*failed) == message
                 && !self.has_same_value(*copy, *failed)
@@ -168,7 +168,7 @@ impl<'w> Oracle<'w> {
 
     /// Returns the messages that have failed into a queue's topic, and whose value the consumer has
     /// never processed.
-    pub fn unprocessed(&self) -> BTreeSet<Message> {
+    pub fn unprocessed(&self) -> BTreeSet<MessageOrigin> {
         let declared = self
             .dead_letters
             .iter()
@@ -194,7 +194,7 @@ impl<'w> Oracle<'w> {
             .partition(|message| self.may_be_held(*message));
         // Automatic replay keeps the order of a key, so it must not overtake a message that it
         // holds.
-        let waits = |message: Message| {
+        let waits = |message: MessageOrigin| {
             self.facts.is_automatic
                 && held
                     .iter()
@@ -204,7 +204,7 @@ impl<'w> Oracle<'w> {
         owed.map(|message| self.describe(message)).collect()
     }
 
-    fn may_be_held(&self, message: Message) -> bool {
+    fn may_be_held(&self, message: MessageOrigin) -> bool {
         let facts = self.facts;
         let may_be_unconfirmed = self.sends_of(message).last().is_some_and(|send| {
             !send.is_committed
@@ -239,7 +239,7 @@ impl<'w> Oracle<'w> {
             || (facts.is_automatic && self.dismissal_of(message).is_some())
     }
 
-    fn was_in_interrupted_batch(&self, message: Message) -> bool {
+    fn was_in_interrupted_batch(&self, message: MessageOrigin) -> bool {
         let mut own = self
             .dead_letters
             .iter()
@@ -261,7 +261,7 @@ impl<'w> Oracle<'w> {
 
     /// If the consumer is already running again when Redrive sees a rewind, that covers the whole
     /// partition.
-    fn predates_quick_rewind(&self, message: Message) -> bool {
+    fn predates_quick_rewind(&self, message: MessageOrigin) -> bool {
         self.facts.was_rewind_quick
             && self
                 .facts
@@ -271,7 +271,7 @@ impl<'w> Oracle<'w> {
 
     /// A dead letter from before a migration names the same position, so Redrive cannot tell the
     /// two messages apart.
-    fn has_position_of_migrated(&self, message: Message) -> bool {
+    fn has_position_of_migrated(&self, message: MessageOrigin) -> bool {
         let copies = self
             .facts
             .copies
@@ -290,7 +290,7 @@ impl<'w> Oracle<'w> {
 
     /// The rewind made the message unconfirmed, and a reset or another dead-letter topic kept it
     /// from failing into a queue again.
-    fn was_lost_after_rewind(&self, message: Message) -> bool {
+    fn was_lost_after_rewind(&self, message: MessageOrigin) -> bool {
         let Some(rewound_at) = self.facts.rewound_at else {
             return false;
         };
@@ -304,7 +304,7 @@ impl<'w> Oracle<'w> {
             })
     }
 
-    pub fn dismissal_of(&self, message: Message) -> Option<&Dismissal> {
+    pub fn dismissal_of(&self, message: MessageOrigin) -> Option<&Dismissal> {
         self.facts
             .dismissal
             .as_ref()
@@ -332,7 +332,7 @@ impl<'w> Oracle<'w> {
     }
 
     /// Whether anything but the message's own replays has followed it under its key.
-    fn has_newer_record(&self, message @ (topic, partition, offset): Message) -> bool {
+    fn has_newer_record(&self, message @ (topic, partition, offset): MessageOrigin) -> bool {
         let end = self.kafka.topic_by_id(topic).partitions[partition].end;
         let mut later = (offset + 1..end).map(|offset| (topic, partition, offset));
         later.any(|newer| {

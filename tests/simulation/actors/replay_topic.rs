@@ -79,7 +79,11 @@ impl<K: Kind> World<Actors<K>> {
         } else {
             "the user removes the replay topic"
         });
-        let replay_topic = self.workload.replay_topic.clone().filter(|_| is_set);
+        let replay_topic = if is_set {
+            self.workload.replay_topic.clone()
+        } else {
+            None
+        };
         self.api
             .queues
             .edit(GROUP, |spec| spec.replay_topic = replay_topic.clone());

@@ -2,7 +2,7 @@
 //! on, and reads the statuses.
 
 use super::consumer::Consumer;
-use super::oracle::Run;
+use super::oracle::ReplayFacts;
 use super::{Actors, Kind, NOTICE_TIME};
 use crate::simulation::api_server::kafka_spec;
 use crate::simulation::applications::framework::Framework;
@@ -242,7 +242,7 @@ impl<K: Kind> World<Actors<K>> {
                     trace(format!("{name} is created as {uid}"));
                     let may_use_source = self.workload.replay_topic.is_none()
                         || !replay.spec.allow_other_readers.is_empty();
-                    Run {
+                    ReplayFacts {
                         created_at: now(),
                         warned_of_empty_group: false,
                         may_use_source,

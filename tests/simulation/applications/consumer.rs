@@ -24,11 +24,28 @@ pub enum Behavior {
     Flaky,
 }
 
-pub struct Application {
+pub struct Stage {
+    pub group: String,
+    topic: String,
+}
+
+/// A time during which the consumer of one stage stays in its group, but finishes no record.
+#[derive(Default)]
+pub struct Stall {
+    pub stage: usize,
+    pub until: Millis,
+}
+
+pub struct OffsetCommit {
+    pub partition: usize,
+    pub offset: i64,
+    pub at: Millis,
+}
+
+pub struct ConsumerApp {
     pub framework: Framework,
     pub behavior: Behavior,
-    /// The consumer of one stage stays in its group but finishes no record until this time.
-    pub stuck: (usize, Millis),
+    pub stall: Stall,
     /// The least time that a record takes.
     pub pace: Millis,
     /// The values that fail, whatever the behavior.
@@ -39,11 +56,10 @@ pub struct Application {
     /// When each record of the source topic was first processed successfully, in any stage.
     pub accepted: BTreeMap<RecordPosition, Millis>,
     pub dead_letters: Vec<DeadLetter>,
-    /// The partition, offset and time of each commit in the source topic.
-    pub commits: Vec<(usize, i64, Millis)>,
-    /// The group and topic of each stage. The first reads the source topic, and the others read
-    /// retry topics.
-    pub stages: Vec<(String, String)>,
+    /// The commits in the source topic.
+    pub commits: Vec<OffsetCommit>,
+    /// The first stage reads the source topic, and the others read retry topics.
+    pub stages: Vec<Stage>,
     tasks: Vec<Task>,
     /// The source record of each retry record.
     retried: BTreeMap<RecordPosition, RecordPosition>,
@@ -81,7 +97,7 @@ enum Write {
     },
 }
 
-impl Application {
+impl ConsumerApp {
     /// Creates the application's groups, and those of its topics that are missing.
     pub fn deploy(framework: Framework, kafka: &mut Kafka, mut rng: Rng) -> Self {
         let retries = if framework == Framework::SpringRetryTopics {
@@ -93,18 +109,21 @@ impl Application {
             .into_iter()
             .chain((0..retries).map(|index| format!("-retry-{index}")));
         let stages: Vec<_> = suffixes
-            .map(|suffix| (format!("{GROUP}{suffix}"), format!("{SOURCE}{suffix}")))
+            .map(|suffix| Stage {
+                group: format!("{GROUP}{suffix}"),
+                topic: format!("{SOURCE}{suffix}"),
+            })
             .collect();
         let protocol = rng.pick(&[CLASSIC, CONSUMER]);
         let mut tasks = Vec::new();
-        for (stage, (id, topic)) in stages.iter().enumerate() {
+        for (stage, Stage { group, topic }) in stages.iter().enumerate() {
             if !kafka.topics.contains_key(topic) {
                 kafka.create_topic(topic, rng.pick(&[1, 2]));
             }
             let partitions = kafka.topics[topic].partitions.len();
             kafka
                 .consumer_groups
-                .insert(id.clone(), ConsumerGroup::new(protocol, topic));
+                .insert(group.clone(), ConsumerGroup::new(protocol, topic));
             tasks.extend((0..partitions).map(|partition| Task {
                 stage,
                 topic: topic.clone(),
@@ -122,7 +141,7 @@ impl Application {
         Self {
             framework,
             behavior: Behavior::Fails,
-            stuck: (0, 0),
+            stall: Stall::default(),
             pace: 0,
             withholds_commits: false,
             poison: BTreeSet::new(),
@@ -161,7 +180,7 @@ impl Application {
     pub fn advance(&mut self, kafka: &mut Kafka) {
         let mut tasks = std::mem::take(&mut self.tasks);
         for task in &mut tasks {
-            if !kafka.consumer_groups[&self.stages[task.stage].0].is_empty {
+            if !kafka.consumer_groups[&self.stages[task.stage].group].is_empty {
                 self.consume(kafka, task);
                 self.commit(kafka, task);
             }
@@ -207,7 +226,7 @@ impl Application {
     }
 
     fn committed(&self, kafka: &Kafka, task: &Task) -> i64 {
-        kafka.consumer_groups[&self.stages[task.stage].0].committed[&task.topic]
+        kafka.consumer_groups[&self.stages[task.stage].group].committed[&task.topic]
             .get(&task.partition)
             .copied()
             .unwrap_or(0)
@@ -238,7 +257,7 @@ impl Application {
         let due = *task.due.get_or_insert_with(|| {
             now() + self.pace + self.rng.within(0..if is_slow { 2000 } else { 200 })
         });
-        if now() < due || (self.stuck.0 == task.stage && now() < self.stuck.1) {
+        if now() < due || (self.stall.stage == task.stage && now() < self.stall.until) {
             return;
         }
         task.due = None;
@@ -289,7 +308,7 @@ impl Application {
         if self.committed(kafka, task) == task.finished {
             return;
         }
-        let (id, topic) = (&self.stages[task.stage].0, &task.topic);
+        let (id, topic) = (&self.stages[task.stage].group, &task.topic);
         trace(format!(
             "{id} commits {topic}-{}@{}",
             task.partition, task.finished
@@ -300,7 +319,11 @@ impl Application {
             .expect("the group")
             .commit(topic, task.partition, task.finished);
         if task.stage == 0 {
-            self.commits.push((task.partition, task.finished, now()));
+            self.commits.push(OffsetCommit {
+                partition: task.partition,
+                offset: task.finished,
+                at: now(),
+            });
         }
     }
 
@@ -316,7 +339,7 @@ impl Application {
         let name = self
             .stages
             .get(stage + 1)
-            .map_or(self.dead_letter_topic, |(_, topic)| topic)
+            .map_or(self.dead_letter_topic, |next| next.topic.as_str())
             .to_owned();
         let topic = kafka.topics[&name].id;
         let value = record.value.clone();

@@ -1,6 +1,7 @@
 //! The faults that only the consumer group workload injects.
 
 use super::Applications;
+use super::consumer::Stall;
 use crate::simulation::faults::Fault;
 use crate::simulation::kafka::{GROUP, SOURCE};
 use crate::simulation::system::{Millis, now, trace};
@@ -32,9 +33,12 @@ impl World<Applications> {
         let duration = self.rng.pick(&[duration, 20_000, 20_000]);
         trace(format!(
             "{} is stuck for {duration} ms",
-            application.stages[stage].0
+            application.stages[stage].group
         ));
-        application.stuck = (stage, now() + duration);
+        application.stall = Stall {
+            stage,
+            until: now() + duration,
+        };
     }
 
     fn stop_application(&mut self, duration: Millis) {
@@ -72,7 +76,10 @@ impl World<Applications> {
     }
 
     fn overtake_application(&mut self, _: Millis) {
-        self.workload.application.stuck = (0, now() + 2500);
+        self.workload.application.stall = Stall {
+            stage: 0,
+            until: now() + 2500,
+        };
         self.schedule(2000, |world| {
             trace(format!("all records of {SOURCE} are deleted"));
             world

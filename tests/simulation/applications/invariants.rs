@@ -1,7 +1,7 @@
 //! The invariants of the consumer group workload. Each assertion message starts with the name that
 //! docs/design/simulation.md gives the invariant.
 
-use super::consumer::Application;
+use super::consumer::ConsumerApp;
 use super::{Applications, OWN_HEADER};
 use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
 use crate::simulation::kafka::{Kafka, SOURCE};
@@ -138,20 +138,20 @@ fn is_deleted(kafka: &Kafka, (_, partition, offset): RecordPosition) -> bool {
     offset < kafka.topics[SOURCE].partitions[partition].start
 }
 
-fn first_dead_letter(application: &Application, position: RecordPosition) -> Option<&DeadLetter> {
+fn first_dead_letter(application: &ConsumerApp, position: RecordPosition) -> Option<&DeadLetter> {
     application
         .dead_letters
         .iter()
         .find(|dead_letter| dead_letter.source == position)
 }
 
-fn has_failed(application: &Application, position: RecordPosition, by: Millis) -> bool {
+fn has_failed(application: &ConsumerApp, position: RecordPosition, by: Millis) -> bool {
     first_dead_letter(application, position).is_some_and(|dead_letter| dead_letter.written_at <= by)
 }
 
 /// Whether the application had accepted the record by this time, and has never dead-lettered it,
 /// even later.
-fn has_succeeded(application: &Application, position: RecordPosition, by: Millis) -> bool {
+fn has_succeeded(application: &ConsumerApp, position: RecordPosition, by: Millis) -> bool {
     application
         .accepted
         .get(&position)
@@ -159,7 +159,7 @@ fn has_succeeded(application: &Application, position: RecordPosition, by: Millis
         && first_dead_letter(application, position).is_none()
 }
 
-fn check_no_duplicates(application: &Application, written: &[WrittenRecord<'_>]) {
+fn check_no_duplicates(application: &ConsumerApp, written: &[WrittenRecord<'_>]) {
     let mut latest = BTreeMap::new();
     for again in written {
         let Some(previous) = latest.insert(again.value, again) else {
@@ -178,7 +178,7 @@ fn check_no_duplicates(application: &Application, written: &[WrittenRecord<'_>])
 }
 
 /// Without coordinates, each dead letter is a message of its own.
-fn check_origin_order(kafka: &Kafka, application: &Application, written: &[WrittenRecord<'_>]) {
+fn check_origin_order(kafka: &Kafka, application: &ConsumerApp, written: &[WrittenRecord<'_>]) {
     let mut last_offsets = BTreeMap::new();
     for record in written {
         let first = application
@@ -232,7 +232,7 @@ fn check_headers(written: &[WrittenRecord<'_>]) {
 
 /// The group would receive a record that it has not committed past again by itself, unless
 /// retention deleted it.
-fn check_committed_first(kafka: &Kafka, application: &Application, written: &[WrittenRecord<'_>]) {
+fn check_committed_first(kafka: &Kafka, application: &ConsumerApp, written: &[WrittenRecord<'_>]) {
     if !application.framework.has_coordinates() {
         return;
     }
@@ -247,9 +247,9 @@ fn check_committed_first(kafka: &Kafka, application: &Application, written: &[Wr
         let mut commits = application
             .commits
             .iter()
-            .filter(|commit| commit.0 == partition);
+            .filter(|commit| commit.partition == partition);
         let is_passed =
-            commits.any(|(_, committed, at)| *committed > offset && *at <= record.origin.at);
+            commits.any(|commit| commit.offset > offset && commit.at <= record.origin.at);
         assert!(
             is_passed || is_deleted(kafka, source),
             "committed first: {} sent {:?}",
@@ -259,7 +259,7 @@ fn check_committed_first(kafka: &Kafka, application: &Application, written: &[Wr
     }
 }
 
-fn check_report(application: &Application, written: &[WrittenRecord<'_>], report: &Report) {
+fn check_report(application: &ConsumerApp, written: &[WrittenRecord<'_>], report: &Report) {
     let Report {
         replay,
         at,
@@ -288,7 +288,7 @@ fn check_report(application: &Application, written: &[WrittenRecord<'_>], report
 
 /// A first step of one message must have a result before a second is sent, however long the
 /// consumer is stuck or gone.
-fn check_canary(application: &Application, written: &[WrittenRecord<'_>], replay: &DLQReplay) {
+fn check_canary(application: &ConsumerApp, written: &[WrittenRecord<'_>], replay: &DLQReplay) {
     let name = replay.name_any();
     let records: Vec<_> = written
         .iter()

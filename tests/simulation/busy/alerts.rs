@@ -8,7 +8,7 @@ use crate::simulation::operators::Operators;
 use crate::simulation::rng::Rng;
 use crate::simulation::system::{EPOCH, now};
 use crate::simulation::world::{Workload, World};
-use crate::simulation::{Run, VIOLATION, run_if_child, seeds_or};
+use crate::simulation::{SeedResult, VIOLATION, run_if_child, seeds_or};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ pub async fn simulate_and_expect(alerts: &[&str], scenario: fn(Rng) -> World<Ser
     let rules =
         rule_file("prometheusRule.enabled=true,prometheusRule.disabled={RedriveNoLeader}").await;
     for seed in seeds_or(Service::DEFAULT_SEEDS) {
-        let Run { trace, passed } = Run::in_child(
+        let SeedResult { trace, passed } = SeedResult::in_child(
             std::thread::current().name().expect("the test's name"),
             seed,
         );

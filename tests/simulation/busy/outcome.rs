@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 const MAX_FAILURES: usize = 6;
 
 #[derive(Debug, Default)]
-pub struct Outcome {
+pub struct ScenarioOutcome {
     pub recovered: usize,
     /// The recoverable messages that were not processed, and those of them whose key had poison
     /// before.
@@ -18,27 +18,27 @@ pub struct Outcome {
     pub poison: usize,
     pub parked: usize,
     pub duplicates: usize,
-    /// It excludes the time behind an earlier message of the key.
+    /// The median wait for recovery, without the time behind an earlier message of the key.
     pub median_wait: Millis,
 }
 
-impl Outcome {
+impl ScenarioOutcome {
     pub fn is_finished(&self) -> bool {
         self.left == 0 && self.parked == self.poison
     }
 }
 
 #[derive(Default)]
-struct Key {
+struct KeyProgress {
     has_poison: bool,
     free_at: Millis,
 }
 
 impl World<Service> {
     /// Judges the first `count` messages.
-    pub fn outcome(&self, count: usize) -> Outcome {
-        let mut outcome = Outcome::default();
-        let mut keys = BTreeMap::<usize, Key>::new();
+    pub fn outcome(&self, count: usize) -> ScenarioOutcome {
+        let mut outcome = ScenarioOutcome::default();
+        let mut keys = BTreeMap::<usize, KeyProgress>::new();
         let mut waits = Vec::new();
         for message in self.workload.messages[..count]
             .iter()
@@ -74,7 +74,7 @@ impl World<Service> {
             );
         }
         waits.sort_unstable();
-        Outcome {
+        ScenarioOutcome {
             recovered: waits.len(),
             median_wait: waits.get(waits.len() / 2).copied().unwrap_or(0),
             ..outcome

@@ -42,7 +42,7 @@ pub enum Fails {
 }
 
 /// What the consumer's log shows of a message. Its value is its index.
-pub struct Message {
+pub struct LoggedMessage {
     pub key: usize,
     pub fails: Fails,
     pub failed_at: Vec<Millis>,
@@ -56,7 +56,7 @@ pub struct Service {
     pub interval: Millis,
     pub transient_per_mille: i64,
     pub poison_per_mille: i64,
-    pub messages: Vec<Message>,
+    pub messages: Vec<LoggedMessage>,
     pub in_flight_at_restarts: usize,
     incident_per_mille: i64,
     consumer: Consumer,
@@ -300,7 +300,7 @@ impl World<Service> {
         }
 
         let key = self.rng.index(KEYS).pow(2) / KEYS;
-        service.messages.push(Message {
+        service.messages.push(LoggedMessage {
             key,
             fails,
             failed_at: Vec::new(),

@@ -3,7 +3,7 @@
 
 use super::begin;
 use super::pair::{BrokerResult, Pair, Side, to_result};
-use crate::simulation::applications::consumer::{Application, Behavior};
+use crate::simulation::applications::consumer::{Behavior, ConsumerApp};
 use crate::simulation::applications::framework::Framework;
 use crate::simulation::kafka::consumer_group::{CLASSIC, CONSUMER};
 use crate::simulation::kafka::wire::text;
@@ -51,13 +51,13 @@ async fn compare_life_of_group(name: &'static str, protocol: &'static str) -> Br
         None,
         "the group does not exist yet"
     );
-    let mut group = Group::new(pair, protocol);
+    let mut group = GroupPair::new(pair, protocol);
     let epoch = begin(&mut group.pair).await?;
     group.pair.commit(epoch).await?;
     group.pair.fetch(0, true).await?;
     group.pair.write_plain().await?;
 
-    group.application.stuck = (0, i64::MAX);
+    group.application.stall.until = i64::MAX;
     assert_eq!(group.start().await?, None, "a hung member commits nothing");
     assert!(
         group.alter_real_offset(0).await.is_err(),
@@ -65,7 +65,7 @@ async fn compare_life_of_group(name: &'static str, protocol: &'static str) -> Br
     );
     group.stop().await?;
 
-    group.application.stuck = (0, 0);
+    group.application.stall.until = 0;
     assert_eq!(group.start().await?, Some(3));
     assert_eq!(
         group.stop().await?,
@@ -93,15 +93,15 @@ async fn compare_life_of_group(name: &'static str, protocol: &'static str) -> Br
     Ok(())
 }
 
-struct Group {
+struct GroupPair {
     pair: Pair,
-    application: Application,
+    application: ConsumerApp,
     protocol: &'static str,
 }
 
-impl Group {
+impl GroupPair {
     fn new(mut pair: Pair, protocol: &'static str) -> Self {
-        let mut application = Application::deploy(Framework::Spring, &mut pair.model, Rng::new(0));
+        let mut application = ConsumerApp::deploy(Framework::Spring, &mut pair.model, Rng::new(0));
         application.behavior = Behavior::Accepts;
         pair.model
             .consumer_groups
@@ -118,7 +118,7 @@ impl Group {
     /// Returns the committed offset once both consumers have done what they can.
     async fn start(&mut self) -> BrokerResult<Option<i64>> {
         let name = self.pair.name();
-        let is_stuck = self.application.stuck.1 > 0;
+        let is_stuck = self.application.stall.until > 0;
         let consumer = json!({"name": name, "group": name, "topics": [name], "protocol": self.protocol, "stuck": is_stuck});
         self.pair
             .real
@@ -203,9 +203,18 @@ impl Pair {
     }
 }
 
-/// An error code, the group's state, and for each member whether it subscribes to exactly the
-/// topic, and its partitions.
-type Described = (i16, String, Vec<Option<(bool, Vec<i32>)>>);
+#[derive(Debug, PartialEq)]
+struct GroupDescription {
+    error_code: i16,
+    state: String,
+    members: Vec<Option<MemberDescription>>,
+}
+
+#[derive(Debug, PartialEq)]
+struct MemberDescription {
+    reads_only_the_topic: bool,
+    partitions: Vec<i32>,
+}
 
 fn group_id(side: &Side) -> GroupId {
     text(if side.name == SOURCE {
@@ -216,23 +225,23 @@ fn group_id(side: &Side) -> GroupId {
     .into()
 }
 
-fn described_as_classic(side: &Side, response: DescribeGroupsResponse) -> Described {
+fn described_as_classic(side: &Side, response: DescribeGroupsResponse) -> GroupDescription {
     let group = &response.groups[0];
     let members = group.members.iter().map(|member| {
         let subscription: ConsumerProtocolSubscription =
             decode_with_version(member.member_metadata.clone())?;
         let assignment: ConsumerProtocolAssignment =
             decode_with_version(member.member_assignment.clone())?;
-        Some((
-            subscription.topics == [text(side.name)],
-            assignment.assigned_partitions.first()?.partitions.clone(),
-        ))
+        Some(MemberDescription {
+            reads_only_the_topic: subscription.topics == [text(side.name)],
+            partitions: assignment.assigned_partitions.first()?.partitions.clone(),
+        })
     });
-    (
-        group.error_code,
-        group.group_state.to_string(),
-        members.collect(),
-    )
+    GroupDescription {
+        error_code: group.error_code,
+        state: group.group_state.to_string(),
+        members: members.collect(),
+    }
 }
 
 /// A member has neither a subscription nor an assignment during a rebalance.
@@ -241,7 +250,7 @@ fn decode_with_version<T: Decodable>(mut bytes: Bytes) -> Option<T> {
     Some(T::decode(&mut bytes, version).expect("a message of the consumer protocol"))
 }
 
-fn described_as_consumer(side: &Side, response: ConsumerGroupDescribeResponse) -> Described {
+fn described_as_consumer(side: &Side, response: ConsumerGroupDescribeResponse) -> GroupDescription {
     let group = &response.groups[0];
     let members = group.members.iter().map(|member| {
         let partitions = member
@@ -250,16 +259,16 @@ fn described_as_consumer(side: &Side, response: ConsumerGroupDescribeResponse) -
             .first()?
             .partitions
             .clone();
-        Some((
-            member.subscribed_topic_names == [TopicName(text(side.name))],
+        Some(MemberDescription {
+            reads_only_the_topic: member.subscribed_topic_names == [TopicName(text(side.name))],
             partitions,
-        ))
+        })
     });
-    (
-        group.error_code,
-        group.group_state.to_string(),
-        members.collect(),
-    )
+    GroupDescription {
+        error_code: group.error_code,
+        state: group.group_state.to_string(),
+        members: members.collect(),
+    }
 }
 
 fn listed(side: &Side, response: ListGroupsResponse) -> Option<[String; 3]> {

@@ -2,7 +2,7 @@
 //! KIP-1142).
 
 use super::wire::{code, text};
-use super::{Change, Kafka};
+use super::{AdminChange, Kafka};
 use kafka_protocol::ResponseError::{self, InvalidConfig, UnknownTopicOrPartition};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::{
@@ -214,14 +214,14 @@ impl Kafka {
         ));
         if kind == Resource::Group {
             self.group_configs.insert(name.clone(), configs);
-            self.changes.push(Change::Group(name));
+            self.changes.push(AdminChange::Group(name));
         } else {
             let topic = self
                 .topics
                 .get_mut(&name)
                 .expect("the operator never alters broker configs");
             topic.configs = configs;
-            self.changes.push(Change::Altered(topic.id));
+            self.changes.push(AdminChange::Altered(topic.id));
         }
         Ok(())
     }

@@ -19,13 +19,13 @@ pub struct Log {
     /// The log start offset. Record batches below it are kept for the oracle.
     pub start: i64,
     pub end: i64,
-    pub batches: Vec<Batch>,
+    pub batches: Vec<StoredBatch>,
     /// The producer ID and offset range of each aborted transaction.
     pub aborted: Vec<(i64, Range<i64>)>,
     producers: BTreeMap<i64, ProducerState>,
 }
 
-pub struct Batch {
+pub struct StoredBatch {
     pub offsets: Range<i64>,
     pub records: Vec<Record>,
     /// The encoded record batch, which compaction clears.
@@ -47,8 +47,13 @@ struct ProducerState {
     epoch: i16,
     /// The sequence numbers and base offset of each record batch in this epoch.
     batches: Vec<(Range<i32>, i64)>,
-    /// The first offset and the number of the producer's open transaction.
-    open: Option<(i64, usize)>,
+    open: Option<OpenTransaction>,
+}
+
+#[derive(Clone, Copy)]
+struct OpenTransaction {
+    first_offset: i64,
+    number: usize,
 }
 
 impl Log {
@@ -65,7 +70,7 @@ impl Log {
             return self.end;
         }
         let open = self.producers.values().filter_map(|state| state.open);
-        open.map(|(first, _)| first.max(self.start))
+        open.map(|open| open.first_offset.max(self.start))
             .min()
             .unwrap_or(self.end)
     }
@@ -75,7 +80,7 @@ impl Log {
     }
 
     /// Returns the record batches that end after the offset.
-    pub fn batches_from(&self, offset: i64) -> &[Batch] {
+    pub fn batches_from(&self, offset: i64) -> &[StoredBatch] {
         &self.batches[self
             .batches
             .partition_point(|batch| batch.offsets.end <= offset)..]
@@ -105,7 +110,7 @@ impl Log {
             .producers
             .get(&producer.id)
             .filter(|state| state.epoch == producer.epoch)?;
-        state.open.map(|(_, transaction)| transaction)
+        state.open.map(|open| open.number)
     }
 
     pub fn append_plain(&mut self, record: Record) -> i64 {
@@ -114,7 +119,10 @@ impl Log {
 
     /// Opens a transaction of an application. It has no [`Origin`], because no operator wrote it.
     pub fn append_uncommitted(&mut self, record: Record, producer: Producer) -> i64 {
-        self.producers.entry(producer.id).or_default().open = Some((self.end, usize::MAX));
+        self.producers.entry(producer.id).or_default().open = Some(OpenTransaction {
+            first_offset: self.end,
+            number: usize::MAX,
+        });
         self.append_plain(producer.stamp(record, 0))
     }
 
@@ -144,7 +152,10 @@ impl Log {
             return Err(ResponseError::OutOfOrderSequenceNumber);
         }
         state.batches.push((sequences, self.end));
-        state.open.get_or_insert((self.end, origin.transaction));
+        state.open.get_or_insert(OpenTransaction {
+            first_offset: self.end,
+            number: origin.transaction,
+        });
         Ok(self.append(records, Some(origin)))
     }
 
@@ -153,10 +164,11 @@ impl Log {
         state
             .check_epoch(producer.epoch)
             .expect("the coordinator has the newest epoch");
-        if let Some((first, _)) = state.open.take()
+        if let Some(open) = state.open.take()
             && !is_commit
         {
-            self.aborted.push((producer.id, first..self.end));
+            self.aborted
+                .push((producer.id, open.first_offset..self.end));
         }
         self.append_plain(Record {
             control: true,
@@ -172,7 +184,7 @@ impl Log {
             .zip(first..)
             .for_each(|(record, offset)| record.offset = offset);
         self.end += records.len() as i64;
-        self.batches.push(Batch {
+        self.batches.push(StoredBatch {
             offsets: first..self.end,
             bytes: encode(&records),
             records,
@@ -187,7 +199,7 @@ impl Log {
         let stable = self.end_for(true);
         let mut newer_keys = BTreeSet::new();
         for index in (0..self.batches.len()).rev() {
-            let Batch {
+            let StoredBatch {
                 offsets, records, ..
             } = &self.batches[index];
             if offsets.end > stable || records[0].control {

@@ -445,10 +445,9 @@ impl Kafka {
         };
         let mut dead_letter = record(payload, self.now);
         let failed = self.record_at(source);
-        dead_letter.key = failed
-            .key
-            .clone()
-            .filter(|_| copy_records && !failed.control);
+        if copy_records && !failed.control {
+            dead_letter.key = failed.key.clone();
+        }
         dead_letter.headers.extend(
             headers.map(|(key, value)| (text(&format!("__dlq.errors.{key}")), Some(value.into()))),
         );

@@ -3,7 +3,7 @@
 use super::configs::{Configs, Resource};
 use super::log::Log;
 use super::wire::code;
-use super::{Change, Kafka};
+use super::{AdminChange, Kafka};
 use kafka_protocol::ResponseError::{self, *};
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::*;
@@ -47,7 +47,8 @@ impl Kafka {
             "the operator creates {name} with {partitions} partitions and {configs:?}"
         ));
         self.create_topic(name, partitions).configs = configs;
-        self.changes.push(Change::Created(self.topics[name].id));
+        self.changes
+            .push(AdminChange::Created(self.topics[name].id));
         Ok(self.topics[name].id)
     }
 
@@ -63,7 +64,7 @@ impl Kafka {
                     requested.name.as_str(),
                     requested.count
                 ));
-                self.changes.push(Change::Altered(id));
+                self.changes.push(AdminChange::Altered(id));
             }
             let response = create_partitions_response::CreatePartitionsTopicResult::default();
             response
@@ -103,7 +104,7 @@ impl Kafka {
             .name
             .clone();
         self.events.push(format!("the operator deletes {name}"));
-        self.changes.push(Change::Deleted(id));
+        self.changes.push(AdminChange::Deleted(id));
         self.delete_topic(&name);
         Ok(())
     }

@@ -50,20 +50,20 @@ struct Session {
     /// The producer that last bumped its own epoch, which may retry that request.
     bumped_from: Option<Producer>,
     timeout: Millis,
-    state: State,
+    state: TransactionPhase,
     /// The partitions of the current transaction that have no marker yet.
     partitions: BTreeSet<TopicPartition>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum State {
+enum TransactionPhase {
     Empty,
     Ongoing { number: usize, since: Millis },
     Prepare { is_commit: bool },
     Complete { is_commit: bool },
 }
 
-impl State {
+impl TransactionPhase {
     fn name(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
@@ -79,7 +79,7 @@ impl State {
 impl Session {
     fn fence(&mut self) {
         self.producer.epoch += 1;
-        self.state = State::Prepare { is_commit: false };
+        self.state = TransactionPhase::Prepare { is_commit: false };
         self.bumped_from = None;
     }
 
@@ -90,7 +90,7 @@ impl Session {
         } else if Some(current) != self.bumped_from {
             return Err(ProducerFenced);
         }
-        self.state = State::Empty;
+        self.state = TransactionPhase::Empty;
         Ok(self.producer)
     }
 }
@@ -110,17 +110,19 @@ impl Coordinator {
             producer,
             bumped_from: None,
             timeout,
-            state: State::Empty,
+            state: TransactionPhase::Empty,
             partitions: BTreeSet::new(),
         };
         let session = self.sessions.entry(id.into()).or_insert(new);
         session.timeout = timeout;
         match session.state {
-            State::Empty | State::Complete { .. } => return session.bump(current),
+            TransactionPhase::Empty | TransactionPhase::Complete { .. } => {
+                return session.bump(current);
+            }
             // Any InitProducerId aborts the open transaction, even one from a producer that is
             // already fenced.
-            State::Ongoing { .. } => session.fence(),
-            State::Prepare { .. } => {}
+            TransactionPhase::Ongoing { .. } => session.fence(),
+            TransactionPhase::Prepare { .. } => {}
         }
         Err(ConcurrentTransactions)
     }
@@ -135,8 +137,8 @@ impl Coordinator {
         let number = self.transaction_count + 1;
         let session = self.session(id, producer)?;
         session.partitions.insert(partition);
-        if !matches!(session.state, State::Ongoing { .. }) {
-            session.state = State::Ongoing { number, since: now };
+        if !matches!(session.state, TransactionPhase::Ongoing { .. }) {
+            session.state = TransactionPhase::Ongoing { number, since: now };
             self.transaction_count = number;
         }
         Ok(())
@@ -145,12 +147,12 @@ impl Coordinator {
     pub fn commit(&mut self, id: &str, producer: Producer) -> Result<(), ResponseError> {
         let session = self.session(id, producer)?;
         match session.state {
-            State::Ongoing { number, .. } => {
-                session.state = State::Prepare { is_commit: true };
+            TransactionPhase::Ongoing { number, .. } => {
+                session.state = TransactionPhase::Prepare { is_commit: true };
                 self.committed.insert(number);
                 Ok(())
             }
-            State::Complete { is_commit: true } => Ok(()),
+            TransactionPhase::Complete { is_commit: true } => Ok(()),
             _ => Err(InvalidTxnState),
         }
     }
@@ -165,7 +167,7 @@ impl Coordinator {
     ) -> Result<usize, ResponseError> {
         match self.session(id, producer) {
             Ok(Session {
-                state: State::Ongoing { number, .. },
+                state: TransactionPhase::Ongoing { number, .. },
                 partitions,
                 ..
             }) if partitions.contains(partition) => Ok(*number),
@@ -183,7 +185,7 @@ impl Coordinator {
             .ok_or(ResponseError::InvalidProducerIdMapping)?;
         match session.state {
             _ if session.producer != producer => Err(ProducerFenced),
-            State::Prepare { .. } => Err(ConcurrentTransactions),
+            TransactionPhase::Prepare { .. } => Err(ConcurrentTransactions),
             _ => Ok(session),
         }
     }
@@ -196,12 +198,10 @@ impl Kafka {
         request: &ListTransactionsRequest,
     ) -> ListTransactionsResponse {
         let mut response = ListTransactionsResponse::default();
-        for (id, session) in self
-            .transactions
-            .sessions
-            .iter()
-            .filter(|_| broker == self.coordinator)
-        {
+        if broker != self.coordinator {
+            return response;
+        }
+        for (id, session) in &self.transactions.sessions {
             let state = text(session.state.name());
             if request.state_filters.is_empty() || request.state_filters.contains(&state) {
                 let listed = TransactionState::default().with_transactional_id(text(id).into());
@@ -218,11 +218,15 @@ impl Kafka {
     pub(super) fn advance_transactions(&mut self) {
         for session in self.transactions.sessions.values_mut() {
             match session.state {
-                State::Ongoing { number, since } if self.now > since + session.timeout => {
+                TransactionPhase::Ongoing { number, since }
+                    if self.now > since + session.timeout =>
+                {
                     self.events.push(format!("transaction {number} times out"));
                     session.fence();
                 }
-                State::Prepare { is_commit } if self.now >= self.transactions.stalled_until => {
+                TransactionPhase::Prepare { is_commit }
+                    if self.now >= self.transactions.stalled_until =>
+                {
                     session.partitions.retain(|partition| {
                         let topic = self.topics.get_mut(&partition.topic);
                         let log = topic.and_then(|topic| {
@@ -237,7 +241,7 @@ impl Kafka {
                         is_pending
                     });
                     if session.partitions.is_empty() {
-                        session.state = State::Complete { is_commit };
+                        session.state = TransactionPhase::Complete { is_commit };
                     }
                 }
                 _ => {}

@@ -3,7 +3,7 @@
 use super::round::deletes_topic;
 use super::{Queues, is_deleted, topic_of, wins_conflict};
 use crate::simulation::kafka::configs::{Resource, SEGMENT_BYTES};
-use crate::simulation::kafka::{Change, LEDGER, Topic};
+use crate::simulation::kafka::{AdminChange, LEDGER, ModelTopic};
 use crate::simulation::world::World;
 use kube::ResourceExt;
 use redrive::api::ShareGroupDLQ;
@@ -24,9 +24,9 @@ pub struct Ownership {
 }
 
 impl World<Queues> {
-    pub(super) fn check_change(&mut self, change: &Change) {
+    pub(super) fn check_change(&mut self, change: &AdminChange) {
         match change {
-            Change::Created(id) => {
+            AdminChange::Created(id) => {
                 let name = &self.kafka.topic_by_id(*id).name;
                 let is_allowed = name == LEDGER
                     || self
@@ -38,9 +38,9 @@ impl World<Queues> {
                 );
                 self.workload.ownership.created.insert(*id);
             }
-            Change::Altered(id) => self.check_alteration(*id),
-            Change::Deleted(id) => self.check_deletion(self.kafka.topic_by_id(*id)),
-            Change::Group(group) => {
+            AdminChange::Altered(id) => self.check_alteration(*id),
+            AdminChange::Deleted(id) => self.check_deletion(self.kafka.topic_by_id(*id)),
+            AdminChange::Group(group) => {
                 let is_allowed = self
                     .active_versions()
                     .any(|object| object.spec.group_id == *group);
@@ -53,7 +53,7 @@ impl World<Queues> {
     }
 
     fn check_alteration(&mut self, id: Uuid) {
-        let topic @ Topic { name, .. } = self.kafka.topic_by_id(id);
+        let topic @ ModelTopic { name, .. } = self.kafka.topic_by_id(id);
         let adopts = self
             .active_versions_for(name)
             .any(|object| object.spec.topic.adopt);
@@ -78,7 +78,7 @@ impl World<Queues> {
         }
     }
 
-    fn check_deletion(&self, topic: &Topic) {
+    fn check_deletion(&self, topic: &ModelTopic) {
         let name = topic.name.as_str();
         let round = &self.workload.round;
         let is_allowed = self
@@ -146,14 +146,14 @@ impl World<Queues> {
             .filter(move |object| topic_of(object) == topic)
     }
 
-    fn is_new(&self, topic: &Topic) -> bool {
+    fn is_new(&self, topic: &ModelTopic) -> bool {
         topic.created >= self.workload.round.started_at
     }
 
     /// Returns whether the operator may treat the topic as its own. That includes a topic that
     /// another client created while the operator's create request had no response, because the two
     /// cases are indistinguishable.
-    pub(super) fn may_claim(&self, topic: &Topic) -> bool {
+    pub(super) fn may_claim(&self, topic: &ModelTopic) -> bool {
         let Ownership {
             created, claimable, ..
         } = &self.workload.ownership;
@@ -164,13 +164,13 @@ impl World<Queues> {
         created.contains(&topic.id) || claimable.contains(&topic.id) || is_in_doubt
     }
 
-    pub(super) fn may_have_adopted(&self, topic: &Topic) -> bool {
+    pub(super) fn may_have_adopted(&self, topic: &ModelTopic) -> bool {
         self.workload.ownership.adopted.contains(&topic.id)
     }
 
     /// Returns whether the operator must treat the topic as its own. A crash between creating the
     /// topic and writing the ledger entry leaves no record of ownership.
-    pub(super) fn must_claim(&self, topic: &Topic) -> bool {
+    pub(super) fn must_claim(&self, topic: &ModelTopic) -> bool {
         let Ownership {
             created,
             recorded,

@@ -21,15 +21,19 @@ use uuid::Uuid;
 type CountsByGroup = Vec<(&'static str, Arc<OpenMessages>)>;
 type CountTask = JoinHandle<Result<CountsByGroup, String>>;
 
-/// The topic ID, start offset and end offset of every partition.
-type LogBounds = Vec<(Uuid, i64, i64)>;
+#[derive(PartialEq, Eq)]
+struct LogBounds {
+    topic: Uuid,
+    start: i64,
+    end: i64,
+}
 
 #[derive(Default)]
 pub struct OpenCount {
     /// The count in flight, and the logs when it began.
-    running: Option<(CountTask, LogBounds)>,
+    running: Option<(CountTask, Vec<LogBounds>)>,
     /// The logs when a count was last compared with the oracle.
-    checked: LogBounds,
+    checked: Vec<LogBounds>,
 }
 
 impl World<Replays> {
@@ -125,14 +129,15 @@ async fn count(
     Ok(counts)
 }
 
-fn log_bounds(kafka: &Kafka) -> LogBounds {
+fn log_bounds(kafka: &Kafka) -> Vec<LogBounds> {
     let topics = kafka.topics.values();
     topics
         .flat_map(|topic| {
-            topic
-                .partitions
-                .iter()
-                .map(|log| (topic.id, log.start, log.end))
+            topic.partitions.iter().map(|log| LogBounds {
+                topic: topic.id,
+                start: log.start,
+                end: log.end,
+            })
         })
         .collect()
 }

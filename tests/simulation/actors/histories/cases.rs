@@ -1,6 +1,6 @@
 //! Fixed histories that pass a limit, or whose timing the generator does not produce.
 
-use super::{Attempt, History, State};
+use super::{ExpectedState, History, NextDelivery};
 use crate::simulation::actors::cast::ROUTED_TOPIC;
 use crate::simulation::actors::oracle::Facts;
 use crate::simulation::actors::{Actors, ConsumerGroups, Kind, NOTICE_TIME, ShareGroups};
@@ -30,7 +30,7 @@ fn many_rewinds_cover_exactly_their_own_failures() {
         for round in 0..17 {
             let fresh = history.fail(0);
             history.world.run_for(2 * NOTICE_TIME);
-            history.rewind_over(fresh, Attempt::Succeeds);
+            history.rewind_over(fresh, NextDelivery::Succeeds);
             if round == 0 {
                 (0..20).for_each(|_| _ = history.fail(0));
             }
@@ -46,7 +46,7 @@ fn rewind_right_after_the_first_count_is_seen() {
     run_scripted(|rng| {
         let mut history = History::<ShareGroups>::start(rng, Facts::default());
         let first = history.fail(0);
-        history.rewind_over(first, Attempt::Succeeds);
+        history.rewind_over(first, NextDelivery::Succeeds);
         history.finish()
     });
 }
@@ -108,7 +108,7 @@ fn resumed_replay_respects_a_recorded_rewind() {
         history.world.run_for(NOTICE_TIME);
         history.world.hang_consumer(0);
         history.world.run_for(NOTICE_TIME);
-        history.rewind_over(last, Attempt::Succeeds);
+        history.rewind_over(last, NextDelivery::Succeeds);
 
         // The replay must not depend on a count, which takes long on a large queue. Here the counts
         // never reach it.
@@ -158,7 +158,7 @@ fn outlive_copy(rng: Rng, act: fn(&mut Spring, usize)) -> World<Actors<ConsumerG
 
 #[test]
 fn sent_message_stays_closed_without_its_copy() {
-    run_scripted(|rng| outlive_copy(rng, |history, id| history.send(id, Attempt::Succeeds)));
+    run_scripted(|rng| outlive_copy(rng, |history, id| history.send(id, NextDelivery::Succeeds)));
 }
 
 #[test]
@@ -194,7 +194,7 @@ fn message_stays_closed_without_the_queue_that_sent_its_copy() {
         history.world.fix_consumer();
         let status = history.run(json!({"action": "Replay", "dlqRef": {"name": "timeouts"}}));
         assert_eq!(reason(&status), "AllSettled");
-        history.messages[id].state = State::Sent;
+        history.messages[id].state = ExpectedState::Sent;
 
         history.world.api.consumer_queues.delete("timeouts");
         history
@@ -217,7 +217,7 @@ fn more_copies_than_a_dead_letter_names_are_one_message() {
         history.copy(id, 0);
         history.restart_operator();
         history.check();
-        history.send(id, Attempt::Succeeds);
+        history.send(id, NextDelivery::Succeeds);
         history.delete_dead_letters(0);
         history.finish()
     });
@@ -228,7 +228,7 @@ fn more_returns_than_are_traced_are_one_message() {
     run_scripted(|rng| {
         let mut history = History::<ShareGroups>::start(rng, Facts::default());
         let id = history.fail(0);
-        (0..34).for_each(|_| history.send(id, Attempt::Fails));
+        (0..34).for_each(|_| history.send(id, NextDelivery::Fails));
         history.check();
         history.finish()
     });
@@ -238,14 +238,14 @@ fn more_returns_than_are_traced_are_one_message() {
 fn evidence_survives_a_rebuild_of_the_index() {
     run_scripted(|rng| {
         let mut history = Spring::start(rng, Facts::default());
-        for attempt in [Attempt::Succeeds, Attempt::Fails] {
+        for delivery in [NextDelivery::Succeeds, NextDelivery::Fails] {
             let fresh = history.fail(0);
-            history.rewind_over(fresh, attempt);
+            history.rewind_over(fresh, delivery);
         }
         let [sent, open] = [history.fail(0), history.fail(0)];
         history.copy(sent, 1);
         history.copy(open, 0);
-        history.send(sent, Attempt::Succeeds);
+        history.send(sent, NextDelivery::Succeeds);
 
         history.world.kafka.logs(DEAD_LETTERS)[1].end += 1_000_000;
         history.delete_dead_letters(1);
@@ -306,7 +306,7 @@ fn rewind_is_seen_in_a_source_that_the_status_has_no_room_for() {
         );
 
         let fresh = history.fail(0);
-        history.rewind_over(fresh, Attempt::Succeeds);
+        history.rewind_over(fresh, NextDelivery::Succeeds);
         history.check();
         history.world
     });
@@ -315,7 +315,7 @@ fn rewind_is_seen_in_a_source_that_the_status_has_no_room_for() {
 fn lose_entries(rng: Rng, lose: fn(&mut Log)) -> World<Actors<ConsumerGroups>> {
     let mut history = Spring::start(rng, Facts::default());
     let first = history.fail(0);
-    history.send(first, Attempt::Succeeds);
+    history.send(first, NextDelivery::Succeeds);
     let accepted = [(
         ACCEPT_LEDGER.to_owned(),
         topic_id_text(history.world.kafka.topics[LEDGER].id),
@@ -327,7 +327,7 @@ fn lose_entries(rng: Rng, lose: fn(&mut Log)) -> World<Actors<ConsumerGroups>> {
         .change(GROUP, |queue| queue.annotations_mut().extend(accepted));
     history.world.run_for(NOTICE_TIME);
     let second = history.fail(0);
-    history.send(second, Attempt::Succeeds);
+    history.send(second, NextDelivery::Succeeds);
     history.check();
 
     lose(&mut history.world.kafka.logs(LEDGER)[0]);
@@ -374,7 +374,7 @@ fn queue_reports_ledger_records_that_were_deleted_during_a_restart() {
     run_scripted(|rng| {
         let mut history = Spring::start(rng, Facts::default());
         let id = history.fail(0);
-        history.send(id, Attempt::Succeeds);
+        history.send(id, NextDelivery::Succeeds);
         history
             .world
             .kafka

@@ -1,6 +1,6 @@
 //! Each event acts on the world, and says what that means for the model.
 
-use super::{Attempt, History, Message, State};
+use super::{ExpectedMessage, ExpectedState, History, NextDelivery};
 use crate::simulation::actors::user::is_finished;
 use crate::simulation::actors::{Kind, NOTICE_TIME};
 use crate::simulation::kafka::log::record;
@@ -41,44 +41,44 @@ impl<K: Kind> History<K> {
             ..self.copy_of(id)
         };
         self.add_message(partition, correction);
-        self.messages[id].state = State::Unconfirmed;
+        self.messages[id].state = ExpectedState::Unconfirmed;
     }
 
     /// Rewinds as soon as the queue shows the message, whose record must be the last of its
     /// partition.
-    pub(super) fn rewind_over(&mut self, id: usize, attempt: Attempt) {
+    pub(super) fn rewind_over(&mut self, id: usize, delivery: NextDelivery) {
         self.world
             .wait_until("the queue shows the failure", World::is_counted);
         trace(format!(
-            "EVENT the group is rewound over {:?}, which {attempt:?}",
+            "EVENT the group is rewound over {:?}, which {delivery:?}",
             self.messages[id].value
         ));
         let (_, partition, offset) = self.latest(id).source;
-        self.prepare_consumer(id, attempt);
+        self.prepare_consumer(id, delivery);
         self.world.set_stopped(true);
         self.world.alter_offset(SOURCE, partition, offset);
         self.world.run_for(NOTICE_TIME);
         self.world.set_stopped(false);
 
-        match attempt {
-            Attempt::Succeeds => self.messages[id].state = State::Unconfirmed,
-            Attempt::Fails => self.note_failure(id),
+        match delivery {
+            NextDelivery::Succeeds => self.messages[id].state = ExpectedState::Unconfirmed,
+            NextDelivery::Fails => self.note_failure(id),
         }
         self.wait_for_consumer();
     }
 
-    pub(super) fn send(&mut self, id: usize, attempt: Attempt) {
+    pub(super) fn send(&mut self, id: usize, delivery: NextDelivery) {
         trace(format!(
-            "EVENT {:?} is sent, and {attempt:?}",
+            "EVENT {:?} is sent, and {delivery:?}",
             self.messages[id].value
         ));
-        self.prepare_consumer(id, attempt);
+        self.prepare_consumer(id, delivery);
         let status = self.run(json!({"action": "Replay", "selection": self.selection_of(id)}));
         self.messages[id].dead_letters.clear();
 
-        if attempt == Attempt::Succeeds {
+        if delivery == NextDelivery::Succeeds {
             assert_eq!(reason(&status), "AllSettled");
-            self.messages[id].state = State::Sent;
+            self.messages[id].state = ExpectedState::Sent;
         } else {
             assert_eq!(reason(&status), "MessagesReturned");
             self.note_failure(id);
@@ -90,7 +90,7 @@ impl<K: Kind> History<K> {
         let status = self.run(json!({"action": "Dismiss", "selection": self.selection_of(id)}));
         assert_eq!(reason(&status), "Dismissed");
         self.messages[id].dead_letters = vec![self.latest(id).clone()];
-        self.messages[id].state = State::Dismissed;
+        self.messages[id].state = ExpectedState::Dismissed;
     }
 
     pub(super) fn reopen(&mut self, id: usize) {
@@ -98,7 +98,7 @@ impl<K: Kind> History<K> {
         let selection = merge_patch(&self.selection_of(id), json!({"state": "Dismissed"}));
         let status = self.run(json!({"action": "Dismiss", "reopen": true, "selection": selection}));
         assert_eq!(reason(&status), "Reopened");
-        self.messages[id].state = State::Pending;
+        self.messages[id].state = ExpectedState::Pending;
         self.messages[id].reopened = Some(self.latest(id).location);
     }
 
@@ -161,9 +161,9 @@ impl<K: Kind> History<K> {
         self.world.append(SOURCE, partition, record);
 
         let id = self.messages.len();
-        self.messages.push(Message {
+        self.messages.push(ExpectedMessage {
             value,
-            state: State::Pending,
+            state: ExpectedState::Pending,
             dead_letters: Vec::new(),
             reopened: None,
         });
@@ -178,8 +178,8 @@ impl<K: Kind> History<K> {
         self.messages[id].dead_letters.push(dead_letter);
     }
 
-    fn prepare_consumer(&mut self, id: usize, attempt: Attempt) {
-        if attempt == Attempt::Succeeds {
+    fn prepare_consumer(&mut self, id: usize, delivery: NextDelivery) {
+        if delivery == NextDelivery::Succeeds {
             self.world.poison().remove(&self.messages[id].value);
         }
     }

@@ -1,6 +1,6 @@
 //! Compares the status, the lists and a preview with the model.
 
-use super::{History, State};
+use super::{ExpectedState, History};
 use crate::simulation::actors::Kind;
 use crate::simulation::api_server::NAMESPACE;
 use crate::simulation::kafka::{DEAD_LETTERS, GROUP};
@@ -20,8 +20,8 @@ impl<K: Kind> History<K> {
             "processed twice: {processed:?}"
         );
 
-        let pending = self.values(State::Pending);
-        let unconfirmed = self.values(State::Unconfirmed);
+        let pending = self.values(ExpectedState::Pending);
+        let unconfirmed = self.values(ExpectedState::Unconfirmed);
         self.check_status(pending.len() as i64, unconfirmed.len() as i64);
         assert_eq!(self.list(json!({})), pending, "the default list");
         assert_eq!(
@@ -32,7 +32,7 @@ impl<K: Kind> History<K> {
         assert_eq!(self.preview(), pending.len() as i64, "the preview");
     }
 
-    fn values(&self, state: State) -> Vec<Bytes> {
+    fn values(&self, state: ExpectedState) -> Vec<Bytes> {
         let mut values: Vec<_> = self
             .in_state(state)
             .map(|(_, message)| message.value.clone())
