@@ -17,7 +17,9 @@ jobs:
       with: {persist-credentials: false}
     - uses: ./.github/actions/set-up
       with: {builds: optimized}
+    # This names only the tests that need servers or tools, so that a new workload runs without being listed.
     - name: Run 2,000 new seeds of each workload
       run: |
         first=$((2000 * GITHUB_RUN_NUMBER))
-        REDRIVE_SEEDS=$first..$((first + 2000)) cargo test --release -p redrive --test redrive invariants_hold
+        REDRIVE_SEEDS=$first..$((first + 2000)) cargo test --release -p redrive --test redrive -- simulation:: \
+          --skip simulation::busy:: --skip simulation::conformance:: --skip simulation::schemas::

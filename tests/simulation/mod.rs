@@ -91,12 +91,26 @@ fn run_seeds<W: Workload>() {
 }
 
 fn check_seeds<W: Workload>(seeds: Range<u64>) {
+    let coverage = simulate_seeds(W::TEST_NAME, &seeds);
+    let mut missed = W::EXPECTED_OUTCOMES.to_vec();
+    if W::COVERS_ALL_FAULTS {
+        missed.extend(World::<W>::fault_names());
+    }
+    missed.retain(|name| !coverage.contains_key(*name));
+    assert!(
+        seeds != W::DEFAULT_SEEDS || missed.is_empty(),
+        "no seed covered {missed:?}"
+    );
+}
+
+/// Fails unless every seed passes. Returns how often each fault and outcome occurred.
+fn simulate_seeds(test: &str, seeds: &Range<u64>) -> BTreeMap<String, u64> {
     let mut coverage = BTreeMap::<String, u64>::new();
     let mut failed = Vec::new();
     let mut run_count = 0;
-    for (seed, SeedResult { trace, passed }) in run_in_parallel(W::TEST_NAME, &seeds) {
+    for (seed, SeedResult { trace, passed }) in run_in_parallel(test, seeds) {
         run_count += 1;
-        if seeds == (seed..seed + 1) || (!passed && failed.is_empty()) {
+        if *seeds == (seed..seed + 1) || (!passed && failed.is_empty()) {
             println!("{trace}");
         }
         if !passed {
@@ -116,19 +130,10 @@ fn check_seeds<W: Workload>(seeds: Range<u64>) {
     assert!(
         failed.is_empty(),
         "seeds {failed:?} failed. To see a trace, run: REDRIVE_SEEDS={} cargo test --test redrive \
-         {}",
-        failed[0],
-        W::TEST_NAME
+         {test}",
+        failed[0]
     );
-    let mut missed = W::EXPECTED_OUTCOMES.to_vec();
-    if W::COVERS_ALL_FAULTS {
-        missed.extend(World::<W>::fault_names());
-    }
-    missed.retain(|name| !coverage.contains_key(*name));
-    assert!(
-        seeds != W::DEFAULT_SEEDS || missed.is_empty(),
-        "no seed covered {missed:?}"
-    );
+    coverage
 }
 
 /// A trace ends with a checksum of all Kafka traffic, so this test compares the traffic too.
@@ -188,14 +193,15 @@ impl SeedResult {
 }
 
 /// Runs the seeds on all available cores.
-fn run_in_parallel(test: &'static str, seeds: &Range<u64>) -> Receiver<(u64, SeedResult)> {
+fn run_in_parallel(test: &str, seeds: &Range<u64>) -> Receiver<(u64, SeedResult)> {
     let workers = thread::available_parallelism().map_or(1, usize::from);
     let (sender, runs) = sync_channel(workers);
     for worker in 0..workers {
         let mut seeds = seeds.clone().skip(worker).step_by(workers);
         let sender = sender.clone();
+        let test = test.to_owned();
         thread::spawn(move || {
-            seeds.try_for_each(|seed| sender.send((seed, SeedResult::in_child(test, seed))))
+            seeds.try_for_each(|seed| sender.send((seed, SeedResult::in_child(&test, seed))))
         });
     }
     runs
@@ -203,25 +209,20 @@ fn run_in_parallel(test: &'static str, seeds: &Range<u64>) -> Receiver<(u64, See
 
 /// Simulates a fixed sequence of events as the current test.
 fn run_scripted<W: Workload>(script: fn(Rng) -> World<W>) {
-    run_as_current_test(0..1, script);
+    run_if_child(script);
+    let SeedResult { trace, passed } = SeedResult::in_child(&current_test(), 0);
+    assert!(passed, "{trace}");
 }
 
 /// Like [`run_scripted`], for events that depend on the seed.
 fn run_generated<W: Workload>(default_seeds: Range<u64>, script: fn(Rng) -> World<W>) {
-    run_as_current_test(seeds_or(default_seeds), script);
+    run_if_child(script);
+    simulate_seeds(&current_test(), &seeds_or(default_seeds));
 }
 
-fn run_as_current_test<W: Workload>(seeds: Range<u64>, script: fn(Rng) -> World<W>) {
-    run_if_child(script);
-    for seed in seeds {
-        let SeedResult { trace, passed } = SeedResult::in_child(
-            thread::current()
-                .name()
-                .expect("a test's thread has its name"),
-            seed,
-        );
-        assert!(passed, "{trace}seed {seed} failed");
-    }
+fn current_test() -> String {
+    let thread = thread::current();
+    thread.name().expect("a test's thread has its name").into()
 }
 
 fn seeds_or(default: Range<u64>) -> Range<u64> {

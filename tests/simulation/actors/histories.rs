@@ -12,22 +12,33 @@ use crate::simulation::applications::framework::Framework;
 use crate::simulation::kafka::share_group::DeadLetter;
 use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
 use crate::simulation::rng::Rng;
-use crate::simulation::run_generated;
 use crate::simulation::world::World;
+use crate::simulation::{run_generated, simulate_seeds};
 use bytes::Bytes;
 use redrive::api::QueueKind;
+use std::ops::Range;
 
 const PARTITIONS: usize = 2;
 const EVENTS: usize = 70;
+const DEFAULT_SEEDS: Range<u64> = 0..24;
 
 #[test]
 fn generated_histories_of_a_consumer_group() {
-    run_generated(0..3, generate::<ConsumerGroups>);
+    run_generated(DEFAULT_SEEDS, generate::<ConsumerGroups>);
 }
 
 #[test]
 fn generated_histories_of_a_share_group() {
-    run_generated(0..1, generate::<ShareGroups>);
+    run_generated(DEFAULT_SEEDS, generate::<ShareGroups>);
+}
+
+/// The seeds of `make test`, which follow the default ones.
+#[test]
+fn a_few_generated_histories() {
+    for kind in ["consumer_group", "share_group"] {
+        let test = format!("simulation::actors::histories::generated_histories_of_a_{kind}");
+        simulate_seeds(&test, &(DEFAULT_SEEDS.end..DEFAULT_SEEDS.end + 2));
+    }
 }
 
 fn generate<K: Kind>(rng: Rng) -> World<Actors<K>> {
