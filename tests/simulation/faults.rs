@@ -1,6 +1,8 @@
 //! Fault injection. Any request that an operator sends to Kafka can trigger a fault, and writes do
 //! so most often.
 
+pub mod outages;
+
 use super::kafka::wire::{Quota, api_key, is_probe};
 use super::network::NetworkFault::{
     self, DelayedRequest, DelayedResponse, DuplicateResponse, HalfOpen, LostRequest, LostResponse,
@@ -14,6 +16,9 @@ use kafka_protocol::messages::ApiKey::{Fetch, Metadata, Produce};
 
 /// The name of a fault in the trace, and the function that injects it for a given duration.
 pub type Fault<W> = (&'static str, fn(&mut World<W>, Millis));
+
+/// The longest that the client waits for a response that never comes.
+const REQUEST_TIMEOUT: Millis = 12_000;
 
 const NETWORK_FAULTS: [(&str, NetworkFault); 7] = [
     ("a request is lost", LostRequest),
@@ -74,10 +79,12 @@ impl<W: Workload> World<W> {
         ("the leader's clock jumps", World::jump_clock),
         ("a broker crashes", World::crash_broker),
         ("partition leaders and the coordinator move", |world, _| {
+            world.outages.add_delay(0);
             world.kafka.move_leaders()
         }),
         ("a quota is exceeded", World::throttle),
         ("the API server rejects writes", |world, duration| {
+            world.outages.add_delay(duration.min(4000));
             world.api.rejects_writes_until = now() + duration.min(4000)
         }),
         (
@@ -129,11 +136,25 @@ impl<W: Workload> World<W> {
             let (name, fault) = self.rng.pick(&NETWORK_FAULTS);
             announce(name);
             request.fault = Some((fault, duration));
+            self.outages.add_delay(match fault {
+                DelayedRequest | DelayedResponse => duration,
+                HalfOpen => REQUEST_TIMEOUT,
+                LostRequest | OrphanedRequest | LostResponse | DuplicateResponse => 0,
+            });
         } else {
             let (name, inject) = self.rng.pick(&[Self::FAULTS, W::FAULTS].concat());
             announce(name);
             inject(self, duration);
         }
+    }
+
+    /// Injects the common fault of this name, for a scripted test.
+    pub fn inject(&mut self, name: &str, duration: Millis) {
+        let found = Self::FAULTS.iter().find(|fault| fault.0 == name);
+        let (_, inject) = found.expect("a common fault");
+        trace(format!("FAULT {name} (duration {duration} ms)"));
+        self.faults.all_ended_at = self.faults.all_ended_at.max(now() + duration);
+        inject(self, duration);
     }
 
     fn with_leader(&mut self, action: impl FnOnce(&mut Operator)) {
@@ -143,6 +164,7 @@ impl<W: Workload> World<W> {
     }
 
     fn freeze(&mut self, duration: Millis) {
+        self.outages.add_delay(duration);
         self.with_leader(|leader| leader.frozen_until = now() + duration);
         self.schedule(duration, |_| trace("the frozen process resumes"));
     }
@@ -150,10 +172,12 @@ impl<W: Workload> World<W> {
     fn jump_clock(&mut self, _: Millis) {
         let jump = self.rng.pick(&[-3_600_000, -5000, 5000, 3_600_000]);
         trace(format!("the clock jumps by {jump} ms"));
+        self.outages.has_clock_jumped = true;
         self.with_leader(|leader| leader.skew += jump);
     }
 
     pub fn crash_broker(&mut self, duration: Millis) {
+        self.outages.add_delay(duration);
         let broker = self.rng.index(self.kafka.brokers.len());
         trace(format!("broker {broker} is down"));
         self.kafka.brokers[broker] = false;
@@ -174,11 +198,14 @@ impl<W: Workload> World<W> {
             "each {:?} is throttled for {} ms",
             quota.api, quota.millis
         ));
+        self.outages
+            .add_delay(duration + Millis::from(quota.millis));
         self.kafka.quota = Some(quota);
         self.schedule(duration, |world| world.kafka.quota = None);
     }
 
     fn restart_api_server(&mut self, duration: Millis) {
+        self.outages.add_delay(duration);
         self.api.stop_for(duration);
         self.schedule(duration, |world| {
             trace("the API server is back");

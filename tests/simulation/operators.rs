@@ -69,6 +69,16 @@ impl Operators {
             .find(|operator| operator.term() == self.term)
     }
 
+    /// Returns the current term, unless its leader has crashed, lost the lease or been told to
+    /// stop.
+    pub fn acting_term(&self) -> Option<u64> {
+        self.all
+            .iter()
+            .filter(|operator| operator.ends_at.is_none() && operator.context.leadership.is_held())
+            .map(Operator::term)
+            .find(|term| *term == self.term)
+    }
+
     /// Counts the operators whose controller is running.
     pub fn active_count(&self) -> usize {
         self.all

@@ -17,7 +17,9 @@ use self::messages::Messages;
 use self::open_count::OpenCount;
 use self::user::User;
 use super::api_server::{NAMESPACE, kafka_spec, time};
+use super::faults::outages::OffsetReset;
 use super::faults::{Fault, FaultPlan};
+use super::kafka::share_group::RecordPosition;
 use super::kafka::{CLUSTER, DEAD_LETTERS, GROUP, LEDGER, SOURCE};
 use super::operators::Operators;
 use super::rng::Rng;
@@ -27,6 +29,7 @@ use kafka_protocol::messages::ApiKey::{self, AddPartitionsToTxn, EndTxn, InitPro
 use redrive::controllers::context::Context;
 use redrive::kafka::topic_id_text;
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,6 +46,8 @@ pub struct Replays {
     invariants: Invariants,
     open_count: OpenCount,
     earlier: Vec<EarlierSend>,
+    /// The reset that skipped each record.
+    resets: BTreeMap<RecordPosition, OffsetReset>,
 }
 
 impl Replays {
@@ -54,6 +59,7 @@ impl Replays {
             invariants: Invariants::default(),
             open_count: OpenCount::default(),
             earlier,
+            resets: BTreeMap::new(),
         };
         // The refresh interval is a day, because no ShareGroupDLQ controller runs to refresh the
         // connections.
@@ -120,10 +126,11 @@ impl Workload for Replays {
         }
         for replay in std::mem::take(&mut world.api.replays.written) {
             world.read_status(&replay);
+            let unseen_skips = world.unseen_skips();
             world
                 .workload
                 .invariants
-                .check_status(&world.kafka, &replay);
+                .check_status(&world.kafka, &replay, &unseen_skips);
             if world.rng.one_in(6) {
                 world.begin_open_count();
             }
@@ -168,6 +175,7 @@ impl World<Replays> {
                 &messages,
                 &self.api.replays.objects,
                 &self.workload.user,
+                &self.unseen_skips(),
             );
             // A deposed leader can still overwrite a final status, which the leader then restores.
             if lost.is_empty()

@@ -2,6 +2,7 @@
 //! and the event loop.
 
 use super::api_server::ApiServer;
+use super::faults::outages::Outages;
 use super::faults::{Fault, FaultPlan};
 use super::kafka::Kafka;
 use super::network::Network;
@@ -51,6 +52,7 @@ pub struct World<W> {
     pub api: ApiServer,
     pub operators: Operators,
     pub faults: FaultPlan,
+    pub outages: Outages,
     pub rng: Rng,
     scheduled: Vec<(Millis, Task<W>)>,
     last_busy: Millis,
@@ -72,6 +74,7 @@ impl<W: Workload> World<W> {
             api,
             operators,
             faults: FaultPlan::default(),
+            outages: Outages::default(),
             rng,
             scheduled: Vec::new(),
             last_busy: 0,
@@ -121,6 +124,7 @@ impl<W: Workload> World<W> {
         self.api.advance();
         W::check_step(self);
         self.operators.advance(&self.api);
+        self.outages.set_leader(self.operators.acting_term());
         self.run_operators();
     }
 

@@ -22,7 +22,7 @@ type Value = Option<Bytes>;
 
 #[derive(Default)]
 pub struct Invariants {
-    /// Set once the faults have ended. A jumping clock or a new spec can shorten any wait.
+    /// Set once the faults have ended.
     pub had_faults: bool,
     /// The names of the runs so far, and whether each has ended.
     runs: BTreeMap<String, bool>,
@@ -242,9 +242,7 @@ impl World<AutoReplays> {
 
     /// Each attempt must follow a failure of the previous one, by the delay for that attempt.
     fn check_delays(&self, value: &Value, sends: &[WrittenRecord<'_>]) {
-        let AutoReplays {
-            policy, invariants, ..
-        } = &self.workload;
+        let policy = &self.workload.policy;
         for (attempts, send) in sends.iter().enumerate() {
             let previous = attempts.checked_sub(1).map(|index| sends[index].position);
             let mut dead_letters = self.kafka.group.dead_letters.iter();
@@ -258,7 +256,7 @@ impl World<AutoReplays> {
             );
             let delay = (policy.delay.as_millis() << attempts).min(policy.max_delay.as_millis());
             assert!(
-                invariants.had_faults || waited >= delay,
+                self.outages.has_clock_jumped || waited >= delay,
                 "delay: {value:?} waited {waited} ms instead of {delay} ms"
             );
         }

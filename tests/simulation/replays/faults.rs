@@ -2,10 +2,21 @@
 
 use super::Replays;
 use crate::simulation::faults::Fault;
+use crate::simulation::faults::outages::OffsetReset;
+use crate::simulation::kafka::share_group::RecordPosition;
 use crate::simulation::kafka::{ARCHIVE, DEAD_LETTERS, LEDGER, SOURCE};
 use crate::simulation::system::{Millis, now, trace};
 use crate::simulation::world::World;
 use redrive::kafka::config::DLQ_ENABLED;
+use std::collections::BTreeSet;
+
+/// What must stay the same for a watch to be certainly unbroken.
+#[derive(PartialEq, Eq)]
+struct Observer {
+    term: u64,
+    pauses: u32,
+    api_down_until: Millis,
+}
 
 pub const ALL: &[Fault<Replays>] = &[
     (
@@ -16,6 +27,7 @@ pub const ALL: &[Fault<Replays>] = &[
         world.operators.depose_silently(duration.max(4000))
     }),
     ("transaction markers are delayed", |world, duration| {
+        world.outages.add_delay(duration.min(3000));
         world.kafka.transactions.stalled_until = now() + duration.min(3000)
     }),
     ("retention deletes records", |world, _| {
@@ -70,7 +82,7 @@ impl World<Replays> {
     /// A reset can be noticed only by an operator that watches the group before and after it.
     fn reset_offsets(&mut self, _: Millis) {
         self.kafka.group.set_empty(true);
-        let before = self.observers();
+        let before = self.observer();
         let emptied_at = now();
         self.schedule(3000, move |world| {
             if !world.kafka.group.is_empty {
@@ -78,6 +90,10 @@ impl World<Replays> {
             }
             trace("the group's offsets are reset to the end");
             let skipped = world.kafka.reset_offsets();
+            let reset = OffsetReset::now(world.api.replays.objects.values());
+            for position in &skipped {
+                world.workload.resets.insert(*position, reset.clone());
+            }
             world
                 .kafka
                 .group
@@ -88,7 +104,7 @@ impl World<Replays> {
                 // Network faults can keep a running watch from completing a sample, which takes two
                 // descriptions.
                 let was_sampled = world.kafka.group.times_described.get() >= times_described + 2;
-                let is_observed = before.is_some() && world.observers() == before && was_sampled;
+                let is_observed = before.is_some() && world.observer() == before && was_sampled;
                 trace(format!(
                     "the consumer is back; one operator watched throughout: {is_observed}"
                 ));
@@ -103,10 +119,25 @@ impl World<Replays> {
         });
     }
 
-    /// Returns what must stay the same for a watch to be unbroken: the leader's term, the number of
-    /// pauses, and the end of the last API server outage. Returns `None` if a replay is not being
-    /// watched right now.
-    fn observers(&mut self) -> Option<(u64, u32, Millis)> {
+    /// Returns the replayed records that a reset skipped while a fault kept Redrive from seeing it.
+    /// A share group's new member gives away a reset between two samples, so only a handover can.
+    pub fn unseen_skips(&self) -> BTreeSet<RecordPosition> {
+        let mut unseen = BTreeSet::new();
+        for (position, reset) in &self.workload.resets {
+            let sends = self.kafka.messages();
+            if let Some(send) = sends.iter().find(|send| send.position == *position)
+                && self
+                    .outages
+                    .handover_may_hide(reset, send.replay(), send.origin.term)
+            {
+                unseen.insert(*position);
+            }
+        }
+        unseen
+    }
+
+    /// Returns `None` if a replay may not be watched right now.
+    fn observer(&mut self) -> Option<Observer> {
         let is_paused = self
             .api
             .replays
@@ -117,11 +148,11 @@ impl World<Replays> {
             .operators
             .leader()
             .filter(|leader| leader.is_running() && !is_paused && self.api.is_up())?;
-        Some((
-            leader.term(),
-            self.workload.user.pauses,
-            self.api.down_until,
-        ))
+        Some(Observer {
+            term: leader.term(),
+            pauses: self.workload.user.pauses,
+            api_down_until: self.api.down_until,
+        })
     }
 
     fn recreate_topic(&mut self, _: Millis) {

@@ -2,6 +2,7 @@
 //! message starts with the name that docs/design/simulation.md gives the invariant.
 
 use super::oracle::{DeadLetters, WrittenRecord};
+use crate::simulation::kafka::share_group::RecordPosition;
 use crate::simulation::kafka::{DEAD_LETTERS, Kafka, LEDGER, SOURCE};
 use crate::simulation::system::{Millis, now, trace};
 use kube::ResourceExt;
@@ -44,7 +45,12 @@ impl Invariants {
         }
     }
 
-    pub fn check_status(&mut self, kafka: &Kafka, replay: &DLQReplay) {
+    pub fn check_status(
+        &mut self,
+        kafka: &Kafka,
+        replay: &DLQReplay,
+        unseen_skips: &BTreeSet<RecordPosition>,
+    ) {
         let name = replay.name_any();
         let status = replay.status.as_ref().expect("the status was just written");
         let messages = kafka.messages_of(&name);
@@ -60,8 +66,9 @@ impl Invariants {
             kafka,
             &messages,
             &progress,
-            reason(status),
+            status,
             replay.spec.canary.max_returned,
+            unseen_skips,
         );
         self.check_preview_token(replay, status, &messages);
         if reason(status).is_final() && has_complete_lists(status) {
@@ -301,14 +308,24 @@ fn check_settled_and_returned(
     kafka: &Kafka,
     messages: &[WrittenRecord<'_>],
     progress: &Progress,
-    reason: Reason,
+    status: &DLQReplayStatus,
     tolerance: Tolerance,
+    unseen_skips: &BTreeSet<RecordPosition>,
 ) {
     let group = &kafka.group;
-    // An offset reset can go unnoticed. The invariant "no silent loss" checks the resets that must
-    // not.
-    let may_settle =
-        |position| group.accepted.contains(position) || group.skipped.contains_key(position);
+    let reason = reason(status);
+    // Only a complete final status has the warning about an empty group.
+    let may_warn = !reason.is_final()
+        || !has_complete_lists(status)
+        || status
+            .watch
+            .as_ref()
+            .is_some_and(|watch| watch.group_was_empty);
+    let may_settle = |position| {
+        group.accepted.contains(position)
+            || unseen_skips.contains(position)
+            || (may_warn && group.skipped.contains_key(position))
+    };
     let accepted = messages
         .iter()
         .filter(|message| message.is_committed && may_settle(&message.position))

@@ -4,7 +4,7 @@
 use super::messages::{Messages, SentRecord};
 use super::oracle::DeadLetters;
 use super::user::User;
-use crate::simulation::kafka::share_group::DeadLetter;
+use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
 use crate::simulation::kafka::{DEAD_LETTERS, LEDGER, SOURCE};
 use crate::simulation::system::trace;
 use redrive::api::DLQReplay;
@@ -95,6 +95,7 @@ pub fn silently_lost(
     messages: &Messages<'_>,
     replays: &BTreeMap<String, DLQReplay>,
     user: &User,
+    unseen_skips: &BTreeSet<RecordPosition>,
 ) -> DeadLetters {
     let kafka = messages.kafka;
     let group = &kafka.group;
@@ -125,7 +126,7 @@ pub fn silently_lost(
                 // A leader that is still recovering the replay is not watching it yet.
                 let is_observed = observed_since.is_some()
                     && user.last_recoveries.get(name).copied() < *observed_since;
-                is_observed
+                (is_observed || !unseen_skips.contains(&position))
                     && !status
                         .watch
                         .as_ref()
