@@ -7,7 +7,9 @@ pub mod consumer;
 mod dismissal;
 mod histories;
 mod invariants;
+mod listing;
 mod oracle;
+mod oracle_tests;
 mod regressions;
 mod replay_topic;
 mod user;
@@ -163,7 +165,7 @@ impl<K: Kind> Workload for Actors<K> {
             world.subscribe();
         }
         world.act(Moment::BeforeReplay);
-        world.faults = FaultPlan::new(world.rng.pick(&[0, 0, 0, 0, 1, 2]), 8, 4);
+        world.plan_faults();
         world.start_replaying();
         world.wait_until("the first send", |world| {
             !world.kafka.messages().is_empty() || world.has_tried()
@@ -201,7 +203,12 @@ impl<K: Kind> Workload for Actors<K> {
 
 impl<K: Kind> World<Actors<K>> {
     fn oracle(&self) -> Oracle<'_> {
-        Oracle::new(&self.kafka, &self.workload.consumer, &self.workload.facts)
+        Oracle::new(
+            &self.kafka,
+            &self.workload.consumer,
+            &self.workload.facts,
+            &self.outages,
+        )
     }
 
     fn next_serial(&mut self) -> u32 {
@@ -270,6 +277,21 @@ impl<K: Kind> World<Actors<K>> {
             self.workload.consumer.advance(&mut self.kafka);
             self.kafka.events.drain(..).for_each(trace);
         }
+    }
+
+    /// Most runs have no faults, except for those with a reset, which only a fault can hide.
+    fn plan_faults(&mut self) {
+        let has_reset = self
+            .workload
+            .cast
+            .iter()
+            .any(|(actor, _)| *actor == Actor::Skip);
+        let counts = if has_reset {
+            [0, 1, 2, 2, 3, 4]
+        } else {
+            [0, 0, 0, 0, 1, 2]
+        };
+        self.faults = FaultPlan::new(self.rng.pick(&counts), 8, 4);
     }
 
     fn end_faults(&mut self) {

@@ -4,11 +4,12 @@
 use super::consumer::Consumer;
 use super::{Actors, Kind, NOTICE_TIME, RESYNC};
 use crate::simulation::applications::framework::Framework;
+use crate::simulation::faults::outages::OffsetReset;
 use crate::simulation::kafka::log::{Log, record};
 use crate::simulation::kafka::share_group::DeadLetter;
 use crate::simulation::kafka::{GROUP, LEDGER, SOURCE};
 use crate::simulation::rng::Rng;
-use crate::simulation::system::{now, trace};
+use crate::simulation::system::{Millis, now, trace};
 use crate::simulation::world::World;
 use kafka_protocol::records::Record;
 use redrive::kafka::config::{DLQ_ENABLED, TOPIC_NAME};
@@ -226,14 +227,18 @@ impl<K: Kind> World<Actors<K>> {
         // come.
         let is_progress_known = self.workload.consumer.framework().is_some()
             || self.workload.consumer.is_idle(&self.kafka);
+        let stopped_at = now();
         self.set_stopped(true);
         self.run_for(if is_quick { 0 } else { RESYNC + NOTICE_TIME });
         self.alter_offset(SOURCE, partition, offset);
         self.workload.facts.rewound_at = Some(now());
         self.workload.facts.was_rewind_quick = is_quick;
         self.run_for(if is_quick { 0 } else { NOTICE_TIME });
+        // Redrive needs its clock to tell which failures came before the rewind.
+        let was_watched =
+            self.outages.is_undisturbed_since(stopped_at) && !self.outages.has_clock_jumped;
         let facts = &mut self.workload.facts;
-        if !is_quick && is_progress_known && !facts.had_faults {
+        if !is_quick && is_progress_known && was_watched {
             facts
                 .seen_rewinds
                 .push(((self.kafka.topics[SOURCE].id, partition, offset), now()));
@@ -269,13 +274,23 @@ impl<K: Kind> World<Actors<K>> {
     /// Resets the group to the end while replayed records wait for it. Sometimes the objects that
     /// watch them go first.
     fn skip_to_end(&mut self) {
-        self.set_stopped(true);
+        self.stop_for_reset();
         self.run_for(1500);
         if self.rng.one_in(2) {
             self.restore_objects();
             self.run_for(NOTICE_TIME);
         }
+        self.reset_and_restart();
+    }
+
+    pub(super) fn stop_for_reset(&mut self) {
+        self.set_stopped(true);
+        self.workload.facts.stopped_for_reset = now()..Millis::MAX;
+    }
+
+    pub(super) fn reset_and_restart(&mut self) {
         self.reset_to_end();
+        self.workload.facts.reset = Some(OffsetReset::now(self.api.replays.objects.values()));
         let oracle = self.oracle();
         let positions = oracle.sends.iter().map(|send| send.position);
         self.workload.facts.skipped = positions
@@ -283,6 +298,7 @@ impl<K: Kind> World<Actors<K>> {
             .collect();
         self.run_for(NOTICE_TIME);
         self.set_stopped(false);
+        self.workload.facts.stopped_for_reset.end = now();
     }
 
     /// The failed messages now fail into another topic. The operator soon reverts a share group's

@@ -65,7 +65,7 @@ impl<K: Kind> World<Actors<K>> {
         }
     }
 
-    fn run_dismissal(&mut self, fields: Value) -> DLQReplayStatus {
+    pub(super) fn run_dismissal(&mut self, fields: Value) -> DLQReplayStatus {
         let spec = merge_patch(
             &json!({"dlqRef": {"kind": K::KIND, "name": GROUP}, "action": "Dismiss"}),
             fields,

@@ -1,8 +1,9 @@
 //! The invariants that hold among other actors. Each assertion message starts with the name that
 //! docs/design/simulation.md gives the invariant.
 
+use super::listing::QueueListing;
 use super::oracle::{MessageOrigin, Oracle};
-use super::{Actors, Kind, NOTICE_TIME};
+use super::{Actors, Kind, NOTICE_TIME, TIMEOUT};
 use crate::simulation::kafka::REPLAY_TOPIC;
 use crate::simulation::kafka::share_group::RecordPosition;
 use crate::simulation::replays::oracle::WrittenRecord;
@@ -36,20 +37,51 @@ impl<K: Kind> World<Actors<K>> {
         });
     }
 
+    /// Every unprocessed message must be in a queue's lists, and the statuses must count at least
+    /// that many.
     pub(super) fn check_nothing_is_hidden(&mut self) {
-        let is_shown = self.reaches(|world| {
-            world.is_counted() && world.shown() >= world.oracle().must_be_shown().len()
-        });
-        assert!(
-            is_shown,
-            "nothing is hidden: {:?} are unprocessed, but the queues show {}",
-            self.oracle().must_be_shown(),
-            self.shown()
-        );
+        let start = now();
+        loop {
+            let is_counted = self.reaches(|world| {
+                world.is_counted() && world.shown() >= world.oracle().must_be_shown().len()
+            });
+            assert!(
+                is_counted,
+                "nothing is hidden: {:?} are unprocessed, but the queues show {}",
+                self.oracle().must_be_shown(),
+                self.shown()
+            );
+
+            // A message can move from one list to another while they are read.
+            let hidden = self.find_hidden();
+            if hidden.as_ref().is_ok_and(BTreeSet::is_empty) {
+                return;
+            }
+            assert!(
+                now() < start.max(self.faults.all_ended_at) + TIMEOUT,
+                "nothing is hidden: {hidden:?} are unprocessed, but no queue lists them"
+            );
+            self.run_for(1000);
+        }
+    }
+
+    /// Returns the unprocessed messages that no queue lists as open or unsettled.
+    pub(super) fn find_hidden(&mut self) -> Result<BTreeSet<String>, String> {
+        if self.oracle().must_be_shown().is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let mut listed = BTreeSet::new();
+        for name in self.workload.facts.queues.clone().into_keys() {
+            let listing = self.list_queue(name)?;
+            let messages = self.oracle().identify(&listing);
+            trace(format!("{name} lists {messages:?}"));
+            listed.extend(messages);
+        }
+        Ok(&self.oracle().must_be_shown() - &listed)
     }
 
     /// Counts the messages that the queues show as open or unsettled.
-    fn shown(&self) -> usize {
+    pub(super) fn shown(&self) -> usize {
         let backlogs = self
             .statuses()
             .filter_map(|status| status?.backlog.as_ref());
@@ -97,15 +129,46 @@ impl Oracle<'_> {
     }
 
     /// Whether a reset skipped the record, and Redrive either said that this may have happened or
-    /// could not watch.
+    /// could not see it.
     fn may_be_missed(&self, send: &WrittenRecord<'_>) -> bool {
         let facts = self.facts;
         facts.skipped.contains(&send.position)
-            && (facts.had_faults || facts.runs[send.replay()].warned_of_empty_group)
+            && (facts.runs[send.replay()].warned_of_empty_group || self.fault_may_hide_reset(send))
+    }
+
+    pub fn fault_may_hide_reset(&self, send: &WrittenRecord<'_>) -> bool {
+        let Some(reset) = &self.facts.reset else {
+            return false;
+        };
+        // A consumer group keeps no trace of a stop that falls between two samples.
+        let is_stop_unseen = self.consumer.framework().is_some()
+            && !self
+                .outages
+                .has_time_to_watch(self.facts.stopped_for_reset.clone());
+        // A watch that resumes for a restored queue must trust nothing that the group has passed.
+        let was_restored = (send.origin.at..reset.at).contains(&self.facts.declared_at);
+        let is_between_watches = !was_restored
+            && self
+                .outages
+                .handover_may_hide(reset, send.replay(), send.origin.term);
+        is_stop_unseen || is_between_watches
+    }
+
+    /// Describes the messages whose dead letters are listed.
+    fn identify(&self, listing: &QueueListing) -> BTreeSet<String> {
+        let is_listed =
+            |location| listing.open.contains(location) || listing.unsettled.contains(location);
+        self.dead_letters
+            .iter()
+            .filter(|dead_letter| {
+                dead_letter.topic == listing.topic && is_listed(&dead_letter.location)
+            })
+            .map(|dead_letter| self.describe(self.message_at(dead_letter.source)))
+            .collect()
     }
 
     /// A copy with the same value at the same position of a migrated topic counts once.
-    fn must_be_shown(&self) -> BTreeSet<String> {
+    pub fn must_be_shown(&self) -> BTreeSet<String> {
         let mut messages = self.unprocessed();
         messages.retain(|message| {
             !self

@@ -3,11 +3,13 @@
 
 use super::consumer::Consumer;
 use super::dismissal::Dismissal;
+use crate::simulation::faults::outages::{OffsetReset, Outages};
 use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
 use crate::simulation::kafka::{Kafka, OTHER_GROUP, SOURCE};
 use crate::simulation::replays::oracle::WrittenRecord;
 use crate::simulation::system::{EPOCH, Millis, now};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// Redrive compares a dead letter's timestamp with its own clock, so it cannot order events that
 /// are closer than this.
@@ -47,6 +49,9 @@ pub struct Facts {
     pub diverts_failures: bool,
     /// The replayed records that an offset reset skipped.
     pub skipped: BTreeSet<RecordPosition>,
+    pub reset: Option<OffsetReset>,
+    /// When the group had no member because of that reset.
+    pub stopped_for_reset: Range<Millis>,
     /// The newer record of a failed key, and when it was written.
     pub update: Option<(RecordPosition, Millis)>,
     /// Whether Redrive had a reason to give up on messages in flight, and to leave them
@@ -70,19 +75,26 @@ pub struct Oracle<'w> {
     pub kafka: &'w Kafka,
     pub consumer: &'w Consumer,
     pub facts: &'w Facts,
+    pub outages: &'w Outages,
     pub dead_letters: &'w [DeadLetter],
     /// The records that Redrive wrote, oldest first.
     pub sends: Vec<WrittenRecord<'w>>,
 }
 
 impl<'w> Oracle<'w> {
-    pub fn new(kafka: &'w Kafka, consumer: &'w Consumer, facts: &'w Facts) -> Self {
+    pub fn new(
+        kafka: &'w Kafka,
+        consumer: &'w Consumer,
+        facts: &'w Facts,
+        outages: &'w Outages,
+    ) -> Self {
         let mut sends = kafka.messages();
         sends.sort_by_key(|send| send.origin.at);
         Self {
             kafka,
             consumer,
             facts,
+            outages,
             dead_letters: consumer.dead_letters(kafka),
             sends,
         }

@@ -147,7 +147,7 @@ fn succeed_after_rewind_and_compact<K: Kind>(rng: Rng) -> World<Actors<K>> {
     world.expect_processed(&[FAILED, NEWER])
 }
 
-fn deploy<K: Kind>(mut rng: Rng, facts: Facts) -> World<Actors<K>> {
+pub(super) fn deploy<K: Kind>(mut rng: Rng, facts: Facts) -> World<Actors<K>> {
     let mut kafka = Kafka::new(1, rng.fork());
     kafka.create_topic(SOURCE, 1);
     let consumer = match K::KIND {
@@ -171,7 +171,7 @@ fn incident<K: Kind>(rng: Rng, facts: Facts) -> World<Actors<K>> {
 }
 
 impl<K: Kind> World<Actors<K>> {
-    fn wait_for_dead_letters(&mut self, count: usize) {
+    pub(super) fn wait_for_dead_letters(&mut self, count: usize) {
         self.wait_until("the failures are counted", |world| {
             world.dead_letters().len() == count && world.is_quiet() && world.is_counted()
         });

@@ -2,14 +2,8 @@
 
 use super::{ExpectedState, History};
 use crate::simulation::actors::Kind;
-use crate::simulation::api_server::NAMESPACE;
-use crate::simulation::kafka::{DEAD_LETTERS, GROUP};
+use crate::simulation::kafka::GROUP;
 use bytes::Bytes;
-use futures::FutureExt;
-use redrive::api::dlq_query::{AnswerKey, DLQQuerySpec, MessagesAnswer, Recipient};
-use redrive::controllers::context::Context;
-use redrive_core::query;
-use redrive_core::queue::Queue;
 use serde_json::{Value, json};
 
 impl<K: Kind> History<K> {
@@ -58,20 +52,11 @@ impl<K: Kind> History<K> {
     }
 
     fn list(&mut self, selection: Value) -> Vec<Bytes> {
-        let spec = json!({"dlqRef": {"kind": K::KIND, "name": GROUP}, "messages": {"selection": selection, "limit": 100}});
-        let spec = serde_json::from_value(spec).expect("a query");
-        let task = self
-            .world
-            .operators
-            .leader()
-            .expect("a leader")
-            .spawn(|context| list(context, spec).boxed());
-        self.world.wait_until("the list", |_| task.is_finished());
-
-        let mut values = task
-            .now_or_never()
-            .expect("the task has finished")
-            .expect("an answer");
+        let messages = self.world.list_messages(GROUP, selection).expect("a list");
+        let mut values: Vec<_> = messages
+            .into_iter()
+            .map(|message| Bytes::from(message.value.expect("a value").bytes))
+            .collect();
         values.sort();
         values
     }
@@ -92,49 +77,5 @@ impl<K: Kind> History<K> {
             .and_then(|status| status.preview)
             .expect("a preview")
             .messages
-    }
-}
-
-async fn list(context: Context, mut spec: DLQQuerySpec) -> Vec<Bytes> {
-    let object = context
-        .get_queue(NAMESPACE, &spec.dlq_ref)
-        .await
-        .expect("the API server")
-        .expect("the queue");
-    let settings = context
-        .connections
-        .resolve(&context.client, NAMESPACE, object.kafka())
-        .await
-        .expect("settings");
-    let queue = Queue::resolve(&*object, DEAD_LETTERS.into(), settings, context.services())
-        .expect("a status");
-    let key = AnswerKey::generate();
-    let recipient = Recipient::new(&key.public()).expect("a valid key");
-    let (last_count, cache) = Default::default();
-
-    let mut values = Vec::new();
-    loop {
-        let page = query::answer(
-            &spec,
-            Some(&recipient),
-            &queue,
-            &context.backlogs,
-            &last_count,
-            &cache,
-            &context.edit_key,
-        );
-        let page = page.await.expect("a page");
-        let answer: MessagesAnswer =
-            serde_json::from_slice(&key.open(&page.answer).expect("it opens")).expect("JSON");
-        values.extend(
-            answer
-                .messages
-                .into_iter()
-                .map(|message| Bytes::from(message.value.expect("a value").bytes)),
-        );
-        if page.cursor.is_none() {
-            return values;
-        }
-        spec.messages.as_mut().expect("a list").cursor = page.cursor;
     }
 }
