@@ -11,7 +11,7 @@ permissions:
 jobs:
   seeds:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 360
     steps:
     - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
       with: {persist-credentials: false}
