@@ -27,7 +27,9 @@ async fn clean_preview() {
         for run in 0..RUNS + 2 {
             for (scenario, times) in [&current, &released].into_iter().zip(&mut times) {
                 let time = preview(scenario, kind, run, count).await;
-                times.extend((run >= 2).then_some(time));
+                if run >= 2 {
+                    times.push(time);
+                }
             }
         }
         times.iter_mut().for_each(|times| times.sort());

@@ -3,7 +3,10 @@
 
 use super::plugin::current_plugin;
 use super::queue::Queue;
-use super::{C4CC839, CONSUMER_GROUP_675E2EE2, EXTENDED, R675E2EE2, Release, assert_preserved};
+use super::{
+    C4CC839, C810515B, CONSUMER_GROUP_675E2EE2, CONSUMER_GROUP_C810515B, EXTENDED, ExtendedSession,
+    R675E2EE2, Release, assert_preserved,
+};
 use crate::support::{Cluster, free_port, until};
 use serde_json::json;
 use std::process::Stdio;
@@ -103,7 +106,7 @@ impl Dashboard {
         response
     }
 
-    /// Returns the status line and headers. It skips the body because the event stream never ends.
+    /// Returns the status line and headers, without the body, because the event stream never ends.
     pub async fn request(&self, method: &str, path: &str, form: &str) -> Vec<String> {
         let mut lines = BufReader::new(self.send(method, path, form).await).lines();
         let mut head = Vec::new();
@@ -180,7 +183,7 @@ async fn routes_of_c4cc839_are_preserved() {
 
 #[test]
 fn routes_of_675e2ee2_include_those_of_1a606706() {
-    for (old, new) in EXTENDED {
+    for ExtendedSession { old, new } in EXTENDED {
         let mut later_rows = new.rows("routes.tsv").into_iter();
         for row in old.rows("routes.tsv") {
             assert!(
@@ -199,4 +202,14 @@ async fn routes_of_675e2ee2_are_preserved() {
 #[tokio::test]
 async fn routes_of_a_consumer_group_are_preserved() {
     assert_routes_preserved(CONSUMER_GROUP_675E2EE2).await;
+}
+
+#[tokio::test]
+async fn routes_of_c810515b_are_preserved() {
+    assert_routes_preserved(C810515B).await;
+}
+
+#[tokio::test]
+async fn routes_of_a_consumer_group_of_c810515b_are_preserved() {
+    assert_routes_preserved(CONSUMER_GROUP_C810515B).await;
 }

@@ -14,6 +14,9 @@ mod released_api_1a606706;
 #[rustfmt::skip]
 #[path = "fixtures/675e2ee2/api.rs"]
 mod released_api_675e2ee2;
+#[rustfmt::skip]
+#[path = "fixtures/c810515b/api.rs"]
+mod released_api_c810515b;
 mod requests;
 mod snapshot;
 mod states;
@@ -33,24 +36,38 @@ const FE5CB2A: Release = Release("fe5cb2a");
 const C4CC839: Release = Release("c4cc839");
 const R1A606706: Release = Release("1a606706");
 const R675E2EE2: Release = Release("675e2ee2");
-const RELEASES: [Release; 4] = [FE5CB2A, C4CC839, R1A606706, R675E2EE2];
+const C810515B: Release = Release("c810515b");
+const RELEASES: [Release; 5] = [FE5CB2A, C4CC839, R1A606706, R675E2EE2, C810515B];
 
 const AUTOMATIC: Release = Release("1a606706/automatic");
 const CONSUMER_GROUP: Release = Release("1a606706/consumer-group");
 const EDITS: Release = Release("1a606706/edits");
 const EXPIRED: Release = Release("1a606706/expired");
 const CONSUMER_GROUP_675E2EE2: Release = Release("675e2ee2/consumer-group");
+const CONSUMER_GROUP_C810515B: Release = Release("c810515b/consumer-group");
+const ORIGINALS: Release = Release("c810515b/originals");
 
-/// The plugin session and the routes of each second fixture include those of the first, so only the
-/// second is run.
-const EXTENDED: [(Release, Release); 2] = [
-    (R1A606706, R675E2EE2),
-    (CONSUMER_GROUP, CONSUMER_GROUP_675E2EE2),
+/// A fixture whose plugin session and routes include those of an older one, which therefore needs
+/// no run of its own.
+struct ExtendedSession {
+    old: Release,
+    new: Release,
+}
+
+const EXTENDED: [ExtendedSession; 2] = [
+    ExtendedSession {
+        old: R1A606706,
+        new: R675E2EE2,
+    },
+    ExtendedSession {
+        old: CONSUMER_GROUP,
+        new: CONSUMER_GROUP_675E2EE2,
+    },
 ];
 
 impl Release {
     fn queue_kind(self) -> QueueKind {
-        if self.0.ends_with("/consumer-group") {
+        if self.0.ends_with("/consumer-group") || self.0 == ORIGINALS.0 {
             QueueKind::ConsumerGroupDLQ
         } else {
             QueueKind::ShareGroupDLQ

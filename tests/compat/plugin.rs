@@ -2,7 +2,10 @@
 //! of the JSON output.
 
 use super::queue::Queue;
-use super::{C4CC839, CONSUMER_GROUP_675E2EE2, EXTENDED, R1A606706, R675E2EE2, Release};
+use super::{
+    C4CC839, C810515B, CONSUMER_GROUP_675E2EE2, CONSUMER_GROUP_C810515B, EXTENDED, ExtendedSession,
+    R1A606706, R675E2EE2, Release,
+};
 use crate::plugin::user::assert_contains;
 use crate::query::run_query;
 use crate::support::{Cluster, Scenario, WAIT_TIMEOUT, cache, until};
@@ -311,7 +314,7 @@ async fn output_metrics_and_events_of_c4cc839_are_preserved() {
 
 #[test]
 fn session_of_675e2ee2_includes_that_of_1a606706() {
-    for (old, new) in EXTENDED {
+    for ExtendedSession { old, new } in EXTENDED {
         let rows = new.rows("plugin.tsv");
         for (index, row) in old.rows("plugin.tsv").iter().enumerate() {
             // A later release may list further problems at the end of a row.
@@ -352,6 +355,19 @@ async fn output_metrics_and_events_of_a_consumer_group_are_preserved() {
     until_names_appear(CONSUMER_GROUP_675E2EE2, &scenario).await;
 }
 
+#[tokio::test]
+async fn output_metrics_and_events_of_c810515b_are_preserved() {
+    let scenario = assert_session_matches(C810515B, current_plugin(), "compat-current").await;
+    until_names_appear(C810515B, &scenario).await;
+}
+
+#[tokio::test]
+async fn output_metrics_and_events_of_a_consumer_group_of_c810515b_are_preserved() {
+    let scenario =
+        assert_session_matches(CONSUMER_GROUP_C810515B, current_plugin(), "compat-current").await;
+    until_names_appear(CONSUMER_GROUP_C810515B, &scenario).await;
+}
+
 /// Returns the values at a path such as `status.steps[].verdict`.
 fn values_at<'v>(root: &'v Value, path: &str) -> Vec<&'v Value> {
     let mut values = vec![root];
@@ -368,14 +384,17 @@ fn values_at<'v>(root: &'v Value, path: &str) -> Vec<&'v Value> {
     values
 }
 
-/// The plugin of 1a606706 fails on a list of objects or an answer that has a single unknown enum
-/// value.
-async fn assert_1a606706_knows_enum_values(scenario: &Scenario) {
+/// No test runs the plugins of 1a606706 and 675e2ee2. A single unknown enum value can make them
+/// fail on a list of objects or an answer.
+async fn assert_older_plugins_know_enum_values(scenario: &Scenario) {
     let objects = json!({
         "DLQReplay": scenario.replays().list(&Default::default()).await.expect("the DLQReplays").items,
         "ShareGroupDLQ": [scenario.dlqs().get(&scenario.name).await.expect("the queue")],
     });
-    for row in R1A606706.rows("fields.tsv") {
+    for row in [R1A606706, R675E2EE2]
+        .map(|release| release.rows("fields.tsv"))
+        .concat()
+    {
         let schema: Value = serde_json::from_str(&row[1]).expect("JSON");
         let Some(known) = schema["enum"].as_array() else {
             continue;
@@ -383,7 +402,7 @@ async fn assert_1a606706_knows_enum_values(scenario: &Scenario) {
         for value in values_at(&objects, &row[0].replacen('.', "[].", 1)) {
             assert!(
                 known.contains(value),
-                "1a606706 does not know {value} in {}",
+                "an older plugin does not know {value} in {}",
                 row[0]
             );
         }
@@ -427,13 +446,13 @@ async fn assert_1a606706_knows_enum_values(scenario: &Scenario) {
 #[tokio::test]
 async fn released_plugin_works_with_current_operator_for_a_share_group() {
     let plugin = cache("released").join("kubectl-redrive");
-    let scenario = assert_session_matches(R675E2EE2, plugin.clone(), "compat-old").await;
+    let scenario = assert_session_matches(C810515B, plugin.clone(), "compat-old").await;
 
     let reopened = Session::new(current_plugin(), &scenario.name)
         .run("reopen {queue} --reason again --yes")
         .await;
     assert!(reopened.status.success(), "{reopened:?}");
-    assert_1a606706_knows_enum_values(&scenario).await;
+    assert_older_plugins_know_enum_values(&scenario).await;
 
     let released = Session::new(plugin, &scenario.name);
     for (command, expected) in [
@@ -448,13 +467,13 @@ async fn released_plugin_works_with_current_operator_for_a_share_group() {
         assert!(output.status.success(), "{command}: {output:?}");
         assert_contains(&String::from_utf8_lossy(&output.stdout), &[expected]);
     }
-    assert_1a606706_knows_enum_values(&scenario).await;
+    assert_older_plugins_know_enum_values(&scenario).await;
 }
 
 #[tokio::test]
 async fn released_plugin_works_with_current_operator_for_a_consumer_group() {
     assert_session_matches(
-        CONSUMER_GROUP_675E2EE2,
+        CONSUMER_GROUP_C810515B,
         cache("released").join("kubectl-redrive"),
         "compat-old",
     )

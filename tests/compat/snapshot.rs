@@ -1,15 +1,15 @@
 //! Restores a fixture that has every record of its queue, so that the current operator finds what
 //! it would after an upgrade. Only IDs and times differ from the recording.
 
-use super::Release;
 use super::queue::Queue;
-use super::stored::{parse_objects, restore, restore_ledger, string_at, to_uuid};
+use super::stored::{parse_objects, restore, restore_ledger, restore_owner, string_at, to_uuid};
+use super::{CONSUMER_GROUP_C810515B, Release};
 use crate::install::chart::chart;
 use crate::support::{Clients, Cluster, Kafka, Operator, Scenario, accept, base64, until};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use jiff::{SignedDuration, Timestamp};
-use redrive::api::{DLQReplay, DlqRef, QueueKind, is_probe_denial, policy_probe};
+use redrive::api::{AUTO_REPLAY_RUN, DLQReplay, DlqRef, QueueKind, is_probe_denial, policy_probe};
 use redrive::kafka::admin::Admin;
 use regex::{Captures, Regex};
 use serde::Deserialize;
@@ -21,16 +21,22 @@ use sha2::{Digest, Sha256};
 #[serde(rename_all = "camelCase")]
 struct Recording {
     recorded_at: i64,
-    topics: Vec<Topic>,
+    topics: Vec<RecordedTopic>,
 }
 
 #[derive(Deserialize)]
-struct Topic {
+struct RecordedTopic {
     name: String,
     id: String,
     end: i64,
-    /// Whether the group read the topic. It had reached the end of each one.
+    /// Whether the group read the topic, in which case it had reached the end.
     subscribed: bool,
+}
+
+struct RecordAtOffset {
+    offset: i64,
+    /// In the form that the Java producer takes.
+    contents: Value,
 }
 
 pub struct Snapshot {
@@ -44,8 +50,8 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// Restores the topics, the ledger, the queue and its unfinished replays. Then starts the
-    /// current operator, with a consumer that accepts every new record.
+    /// Restores the topics, the ledger, the queue, its automatic runs and its unfinished replays.
+    /// Then starts the current operator, with a consumer that accepts every new record.
     pub async fn restore(release: Release) -> (Self, Queue) {
         let kafka = Kafka::shared().await;
         let recording: Recording = serde_json::from_str(&release.read("kafka.json")).expect("JSON");
@@ -64,6 +70,12 @@ impl Snapshot {
         snapshot
             .create_topics(kafka, &recording.topics, &old_queue)
             .await;
+        snapshot.create_objects().await;
+        if release.0 == CONSUMER_GROUP_C810515B.0 {
+            snapshot
+                .wait_until_queue_has_its_age(&recording, &old_queue)
+                .await;
+        }
         snapshot.restore_objects().await;
         restore_ledger(&Operator::ledger(name), 1, &snapshot.read("ledger.tsv")).await;
 
@@ -107,7 +119,7 @@ impl Snapshot {
         serde_json::from_str(&self.read("previews.json")).expect("JSON")
     }
 
-    async fn create_topics(&mut self, kafka: &Kafka, topics: &[Topic], old_queue: &Value) {
+    async fn create_topics(&mut self, kafka: &Kafka, topics: &[RecordedTopic], old_queue: &Value) {
         let ledger = Operator::ledger(&self.name);
         restore_ledger(&ledger, 1, "").await;
         self.add_topic_id(
@@ -141,18 +153,20 @@ impl Snapshot {
         self.ids.push([to_uuid(old), new.to_string()]);
     }
 
-    /// Returns the queue and the replays that had not finished.
+    /// Returns the queue, the automatic runs that it kept, and the replays that had not finished.
     fn live_objects(&self) -> Vec<Value> {
         let mut objects = parse_objects(&self.read("objects.json"));
         objects.retain(|object| {
-            object["kind"] != "DLQQuery" && object["status"]["completionTime"].is_null()
+            let is_automatic = object["metadata"]["labels"][AUTO_REPLAY_RUN].is_string();
+            let is_finished = object["status"]["completionTime"].is_string();
+            object["kind"] != "DLQQuery" && (is_automatic || !is_finished)
         });
         objects
     }
 
     /// An approval covers its object's UID, so each object is created before its status and
     /// annotations are known.
-    async fn restore_objects(&mut self) {
+    async fn create_objects(&mut self) {
         self.rehash("token", "tokenInput");
         for object in self.live_objects() {
             let mut bare = object.clone();
@@ -176,7 +190,21 @@ impl Snapshot {
             ]);
         }
         self.rehash("approvalId", "approvalInput");
+    }
 
+    /// The API server sets `creationTimestamp`, so a restored queue is newer than its dead letters.
+    /// If a script has copied some, the operator would then hold them all as `PredatesQueue`.
+    async fn wait_until_queue_has_its_age(&mut self, recording: &Recording, old_queue: &Value) {
+        let created: Timestamp = string_at(old_queue, "/metadata/creationTimestamp")
+            .parse()
+            .expect("a time");
+        let recorded_at = recording.recorded_at / 1000;
+        let queue_age = SignedDuration::from_secs(recorded_at - created.as_second());
+        tokio::time::sleep(queue_age.unsigned_abs()).await;
+        self.age = SignedDuration::from_secs(Timestamp::now().as_second() - recorded_at);
+    }
+
+    async fn restore_objects(&self) {
         let mut objects = self.live_objects();
         // The current operator has to arrive at these itself.
         for field in ["backlog", "conditions"] {
@@ -185,8 +213,17 @@ impl Snapshot {
                 .expect("a status")
                 .remove(field);
         }
+        for count in ["/status/autoReplay/waiting", "/status/autoReplay/parked"] {
+            if let Some(count) = objects[0].pointer_mut(count) {
+                *count = json!(0);
+            }
+        }
+
         for object in objects {
             restore(&self.name, &object).await;
+            if object["metadata"]["labels"][AUTO_REPLAY_RUN].is_string() {
+                restore_owner(&self.name, &object).await;
+            }
         }
     }
 
@@ -214,26 +251,26 @@ impl Snapshot {
 
     /// Writes each record at its original offset. A gap is a commit marker, so the records before
     /// it need a transaction.
-    async fn restore_records(&self, clients: &Clients, topic: &Topic) {
+    async fn restore_records(&self, clients: &Clients, topic: &RecordedTopic) {
         let mut records = Vec::new();
         for row in self.read("records.tsv").lines() {
             let cells: Vec<_> = row.split('\t').collect();
             if cells[0] == topic.name {
-                records.push((
-                    cells[1].parse::<i64>().expect("an offset"),
-                    encode_record(cells[2]),
-                ));
+                records.push(RecordAtOffset {
+                    offset: cells[1].parse().expect("an offset"),
+                    contents: encode_record(cells[2]),
+                });
             }
         }
 
-        for run in records.chunk_by(|(previous, _), (offset, _)| previous + 1 == *offset) {
-            let first = run[0].0;
+        for run in records.chunk_by(|previous, next| previous.offset + 1 == next.offset) {
+            let first = run[0].offset;
             let transaction = if first + run.len() as i64 == topic.end {
                 "none"
             } else {
                 "commit"
             };
-            let batch: Vec<_> = run.iter().map(|(_, record)| record).collect();
+            let batch: Vec<_> = run.iter().map(|record| &record.contents).collect();
             until_end(clients, &topic.name, first).await;
             clients
                 .request(
@@ -245,7 +282,7 @@ impl Snapshot {
         until_end(clients, &topic.name, topic.end).await;
     }
 
-    async fn start_consumer(&self, clients: &Clients, topics: &[Topic]) {
+    async fn start_consumer(&self, clients: &Clients, topics: &[RecordedTopic]) {
         let (seek, start) = match self.release.queue_kind() {
             QueueKind::ShareGroupDLQ => ("alterShareOffsets", "startShareConsumer"),
             QueueKind::ConsumerGroupDLQ => ("alterConsumerOffset", "startConsumer"),
@@ -264,8 +301,8 @@ impl Snapshot {
         clients.request(start, consumer).await;
     }
 
-    /// An approval counts only while these policies are in effect. They apply to this namespace
-    /// alone.
+    /// An approval counts only while these policies are in effect. The policies apply to this
+    /// namespace alone.
     async fn install_policies(&self) {
         let cluster = Cluster::shared().await;
         let values = format!(

@@ -1,12 +1,16 @@
-//! Every message keeps the state and history that 675e2ee2 gave it, and unfinished replays
-//! continue. fixtures/README.md says what happened to each offset.
+//! Every message keeps the state and history that 675e2ee2 or c810515b gave it, and unfinished
+//! replays continue. fixtures/README.md says what happened to each offset.
 
 use super::plugin::{Session, current_plugin};
 use super::queue::Queue;
 use super::snapshot::Snapshot;
 use super::stored::{assert_ledger_queries_match, ids_in, parse_objects, string_at};
-use super::{CONSUMER_GROUP_675E2EE2, R675E2EE2, Release, assert_preserved};
-use crate::support::{WAIT_TIMEOUT, message, reason, until};
+use super::{
+    C810515B, CONSUMER_GROUP_675E2EE2, CONSUMER_GROUP_C810515B, ORIGINALS, R675E2EE2, Release,
+    assert_preserved,
+};
+use crate::support::{Cluster, ConsumedRecord, WAIT_TIMEOUT, message, reason, until};
+use redrive::api::{ACCEPT_LEDGER, AUTO_REPLAY_RUN};
 use serde_json::{Value, json};
 use std::time::Instant;
 
@@ -15,6 +19,18 @@ fn lacks_count(recorded: &Value, printed: &Value) -> bool {
     ["open", "uncertain"]
         .iter()
         .any(|count| !recorded[count].is_null() && printed[count].is_null())
+}
+
+/// Converts a record to a line of sent.jsonl, which omits the header with the replay's UID.
+fn sent_line(record: &ConsumedRecord) -> Value {
+    let text = |bytes: &Option<Vec<u8>>| json!(bytes.as_deref().map(String::from_utf8_lossy));
+    let headers: Vec<_> = record
+        .headers
+        .iter()
+        .filter(|(name, _)| name != b"redrive.replay")
+        .map(|(name, value)| json!([String::from_utf8_lossy(name), text(value)]))
+        .collect();
+    json!({"key": text(&record.key), "value": text(&record.value), "headers": headers})
 }
 
 /// A queue of the fixture under the current operator and plugin.
@@ -131,20 +147,101 @@ impl Upgraded {
         self.assert_sends("paused", topic, "15-22").await;
     }
 
-    async fn start_previews(&mut self, topic: &str) {
+    async fn start_with_token(&mut self, preview: &str) {
         let previews = self.snapshot.previews();
+        let token = string_at(&previews[preview], "/token");
+        self.run(&format!("start {preview} --token {token}")).await;
+    }
+
+    async fn start_previews(&mut self, topic: &str) {
         for name in ["previewed", "reopening"] {
-            self.run(&format!(
-                "start {name} --token {}",
-                previews[name]["token"].as_str().expect("a token")
-            ))
-            .await;
+            self.start_with_token(name).await;
         }
         self.assert_sends("previewed", topic, "5,23-25").await;
         assert_eq!(
             self.queue.scenario.until_finished("reopening").await.0,
             "Reopened"
         );
+    }
+
+    fn recorded_queue(&self) -> Value {
+        parse_objects(&self.snapshot.read("objects.json")).remove(0)
+    }
+
+    /// Waits until automatic replay counts the waiting and parked messages as the release did.
+    async fn until_auto_replay_matches(&self) {
+        let recorded = self.recorded_queue()["status"]["autoReplay"].take();
+        let status = async || self.queue.object().await["status"]["autoReplay"].take();
+        let status = until("the release's counts", status, |status| {
+            ["waiting", "parked"]
+                .iter()
+                .all(|field| status[field] == recorded[field])
+        })
+        .await;
+        for field in ["lastRun", "holds"] {
+            assert_preserved(&recorded[field], &status[field], field);
+        }
+    }
+
+    /// Shortens the delay, and asserts that the run after the release's last one sends these dead
+    /// letters. Returns once only `still_open` messages are open.
+    async fn assert_next_run_sends(&self, ranges: &str, still_open: i64) {
+        let recorded = self.recorded_queue();
+        let last_run = string_at(&recorded, "/status/autoReplay/lastRun/name");
+        let (prefix, number) = last_run.rsplit_once('-').expect("a numbered name");
+        let number = number.parse::<u32>().expect("a number") + 1;
+        let next_run = format!("{prefix}-{number}");
+
+        self.queue
+            .patch(json!({"autoReplay": {"delay": "1s", "maxDelay": "2s"}}))
+            .await;
+        self.queue.until_backlog("notReplayed", still_open).await;
+        let scenario = &self.queue.scenario;
+        self.assert_sends(&next_run, &scenario.name, ranges).await;
+        let labels = json!(scenario.replay(&next_run).await.metadata.labels);
+        assert_eq!(labels[AUTO_REPLAY_RUN], number.to_string());
+    }
+
+    /// Asserts that the current operator has sent the records that the release sent from the same
+    /// state, and that the messages end in the same states.
+    async fn assert_continued_like_the_release(&mut self) {
+        let recorded = self.snapshot.read("sent.jsonl");
+        let expected: Vec<Value> = recorded
+            .lines()
+            .map(|line| serde_json::from_str(line).expect("JSON"))
+            .collect();
+        let source_row = format!("{}\t", self.queue.scenario.name);
+        let records = self.snapshot.read("records.tsv");
+        let restored = records
+            .lines()
+            .filter(|row| row.starts_with(&source_row))
+            .count();
+        let source = self.queue.source_records().await;
+        let sent: Vec<_> = source[restored..].iter().map(sent_line).collect();
+        assert_eq!(sent, expected);
+
+        self.assert_start_entries_match().await;
+        self.assert_answers_match("continued.tsv").await;
+    }
+
+    /// Sets the annotation that accepts a loss of ledger entries.
+    async fn accept_ledger(&self, value: &str) {
+        let name = &self.queue.scenario.name;
+        let annotation = format!("{ACCEPT_LEDGER}={value}");
+        let annotate = [
+            "-n",
+            name,
+            "annotate",
+            "--overwrite",
+            "cgdlq",
+            name,
+            &annotation,
+        ];
+        Cluster::shared()
+            .await
+            .kubectl(&annotate)
+            .await
+            .expect("the annotation is accepted");
     }
 
     /// Asserts that each continued replay has the release's token, spec digest and approver in the
@@ -259,4 +356,86 @@ async fn consumer_group_keeps_its_states_and_its_ledger_loss() {
     ]);
     assert_preserved(&holds, &status["holds"], "holds");
     upgraded.assert_answers_match("continued.tsv").await;
+}
+
+#[tokio::test]
+async fn share_group_keeps_its_mask_patterns_and_automatic_runs() {
+    let mut upgraded = Upgraded::start(C810515B).await;
+    upgraded.until_auto_replay_matches().await;
+
+    // answers.tsv has the masked form of these messages.
+    for (message, secrets) in [
+        ("0@12", ["5555555555554444", "kim@shop.example"]),
+        (
+            "0@13",
+            ["4111 1111 1111 1111", "jo.doe+pay@mail.shop.example"],
+        ),
+        ("0@14", ["4111111111111111", "jo@shop.example"]),
+    ] {
+        let command = format!("message {{queue}} {message}");
+        let masked = upgraded.run(&command).await.to_string();
+        let unmasked = upgraded
+            .run(&format!("{command} --unmask --reason PAY-1"))
+            .await
+            .to_string();
+        for secret in secrets {
+            assert!(!masked.contains(secret), "{secret} is in {masked}");
+            assert!(unmasked.contains(secret), "{secret} is not in {unmasked}");
+        }
+    }
+
+    upgraded.start_with_token("previewed").await;
+    upgraded
+        .assert_sends("previewed", "stored-masks", "12-13")
+        .await;
+    // The parked message stays open.
+    upgraded.assert_next_run_sends("11,14-16", 1).await;
+    upgraded.assert_continued_like_the_release().await;
+}
+
+#[tokio::test]
+async fn consumer_group_keeps_its_evidence_and_automatic_runs() {
+    let mut upgraded = Upgraded::start(CONSUMER_GROUP_C810515B).await;
+    upgraded.until_auto_replay_matches().await;
+
+    // The restored ledger has lost nothing itself, so only its `loss` entry can demand this value.
+    let recorded = upgraded.recorded_queue();
+    let accepted = recorded["metadata"]["annotations"][ACCEPT_LEDGER]
+        .as_str()
+        .expect("a value");
+    upgraded.accept_ledger("other").await;
+    let lost = upgraded
+        .queue
+        .until_condition("Degraded", "LedgerLost")
+        .await;
+    assert!(lost.contains(accepted), "{lost}");
+    upgraded.accept_ledger(accepted).await;
+    upgraded.queue.until_condition("Replayable", "True").await;
+    upgraded.queue.until_backlog("notReplayed", 8).await;
+
+    upgraded.start_with_token("previewed").await;
+    upgraded
+        .assert_sends("previewed", "stored-history", "19")
+        .await;
+    // Two messages are held, one is parked, and two are unconfirmed.
+    upgraded.assert_next_run_sends("15,18", 5).await;
+    upgraded.assert_continued_like_the_release().await;
+}
+
+#[tokio::test]
+async fn paused_replay_and_preview_keep_their_originals() {
+    let source = "stored-originals";
+    let mut upgraded = Upgraded::start(ORIGINALS).await;
+
+    let scenario = &upgraded.queue.scenario;
+    scenario
+        .patch_replay(
+            "paused",
+            json!({"suspend": false, "messagesPerSecond": 1000}),
+        )
+        .await;
+    upgraded.assert_sends("paused", source, "5-12").await;
+    upgraded.start_with_token("previewed").await;
+    upgraded.assert_sends("previewed", source, "13-15,20").await;
+    upgraded.assert_continued_like_the_release().await;
 }

@@ -4,8 +4,8 @@
 use super::plugin::until_names_appear;
 use super::queue::{Queue, order};
 use super::{
-    AUTOMATIC, C4CC839, CONSUMER_GROUP, CONSUMER_GROUP_675E2EE2, EDITS, EXPIRED, FE5CB2A,
-    R1A606706, R675E2EE2, RELEASES, Release, assert_preserved,
+    AUTOMATIC, C4CC839, CONSUMER_GROUP, CONSUMER_GROUP_675E2EE2, CONSUMER_GROUP_C810515B, EDITS,
+    EXPIRED, FE5CB2A, ORIGINALS, R1A606706, R675E2EE2, RELEASES, Release, assert_preserved,
 };
 use crate::query::{round_trip, run_query};
 use crate::support::{
@@ -21,7 +21,7 @@ use redrive::api::{
 use redrive::kafka::TopicId;
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
-use redrive::ledger::{Follower, History, Ledger, LedgerSpec, Rewinds};
+use redrive::ledger::{Copied, Evidence, Follower, History, Ledger, LedgerSpec, Rewinds};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -88,6 +88,27 @@ pub async fn restore(namespace: &str, object: &Value) -> Value {
     )
 }
 
+/// Gives a restored automatic run its owner, by which the operator recognizes it.
+pub async fn restore_owner(namespace: &str, run: &Value) {
+    let owners = json!({"metadata": {"ownerReferences": run["metadata"]["ownerReferences"]}});
+    let name = string_at(run, "/metadata/name");
+    let patch = [
+        "-n",
+        namespace,
+        "patch",
+        "dlqreplay",
+        name,
+        "--type=merge",
+        "-p",
+        &owners.to_string(),
+    ];
+    Cluster::shared()
+        .await
+        .kubectl(&patch)
+        .await
+        .expect("the owner is accepted");
+}
+
 /// Writes each row of ledger.tsv to its original partition, modulo `partitions`.
 pub async fn restore_ledger(topic: &str, partitions: i32, rows: &str) -> Ledger {
     let kafka = Kafka::shared().await;
@@ -149,6 +170,8 @@ async fn objects_round_trip_without_loss() {
         EDITS,
         EXPIRED,
         CONSUMER_GROUP_675E2EE2,
+        CONSUMER_GROUP_C810515B,
+        ORIGINALS,
     ]) {
         let namespace = release.name("released-objects");
         Cluster::shared().await.create_namespace(&namespace).await;
@@ -437,6 +460,64 @@ async fn entries_in_format_3_are_read_without_loss() {
                 .iter()
                 .any(|entry| entry.pointer(needs_format_3).is_some()),
             "no entry has {needs_format_3}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn entries_in_format_4_are_read_without_loss() {
+    let mut entries = Vec::new();
+    for release in [CONSUMER_GROUP_C810515B, ORIGINALS] {
+        let (_, history) = read_ledger(release, "released-format-4").await;
+        let mut copied = Copied::default();
+        for row in release.rows("ledger.tsv") {
+            let record: Value = serde_json::from_str(&row[2]).expect("JSON");
+            if record["v"] != 4 {
+                continue;
+            }
+            let kind = string_at(&record, "/kind");
+            let read = match kind {
+                "loss" => json!(history.loss),
+                "start" => {
+                    let replay = history.started(string_at(&record, "/entry/uid"));
+                    json!(replay.expect("the replay").start())
+                }
+                "evidence" => {
+                    // The history keeps only the union of the evidence. The fixture's rewinds are
+                    // equal, so each must equal that union.
+                    let mut entry: Evidence =
+                        serde_json::from_value(record["entry"].clone()).expect("an evidence entry");
+                    copied.add(&entry.copied);
+                    if entry.rewind.is_some() {
+                        let rewinds = &history.rewinds[entry.group.as_str()];
+                        entry.rewind = rewinds.missing_from(&Default::default()).into_iter().next();
+                    }
+                    json!(entry)
+                }
+                _ => panic!("{} was not read", row[1]),
+            };
+            assert_preserved(
+                &expand_offset_sets(&record["entry"]),
+                &expand_offset_sets(&read),
+                &row[1],
+            );
+            entries.push(json!({kind: read}));
+        }
+        assert_eq!(*history.copied, copied, "{release:?}");
+    }
+
+    for needs_format_4 in [
+        "/evidence/rewind",
+        "/evidence/copied/closed",
+        "/evidence/copied/doubted",
+        "/loss/accept_with",
+        "/start/originals",
+    ] {
+        assert!(
+            entries
+                .iter()
+                .any(|entry| entry.pointer(needs_format_4).is_some()),
+            "no entry has {needs_format_4}"
         );
     }
 }
@@ -783,23 +864,7 @@ async fn automatic_replay_continues_and_skips_parked_messages() {
         string_at(&old_queue, "/status/autoReplay/lastRun/name"),
     );
     let new_run = restore(&name, &old_run).await;
-    let owners = json!({"metadata": {"ownerReferences": old_run["metadata"]["ownerReferences"]}})
-        .to_string();
-    let patch = [
-        "-n",
-        &name,
-        "patch",
-        "dlqreplay",
-        string_at(&old_run, "/metadata/name"),
-        "--type=merge",
-        "-p",
-        &owners,
-    ];
-    Cluster::shared()
-        .await
-        .kubectl(&patch)
-        .await
-        .expect("the owner is accepted");
+    restore_owner(&name, &old_run).await;
     restored
         .ids
         .push([&old_run, &new_run].map(|run| string_at(run, "/metadata/uid").to_owned()));
