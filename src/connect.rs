@@ -1,4 +1,5 @@
 //! Turns `spec.kafka` into a Kafka client, using Secrets, service bindings and Strimzi resources.
+//! [`strimzi`] also has the client for that cluster's `KafkaTopic` resources.
 
 pub mod error;
 mod references;

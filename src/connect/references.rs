@@ -1,9 +1,9 @@
 //! Gives the core the Secrets and ConfigMaps that a queue's spec names.
 
+use super::strimzi::client::KafkaTopicLookup;
+use super::strimzi::search::{KafkaTopicFinder, Search};
 use super::{ConnectError, ConnectionResolver};
 use crate::api::{Kafka, SchemaRegistry};
-use crate::controllers::queue::common::strimzi::client::KafkaTopicLookup;
-use crate::controllers::queue::common::strimzi::search::{KafkaTopicFinder, Search};
 use crate::kafka::settings::Settings;
 use crate::runtime::object;
 use futures::future::BoxFuture;

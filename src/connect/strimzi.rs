@@ -1,4 +1,11 @@
 //! Resolves a Strimzi `Kafka` resource to a listener's address and the certificates to trust there.
+//!
+//! The child modules find, read and write the `KafkaTopic` resources through which Strimzi's Topic
+//! Operator manages topics.
+
+pub mod client;
+pub mod kafka_topic;
+pub mod search;
 
 use super::error::ConnectError;
 use crate::api::StrimziCluster;

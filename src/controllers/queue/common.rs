@@ -5,7 +5,6 @@ pub mod observe;
 pub mod plan;
 pub mod replay_topic;
 pub mod status;
-pub mod strimzi;
 
 use std::time::Duration;
 

@@ -42,13 +42,13 @@ use crate::api::{
     AutoReplayStatus, Backlog, BrokerStatus, Provisioner, QueueKind, ReplayTopicStatus,
     ShareGroupDLQ, SourceStatus, TopicStatus,
 };
+use crate::connect::strimzi::kafka_topic::DesiredKafkaTopic;
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::identity::{
     accepted_ledger, check_cluster_id, previous_status,
 };
 use crate::controllers::queue::common::plan::{backlog, replayable, schemas, source_ids};
 use crate::controllers::queue::common::replay_topic;
-use crate::controllers::queue::common::strimzi::kafka_topic::DesiredKafkaTopic;
 use crate::kafka::admin::{ConfigChange, NewTopic, TopicLookup};
 use crate::kafka::{TopicId, parse_topic_id, topic_id_text};
 use redrive_core::queue::loss::{LossCause, MIN_SHARE_VERSION};

@@ -1,6 +1,6 @@
 //! The errors from executing a plan.
 
-use crate::controllers::queue::common::strimzi::client::KafkaTopicError;
+use crate::connect::strimzi::client::KafkaTopicError;
 use crate::kafka::TopicId;
 use crate::kafka::admin::AdminError;
 use thiserror::Error;

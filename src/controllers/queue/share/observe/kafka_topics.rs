@@ -3,9 +3,9 @@
 
 use super::snapshot::{KafkaObservation, ShareQueueObservation};
 use crate::api::{Provisioner, ShareGroupDLQ, conditions};
+use crate::connect::strimzi::client::KafkaTopicLookup;
+use crate::connect::strimzi::search::{KafkaTopicFinder, Search};
 use crate::controllers::context::Context;
-use crate::controllers::queue::common::strimzi::client::KafkaTopicLookup;
-use crate::controllers::queue::common::strimzi::search::{KafkaTopicFinder, Search};
 use crate::controllers::queue::share::plan;
 use kube::ResourceExt;
 use std::time::Instant;

@@ -3,11 +3,11 @@
 use super::cluster::ClusterInfo;
 use super::related_objects::Relation;
 use crate::connect::ConnectError;
+use crate::connect::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
+use crate::connect::strimzi::kafka_topic::KafkaTopic;
 use crate::controllers::queue::common::observe::snapshot::{
     BacklogStats, Denials, Ownership, QueueState,
 };
-use crate::controllers::queue::common::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
-use crate::controllers::queue::common::strimzi::kafka_topic::KafkaTopic;
 use crate::controllers::queue::share::plan::Restores;
 use crate::kafka::TopicId;
 use crate::kafka::admin::{AdminError, BrokerError, Configs, TopicLookup};

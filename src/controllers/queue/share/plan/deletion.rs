@@ -7,7 +7,7 @@ use super::{
 use crate::api::{
     DeletionPolicy, FIELD_MANAGER_FLAG, ORPHAN, ShareGroupDLQ, TopicOrigin, conditions,
 };
-use crate::controllers::queue::common::strimzi::client::KafkaTopicLookup;
+use crate::connect::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::share::observe::related_objects::Relation;
 use crate::controllers::queue::share::observe::snapshot::{
     KafkaObservation, KafkaState, ShareQueueObservation,

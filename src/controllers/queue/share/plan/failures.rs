@@ -1,8 +1,8 @@
 //! Reports an action that failed in the check that it concerns.
 
 use super::{Action, Check, Checks, Reason};
+use crate::connect::strimzi::client::KafkaTopicError;
 use crate::controllers::queue::common::plan::checks::reason_for;
-use crate::controllers::queue::common::strimzi::client::KafkaTopicError;
 use crate::controllers::queue::share::apply::error::ApplyError;
 use crate::kafka::admin::AdminError;
 

@@ -4,7 +4,7 @@
 
 use super::{Action, Check, Checks, Reason};
 use crate::api::{Condition, Provisioner, ShareGroupDLQ, conditions};
-use crate::controllers::queue::common::strimzi::client::KafkaTopicLookup;
+use crate::connect::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::kafka::admin::ConfigChange;
 use crate::kafka::config;

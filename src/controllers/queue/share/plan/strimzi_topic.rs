@@ -16,10 +16,8 @@ use super::topic::{
 };
 use super::{Action, Check, Reason, limits, losses};
 use crate::api::{CreatePolicy, ShareGroupDLQ, StrimziCluster, conditions};
-use crate::controllers::queue::common::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
-use crate::controllers::queue::common::strimzi::kafka_topic::{
-    DesiredKafkaTopic, KafkaTopic, belongs_to, name_for,
-};
+use crate::connect::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
+use crate::connect::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic, belongs_to, name_for};
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::kafka::admin::{ConfigChange, ConfigEntry, ConfigSource, Configs, Topic, TopicLookup};
 use crate::kafka::config;

@@ -4,8 +4,8 @@
 use super::config_values::{self, changes, format_changes};
 use super::{Action, Check, Hold, Reason, StatusUpdate, limits, losses, reverts, topic_name};
 use crate::api::{CreatePolicy, Provisioner, ShareGroupDLQ, TopicOrigin, TopicStatus, conditions};
+use crate::connect::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::common::observe::snapshot::Ownership;
-use crate::controllers::queue::common::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::share::observe::related_objects::Relation;
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::kafka::admin::{ConfigChange, ConfigNames, NewTopic, Topic, TopicLookup, shell_quote};

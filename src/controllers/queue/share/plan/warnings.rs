@@ -3,11 +3,11 @@
 
 use super::{Reason, Warning, cycle, limits, losses, replicas, unlisted_group};
 use crate::api::{Backlog, ShareGroupDLQ};
+use crate::connect::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::common::plan::identity::{
     ledger_hidden, ledger_lost, ledger_unreadable,
 };
 use crate::controllers::queue::common::plan::{expiry, masks, replayable, schemas, uncounted};
-use crate::controllers::queue::common::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::share::observe::related_objects::Relation;
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::kafka::config;

@@ -1,7 +1,7 @@
 use super::*;
 use crate::api::{BrokerStatus, TopicStatus};
+use crate::connect::strimzi::kafka_topic::KafkaTopic;
 use crate::controllers::queue::common::observe::snapshot::Ownership;
-use crate::controllers::queue::common::strimzi::kafka_topic::KafkaTopic;
 use crate::controllers::queue::share::observe::snapshot::TopicUsers;
 use crate::controllers::queue::share::plan::{self, fixtures};
 use std::sync::Arc;
@@ -348,7 +348,7 @@ fn blocked_deletion_reports_cause_and_remedy() {
             |_, observed| {
                 let name = "dlq.orders".into();
                 let reason = "forbidden".into();
-                let denied = crate::controllers::queue::common::strimzi::client::KafkaTopicError::Forbidden {
+                let denied = crate::connect::strimzi::client::KafkaTopicError::Forbidden {
                     verb: "get",
                     name,
                     reason,

@@ -1,7 +1,7 @@
 //! Explains why Redrive leaves a topic alone that a KafkaTopic manages or may manage, and what the
 //! user can do instead.
 
-use crate::controllers::queue::common::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic};
+use crate::connect::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic};
 use crate::controllers::queue::share::observe::snapshot::KafkaState;
 use crate::controllers::queue::share::plan::topic::{deviation, enables_dlq};
 use crate::controllers::queue::share::plan::{Action, Check, Reason, format_changes};

@@ -3,7 +3,7 @@
 
 use crate::api::conditions::{self, ConditionStatus};
 use crate::api::{DlqReason as Reason, ShareGroupDLQ};
-use crate::controllers::queue::common::strimzi::kafka_topic::{KafkaTopic, OperatorStatus};
+use crate::connect::strimzi::kafka_topic::{KafkaTopic, OperatorStatus};
 use crate::controllers::queue::share::plan::Check;
 
 /// How long the Topic Operator may take to report on a change. It watches KafkaTopics and usually

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::api::{StrimziCluster, TopicStatus};
-use crate::controllers::queue::common::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
-use crate::controllers::queue::common::strimzi::kafka_topic::{KafkaTopic, OperatorStatus};
+use crate::connect::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
+use crate::connect::strimzi::kafka_topic::{KafkaTopic, OperatorStatus};
 
 /// Selects the KafkaTopic provisioner. The topic is healthy, but no KafkaTopic exists.
 fn use_strimzi(object: &mut ShareGroupDLQ, kafka: &mut KafkaState) {

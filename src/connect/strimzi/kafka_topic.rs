@@ -1,8 +1,8 @@
 //! Parses and builds the parts of a Strimzi `KafkaTopic` that Redrive uses. This module does no
 //! I/O.
 
+use super::GROUP;
 use crate::api::StrimziCluster;
-use crate::connect::strimzi::GROUP;
 use crate::kafka::admin::ConfigChange;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use kube::ResourceExt;
