@@ -141,11 +141,12 @@ impl Format {
     pub fn assumed_topic(&self) -> Option<&str> {
         let mapping = &self.0.as_ref()?.mapping;
         let topic = mapping.topic.as_ref()?;
-        topic
-            .value
-            .as_deref()
-            .filter(|_| mapping.offset.is_none() || mapping.position_optional)
-            .or(topic.default.as_deref())
+
+        let may_lack_position = mapping.offset.is_none() || mapping.position_optional;
+        match &topic.value {
+            Some(value) if may_lack_position => Some(value),
+            _ => topic.default.as_deref(),
+        }
     }
 
     /// Whether copies are trusted although they may lack the original's headers.

@@ -76,11 +76,9 @@ impl AttemptTally {
             self.failures.push(Failure::new(message, candidate));
         } else {
             keep_oldest(&mut self.oldest_other, message.first_failed_at());
-            self.others.extend(
-                candidate
-                    .is_tracked
-                    .then(|| Failure::new(message, candidate)),
-            );
+            if candidate.is_tracked {
+                self.others.push(Failure::new(message, candidate));
+            }
         }
     }
 

@@ -101,17 +101,18 @@ pub async fn is_redelivered(
 }
 
 fn scope_of_preview<'a>(job: &'a Job, queue: &'a Queue) -> Scope<'a> {
+    let copies_to = if job.start.is_settled_by_own_group() {
+        None
+    } else {
+        job.start.destination.topic.as_deref()
+    };
     let send = SendOptions {
         replay: &job.route.provenance.replay,
         routing: Routing::default(),
-        copies_to: job
-            .start
-            .destination
-            .topic
-            .as_deref()
-            .filter(|_| !job.start.is_settled_by_own_group()),
+        copies_to,
         forwards_error_headers: false,
     };
+
     Scope {
         trusted_sources: &job.trusted_sources,
         send: Some(send),

@@ -242,9 +242,14 @@ impl ActiveSteps {
             .commit_rule()
             .map_or(0, |rule| i64::from(rule.interval_seconds) * 1000);
         let recently = (job.policy.step_timeout / 2).max(interval + interval / 4);
-        let is_only_cause =
-            !self.last_sample.group.empty && !self.settlement.cause.invalidates_offsets();
-        self.lag_meter.lag(recently).filter(|_| is_only_cause)
+
+        let has_other_cause =
+            self.last_sample.group.empty || self.settlement.cause.invalidates_offsets();
+        if has_other_cause {
+            None
+        } else {
+            self.lag_meter.lag(recently)
+        }
     }
 
     pub fn counts(&self, job: &Job) -> StepCounts {

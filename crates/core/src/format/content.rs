@@ -25,11 +25,11 @@ impl ContentHash {
         } else {
             None
         };
-        Self(
-            by_value
-                .filter(|_| json.peek().is_none())
-                .unwrap_or_else(|| hash(bytes)),
-        )
+
+        match by_value {
+            Some(by_value) if json.peek().is_none() => Self(by_value),
+            _ => Self(hash(bytes)),
+        }
     }
 
     /// A tombstone has only its key.
@@ -62,7 +62,12 @@ struct Json<'a>(&'a [u8]);
 
 impl<'a> Json<'a> {
     fn value(&mut self, depth: usize) -> Option<u64> {
-        match self.peek().filter(|_| depth < MAX_DEPTH)? {
+        let first = self.peek()?;
+        if depth >= MAX_DEPTH {
+            return None;
+        }
+
+        match first {
             b'{' => self.object(depth + 1),
             b'[' => self.array(depth + 1),
             b'"' => self.string(),

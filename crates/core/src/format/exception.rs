@@ -115,7 +115,11 @@ pub fn class_name(text: &[u8]) -> Option<&str> {
     let is_class = text.len() <= MAX_CLASS_BYTES
         && text.first()?.is_ascii_alphabetic()
         && text.iter().all(is_legal);
-    str::from_utf8(text).ok().filter(|_| is_class)
+    if is_class {
+        str::from_utf8(text).ok()
+    } else {
+        None
+    }
 }
 
 /// Tells `SocketTimeout` and `shop.Declined` from the words of a message, such as `Timeout` and

@@ -222,9 +222,11 @@ fn verified<'s>(
     if let Some(Carrier::Field(field)) = &carrier {
         draft.envelope.value = Some(field.clone());
     }
-    draft.envelope.key = key_field(&context, &pairs).filter(|_| draft.envelope.value.is_some());
-    draft.envelope.headers =
-        headers_field(&context, &pairs).filter(|_| draft.envelope.value.is_some());
+    if draft.envelope.value.is_some() {
+        draft.envelope.key = key_field(&context, &pairs);
+        draft.envelope.headers = headers_field(&context, &pairs);
+    }
+
     draft.set_owner(&context, samples, group.id);
     errors::add(&mut draft, &context, samples);
     draft.set_stripped(&context, &pairs);
@@ -475,7 +477,14 @@ fn key_field(context: &[Place], pairs: &[Pair<'_>]) -> Option<EnvelopeField> {
 }
 
 fn headers_field(context: &[Place], pairs: &[Pair<'_>]) -> Option<String> {
-    let parents = context.iter().filter_map(|place| {
+    let has_any = pairs
+        .iter()
+        .any(|(_, original)| own_headers(&original.record).next().is_some());
+    if !has_any {
+        return None;
+    }
+
+    let mut parents = context.iter().filter_map(|place| {
         let name = place.name();
         let end = name.to_ascii_lowercase().find("headers.")? + "headers".len();
         matches!(place, Place::Path(_)).then(|| &name[..end])
@@ -492,10 +501,8 @@ fn headers_field(context: &[Place], pairs: &[Pair<'_>]) -> Option<String> {
             })
         })
     };
-    let has_any = pairs
-        .iter()
-        .any(|(_, original)| own_headers(&original.record).next().is_some());
-    parents.filter(|_| has_any).find(has_all).map(str::to_owned)
+
+    parents.find(has_all).map(str::to_owned)
 }
 
 fn own_headers(record: &Record) -> impl Iterator<Item = Header<'_>> {

@@ -152,15 +152,15 @@ impl MappedFormat {
 
     pub fn parse(&self, record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
         let headers = self.headers(record);
-        let payload = self
-            .mapping
-            .envelope
-            .as_ref()
-            .and_then(|_| Payload::of(record))
-            .unwrap_or(Payload::Intact);
+        let payload = if self.mapping.envelope.is_some() {
+            Payload::of(record).unwrap_or(Payload::Intact)
+        } else {
+            Payload::Intact
+        };
         if payload == Payload::NotAnEnvelope {
             return Err(ParseDeadLetterError::NotAnEnvelope);
         }
+
         let source = match self.position(&headers)? {
             Some(position) => Source::Known(position),
             None if payload == Payload::Missing => {
@@ -294,7 +294,11 @@ impl MappedFormat {
     /// Without an owner, the source topic tells apart the applications that share a dead-letter
     /// topic.
     fn reader_of_other_topic(&self, headers: &NewestFirst<'_>, source: &Source) -> Option<String> {
-        let topic = source.topic().filter(|_| !self.declared.is_empty())?;
+        if self.declared.is_empty() {
+            return None;
+        }
+
+        let topic = source.topic()?;
         let has_owner = self
             .mapping
             .owner
@@ -311,6 +315,7 @@ impl MappedFormat {
                 .replay_topic
                 .as_ref()
                 .is_some_and(|replay_topic| replay_topic.matches(topic));
+
         (!has_owner && !is_own).then(|| super::reader_of(topic))
     }
 
@@ -330,10 +335,11 @@ impl MappedFormat {
             };
         }
         let is_connect = self.name == DeadLetterFormat::Connect;
-        let expected = group
-            .strip_prefix("connect-")
-            .filter(|_| is_connect)
-            .unwrap_or(group);
+        let expected = match group.strip_prefix("connect-") {
+            Some(connector) if is_connect => connector,
+            _ => group,
+        };
+
         if name == expected.as_bytes() {
             Answer::Yes
         } else if alias == Some(name) && !is_connect {

@@ -164,10 +164,10 @@ impl Redeliveries {
         origin: Position<'_>,
         id: DeadLetterId,
     ) -> Option<Redelivery> {
-        self.rewind_over(source, id).or_else(|| {
-            self.rewind_over(origin, id)
-                .filter(|_| origin.partition() != source.partition())
-        })
+        match self.rewind_over(source, id) {
+            None if origin.partition() != source.partition() => self.rewind_over(origin, id),
+            over_source => over_source,
+        }
     }
 
     /// A record without a topic ID never counts as having failed since. Its later failure is

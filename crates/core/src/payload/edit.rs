@@ -438,14 +438,16 @@ impl Editor {
         if matches!(self.value, ValueChange::Keep | ValueChange::Unavailable) {
             return Ok(Decoder::default());
         }
+
         let mut values = Vec::with_capacity(editables.len());
         for editable in editables {
-            let record = RecordRef::new(&editable.topic, &editable.record);
-            values.push(RecordRef {
-                key: record.key.filter(|_| !self.masks.is_empty()),
-                ..record
-            });
+            let mut record = RecordRef::new(&editable.topic, &editable.record);
+            if self.masks.is_empty() {
+                record.key = None;
+            }
+            values.push(record);
         }
+
         payloads.decoder(values).await
     }
 }

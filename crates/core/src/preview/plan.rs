@@ -56,10 +56,12 @@ pub fn plan(
     let settling = settling_group
         .as_ref()
         .and_then(|group| observed.groups.get(group));
-    let application = observed
-        .application
-        .as_ref()
-        .filter(|_| settling_group.as_deref() == Some(request.group));
+    let application = if settling_group.as_deref() == Some(request.group) {
+        observed.application.as_ref()
+    } else {
+        None
+    };
+
     let mut policy = policy(
         request.spec,
         settling.map(|group| &group.configs),

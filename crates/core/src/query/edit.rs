@@ -5,7 +5,6 @@ use crate::api::clip;
 use crate::api::dlq_query::{Change, Content, Draft, EditDiff};
 use crate::kafka::record::{Header, Headers, Record};
 use crate::payload::edit::{Applied, EditFailure, Editable, Editor};
-use crate::payload::schemas::PayloadError;
 use crate::scan::scanner::incremental::ResolvedMessage;
 use redrive_payload::edit::{self, DiffLimits};
 use redrive_payload::{DecodedMessage, HIDDEN, MaskedRecord, Masks, Value, quote};
@@ -111,11 +110,10 @@ pub fn diff(
 
 /// Without its schema, a sound record looks undecodable.
 fn explain(failure: &edit::Failure, decoding: &Decoding) -> String {
-    let outage = decoding
-        .failure
-        .as_ref()
-        .filter(|_| matches!(failure.cause, edit::Cause::Undecodable(_)));
-    outage.map_or_else(|| failure.detail(), PayloadError::cause)
+    match &decoding.failure {
+        Some(outage) if matches!(failure.cause, edit::Cause::Undecodable(_)) => outage.cause(),
+        _ => failure.detail(),
+    }
 }
 
 /// Compares the fields if it can. Otherwise, or if only the layout or encoding has changed, it

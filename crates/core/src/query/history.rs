@@ -89,10 +89,11 @@ pub async fn read(
 
 /// Returns the send or the dismissal that closed a message.
 pub fn closed_by(past: &Past, message: &Message) -> Option<HistoryEntry> {
-    let closing = message
-        .action
-        .as_ref()
-        .filter(|_| matches!(message.state, State::Sent | State::Dismissed))?;
+    if !matches!(message.state, State::Sent | State::Dismissed) {
+        return None;
+    }
+
+    let closing = message.action.as_ref()?;
     let own =
         PartitionSets::from_pairs([(message.dead_letter.partition, message.dead_letter.offset)]);
     action(
@@ -155,6 +156,7 @@ fn action(
     if names(&replay.reopened, dead_letters, origin) {
         return Some((HistoryEntry::Reopened(request(replay.start())), None));
     }
+
     for sent in moves(replay) {
         let known = dead_letters.get(&sent.dlq_partition);
         let by_dead_letter = known.and_then(|known| {
@@ -162,7 +164,13 @@ fn action(
                 .iter()
                 .find(|offset| sent.dlq_offsets.contains(*offset))
         });
-        let by_origin = || sent.dead_letter_of(origin).filter(|_| !origin.id.is_nil());
+        let by_origin = || {
+            if origin.id.is_nil() {
+                None
+            } else {
+                sent.dead_letter_of(origin)
+            }
+        };
         let Some(offset) = by_dead_letter.or_else(by_origin) else {
             continue;
         };
@@ -173,6 +181,7 @@ fn action(
         });
         return Some(send(replay, (sent.dlq_partition, offset), target));
     }
+
     let unlocated = replay
         .uncertain
         .iter()

@@ -118,13 +118,13 @@ async fn sample(queue: &Queue, seen: &mut Seen) -> Result<(), ScanError> {
                 record.value.as_deref(),
                 headers,
             );
-            let Some(masked) = queue
-                .masks
-                .apply(&message)
-                .filter(|_| message.value().value.is_ok())
-            else {
+            let Some(masked) = queue.masks.apply(&message) else {
                 continue;
             };
+            if message.value().value.is_err() {
+                continue;
+            }
+
             seen.has_records = true;
             seen.is_matched
                 .iter_mut()

@@ -73,14 +73,15 @@ impl Size {
     fn new(spans: &[Span], order: Order) -> Self {
         let offsets = length(spans) as usize;
         // A merge by time holds a response of every partition before it returns anything.
-        let merged: BTreeSet<_> = spans
-            .iter()
-            .filter(|_| order == Order::ByTime)
-            .map(|span| span.partition)
-            .collect();
+        let merged: BTreeSet<_> = if order == Order::ByTime {
+            spans.iter().map(|span| span.partition).collect()
+        } else {
+            BTreeSet::new()
+        };
         let reserved = offsets
             .saturating_mul(ASSUMED_BYTES_PER_OFFSET)
             .max(merged.len() * RESPONSE_BYTES);
+
         Self {
             offsets,
             reserved: reserved.clamp(SMALL_JOB, MAX_BYTES),

@@ -151,12 +151,11 @@ impl<'a> Classifier<'a> {
         let mut names = BTreeSet::new();
         for source in dead_letters.iter().map(|dead_letter| &dead_letter.source) {
             names.insert(source.record().topic.as_str());
-            names.extend(
-                source
-                    .topic()
-                    .filter(|_| source.is_found() || !source.is_known()),
-            );
+            if source.is_found() || !source.is_known() {
+                names.extend(source.topic());
+            }
         }
+
         let mut new_topics: BTreeSet<_> = names
             .into_iter()
             .filter(|name| !self.topics.contains_key(*name))
@@ -336,10 +335,11 @@ fn any_source(dead_letter: &DeadLetter) -> Position<'_> {
 fn advance_log_starts(topic: &mut TopicInfo, latest: &TopicInfo) {
     let is_same_topic = topic.found().map(|found| found.id) == latest.found().map(|found| found.id);
     for (partition, range) in &mut topic.log_ranges {
-        let latest = latest.log_ranges.get(partition).filter(|_| is_same_topic);
-        range.start = latest
-            .map_or(range.end, |latest| latest.start.min(range.end))
-            .max(range.start);
+        let start = match latest.log_ranges.get(partition) {
+            Some(latest) if is_same_topic => latest.start.min(range.end),
+            _ => range.end,
+        };
+        range.start = start.max(range.start);
     }
 }
 

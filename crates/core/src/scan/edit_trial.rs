@@ -141,14 +141,15 @@ impl EditTrial {
             (PayloadSource::Embedded, _, Some(embedded)) => Ok(embedded),
             _ => return,
         };
-        let replayed = message
-            .replayed
-            .as_ref()
-            .filter(|_| message.is_source_current);
+
+        let replay = match &message.replayed {
+            Some(replayed) if message.is_source_current => Some(replayed.replay.clone()),
+            _ => None,
+        };
         self.selected.push(Selected {
             dead_letter: (message.dead_letter.partition, message.dead_letter.offset),
             topic: message.main_topic().to_owned(),
-            replay: replayed.map(|replayed| replayed.replay.clone()),
+            replay,
             record,
         });
     }

@@ -96,13 +96,11 @@ impl Search<'_> {
     fn rule(self, name: &str, topic: &TopicInfo, format: &Format) -> Option<SupersededBy> {
         match self {
             Self::Full => Some(SupersededBy::AnyRecord),
+            Self::Quick(names) | Self::Automatic(names) if !names.contains(name) => None,
             // A sink may update rows from any topic. A user can tell, so a preview counts every
             // newer record.
-            Self::Quick(names) => SupersededBy::of(topic, format)
-                .and(names.contains(name).then_some(SupersededBy::AnyRecord)),
-            Self::Automatic(names) => {
-                SupersededBy::of(topic, format).filter(|_| names.contains(name))
-            }
+            Self::Quick(_) => SupersededBy::of(topic, format).and(Some(SupersededBy::AnyRecord)),
+            Self::Automatic(_) => SupersededBy::of(topic, format),
         }
     }
 }
@@ -232,13 +230,18 @@ impl NewerRecords {
         topic: &TopicInfo,
     ) -> Result<(), ScanError> {
         self.seek_behind(messages, topic);
+        if self.positions.len() <= 1 {
+            return Ok(());
+        }
+
         let oldest = messages
             .of_topic(&self.topic)
             .map(|(_, message)| message.timestamp.max(0))
             .min();
-        let Some(since) = oldest.filter(|_| self.positions.len() > 1) else {
+        let Some(since) = oldest else {
             return Ok(());
         };
+
         let partitions = self
             .positions
             .keys()
@@ -309,11 +312,13 @@ impl NewerRecords {
                 .positions
                 .get(&partition)
                 .map_or(log.start, |from| log.start.max(*from));
-            spans.extend((from < log.end).then_some(Span {
-                partition,
-                from,
-                until: log.end,
-            }));
+            if from < log.end {
+                spans.push(Span {
+                    partition,
+                    from,
+                    until: log.end,
+                });
+            }
         }
         spans
     }
@@ -327,24 +332,33 @@ impl NewerRecords {
         lineage: &Lineage,
         on_response: impl Fn(),
     ) -> Result<(), ScanError> {
-        let Some(found) = topic.found().filter(|_| !self.newest.is_empty()) else {
+        let Some(found) = topic.found() else {
             return Ok(());
         };
+        if self.newest.is_empty() {
+            return Ok(());
+        }
+
         let unread = self.unread(topic);
         let (mut stable, mut open) = (Vec::new(), Vec::new());
         for span in &unread {
             let split = topic.log_ranges[&span.partition]
                 .stable
                 .clamp(span.from, span.until);
-            stable.extend((span.from < split).then_some(Span {
-                until: split,
-                ..*span
-            }));
-            open.extend((split < span.until).then_some(Span {
-                from: split,
-                ..*span
-            }));
+            if span.from < split {
+                stable.push(Span {
+                    until: split,
+                    ..*span
+                });
+            }
+            if split < span.until {
+                open.push(Span {
+                    from: split,
+                    ..*span
+                });
+            }
         }
+
         for (spans, isolation) in [
             (stable, Isolation::ReadCommitted),
             (open, Isolation::ReadUncommitted),
@@ -397,9 +411,12 @@ impl NewerRecords {
         if is_own || self.ignored.contains(partition, offset) {
             return;
         }
-        let timestamp = origin
-            .and_then(|_| first_timestamp(record))
-            .unwrap_or(record.timestamp);
+
+        let timestamp = if origin.is_some() {
+            first_timestamp(record).unwrap_or(record.timestamp)
+        } else {
+            record.timestamp
+        };
         match seen.iter_mut().find(|newest| newest.partition == partition) {
             Some(newest) => {
                 newest.offset = offset.max(newest.offset);

@@ -67,23 +67,25 @@ impl CopySearch {
         let dead_letter = &message.dead_letter;
         let source = dead_letter.source.position();
         self.count += 1;
-        let Some(topic) = dead_letter
-            .source
-            .topic()
-            .or(target)
-            .filter(|_| self.count <= MAX_MESSAGES)
-        else {
-            self.is_incomplete = true;
-            return;
+        let topic = match dead_letter.source.topic().or(target) {
+            Some(topic) if self.count <= MAX_MESSAGES => topic,
+            _ => {
+                self.is_incomplete = true;
+                return;
+            }
+        };
+
+        let position = match source {
+            Some(source) if !message.resolution.replaced => Some((source.partition, source.offset)),
+            _ => None,
         };
         let wanted = Wanted {
-            position: source
-                .filter(|_| !message.resolution.replaced)
-                .map(|source| (source.partition, source.offset)),
+            position,
             timestamp: record.timestamp,
             key: record.key,
             dead_letter: (dead_letter.partition, dead_letter.offset),
         };
+
         let topic = self.topics.entry(topic.to_owned()).or_default();
         topic
             .by_position
@@ -155,12 +157,15 @@ impl CopySearch {
                     partition: at,
                     error,
                 })?;
-                spans.extend((0..until).contains(&from).then_some(Span {
-                    partition,
-                    from,
-                    until,
-                }));
+                if (0..until).contains(&from) {
+                    spans.push(Span {
+                        partition,
+                        from,
+                        until,
+                    });
+                }
             }
+
             let mut reader = Reader::open(
                 scope.settings,
                 &name,

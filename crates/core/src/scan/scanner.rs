@@ -217,7 +217,11 @@ impl<'a> Scanner<'a> {
         while (is_small || !self.is_full())
             && let Some(candidates) = stream
                 .next_batch(|record, parsed| {
-                    is_wanted(&record).then(|| self.prefilter_parsed(&record, parsed))?
+                    if is_wanted(&record) {
+                        self.prefilter_parsed(&record, parsed)
+                    } else {
+                        None
+                    }
                 })
                 .await?
         {
@@ -440,7 +444,9 @@ impl<'a> Scanner<'a> {
             let DeadLetter {
                 partition, offset, ..
             } = message.dead_letter;
-            if let Some(survey) = self.survey.as_mut().filter(|_| max_priority == 0) {
+            if max_priority == 0
+                && let Some(survey) = &mut self.survey
+            {
                 survey.add(message);
             }
             let priority = if self.was_dismissed_directly(message) {

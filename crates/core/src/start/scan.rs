@@ -212,6 +212,12 @@ impl PreviewScan<'_> {
             until: bounds.until,
         };
         let matcher = Matcher::new(spec.selection.as_ref()).map_err(ScanError::from)?;
+        // A dismissal sends nothing, so it ignores the edit.
+        let edit = match &spec.edit {
+            Some(edit) if spec.action != api::Action::Dismiss => Some((edit, &env.edit_key)),
+            _ => None,
+        };
+
         let request = observe::Request {
             scope: Scope {
                 trusted_sources: &spec.trust_sources,
@@ -232,12 +238,7 @@ impl PreviewScan<'_> {
                 .and_then(|target| target.settling_group()),
             is_automatic: self.is_automatic,
             is_first_preview: earlier.is_none(),
-            // A dismissal sends nothing, so it ignores the edit.
-            edit: spec
-                .edit
-                .as_ref()
-                .filter(|_| spec.action != api::Action::Dismiss)
-                .map(|edit| (edit, &env.edit_key)),
+            edit,
         };
         let observed = observe::observe(request, &env.backlogs, queue)
             .boxed()

@@ -90,10 +90,13 @@ impl DeadLetterReader {
     /// `unread` holds the dead-letter offsets that remain to be sent.
     pub fn new(job: &Job, mut unread: PartitionSets) -> Self {
         unread.remove_empty_partitions();
-        let origins = job
-            .origins
-            .as_ref()
-            .filter(|_| unread.count() == job.start.selected.count());
+        let is_all_unread = unread.count() == job.start.selected.count();
+        let origins = if is_all_unread {
+            job.origins.as_ref()
+        } else {
+            None
+        };
+
         Self {
             admin: job.queue.admin.clone(),
             settings: job.queue.settings.clone(),

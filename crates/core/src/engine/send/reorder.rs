@@ -54,7 +54,10 @@ impl Reorder {
             max_bytes: INITIAL_BYTES,
             next_pass: PartitionSets::new(),
         };
-        if let Some(origins) = origins.filter(|_| reorder.pass == Pass::Survey) {
+
+        if reorder.pass == Pass::Survey
+            && let Some(origins) = origins
+        {
             reorder.pass = Pass::Informed;
             for (at, offsets) in origins.iter() {
                 let lane = reorder
@@ -121,14 +124,18 @@ impl Reorder {
             ready.push_back(pending);
             self.add_ended(lane);
         }
-        // Each lane gets a part, so that a batch can go to all partitions.
+
+        if self.pass == Pass::Informed {
+            self.release_from_lanes(ready);
+        }
+
+        ready.len() > before
+    }
+
+    /// Releases an equal part from each lane, so that a batch can go to all partitions.
+    fn release_from_lanes(&mut self, ready: &mut VecDeque<PendingDeadLetter>) {
         let count: usize = self.lanes.values().map(BTreeMap::len).sum();
-        for lane in self
-            .lanes
-            .values_mut()
-            .flat_map(BTreeMap::values_mut)
-            .filter(|_| self.pass == Pass::Informed)
-        {
+        for lane in self.lanes.values_mut().flat_map(BTreeMap::values_mut) {
             for _ in 0..MAX_RELEASED.div_ceil(count) {
                 let Some((pending, bytes)) = lane.pop_next() else {
                     break;
@@ -137,7 +144,6 @@ impl Reorder {
                 ready.push_back(pending);
             }
         }
-        ready.len() > before
     }
 
     /// Stops all waiting, because any lower origin that has not come was deleted. Returns the

@@ -348,14 +348,16 @@ impl ReturnWatcher {
                 SettlingKind::Consumer => false,
             },
         };
-        let blind_spot = self
-            .others
-            .unread
-            .first()
-            .cloned()
-            .map(BlindSpot::Unread)
-            .or(visibility.blind_spot());
-        let blind_spot = blind_spot.or(self.may_be_compacted.then_some(BlindSpot::Compacted));
+
+        let blind_spot = match self.others.unread.first() {
+            Some(topic) => Some(BlindSpot::Unread(topic.clone())),
+            None => visibility.blind_spot(),
+        };
+        let blind_spot = match blind_spot {
+            None if self.may_be_compacted => Some(BlindSpot::Compacted),
+            other => other,
+        };
+
         let topics = self
             .cursors
             .iter()
@@ -364,15 +366,18 @@ impl ReturnWatcher {
         let topics = topics.filter(|topic| {
             !self.is_retry_topic(job, topic) && !self.others.unread.contains(*topic)
         });
+        let ambiguous_topic = if self.ambiguous.is_empty() {
+            None
+        } else {
+            self.ambiguous_topic.clone()
+        };
+
         Some(SettlementReport {
             strength: (kind != SettlingKind::Share || blind_spot.is_some())
                 .then(|| returns::strength(blind_spot.as_ref())),
             topics: topics.take(MAX_REPORTED_TOPICS).cloned().collect(),
             blind_spot: blind_spot.map(|cause| cause.to_string()),
-            ambiguous_topic: self
-                .ambiguous_topic
-                .clone()
-                .filter(|_| !self.ambiguous.is_empty()),
+            ambiguous_topic,
             by_own_group: job.start.is_settled_by_own_group(),
             lag: None,
         })

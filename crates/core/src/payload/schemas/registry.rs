@@ -210,9 +210,13 @@ impl RegistryClient {
 
     /// Karapace reports a schema as missing if the login may not read its subject.
     async fn may_hide(&self, subject: &str) -> Result<bool, RegistryError> {
-        let Some(path) = self.api.subject_path(subject).filter(|_| self.has_login()) else {
+        if !self.has_login() {
+            return Ok(false);
+        }
+        let Some(path) = self.api.subject_path(subject) else {
             return Ok(false);
         };
+
         match self.get_json::<IgnoredAny>(&path).await {
             Err(RegistryError::Denied(_)) => Ok(true),
             versions => Ok(versions?.is_none()),

@@ -111,9 +111,8 @@ pub async fn observe(
             kind: kind(&name),
             ..GroupInfo::default()
         };
-        if let Some(brokers) = brokers
-            .as_ref()
-            .filter(|_| share_group_names.contains(&name))
+        if let Some(brokers) = &brokers
+            && share_group_names.contains(&name)
         {
             group.configs = configs.remove(&name).unwrap_or_default();
             group.losses = losses(admin, brokers, &name).await?;

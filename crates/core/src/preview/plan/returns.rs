@@ -9,13 +9,13 @@ use crate::queue::routing::Routing;
 /// Whether the selected dead letters show that the group's failures on the target go to the queue's
 /// topic.
 pub fn is_route_known(routing: Routing<'_>, observed: &PreviewObservation) -> bool {
-    let Some(application) = observed
-        .application
-        .as_ref()
-        .filter(|_| routing != Routing::Source)
-    else {
+    let Some(application) = &observed.application else {
         return true;
     };
+    if routing == Routing::Source {
+        return true;
+    }
+
     observed.scan.by_target(routing).keys().all(|target| {
         let is_named = observed
             .scan

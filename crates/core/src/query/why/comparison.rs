@@ -119,7 +119,9 @@ impl Comparison {
                 .zip(recoveries)
                 .map(|(cause, recovery)| self.cause(cause, recovery)),
         );
-        causes.extend((!unexplained.is_empty()).then(|| self.count(&unexplained, &unexplained)));
+        if !unexplained.is_empty() {
+            causes.push(self.count(&unexplained, &unexplained));
+        }
 
         // Estimates are rounded down, and the largest takes the difference.
         let total: u64 = causes.iter().map(|cause| cause.messages).sum();

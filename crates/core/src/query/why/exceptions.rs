@@ -69,10 +69,11 @@ pub async fn group(snapshot: &Snapshot<'_>, messages: &[Message]) -> Result<Exce
     let fetcher = format.fetcher(Fetcher::new(snapshot.scope.settings));
     let mut texts = fetcher
         .fetch_as(&Vec::from_iter(messages.iter().map(at)), |record, _| {
-            let text = format
-                .error_message(&record)
-                .filter(|_| snapshot.scope.masks.is_empty());
-            text.map(|text| Content::excerpt(text, MAX_ERROR_MESSAGE_BYTES))
+            if !snapshot.scope.masks.is_empty() {
+                return None;
+            }
+            let text = format.error_message(&record)?;
+            Some(Content::excerpt(text, MAX_ERROR_MESSAGE_BYTES))
         })
         .await?;
     let errors = messages.iter().map(|message| Error {

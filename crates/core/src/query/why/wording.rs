@@ -58,11 +58,14 @@ pub fn group(errors: &[Error<'_>]) -> Vec<Group> {
         }));
         let mut members = rare.concat();
         members.sort_unstable();
-        groups.extend((!members.is_empty()).then_some(Group {
-            members,
-            needs_wording: false,
-        }));
+        if !members.is_empty() {
+            groups.push(Group {
+                members,
+                needs_wording: false,
+            });
+        }
     }
+
     groups.sort_by_key(|group| Reverse(group.members.len()));
     groups.truncate(MAX_GROUPS);
     groups

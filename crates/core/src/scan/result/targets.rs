@@ -63,9 +63,8 @@ impl ScanResult {
                 .or_default()
                 .add(dead_letters);
         }
-        if let Some(target) = routing
-            .fixed_target()
-            .filter(|_| !self.without_source.is_empty())
+        if let Some(target) = routing.fixed_target()
+            && !self.without_source.is_empty()
         {
             by_target
                 .entry(target.into())

@@ -423,11 +423,11 @@ impl<'a> Scanner<'a> {
         options: SummaryOptions,
     ) -> RecordSummary {
         let mut summary = RecordSummary::new(original, self.content.miss(topic, original), options);
-        summary.kept = self
-            .edit
-            .as_ref()
-            .filter(|_| summary.miss.is_none())
-            .and_then(|edit| edit.keep(original));
+        if summary.miss.is_none()
+            && let Some(edit) = &self.edit
+        {
+            summary.kept = edit.keep(original);
+        }
         summary
     }
 

@@ -36,9 +36,13 @@ impl<'a> Scanner<'a> {
     /// Returns false if the skipped dead letters must be read after all, to explain why the
     /// selection found nothing.
     pub(super) fn count_skipped(&mut self, skipped: &PartitionSets) -> bool {
-        let Some(closed) = self.closed().filter(|_| !skipped.is_empty()) else {
+        let Some(closed) = self.closed() else {
             return true;
         };
+        if skipped.is_empty() {
+            return true;
+        }
+
         let result = &mut self.result;
         result.skipped.from_other_groups += closed.of_other_groups.intersection(skipped).count();
         if self.matcher.filters_headers() {

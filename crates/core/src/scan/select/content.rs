@@ -137,13 +137,19 @@ impl ContentMatcher {
         message: &DecodedMessage<'_>,
         lacks_headers: bool,
     ) -> impl Iterator<Item = Filter> {
-        let headers = self.headers.iter().filter(move |_| !lacks_headers);
-        let header_misses =
-            headers.filter_map(|(name, expected)| header_miss(message, name, expected));
+        let headers = if lacks_headers {
+            &[]
+        } else {
+            self.headers.as_slice()
+        };
+        let header_misses = headers
+            .iter()
+            .filter_map(|(name, expected)| header_miss(message, name, expected));
         let text_miss = std::iter::once_with(|| {
             (!self.matches_raw_text(message))
                 .then(|| unless_hidden(message.hides_anything(), Filter::PayloadContains))
         });
+
         self.key_miss(message)
             .into_iter()
             .chain(header_misses)
@@ -339,11 +345,13 @@ mod tests {
             (b"trace", None),
             (b"id", Some(b"\0\x07")),
         ];
-        let message = DecodedMessage::new(
-            Some(b"k1"),
-            value,
-            headers.into_iter().filter(|_| !lacks_headers),
-        );
+        let headers = if lacks_headers {
+            Vec::new()
+        } else {
+            headers.to_vec()
+        };
+
+        let message = DecodedMessage::new(Some(b"k1"), value, headers);
         matcher
             .exact_miss(&message, lacks_headers)
             .map_or_else(|| matcher.verdict(&message, lacks_headers), Verdict::Miss)

@@ -115,9 +115,12 @@ struct WatchedTopic {
 
 impl WatchedTopic {
     fn declared_format(&self) -> Option<&Format> {
-        self.formats
-            .first()
-            .filter(|_| self.is_own || matches!(self.place, Place::Expected | Place::OtherQueue))
+        let is_declared = self.is_own || matches!(self.place, Place::Expected | Place::OtherQueue);
+        if is_declared {
+            self.formats.first()
+        } else {
+            None
+        }
     }
 
     /// Finds the queue that shows the record as one of its dead letters.
@@ -128,12 +131,15 @@ impl WatchedTopic {
         {
             return (OpenIn::SameQueue, Some(parsed));
         }
+
         // A broker's dead letter says nothing but its cause, so that may be shown wherever the
         // group is configured to write it.
-        let brokers = Format::default()
-            .parse(record)
-            .ok()
-            .filter(|_| self.place == Place::Expected);
+        let brokers = if self.place == Place::Expected {
+            Format::default().parse(record).ok()
+        } else {
+            None
+        };
+
         if let Some(queue) = &self.queue
             && let Ok(parsed) = queue.format.parse(record)
             && parsed.group == queue.group

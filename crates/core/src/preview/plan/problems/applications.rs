@@ -179,14 +179,13 @@ pub(super) fn repeats_effects(input: &RuleInput<'_>) -> Vec<Problem> {
 }
 
 pub(super) fn below_commit_interval(input: &RuleInput<'_>) -> Vec<Problem> {
-    let Some(application) = input
-        .observed
-        .application
-        .as_ref()
-        .filter(|_| is_own_group(input))
-    else {
+    let Some(application) = &input.observed.application else {
         return Vec::new();
     };
+    if !is_own_group(input) {
+        return Vec::new();
+    }
+
     let timeout = input.request.spec.canary.step_timeout_seconds;
     let interval = application.rule.interval_seconds;
     // A step that just misses one commit needs the next.
@@ -215,14 +214,13 @@ pub(super) fn below_commit_interval(input: &RuleInput<'_>) -> Vec<Problem> {
 
 /// Without its retry topics, a message that is failing would count as settled.
 pub(super) fn retry_topics(input: &RuleInput<'_>) -> Vec<Problem> {
-    let Some(application) = input
-        .observed
-        .application
-        .as_ref()
-        .filter(|_| is_own_group(input))
-    else {
+    let Some(application) = &input.observed.application else {
         return Vec::new();
     };
+    if !is_own_group(input) {
+        return Vec::new();
+    }
+
     let has_retries =
         application.rule.order == CommitOrder::Chained || !application.retry_topics.is_empty();
     if !has_retries || input.targets.is_empty() {

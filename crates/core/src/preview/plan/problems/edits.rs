@@ -282,15 +282,13 @@ pub(super) fn other_version_sent(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 
 /// Says how the version to send relates to the last one that the consumer has received.
 pub(super) fn version_differs(input: &RuleInput<'_>) -> Vec<Problem> {
-    let Some(edit) = input
-        .observed
-        .scan
-        .edit
-        .as_ref()
-        .filter(|_| may_change_version(input))
-    else {
+    let Some(edit) = &input.observed.scan.edit else {
         return Vec::new();
     };
+    if !may_change_version(input) {
+        return Vec::new();
+    }
+
     let mut remaining = other_versions(input);
     let mut problems = Vec::new();
     for replay in earlier_replays(input).values().rev() {

@@ -15,6 +15,9 @@ use crate::scan::result::SuspectedReplacements;
 use crate::time::to_second;
 use std::collections::BTreeSet;
 
+/// The most unknown sources that a problem names.
+const MAX_NAMED_SOURCES: usize = 10;
+
 pub(super) fn target_missing(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let mut problems = Vec::new();
     for target in input.targets {
@@ -325,20 +328,23 @@ pub(super) fn unknown_source(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         .filter(|(source, _)| is_unknown(source))
     {
         dead_letters.add(offsets);
-        partitions.extend((partitions.len() < 10).then(|| source.to_string()));
-    }
-    // Without a position, the topic only chooses the target.
-    for (topic, offsets) in observed
-        .scan
-        .with_topic_only
-        .iter()
-        .filter(|_| input.request.routing.fixed_target().is_none())
-    {
-        if is_unknown(&TopicPartition::new(topic, 0)) {
-            dead_letters.add(offsets);
-            partitions.extend((partitions.len() < 10).then(|| topic.clone()));
+        if partitions.len() < MAX_NAMED_SOURCES {
+            partitions.push(source.to_string());
         }
     }
+
+    // Without a position, the topic only chooses the target.
+    if input.request.routing.fixed_target().is_none() {
+        for (topic, offsets) in &observed.scan.with_topic_only {
+            if is_unknown(&TopicPartition::new(topic, 0)) {
+                dead_letters.add(offsets);
+                if partitions.len() < MAX_NAMED_SOURCES {
+                    partitions.push(topic.clone());
+                }
+            }
+        }
+    }
+
     let partitions = partitions.join(", ");
     let found = MessageProblem::new(ProblemType::UnknownSource, &dead_letters, |count| {
         if are_sources_declared {

@@ -113,14 +113,13 @@ fn enable_search(input: &RuleInput<'_>) -> Remedy {
 
 /// Only a warning, because the rules for copies decide whether the replay is blocked.
 pub(super) fn not_found(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let Some(lookups) = input
-        .observed
-        .lookups
-        .as_ref()
-        .filter(|_| !needs_format(input))
-    else {
+    let Some(lookups) = &input.observed.lookups else {
         return Vec::new();
     };
+    if needs_format(input) {
+        return Vec::new();
+    }
+
     let mut by_cause = BTreeMap::<Miss, PartitionSets>::new();
     for (&partition, offsets) in &input.observed.scan.without_source {
         for id in offsets
@@ -192,15 +191,17 @@ pub(super) fn same_original(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let Some(found) = found.map(|found| found.with_subtype(ProblemSubtype::SameOriginal)) else {
         return Vec::new();
     };
-    vec![
-        match message_flag(&repeated).filter(|_| input.observed.scan.earlier.repeated == 0) {
-            Some(filter) => found.with_remedy(Remedy::run(
+
+    let found = match message_flag(&repeated) {
+        Some(filter) if input.observed.scan.earlier.repeated == 0 => {
+            found.with_remedy(Remedy::run(
                 "close the extra <one|ones>",
                 dismiss_command(input, &filter),
-            )),
-            None => found.with_exclusion(),
-        },
-    ]
+            ))
+        }
+        _ => found.with_exclusion(),
+    };
+    vec![found]
 }
 
 /// The originals that the group's replays have sent, as far as those are loaded. A user who resends
@@ -219,13 +220,15 @@ fn sent_originals(input: &RuleInput<'_>) -> BTreeSet<Coordinates> {
     {
         return originals;
     }
+
     for replay in observed.history.candidates_for(&observed.scan.selected) {
-        let (start, sent) = (replay.start(), replay.sent());
-        for (id, original) in start
-            .originals
-            .iter()
-            .filter(|_| start.settling_group == request.group)
-        {
+        let start = replay.start();
+        if start.settling_group != request.group {
+            continue;
+        }
+
+        let sent = replay.sent();
+        for (id, original) in start.originals.iter() {
             let topic = observed
                 .topics
                 .get(&original.at.topic)

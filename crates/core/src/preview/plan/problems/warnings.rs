@@ -167,9 +167,10 @@ pub(super) fn source_address_unmatched(input: &RuleInput<'_>) -> Vec<Problem> {
                 .take(MAX_NAMED)
                 .map(|(_, address)| address.to_string()),
         );
-        names.extend(
-            (unmatched.len() > MAX_NAMED).then(|| format!("{} more", unmatched.len() - MAX_NAMED)),
-        );
+        if unmatched.len() > MAX_NAMED {
+            names.push(format!("{} more", unmatched.len() - MAX_NAMED));
+        }
+
         let names = names.join(" or ");
         let message = format!(
             "no dead letter is for {names}, so {verb} <it|them> has no effect; check the topic, \
