@@ -85,12 +85,13 @@ impl Endpoint {
         let request = request
             .body(Full::new(body))
             .map_err(|error| EndpointError::Unreachable(error.to_string()))?;
-        let stream = open(&self.address(), self.is_secure().then_some(tls))
-            .await
-            .map_err(open_failed)?;
+
+        let tls = if self.is_secure() { Some(tls) } else { None };
+        let stream = open(&self.address(), tls).await.map_err(open_failed)?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
             .await
             .map_err(http_failed)?;
+
         let exchange = async {
             let response = sender.send_request(request).await.map_err(http_failed)?;
             let status = response.status();

@@ -179,7 +179,10 @@ impl TokenProvider {
             ("client_assertion_type", JWT_BEARER),
             ("client_assertion", assertion.reveal()),
         ];
-        form.extend((!self.client_id.is_empty()).then_some(("client_id", self.client_id.as_str())));
+        if !self.client_id.is_empty() {
+            form.push(("client_id", self.client_id.as_str()));
+        }
+
         let client_id_hint = if self.client_id.is_empty() {
             ""
         } else {

@@ -217,16 +217,17 @@ fn encode(
                 avro::write(schema, decoded, body, draft, &mut bytes)?
             }
             (Some(Compiled::Protobuf(schema)), Some(id)) => {
-                bytes.extend(protobuf::write(
-                    schema,
-                    id,
-                    decoded.value.is_ok().then_some(body),
-                    draft,
-                )?);
+                let original = if decoded.value.is_ok() {
+                    Some(body)
+                } else {
+                    None
+                };
+                bytes.extend(protobuf::write(schema, id, original, draft)?);
             }
             _ => return Err(Failure::undecodable(decoded)),
         }
     }
+
     if bytes.len() > max_bytes {
         return Err(Cause::TooLarge.into());
     }

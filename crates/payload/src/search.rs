@@ -62,6 +62,7 @@ impl Search {
         if length > MAX_SEARCH_CHARS {
             return Err(SearchError::TooLong);
         }
+
         // A list ends a cut value with an ellipsis, which is easily copied along.
         let uncut = Some(text.trim_matches('…'))
             .filter(|uncut| !uncut.is_empty())
@@ -69,16 +70,19 @@ impl Search {
         let displayed = RegexBuilder::new(&pattern(uncut))
             .case_insensitive(true)
             .build();
-        let raw = (length <= MAX_RAW_CHARS)
-            .then(|| RawSearch::new(text))
-            .transpose();
+        let raw = if length <= MAX_RAW_CHARS {
+            Some(RawSearch::new(text).map_err(|_| SearchError::TooLong)?)
+        } else {
+            None
+        };
         let is_word = text
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte));
+
         Ok(Self {
             is_word: is_word && length <= MAX_RAW_CHARS,
             displayed: displayed.map_err(|_| SearchError::TooLong)?,
-            raw: raw.map_err(|_| SearchError::TooLong)?,
+            raw,
             bytes: parse_hex(uncut),
         })
     }
@@ -184,7 +188,11 @@ impl Search {
     }
 
     fn find_hex(&self, label: &str, bytes: &[u8]) -> Option<Excerpt> {
-        let wanted = self.bytes.as_ref().filter(|_| !is_printable(bytes))?;
+        let wanted = self.bytes.as_ref()?;
+        if is_printable(bytes) {
+            return None;
+        }
+
         let start = "0x".len() + 2 * memchr::memmem::find(bytes, wanted)?;
         Some(Excerpt::new(
             label,

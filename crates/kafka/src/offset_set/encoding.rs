@@ -20,7 +20,9 @@ const MEMBER_POSITIONS: [usize; 8] = [28, 29, 20, 21, 8, 9, 10, 11];
 
 impl Serialize for OffsetSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if let Some(member) = self.0.first().filter(|_| self.len() == 1) {
+        if self.len() == 1
+            && let Some(member) = self.0.first()
+        {
             return serializer.serialize_str(&STANDARD.encode(encode_single(member)));
         }
 

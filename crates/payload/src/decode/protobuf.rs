@@ -61,13 +61,16 @@ pub fn decode(schema: &ProtobufSchema, id: MessageId, payload: &[u8], start: usi
         start,
         message: Some(id),
     };
+
     if decoded.value.is_ok() {
-        decoded.notes.extend(
-            (reader.unknown_fields > 0).then_some(Note::UnknownFields(reader.unknown_fields)),
-        );
-        decoded
-            .notes
-            .extend(reader.has_invalid_utf8.then_some(Note::InvalidUtf8));
+        if reader.unknown_fields > 0 {
+            decoded
+                .notes
+                .push(Note::UnknownFields(reader.unknown_fields));
+        }
+        if reader.has_invalid_utf8 {
+            decoded.notes.push(Note::InvalidUtf8);
+        }
     }
     decoded
 }

@@ -86,13 +86,16 @@ impl Writer<'_> {
             previous = Some(cursor.zigzag()? as usize);
             content = Some(cursor.position()..range.end);
         }
+
         let index = union::choose(self.schema, branches, draft, previous)?;
         write_long(index as i64, self.out);
-        self.value(
-            branches[index],
-            draft,
-            content.filter(|_| previous == Some(index)),
-        )
+
+        let original = if previous == Some(index) {
+            content
+        } else {
+            None
+        };
+        self.value(branches[index], draft, original)
     }
 
     fn record(

@@ -192,13 +192,12 @@ pub fn time_of_day_nanos(text: &str) -> Option<i128> {
     let is_time_alone = text
         .bytes()
         .all(|byte| matches!(byte, b'0'..=b'9' | b':' | b'.'));
-    Some(
-        text.parse::<Time>()
-            .ok()
-            .filter(|_| is_time_alone)?
-            .duration_since(Time::midnight())
-            .as_nanos(),
-    )
+    if !is_time_alone {
+        return None;
+    }
+
+    let time: Time = text.parse().ok()?;
+    Some(time.duration_since(Time::midnight()).as_nanos())
 }
 
 /// Reads seconds with the suffix `s`.

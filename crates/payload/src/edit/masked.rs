@@ -16,9 +16,11 @@ pub fn apply(
     shown: &DecodedMessage<'_>,
     real: &DecodedMessage<'_>,
 ) -> Result<Outcome, Failure> {
-    let Some(masks) = shown.masks().filter(|_| shown.hides_anything()) else {
-        return edit.try_apply(real);
+    let masks = match shown.masks() {
+        Some(masks) if shown.hides_anything() => masks,
+        _ => return edit.try_apply(real),
     };
+
     let draft = edit.draft(shown)?;
     let before = shown.value().value.as_ref().map_err(Clone::clone)?;
     if draft.is_identical_to(before) {

@@ -301,12 +301,15 @@ impl Writer<'_> {
         let wire_type = WireType::of(field.field_type);
         let mut numbers = Vec::new();
         for Occurrence { wire, .. } in original {
-            numbers.extend((wire.wire_type == wire_type).then_some(wire.bits));
+            if wire.wire_type == wire_type {
+                numbers.push(wire.bits);
+            }
             let mut packed = Cursor::new(Format::Protobuf, self.body, wire.range.clone());
             while packed.remaining() > 0 {
                 numbers.push(wire::read_number(&mut packed, wire_type)?);
             }
         }
+
         let is_packed = original
             .first()
             .map_or(field.is_packed, |first| first.wire.wire_type != wire_type);
@@ -328,6 +331,7 @@ impl Writer<'_> {
                 .map_err(|cause| Failure::from(cause).in_item(index))?,
             }
         }
+
         if is_packed && !items.is_empty() {
             write_tag(field.number, WireType::Bytes, out);
             write_varint(content.len() as u64, out);
@@ -344,10 +348,13 @@ impl Writer<'_> {
         original: Option<&Occurrence>,
         out: &mut Vec<u8>,
     ) -> Result<(), Failure> {
-        if let Some(occurrence) = original.filter(|_| entry.value.is_original()) {
+        if let Some(occurrence) = original
+            && entry.value.is_original()
+        {
             out.extend(&self.body[occurrence.span.clone()]);
             return Ok(());
         }
+
         let [key_field, value_field] = &self.schema.messages[id].fields[..] else {
             return Err(Cause::UnknownField.into());
         };

@@ -27,11 +27,12 @@ pub fn parse(text: &str, rule_count: usize) -> Result<Expr, FilterError> {
         Purpose::Rule,
         MAX_REGEX_BYTES.min(MAX_EDIT_REGEX_BYTES / rule_count),
     )?;
-    let Some(stage) =
-        stage_that_loses_the_message(&expr).or(matches!(expr, Expr::Identity).then_some(&expr))
-    else {
-        return Ok(expr);
+    let stage = match stage_that_loses_the_message(&expr) {
+        Some(stage) => stage,
+        None if matches!(expr, Expr::Identity) => &expr,
+        None => return Ok(expr),
     };
+
     Err(match stage {
         Expr::Compare(_, Cmp::Eq, _) => {
             let error = FilterError::new("== is a comparison", "assign with =");

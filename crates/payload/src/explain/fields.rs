@@ -98,17 +98,17 @@ fn children<'a, 'f>(
     names.retain(|(name, values)| values.len() >= min_count && name.len() <= MAX_NAME_BYTES);
     names.retain(|(name, _)| !(is_headers && is_added(name)));
     names.sort_by_key(|(_, values)| Reverse(values.len()));
+
     let has_items = is_map
         || parent
             .cells
             .iter()
             .any(|cell| matches!(cell.value, Value::Array(_)));
-    let items = has_items.then_some(parent).into_iter().map(items);
-    items.chain(
-        names
-            .into_iter()
-            .map(|(name, values)| named(parent, name, &values)),
-    )
+    let container = if has_items { Some(parent) } else { None };
+    let named_fields = names
+        .into_iter()
+        .map(move |(name, values)| named(parent, name, &values));
+    container.into_iter().map(items).chain(named_fields)
 }
 
 fn is_added(header: &str) -> bool {

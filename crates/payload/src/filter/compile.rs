@@ -94,7 +94,7 @@ impl<'a> Compiler<'a> {
     /// Compiles what looks like JSON but is not constant. `error` says why not.
     fn construct(&mut self, term: &Term<'a>, error: FilterError) -> Compiled {
         match term {
-            Term::Neg(inner) => Ok(self.expr(inner)?.then(calls::plain("-"))),
+            Term::Neg(inner) => Ok(self.expr(inner)?.pipe_into(calls::plain("-"))),
             Term::Arr(Some(items)) => Ok(Expr::Array(self.boxed(items)?)),
             Term::Obj(fields) => fields
                 .iter()
@@ -134,7 +134,7 @@ impl<'a> Compiler<'a> {
                 StrPart::Str(more) => text.push_str(more),
                 StrPart::Char(character) => text.push(*character),
                 StrPart::Term(term) => {
-                    let value = self.expr(term)?.then(self.call(format, &[])?);
+                    let value = self.expr(term)?.pipe_into(self.call(format, &[])?);
                     result = add(
                         result,
                         add(Expr::Literal(std::mem::take(&mut text).into()), value),
@@ -338,7 +338,7 @@ fn join(left: Expr, operator: &BinaryOp<&str>, right: Expr) -> Compiled {
         (BinaryOp::Comma, left) => Expr::List(vec![left, right]),
         (_, left) => {
             conditions::check_pipe(&left, &right)?;
-            left.then(right)
+            left.pipe_into(right)
         }
     })
 }

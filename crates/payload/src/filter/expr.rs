@@ -86,7 +86,7 @@ impl Expr {
         )
     }
 
-    pub fn then(self, next: Self) -> Self {
+    pub fn pipe_into(self, next: Self) -> Self {
         Self::Pipe(self.into(), next.into())
     }
 

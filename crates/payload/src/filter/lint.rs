@@ -141,16 +141,17 @@ fn check_interpolation(text: &str, start: usize, depth: usize) -> Result<usize, 
     let is_expression = text[start..]
         .trim_start()
         .starts_with(|c: char| c.is_ascii_alphanumeric() || ".$([{-@".contains(c));
-    match is_expression
-        .then(|| check_code(text, start, depth))
-        .transpose()?
-    {
-        Some(end) if end < text.len() => Ok(end),
-        _ => Err(FilterError::new(
-            r"\( in text starts an interpolation",
-            r"write \\( for a parenthesis in a pattern",
-        )),
+    if is_expression {
+        let end = check_code(text, start, depth)?;
+        if end < text.len() {
+            return Ok(end);
+        }
     }
+
+    Err(FilterError::new(
+        r"\( in text starts an interpolation",
+        r"write \\( for a parenthesis in a pattern",
+    ))
 }
 
 /// Returns the length of the dot at `start` and the field name after it.

@@ -142,13 +142,19 @@ impl<'m> Masker<'m> {
     /// Masks JSON inside a string, as envelopes have it.
     fn visit_json(&mut self, value: &mut Value, pending: &[Pending<'m>], depth: usize) -> bool {
         let text = value.as_str().unwrap_or_default();
-        let Some(mut inner) = Value::parse_json(text).ok().filter(|_| depth < MAX_DEPTH) else {
+        let parsed = if depth < MAX_DEPTH {
+            Value::parse_json(text).ok()
+        } else {
+            None
+        };
+        let Some(mut inner) = parsed else {
             let text = text.to_lowercase();
             let is_named =
                 |mask: &Mask| matches!(&mask.target, Target::Field(name) if text.contains(name));
             return (!pending.is_empty() || self.masks.iter().any(is_named))
                 && self.hide(value, None);
         };
+
         let has_hidden = self.visit(&mut inner, pending, depth + 1);
         if has_hidden {
             *value = Hidden::value(Type::String, Shown::Json(inner), None);

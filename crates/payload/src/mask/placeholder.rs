@@ -23,15 +23,14 @@ impl Placeholder {
     /// Appends the end of the text, unless that is more than half of it.
     pub fn keeping(self, keep_last: usize, text: &str) -> String {
         let starts = || text.char_indices().rev().map(|(start, _)| start);
-        let kept = keep_last
-            .checked_sub(1)
-            .filter(|_| starts().nth(2 * keep_last - 1).is_some());
-        [
-            self.as_str(),
-            kept.and_then(|index| starts().nth(index))
-                .map_or("", |start| &text[start..]),
-        ]
-        .concat()
+        if keep_last == 0 || starts().nth(2 * keep_last - 1).is_none() {
+            return self.as_str().to_owned();
+        }
+
+        let kept = starts()
+            .nth(keep_last - 1)
+            .map_or("", |start| &text[start..]);
+        [self.as_str(), kept].concat()
     }
 
     /// A value that is not text also shows its type, so that a wrong type stays visible.

@@ -11,10 +11,7 @@ use crate::{Text, Value};
 /// Converts a decoded message. One that is out of range stays an object, so nothing is hidden.
 pub fn simplify(well_known: WellKnown, mut fields: Vec<(Text, Value)>) -> Value {
     let simplified = match (well_known, &mut fields[..]) {
-        (WellKnown::Timestamp, [(_, seconds), (_, nanos)]) => {
-            let since_epoch = to_duration(seconds, nanos).filter(|_| to_integer(nanos) >= Some(0));
-            since_epoch.and_then(|since_epoch| logical::timestamp(since_epoch, true))
-        }
+        (WellKnown::Timestamp, [(_, seconds), (_, nanos)]) => to_timestamp(seconds, nanos),
         (WellKnown::Duration, [(_, seconds), (_, nanos)]) => {
             to_duration(seconds, nanos).map(logical::duration)
         }
@@ -27,6 +24,13 @@ pub fn simplify(well_known: WellKnown, mut fields: Vec<(Text, Value)>) -> Value 
         _ => None,
     };
     simplified.unwrap_or_else(|| Value::Object(fields.into()))
+}
+
+fn to_timestamp(seconds: &Value, nanos: &Value) -> Option<Value> {
+    if to_integer(nanos)? < 0 {
+        return None;
+    }
+    logical::timestamp(to_duration(seconds, nanos)?, true)
 }
 
 fn to_duration(seconds: &Value, nanos: &Value) -> Option<SignedDuration> {

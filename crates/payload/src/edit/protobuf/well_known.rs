@@ -138,9 +138,11 @@ fn any<'a>(
         rest.push(scalar("type_url", url));
         return Ok(rest);
     };
-    let contents = original
-        .filter(|_| type_url.value.is_original())
-        .map(|all| occurrences_of(2, all));
+
+    let contents = match original {
+        Some(all) if type_url.value.is_original() => Some(occurrences_of(2, all)),
+        _ => None,
+    };
     let last = contents
         .as_deref()
         .map(|contents| &contents[contents.len().saturating_sub(1)..]);

@@ -63,7 +63,7 @@ fn record(orders: &[Order], index: usize, has_errors: bool) -> Record {
         key: None,
         headers: Vec::new(),
         schema_id: 1,
-        error: error.filter(|_| has_errors),
+        error: if has_errors { error } else { None },
     }
 }
 
@@ -239,8 +239,13 @@ fn two_causes(has_errors: bool, last_swiss: usize) -> Vec<(String, RecoveryState
             random.below(3) == 0 && index < last_swiss,
             random.below(25) == 0,
         );
-        let error = (is_swiss && (300..400).contains(&index)).then_some(PLANTED);
-        let error = error.or((is_voucher && index >= 300).then_some(OTHER));
+        let error = if is_swiss && (300..400).contains(&index) {
+            Some(PLANTED)
+        } else if is_voucher && index >= 300 {
+            Some(OTHER)
+        } else {
+            None
+        };
         Order {
             is_swiss,
             is_voucher,
@@ -338,9 +343,13 @@ fn error_without_a_condition_does_not_borrow_that_of_another() {
     let mut random = Random(1);
     let orders = Vec::from_iter((0..1500).map(|index| {
         let is_voucher = random.below(8) == 0;
-        let error = (random.below(8) == 0)
-            .then_some(PLANTED)
-            .or(is_voucher.then_some(OTHER));
+        let error = if random.below(8) == 0 {
+            Some(PLANTED)
+        } else if is_voucher {
+            Some(OTHER)
+        } else {
+            None
+        };
         Order {
             is_voucher,
             error,

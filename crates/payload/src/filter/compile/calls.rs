@@ -55,11 +55,11 @@ impl<'a> Compiler<'a> {
 
 fn apply(name: &str, first: Option<Expr>, second: Option<Expr>) -> Compiled {
     let each = || Expr::step(Step::Each);
-    let map = |change: Expr| Expr::Array(each().then(change).into());
+    let map = |change: Expr| Expr::Array(each().pipe_into(change).into());
     let equals = |left: Expr, right: Expr| Expr::Compare(left.into(), Cmp::Eq, right.into());
     let quantify = |results: Expr| match name {
         "any" => Expr::Any(results.into()),
-        _ => Expr::Any(results.then(plain("not")).into()).then(plain("not")),
+        _ => Expr::Any(results.pipe_into(plain("not")).into()).pipe_into(plain("not")),
     };
     Ok(match (name, first, second) {
         ("empty", None, _) => Expr::List(Vec::new()),
@@ -67,7 +67,7 @@ fn apply(name: &str, first: Option<Expr>, second: Option<Expr>) -> Compiled {
         ("last", None, _) => Expr::step(Step::Index(-1)),
         ("values", None, _) => Expr::Select(
             equals(Expr::Identity, Expr::Literal(Value::Null))
-                .then(plain("not"))
+                .pipe_into(plain("not"))
                 .into(),
         ),
         ("nulls" | "booleans" | "numbers" | "strings" | "arrays" | "objects", None, _) => {
@@ -75,28 +75,28 @@ fn apply(name: &str, first: Option<Expr>, second: Option<Expr>) -> Compiled {
         }
         ("any" | "all", None, _) => quantify(each()),
         ("any" | "all", Some(condition), None) => {
-            quantify(each().then(condition.into_condition()?))
+            quantify(each().pipe_into(condition.into_condition()?))
         }
         ("any" | "all", Some(source), Some(condition)) => {
-            quantify(source.then(condition.into_condition()?))
+            quantify(source.pipe_into(condition.into_condition()?))
         }
         ("IN", Some(choices), None) => Expr::Any(equals(choices, Expr::Identity).into()),
         ("IN", Some(source), Some(choices)) => Expr::Any(equals(source, choices).into()),
         ("isempty", Some(source), None) => {
-            Expr::Any(source.then(Expr::Literal(true.into())).into()).then(plain("not"))
+            Expr::Any(source.pipe_into(Expr::Literal(true.into())).into()).pipe_into(plain("not"))
         }
         ("select", Some(condition), None) => Expr::Select(condition.into_condition()?.into()),
         ("map", Some(change), None) => map(change),
         ("map_values", Some(change), None) => targets::update(each(), change)?,
         ("with_entries", Some(change), None) => plain("to_entries")
-            .then(map(change))
-            .then(plain("from_entries")),
+            .pipe_into(map(change))
+            .pipe_into(plain("from_entries")),
         ("walk", Some(change), None) => Expr::Walk(change.into()),
         ("del", Some(paths), None) => targets::delete(paths)?,
         ("first", Some(source), None) => Expr::Limit(1, source.into()),
         ("last", Some(source), None) => Expr::Array(source.into())
-            .then(plain("reverse"))
-            .then(Expr::Limit(1, each().into())),
+            .pipe_into(plain("reverse"))
+            .pipe_into(Expr::Limit(1, each().into())),
         ("limit", Some(Expr::Literal(Value::Number(count))), Some(source)) => {
             match count.as_str().parse() {
                 Ok(count @ 1..) => Expr::Limit(count, source.into()),

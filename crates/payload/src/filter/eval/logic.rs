@@ -101,7 +101,11 @@ impl Evaluator<'_> {
             only.replace(truth(value))
                 .map_or(Ok(()), |_| Err(Stop::Hidden))
         });
-        only.filter(|_| end.is_ok()).ok_or(Stop::Hidden)
+
+        match only {
+            Some(truth) if end.is_ok() => Ok(truth),
+            _ => Err(Stop::Hidden),
+        }
     }
 
     /// Returns the distinct truth values among the results, in order, and how the evaluation ended.

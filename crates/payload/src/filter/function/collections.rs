@@ -164,9 +164,9 @@ pub(super) fn reverse(call: &Call<'_>) -> Flow<Value> {
 /// The position of a text in a text, or of an item or a run of items in an array.
 pub(super) fn index_of(call: &Call<'_>) -> Flow<Value> {
     let position = match (call.input, call.argument) {
+        (Value::String(_), Value::String(part)) if part.is_empty() => None,
         (Value::String(text), Value::String(part)) => text
             .find(part.as_str())
-            .filter(|_| !part.is_empty())
             .map(|end| text[..end].chars().count()),
         (Value::Array(items), Value::Array(run)) => find_run(items, run, call.budget)?,
         (Value::Array(items), item) => arithmetic::position(items, item, call.budget)?,
@@ -179,11 +179,11 @@ pub(super) fn index_of(call: &Call<'_>) -> Flow<Value> {
 }
 
 fn find_run(items: &[Value], run: &[Value], budget: &Budget) -> Flow<Option<usize>> {
-    'starts: for (start, window) in items
-        .windows(run.len().max(1))
-        .enumerate()
-        .filter(|_| !run.is_empty())
-    {
+    if run.is_empty() {
+        return Ok(None);
+    }
+
+    'starts: for (start, window) in items.windows(run.len()).enumerate() {
         for (item, wanted) in window.iter().zip(run) {
             if order::compare(item, wanted, budget)?.is_ne() {
                 continue 'starts;
