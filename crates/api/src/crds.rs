@@ -150,14 +150,18 @@ mod tests {
             None if field["x-kubernetes-int-or-string"] == true => &["maxLength"],
             other => return vec![format!("{path}: type {other:?}")],
         };
-        let missing = required
+        let mut own: Vec<_> = required
             .iter()
             .filter(|keyword| field.get(keyword).is_none())
-            .map(|keyword| format!("{path}: no {keyword}"));
+            .map(|keyword| format!("{path}: no {keyword}"))
+            .collect();
+
         // Server-side apply turns an emptied map of configs into null.
         let is_configs = field["x-kubernetes-preserve-unknown-fields"] == true;
-        let null =
-            (field.get("nullable").is_some() && !is_configs).then(|| format!("{path}: nullable"));
+        if field.get("nullable").is_some() && !is_configs {
+            own.push(format!("{path}: nullable"));
+        }
+
         let fields = [
             ("[]", &field["items"]),
             ("{}", &field["additionalProperties"]),
@@ -167,8 +171,7 @@ mod tests {
         let undescribed = properties
             .clone()
             .filter(|(_, property)| property["description"].as_str().is_none_or(str::is_empty));
-        missing
-            .chain(null)
+        own.into_iter()
             .chain(undescribed.map(|(name, _)| format!("{path}.{name}: no description")))
             .chain(fields.flat_map(|(name, field)| violations(&format!("{path}{name}"), field)))
             .chain(

@@ -6,28 +6,49 @@ use crate::kafka::settings::{Credentials, Mechanism, Redacted, Sasl, Settings, T
 
 pub fn settings(binding: &SecretValues) -> Result<Settings, ConnectError> {
     let servers = binding.text("bootstrapServers")?;
-    let (is_tls, is_sasl) = protocol(binding)?;
-    let tls = is_tls.then(|| tls(binding)).transpose()?;
-    let sasl = is_sasl.then(|| sasl(binding)).transpose()?;
-    Ok(Settings {
-        tls,
-        sasl,
-        ..Settings::plaintext(servers.trim())
-    })
+    let protocol = protocol(binding)?;
+
+    let mut settings = Settings::plaintext(servers.trim());
+    if protocol.uses_tls {
+        settings.tls = Some(tls(binding)?);
+    }
+    if protocol.uses_sasl {
+        settings.sasl = Some(sasl(binding)?);
+    }
+    Ok(settings)
 }
 
-/// Returns whether to use TLS and whether to use SASL. A typo is an error, because connecting
+#[derive(Default)]
+struct SecurityProtocol {
+    uses_tls: bool,
+    uses_sasl: bool,
+}
+
+/// Reads `securityProtocol`, which defaults to plaintext. A typo is an error, because connecting
 /// without TLS would expose the password.
-fn protocol(binding: &SecretValues) -> Result<(bool, bool), ConnectError> {
+fn protocol(binding: &SecretValues) -> Result<SecurityProtocol, ConnectError> {
     let key = "securityProtocol";
     if !binding.has(key) {
-        return Ok((false, false));
+        return Ok(SecurityProtocol::default());
     }
+
     match binding.enum_value(key)?.as_str() {
-        "PLAINTEXT" => Ok((false, false)),
-        "SSL" => Ok((true, false)),
-        "SASL_PLAINTEXT" => Ok((false, true)),
-        "SASL_SSL" => Ok((true, true)),
+        "PLAINTEXT" => Ok(SecurityProtocol {
+            uses_tls: false,
+            uses_sasl: false,
+        }),
+        "SSL" => Ok(SecurityProtocol {
+            uses_tls: true,
+            uses_sasl: false,
+        }),
+        "SASL_PLAINTEXT" => Ok(SecurityProtocol {
+            uses_tls: false,
+            uses_sasl: true,
+        }),
+        "SASL_SSL" => Ok(SecurityProtocol {
+            uses_tls: true,
+            uses_sasl: true,
+        }),
         _ => Err(binding.invalid_value(
             key,
             "must be one of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL",
@@ -37,18 +58,20 @@ fn protocol(binding: &SecretValues) -> Result<(bool, bool), ConnectError> {
 
 fn tls(binding: &SecretValues) -> Result<Tls, ConnectError> {
     let ca_key = "ssl.truststore.crt";
-    let certificates = "ssl.keystore.crt";
-    let ca = binding
-        .has(ca_key)
-        .then(|| binding.ca(ca_key))
-        .transpose()?;
-    if ca.is_none() {
+    let ca = if binding.has(ca_key) {
+        Some(binding.ca(ca_key)?)
+    } else {
         system_roots("ssl.truststore.crt of spec.kafka.bindingSecret")?;
-    }
-    let identity = binding
-        .has(certificates)
-        .then(|| binding.identity(certificates, "ssl.keystore.key"))
-        .transpose()?;
+        None
+    };
+
+    let certificates = "ssl.keystore.crt";
+    let identity = if binding.has(certificates) {
+        Some(binding.identity(certificates, "ssl.keystore.key")?)
+    } else {
+        None
+    };
+
     Ok(Tls {
         ca,
         identity,

@@ -42,16 +42,22 @@ impl Audit {
         }: Read<'_>,
     ) {
         let messages = contents.messages;
-        let unmask = spec.unmask.as_ref().filter(|_| !dlq.masks().is_empty());
+        let unmask = if dlq.masks().is_empty() {
+            None
+        } else {
+            spec.unmask.as_ref()
+        };
         if messages == 0 && unmask.is_none() {
             return;
         }
+
         let user = query
             .annotations
             .as_ref()
             .and_then(|annotations| annotations.get(QUERIED_BY));
         let verified =
             user.is_some() && (unmask.is_some() || self.are_names_verified(context, dlq).await);
+
         let kind = spec.query_type();
         tracing::info!(
             target: AUDIT_TARGET,
@@ -73,6 +79,7 @@ impl Audit {
         context
             .metrics
             .messages_read(kind, unmask.is_some(), messages);
+
         let who = match user {
             Some(user) if verified => user.clone(),
             Some(user) => format!("{user} (not verified)"),

@@ -40,6 +40,7 @@ pub fn judge(object: &DLQReplay, preview: &Preview) -> Verdict {
     if object.auto_replay_run().is_some() {
         return Verdict::Proceed(None);
     }
+
     let annotation = |name| {
         object
             .annotations()
@@ -54,13 +55,15 @@ pub fn judge(object: &DLQReplay, preview: &Preview) -> Verdict {
     {
         return Verdict::Block(NAMES_UNVERIFIED);
     }
-    let edit = preview
-        .edit
-        .as_ref()
-        .filter(|_| object.spec.action == Action::Replay);
-    if edit.is_some_and(|edit| edit.changed > 0 && edit.changed_offsets.is_empty()) {
+
+    if object.spec.action == Action::Replay
+        && let Some(edit) = &preview.edit
+        && edit.changed > 0
+        && edit.changed_offsets.is_empty()
+    {
         return Verdict::Block(DIFF_UNLISTED);
     }
+
     let id = id(object, preview);
     if let Some(by) = annotation(DECLINED_BY) {
         let reason = clip(
@@ -75,7 +78,12 @@ pub fn judge(object: &DLQReplay, preview: &Preview) -> Verdict {
             },
         );
     }
-    let approver = annotation(APPROVED_BY).filter(|_| annotation(APPROVAL_ID) == Some(&id));
+
+    let approver = if annotation(APPROVAL_ID) == Some(&id) {
+        annotation(APPROVED_BY)
+    } else {
+        None
+    };
     let approved_by = approver
         .filter(|name| ![starter, editor].contains(&Some(name)))
         .map(Into::into);

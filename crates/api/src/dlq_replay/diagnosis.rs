@@ -37,10 +37,11 @@ impl Diagnosis {
     /// Returns `None` unless returned messages stopped the replay. Tolerated returns do not explain
     /// a stop for another reason.
     pub fn of_stopped(replay: &DLQReplay) -> Option<Self> {
-        let status = replay
-            .status
-            .as_ref()
-            .filter(|_| was_stopped_by_returns(replay))?;
+        if !was_stopped_by_returns(replay) {
+            return None;
+        }
+
+        let status = replay.status.as_ref()?;
         Some(Self::of(&replay.spec, status))
     }
 

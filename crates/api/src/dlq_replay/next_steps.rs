@@ -663,7 +663,9 @@ impl Adviser<'_> {
             .status
             .as_ref()
             .and_then(|status| status.returned.first());
-        if let Some(first) = first.filter(|_| self.left.returned > 0) {
+        if let Some(first) = first
+            && self.left.returned > 0
+        {
             let (partition, offset) = status::returned_dead_letter(self.replay, first);
             let command = match &first.queue {
                 Some(other) => format!(
@@ -723,16 +725,19 @@ impl Adviser<'_> {
     /// Returns the queue and the flags that select exactly the messages that returned from this
     /// replay.
     fn returned_selection(&self) -> Option<String> {
-        Some(
-            match status::returned_filter(self.replay).filter(|_| self.returned_here() > 0)? {
-                ReturnedFilter::Returned => {
-                    format!("{} --returned --remainder-of {}", self.queue, self.name)
-                }
-                ReturnedFilter::Addresses(addresses) => {
-                    format!("{} --message {addresses}", self.queue)
-                }
-            },
-        )
+        if self.returned_here() <= 0 {
+            return None;
+        }
+
+        let selection = match status::returned_filter(self.replay)? {
+            ReturnedFilter::Returned => {
+                format!("{} --returned --remainder-of {}", self.queue, self.name)
+            }
+            ReturnedFilter::Addresses(addresses) => {
+                format!("{} --message {addresses}", self.queue)
+            }
+        };
+        Some(selection)
     }
 
     /// A message that fails on another topic may become another group's dead letter, which this

@@ -404,10 +404,14 @@ fn yaml_string(text: &str) -> String {
 }
 
 fn kebab_case(name: &str) -> String {
-    let separated: String = name
-        .chars()
-        .flat_map(|c| c.is_uppercase().then_some('-').into_iter().chain([c]))
-        .collect();
+    let mut separated = String::new();
+    for c in name.chars() {
+        if c.is_uppercase() {
+            separated.push('-');
+        }
+        separated.push(c);
+    }
+
     separated.trim_start_matches('-').to_lowercase()
 }
 

@@ -68,12 +68,11 @@ pub fn longer_step_timeout(replay: &DLQReplay) -> Option<i32> {
         reason(replay),
         Some(Reason::NoneSettled | Reason::Unsettled | Reason::SettledLate)
     );
-    Some(
-        settlement_report(replay)?
-            .lag
-            .filter(|_| has_timed_out)?
-            .step_timeout_seconds,
-    )
+    if !has_timed_out {
+        return None;
+    }
+
+    Some(settlement_report(replay)?.lag?.step_timeout_seconds)
 }
 
 pub fn progress(replay: &DLQReplay) -> Progress {

@@ -7,7 +7,7 @@ use self::error::ApplyError;
 use super::CONTROLLER;
 use super::observe::Caches;
 use super::plan::{Action, Plan, StatusUpdate, format_changes};
-use crate::api::ShareGroupDLQ;
+use crate::api::{Backlog, ShareGroupDLQ};
 use crate::connect::strimzi::client;
 use crate::controllers::context::Context;
 use crate::kafka::admin::{Admin, AdminError, ConfigChange};
@@ -322,20 +322,8 @@ fn publish_deletion(
             .and_then(|status| status.backlog.as_ref()),
         StatusUpdate::Clear => None,
     };
-    let lost = match backlog.map(|backlog| {
-        (
-            backlog.messages,
-            backlog.not_replayed.filter(|_| !backlog.provisional),
-        )
-    }) {
-        None | Some((0, _) | (_, Some(0))) => None,
-        Some((_, Some(open))) => Some(format!(
-            "{open} dead letters that were neither replayed nor dismissed"
-        )),
-        Some((total, None)) => Some(format!(
-            "{total} dead letters, an unknown number of which were replayed"
-        )),
-    };
+    let lost = backlog.and_then(describe_lost);
+
     let reference = object.object_ref(&());
     match lost {
         None => context
@@ -369,4 +357,23 @@ fn publish_drift(
         event_action,
         note,
     );
+}
+
+/// Describes the open dead letters that are deleted along with the topic. Returns `None` if there
+/// are none.
+fn describe_lost(backlog: &Backlog) -> Option<String> {
+    let total = backlog.messages;
+    if total == 0 {
+        return None;
+    }
+
+    match backlog.not_replayed {
+        Some(0) if !backlog.provisional => None,
+        Some(open) if !backlog.provisional => Some(format!(
+            "{open} dead letters that were neither replayed nor dismissed"
+        )),
+        _ => Some(format!(
+            "{total} dead letters, an unknown number of which were replayed"
+        )),
+    }
 }

@@ -290,12 +290,12 @@ fn plan_with_state(
         && accepted_ledger(object, &kafka.state()) == kafka.cluster.ledger;
     let checks = reverts::report(checks, object, observed, kafka);
     let count = backlog::count_for_auto_replay(object, &kafka.state());
-    let strimzi = object
-        .spec
-        .kafka
-        .strimzi_cluster
-        .as_ref()
-        .filter(|_| object.spec.topic.provisioner == Provisioner::KafkaTopic);
+    let strimzi = if object.spec.topic.provisioner == Provisioner::KafkaTopic {
+        object.spec.kafka.strimzi_cluster.as_ref()
+    } else {
+        None
+    };
+
     Plan {
         actions,
         checks,
@@ -469,7 +469,10 @@ fn hold(object: &ShareGroupDLQ, observed: &ShareQueueObservation) -> Option<Hold
             } => Some(Hold::Conflict(name.clone())),
             _ => None,
         });
-    older.or(object.spec.suspend.then_some(Hold::Suspended))
+    if older.is_none() && object.spec.suspend {
+        return Some(Hold::Suspended);
+    }
+    older
 }
 
 fn conflict(hold: &Hold) -> Option<Check> {

@@ -115,8 +115,11 @@ impl Controller {
                 Err(error) => self.report_start_error(&object, &error).await,
             };
         }
+
         self.write(object, status, reason, &message).await?;
-        if let Some(description) = description.filter(|_| object.auto_replay_run().is_none()) {
+        if let Some(description) = description
+            && object.auto_replay_run().is_none()
+        {
             self.context.events.normal(
                 &object.object_ref(&()),
                 "Previewed",
@@ -124,6 +127,7 @@ impl Controller {
                 format!("{selected} selected: {description}"),
             );
         }
+
         self.objects.backoff.reset(object);
         Ok(if reason == Reason::Previewing {
             Action::requeue(Duration::ZERO)

@@ -227,10 +227,15 @@ impl Controller {
             job.first_status()
         };
         let object = self.write(object, status, reason, message).await?;
-        if let Some(edit) = job.start.edit.as_ref().filter(|_| !job.is_started) {
+
+        if !job.is_started
+            && let Some(edit) = &job.start.edit
+        {
             self.report_edit(&object, edit);
         }
-        if let Some(approver) = job.start.approved_by.as_ref().filter(|_| !job.is_started) {
+        if !job.is_started
+            && let Some(approver) = &job.start.approved_by
+        {
             self.context.events.normal(
                 &object.object_ref(&()),
                 "Approved",
@@ -238,6 +243,7 @@ impl Controller {
                 format!("approved by {approver}"),
             );
         }
+
         self.objects.backoff.reset(&object);
         let requests = requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
         self.runs.start(

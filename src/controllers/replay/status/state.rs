@@ -142,11 +142,15 @@ pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
         "run `{plugin_command}`, commit `action: {action}` and `previewToken: {token}` to its \
          spec in Git or, without the plugin: {command}"
     );
-    if let Some(reopening) = preview.reopening.filter(|_| object.spec.reopen) {
+
+    if object.spec.reopen
+        && let Some(reopening) = preview.reopening
+    {
         let notes = reopening.notes().join(". ");
         let scope = preview.scope.as_deref().unwrap_or_default();
         return format!("{scope}. {notes}. To reopen exactly these messages, {ways}");
     }
+
     let start = format!("To replay exactly these messages, {ways}");
     let blocking = preview.problems.iter().filter(|problem| problem.blocking);
     let types: Vec<String> = blocking.map(|problem| problem.name()).collect();

@@ -72,10 +72,10 @@ impl CountState {
 
     /// Returns when a failed count is due again, unless its retry has started.
     pub fn retry_at(&self) -> Option<Instant> {
-        self.failed
-            .as_ref()
-            .filter(|_| self.running.is_none())
-            .map(|failed| failed.retry_at)
+        if self.running.is_some() {
+            return None;
+        }
+        self.failed.as_ref().map(|failed| failed.retry_at)
     }
 
     /// Returns when the count may begin.

@@ -45,10 +45,13 @@ async fn record(
         settings.clone(),
         context.services(),
     );
-    let Some(queue) = queue.filter(|_| context.leadership.is_held() && !object.is_suspended())
-    else {
+    let Some(queue) = queue else {
         return Ok(None);
     };
+    if !context.leadership.is_held() || object.is_suspended() {
+        return Ok(None);
+    }
+
     let Some(ledger) = Ledger::find(&queue.admin, &context.config.ledger_topic).await? else {
         return Ok(None);
     };

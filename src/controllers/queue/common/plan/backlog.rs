@@ -78,17 +78,19 @@ fn build(
             }
         }
     };
+
     let before = object
         .queue_status()
         .and_then(|status| status.backlog.clone())
         .unwrap_or_default();
-    let recounted = kafka
-        .summary()
-        .filter(|_| has_ledger)
-        .and_then(|summary| summary.deletions.expired);
+    let recounted = match kafka.summary() {
+        Some(summary) if has_ledger => summary.deletions.expired,
+        _ => None,
+    };
     let expired = Expired::in_status(&before)
         .max(recounted)
         .filter(|expired| expired.is_recent(now));
+
     Backlog {
         messages: stats.messages,
         expired: expired.map(|expired| expired.messages.cast_signed()),

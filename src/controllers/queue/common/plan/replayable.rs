@@ -39,11 +39,15 @@ pub fn check(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Check {
 
 /// Adds obstacles after those that the condition already has.
 pub fn with_obstacles(check: &Check, obstacles: Vec<Warning>) -> Check {
-    let known = (check.status == ConditionStatus::False).then(|| Warning {
-        reason: check.reason,
-        message: check.message.clone(),
-    });
-    let all: Vec<_> = known.into_iter().chain(obstacles).collect();
+    let mut all = Vec::new();
+    if check.status == ConditionStatus::False {
+        all.push(Warning {
+            reason: check.reason,
+            message: check.message.clone(),
+        });
+    }
+    all.extend(obstacles);
+
     let Some(first) = all.first() else {
         return check.clone();
     };

@@ -84,13 +84,14 @@ pub fn cleartext_credentials(object: &dyn QueueResource) -> Option<Warning> {
 }
 
 fn summary(spec: &PayloadSpec) -> String {
-    let registry = spec
-        .schema_registry
-        .as_ref()
-        .map(|registry| format!("the registry at {} responds", registry.url));
-    let local =
-        (!spec.schemas.is_empty()).then(|| "the schemas in ConfigMaps are valid".to_owned());
-    let parts: Vec<_> = registry.into_iter().chain(local).collect();
+    let mut parts = Vec::new();
+    if let Some(registry) = &spec.schema_registry {
+        parts.push(format!("the registry at {} responds", registry.url));
+    }
+    if !spec.schemas.is_empty() {
+        parts.push("the schemas in ConfigMaps are valid".to_owned());
+    }
+
     if parts.is_empty() {
         "no schemas are configured".into()
     } else {

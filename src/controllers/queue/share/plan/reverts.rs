@@ -133,12 +133,13 @@ pub fn report(
         // A restore in flight must not change the reason, because that would reset the alert's
         // timer.
         let is_replaceable = check.is_true() || check.reason == Reason::Changing;
-        let Some(quiet) = history
-            .unfinished_quiet_period(observed.now)
-            .filter(|_| is_replaceable)
-        else {
+        if !is_replaceable {
+            return check;
+        }
+        let Some(quiet) = history.unfinished_quiet_period(observed.now) else {
             return check;
         };
+
         let message = match (&history.config, reported(object, type_)) {
             (Some(config), _) => message(object, kafka, type_, config, quiet),
             (None, Some(before)) => before.message.clone(),

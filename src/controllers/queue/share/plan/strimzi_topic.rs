@@ -373,16 +373,15 @@ impl Planner<'_> {
     fn describe_changes(&self, existing: &KafkaTopic) -> String {
         let spec = &self.object.spec.topic;
         let topic = self.kafka.topic.found();
+
         let mut differing = vec![];
-        let mut add_if = |differs: bool, text: String| differing.extend(differs.then_some(text));
-        add_if(
-            !belongs_to(existing, self.cluster),
-            format!("label strimzi.io/cluster={}", self.cluster.name),
-        );
-        add_if(
-            existing.topic != self.kafka.topic_name,
-            format!("topicName={}", self.kafka.topic_name),
-        );
+        if !belongs_to(existing, self.cluster) {
+            differing.push(format!("label strimzi.io/cluster={}", self.cluster.name));
+        }
+        if existing.topic != self.kafka.topic_name {
+            differing.push(format!("topicName={}", self.kafka.topic_name));
+        }
+
         // A field that the KafkaTopic omits takes its value from the topic.
         let replicas = topic.map(|topic| replication_factor_of(self.object, topic));
         let numbers = [
@@ -398,14 +397,21 @@ impl Planner<'_> {
             ),
         ];
         for (field, desired, actual) in numbers {
-            let Some(desired) = desired else { continue };
-            add_if(actual != Some(desired), format!("{field}={desired}"));
+            if let Some(desired) = desired
+                && actual != Some(desired)
+            {
+                differing.push(format!("{field}={desired}"));
+            }
         }
+
         let mut changes = self.missing_configs(existing);
         if self.may_write(existing) {
             changes.extend(stale_configs(self.object, self.kafka).map(ConfigChange::delete));
         }
-        add_if(!changes.is_empty(), format_changes(&changes));
+        if !changes.is_empty() {
+            differing.push(format_changes(&changes));
+        }
+
         differing.join(", ")
     }
 
@@ -470,11 +476,12 @@ fn creation_disabled(name: &str) -> Check {
 }
 
 fn describe_diff(differing: &[ConfigChange], growth: Option<i32>) -> String {
-    let growth = growth.map(|count| format!("partitions={count}"));
-    let configs = (!differing.is_empty()).then(|| format_changes(differing));
-    growth
-        .into_iter()
-        .chain(configs)
-        .collect::<Vec<_>>()
-        .join(", ")
+    let mut parts = Vec::new();
+    if let Some(count) = growth {
+        parts.push(format!("partitions={count}"));
+    }
+    if !differing.is_empty() {
+        parts.push(format_changes(differing));
+    }
+    parts.join(", ")
 }

@@ -371,11 +371,16 @@ pub fn not_adopted(
     growth: Option<i32>,
 ) -> Option<Check> {
     let mut needed = vec![];
-    needed.extend(growth.map(|count| format!("{count} partitions")));
-    needed.extend((!diff.is_empty()).then(|| format_changes(diff)));
+    if let Some(count) = growth {
+        needed.push(format!("{count} partitions"));
+    }
+    if !diff.is_empty() {
+        needed.push(format_changes(diff));
+    }
     if needed.is_empty() {
         return None;
     }
+
     let needed = needed.join(", ");
     if let Some(owner) = controlling_object(observed) {
         return Some(controlled_by_other(owner, name, &needed));

@@ -122,11 +122,11 @@ mod tests {
             object.metadata.creation_timestamp = to_time(observed.now - age);
             let cluster = Arc::make_mut(&mut kafka.cluster);
             cluster.groups = [(live.to_owned(), GroupKind::Share)].into();
-            Arc::make_mut(&mut cluster.inventory.without_dlq)
-                .extend((!has_dlq).then(|| live.to_owned()));
-            observed
-                .uncovered_groups
-                .extend((!has_dlq).then(|| live.to_owned()));
+            if !has_dlq {
+                Arc::make_mut(&mut cluster.inventory.without_dlq).insert(live.to_owned());
+                observed.uncovered_groups.push(live.to_owned());
+            }
+
             let mentions_group =
                 warning(&object, &observed, &kafka).map(|warning| warning.message.contains(live));
             assert_eq!(
