@@ -20,7 +20,7 @@ const NAMESPACE: &str = "bench-declaring";
 const ACCOUNT: &str = "bench";
 /// The namespace for the baseline's objects, which no operator watches.
 const BASELINE_NAMESPACE: &str = "bench-baseline";
-/// This matches the operator's limit on concurrent API requests.
+/// The number of concurrent writes, which matches the operator's limit on concurrent API requests.
 const CONCURRENT_WRITES: usize = 32;
 /// Kafka writes at most 10,000 metadata records per request: one per topic and one per partition.
 const MAX_TOPICS_PER_REQUEST: usize = 5000;

@@ -12,7 +12,7 @@ use tokio::process::Command;
 const FILTER: &str = r#".total.currency == "CHF" and .payment.iban == null"#;
 /// One order in this many matches. It divides the size of a batch.
 const MATCH_INTERVAL: usize = 10_000;
-/// This many items make an order about 1 KiB of JSON.
+/// The number of items that make an order about 1 KiB of JSON.
 const ITEMS: usize = 9;
 const TITLE: &str = "A mechanical keyboard with a Swiss layout, brown switches";
 

@@ -397,7 +397,7 @@ async fn measure_full_replay(scenario: &Scenario, count: usize, max_mib: u64) {
         status.progress.as_ref().map_or(0, |progress| progress.sent) as usize,
         count
     );
-    // This panics if the target holds fewer than `count` records.
+    // `consumer_time` panics if the target holds fewer than `count` records.
     consumer_time(scenario.kafka, &target, count).await;
     let status_bytes = json!(status).to_string().len();
     let peak_mib = scenario.operator.peak_memory() >> 20;

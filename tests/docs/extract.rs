@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::LazyLock;
 
-/// Each entry has the form `ORIGIN: COMMAND`. The origin is the page's path for a line in a code
-/// block, and `text` for a command inside a sentence.
+/// The commands in the docs. Each entry has the form `ORIGIN: COMMAND`. The origin is the page's
+/// path for a line in a code block, and `text` for a command inside a sentence.
 pub static DOCUMENTED_COMMANDS: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
     let mut entries = BTreeSet::new();
     for page in pages() {

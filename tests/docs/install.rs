@@ -17,7 +17,7 @@ pub const WITH_HELM: &[&str] = &[
     "gitops/argocd/config.sh ",
 ];
 
-/// These follow on a cluster from which Redrive has been removed again.
+/// Patterns for the commands that run next, on a cluster from which Redrive has been removed again.
 pub const WITHOUT_HELM: &[&str] = &[
     "kubectl apply --server-side -f crds/$",
     "kubectl apply --server-side -k manifests$",

@@ -212,7 +212,7 @@ async fn automatic_replay_finds_copies_from_just_before_the_queue() {
     let name = "fw-just-before";
     let scenario = GroupScenario::start(name).await;
     fail_records(&scenario, RECOVERER, 3).await;
-    // This has the key and value of the first message.
+    // The new record has the key and value of the first message.
     scenario.base.clients.produce(name, 1, 1).await;
     start_consumer(&scenario, name, name).await;
     // The queue's creation time is rounded down to a second.

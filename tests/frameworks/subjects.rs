@@ -43,7 +43,7 @@ async fn encrypted_record_is_replayed_only_to_its_source() {
     user.run("replay sj-secret --to-source --yes", 0).await;
     assert_eq!(service.lines("received "), ["CH93"]);
 
-    // This is what the block prevents.
+    // The rest of the test shows what the block prevents.
     let value = BASE64_STANDARD.encode(
         scenario.source_records().await[0]
             .value

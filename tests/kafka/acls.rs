@@ -655,7 +655,7 @@ async fn brokers_without_write_acl_are_reported() {
     )
     .await;
 
-    // The same applies to brokers that have only ClusterAction.
+    // A missing Write ACL is also reported for brokers that have only ClusterAction.
     scenario
         .clients
         .request("allow", acl("CLUSTER", "kafka-cluster", "CLUSTER_ACTION"))

@@ -249,7 +249,7 @@ async fn login_cases(user: &User, token: &str) -> Vec<Case> {
             "exec-v1",
             json!({"clientCertificateData": read("v1.crt"), "clientKeyData": read("v1.key")}),
         )),
-        // This one is renewed for every request.
+        // An expired credential is renewed for every request.
         login(credential(
             "exec-expired",
             json!({"token": token, "expirationTimestamp": "2020-01-01T00:00:00Z"}),

@@ -119,7 +119,7 @@ async fn documented_kubectl_commands_succeed() {
 #[tokio::test]
 async fn share_group_replay_leaves_out_what_a_script_resent() {
     let (scenario, user) = set_up_incident("adopted").await;
-    // These have the keys and values of the first five.
+    // The new records have the keys and values of the first five messages.
     scenario.clients.produce("adopted", 5, 1).await;
     user.run("messages adopted --skip-republished", 0).await;
     user.run("replay adopted --skip-republished --yes", 0).await;

@@ -81,7 +81,7 @@ async fn replayed_and_dismissed_dead_letters_are_not_open() {
     // A restarted operator must rebuild the counts from the ledger.
     scenario.operator.kill();
     scenario.operator.until_exited().await;
-    // It must also notice the replay without a resync.
+    // The new operator must also notice the replay without a resync.
     let _second = Operator::start(
         &scenario.namespace,
         &["--identity", "second", "--resync-seconds", "3600"],

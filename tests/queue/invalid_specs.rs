@@ -108,7 +108,8 @@ async fn each_invalid_config_gets_its_own_event() {
     }
 }
 
-/// This is why Redrive accepts a spec with `min.insync.replicas` above the replication factor.
+/// Redrive accepts a spec with `min.insync.replicas` above the replication factor, because Kafka
+/// loses nothing on such a topic.
 #[tokio::test]
 async fn min_isr_above_replica_count_loses_nothing() {
     let clients = Kafka::shared().await.clients();

@@ -566,7 +566,7 @@ async fn kafka_topic_in_cluster_namespace_is_only_read() {
     strimzi
         .create_aliased_kafka_topic("tenant-dlq", "dlq.tenant")
         .await;
-    // This one has the topic's name but belongs to another cluster.
+    // This KafkaTopic has the topic's name but belongs to another cluster.
     strimzi
         .create_kafka_topic("dlq.tenant", "their", json!({}))
         .await;

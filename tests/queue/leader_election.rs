@@ -212,7 +212,7 @@ async fn leader_campaigns_again_after_losing_lease() {
         let spec = lease.spec.get_or_insert_default();
         spec.holder_identity = Some("other".into());
         spec.lease_transitions = Some(term + 1);
-        // This conflicts if the holder has renewed in the meantime.
+        // The write conflicts if the holder has renewed in the meantime.
         world
             .leases()
             .replace("redrive", &Default::default(), &lease)

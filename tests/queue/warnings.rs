@@ -1,5 +1,5 @@
 //! Warnings in the `Degraded` condition: the queue works but may lose dead letters or surprise.
-//! Each clears with its cause.
+//! Each warning clears with its cause.
 
 use super::world::{World, condition};
 use crate::support::{Kafka, base64, forged_dead_letter, reject, until};

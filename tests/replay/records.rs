@@ -92,7 +92,7 @@ async fn null_empty_and_binary_fields_are_preserved() {
 #[tokio::test]
 async fn unavailable_payload_blocks_until_excluded() {
     let scenario = Scenario::with_dead_letters("records-gone", 10).await;
-    // This deletes the first two of the five messages in partition 0.
+    // Delete the first two of the five messages in partition 0.
     scenario
         .clients
         .request(

@@ -809,7 +809,7 @@ async fn other_message_at_a_replayed_position_counts_as_open() {
     assert_eq!(scenario.until_finished("first").await.0, "AllSettled");
     scenario.until_open(name, 0).await;
 
-    // This happens when a truncated log reuses an offset.
+    // A second dead letter names the same offset when a truncated log reuses it.
     let other = forged_dead_letter(
         name,
         name,

@@ -11,7 +11,7 @@ use kube::Client;
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
 
-/// This exceeds the largest object that the API server accepts.
+/// The limit on a request body, which exceeds the largest object that the API server accepts.
 const MAX_BODY_BYTES: usize = 8 << 20;
 
 /// Rejects the next patch whose body contains `contains`.

@@ -52,7 +52,7 @@ impl ClientKind {
     }
 }
 
-/// It stops when dropped.
+/// A running service, which stops when dropped.
 pub struct Service {
     /// The name of the source topic, the group and the queue.
     pub name: String,

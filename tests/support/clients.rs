@@ -57,7 +57,7 @@ impl StopGuard {
 
 impl Drop for StopGuard {
     fn drop(&mut self) {
-        // This can only fail if the client has already stopped or the JVM has exited.
+        // The request can only fail if the client has already stopped or the JVM has exited.
         let _ = SHARED.send(&self.stop_verb, &mut self.arguments, None);
     }
 }

@@ -9,7 +9,8 @@ use redrive::api::{
 use serde_json::{Value, json};
 
 pub struct GroupScenario {
-    /// Its name is that of the source topic and of the ConsumerGroupDLQ.
+    /// The underlying scenario, whose name is also that of the source topic and of the
+    /// ConsumerGroupDLQ.
     pub base: Scenario,
     pub group: String,
     pub dead_letter_topic: String,

@@ -47,7 +47,7 @@ impl SupervisedProcess {
     }
 
     pub fn signal(&self, name: &str) {
-        // This fails harmlessly if the process has already exited.
+        // `kill` fails harmlessly if the process has already exited.
         let _ = Command::new("kill")
             .arg(format!("-{name}"))
             .arg(self.pid.to_string())

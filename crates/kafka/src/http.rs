@@ -1,9 +1,9 @@
 //! A minimal HTTP client for the services next to a Kafka cluster: token endpoints and schema
 //! registries.
 //!
-//! It uses the transport of broker connections, so it trusts certificates in the same way. It
-//! follows no redirects and uses no proxy, so a request and its credentials reach only the host of
-//! its URL.
+//! The client uses the transport of broker connections, so it trusts certificates in the same way.
+//! It follows no redirects and uses no proxy, so a request and its credentials reach only the host
+//! of its URL.
 
 use crate::transport::tls::Tls;
 use crate::transport::{Address, OpenError, open};

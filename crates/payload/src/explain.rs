@@ -92,7 +92,8 @@ pub struct Sample<'a> {
     pub healthy_partitions: usize,
 }
 
-/// It has no `Debug`, because expressions contain payload data.
+/// What sets the failed messages of a sample apart from the others. The type does not implement
+/// `Debug`, because expressions contain payload data.
 pub struct Explanation {
     /// Largest first. A failed message has at most one. The other fields disregard the
     /// application's errors.
@@ -122,7 +123,8 @@ pub struct Finding {
     pub expression: String,
     pub failed: usize,
     pub others: usize,
-    /// It can quote a coinciding condition, and so contain payload data.
+    /// A remark for the reader. The note can quote a coinciding condition, and so contain payload
+    /// data.
     pub note: Option<String>,
 }
 

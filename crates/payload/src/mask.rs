@@ -51,7 +51,7 @@ enum Target {
     Pattern(Pattern),
 }
 
-/// It is cheap to clone. The default hides nothing.
+/// The masks to apply to a record. A clone is cheap, and the default hides nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Masks {
     list: Arc<[Mask]>,

@@ -222,8 +222,8 @@ fn check_file_count(count: usize) -> Result<(), SchemaError> {
 pub struct Schemas {
     /// `None` means that the registry does not have the ID.
     by_id: HashMap<SchemaId, Option<Result<Schema, SchemaError>>>,
-    /// These take precedence. In a Confluent registry, one ID can mean another schema for each
-    /// topic.
+    /// Schemas for a single topic, which take precedence over `by_id`. In a Confluent registry, one
+    /// ID can mean another schema for each topic.
     by_topic: HashMap<String, Schemas>,
     local: HashMap<String, [Option<Schema>; 2]>,
 }

@@ -52,7 +52,8 @@ pub struct Reader {
     path: String,
     unread: String,
     failed_exit_codes: Vec<i32>,
-    /// They are reported at the end, so that one run shows everything that a change has outdated.
+    /// The commands whose output differs from the guide. The list is reported at the end, so that
+    /// one run shows everything that a change has outdated.
     outdated: Vec<String>,
 }
 

@@ -54,7 +54,7 @@ pub fn failing(ids: impl IntoIterator<Item = usize>, verdict: &str) -> Value {
 }
 
 pub struct Shop {
-    /// Its name is that of the group and its queue.
+    /// The scenario, whose name is also that of the group and its queue.
     pub scenario: Scenario,
     pub names: Names,
     pub topic: String,

@@ -27,7 +27,7 @@ struct State {
     processed: Vec<String>,
 }
 
-/// It stops when dropped.
+/// A running consumer, which stops when dropped.
 pub struct Application(Arc<Mutex<State>>);
 
 impl Application {

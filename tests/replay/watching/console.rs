@@ -10,7 +10,7 @@ const EXAMPLE: &str = include_str!("../../../manifests/examples/sharegroupdlq.ya
 async fn replay_to_console(name: &str, partitions: usize, count: usize, replay: Value) {
     let example: Value = serde_saphyr::from_str(EXAMPLE).expect("a manifest");
     let mut dlq = json!({"groupConfig": example["spec"]["groupConfig"]});
-    // This is Kafka's default, which the test broker shortens.
+    // Restore Kafka's default interval, which the test broker shortens.
     dlq["groupConfig"]["share.heartbeat.interval.ms"] = json!("5000");
     let scenario = Scenario::with_options(name, count, ScenarioOptions { partitions, dlq }).await;
     let output = tempfile::NamedTempFile::new().expect("a file");

@@ -61,7 +61,7 @@ impl Failure {
 pub struct Recovery {
     /// The failures that are neither poison nor behind it.
     pub recoverable: Vec<Failure>,
-    /// These failed while earlier poison of their key had attempts left.
+    /// The orders that failed while earlier poison of their key had attempts left.
     pub behind_poison: Vec<Failure>,
     pub poison: Vec<Failure>,
     /// The number of orders that no member has received.

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 const KEYS: u64 = 2000;
-/// This brings a value to about 200 bytes.
+/// The size of an order's note, which brings a value to about 200 bytes.
 const NOTE_BYTES: usize = 150;
 
 #[derive(Clone, Copy)]
@@ -34,7 +34,7 @@ pub enum Iban {
 
 #[derive(Clone, Copy, Deserialize)]
 pub struct Order {
-    /// Its position in the traffic, from 0.
+    /// The order's position in the traffic, from 0.
     pub id: usize,
     /// The record's key.
     pub customer: u64,

@@ -12,7 +12,7 @@ const UNCOMMITTED: [&str; 4] = ["Ongoing", "PrepareCommit", "PrepareAbort", "Com
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LastTransaction {
     Committed,
-    /// It is still open, or was aborted.
+    /// The transaction is still open, or was aborted.
     Uncommitted,
 }
 

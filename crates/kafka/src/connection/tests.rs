@@ -215,7 +215,7 @@ async fn falls_back_to_last_seen_brokers() {
 async fn error_names_first_bootstrap_server() {
     let connection = Connection::new(&Settings::plaintext("127.0.0.1:1,127.0.0.1:2"));
     for _ in 0..3 {
-        // This allows one attempt, and successive attempts alternate between the servers.
+        // The deadline allows one attempt, and successive attempts alternate between the servers.
         let deadline = Deadline::within(Duration::from_millis(500));
         let error = connection
             .request(Route::Any, &ListGroupsRequest::default(), deadline)

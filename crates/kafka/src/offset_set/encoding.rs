@@ -1,7 +1,7 @@
 //! Serializes an offset set as base64 of the portable 64-bit Roaring format, with run compression.
 //!
 //! Most sets in the ledger of a busy service have one member, and a restart reads millions of them.
-//! Those are encoded and decoded without building a bitmap.
+//! A set with one member is therefore encoded and decoded without building a bitmap.
 
 use super::OffsetSet;
 use super::members::Members;

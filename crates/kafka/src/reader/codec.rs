@@ -31,7 +31,8 @@ fn read_limited(decoder: io::Result<impl Read>) -> Result<Bytes, BatchError> {
     }
 }
 
-/// Each block declares its decompressed size, which is checked before allocating.
+/// Decompresses Snappy data. Each block declares its decompressed size, which is checked before
+/// allocating.
 fn snappy(compressed: &[u8]) -> Result<Bytes, BatchError> {
     let failed = |error: snap::Error| BatchError::DecompressionFailed(error.to_string());
     let mut uncompressed = Vec::new();

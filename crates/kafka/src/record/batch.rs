@@ -6,8 +6,8 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 const MAGIC: u8 = 2;
 const TRANSACTIONAL: u16 = 1 << 4;
-// These are byte positions in the batch header. The length field counts the bytes after it, and the
-// checksum covers everything from the attributes onward.
+// Byte positions in the batch header. The length field counts the bytes after it, and the checksum
+// covers everything from the attributes onward.
 const LENGTH_END: usize = 12;
 const CHECKSUM: usize = 17;
 const ATTRIBUTES: usize = 21;

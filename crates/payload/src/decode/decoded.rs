@@ -122,9 +122,9 @@ pub enum Note {
     TrailingWhitespace,
     /// A string holds invalid UTF-8, which is shown as U+FFFD.
     InvalidUtf8,
-    /// This many bytes follow the Avro value.
+    /// The number of bytes that follow the Avro value.
     TrailingBytes(usize),
-    /// This many Protobuf fields are not in the schema.
+    /// The number of Protobuf fields that are not in the schema.
     UnknownFields(usize),
     /// The payload is JSON, although the topic has a schema for this format.
     JsonInsteadOf(Format),

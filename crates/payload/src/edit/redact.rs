@@ -5,7 +5,8 @@ use jaq_core::load::span;
 
 use crate::filter::syntax::tokenize;
 
-/// This keeps factors, indexes and versions.
+/// The most digits that a number or name may have and still be kept. The limit admits factors,
+/// indexes and versions.
 const MAX_DIGITS: usize = 4;
 
 /// Returns the rule on one line, without its strings, and without the numbers and names that have

@@ -31,7 +31,7 @@ pub enum Pattern {
     Duplicates(String),
     Outage(Outage),
     FailingPartitions(Outage),
-    /// They have only their error in common.
+    /// The members have only their error in common.
     None,
 }
 

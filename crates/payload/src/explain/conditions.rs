@@ -101,8 +101,8 @@ pub struct Conditions {
     /// How many conditions were considered. The more there are, the better the best one fits by
     /// chance.
     pub tests: usize,
-    /// The same for relations, which are counted apart so that their number does not hide simpler
-    /// conditions.
+    /// How many relations were considered. Relations are counted apart so that their number does
+    /// not hide simpler conditions.
     pub relation_tests: usize,
     /// The path of each field, by number.
     pub paths: Vec<Path>,

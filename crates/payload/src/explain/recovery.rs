@@ -25,7 +25,7 @@ const MIN_RECENT_MILLIS: i64 = 30_000;
 pub struct Finished<'a> {
     pub message: DecodedMessage<'a>,
     pub position: Position,
-    /// Its timestamp, in milliseconds since the epoch.
+    /// The record's timestamp, in milliseconds since the epoch.
     pub produced: i64,
     /// Whether it has a dead letter, or is waiting in a retry topic.
     pub has_failed: bool,
@@ -69,7 +69,7 @@ struct Evidence {
     /// False if most have failed twice and nothing tells their kind. They may be poison, of which
     /// other traffic proves nothing.
     is_testable: bool,
-    /// Its partitions in which records are waiting.
+    /// The partitions of the cause in which records are waiting.
     lagging: BTreeSet<usize>,
     rate: Option<Rate>,
     recent_millis: i64,
@@ -105,7 +105,7 @@ struct Rate {
 }
 
 impl RecoveryCheck {
-    /// Each sampled failure stands for `weight` messages.
+    /// Starts a check of `causes`. Each sampled failure stands for `weight` messages.
     pub fn new(sample: &Sample<'_>, causes: &[Cause], weight: f64) -> Self {
         let failed = sample.failed.iter().enumerate();
         Self {

@@ -152,7 +152,7 @@ impl Relations {
             .collect();
         for (index, a) in terms.iter().enumerate() {
             for b in &terms[index + 1..] {
-                // These do not count as tests, because no such equation holds for the others by
+                // Equations do not count as tests, because no equation holds for the others by
                 // chance.
                 for (operator, apply) in OPERATIONS {
                     let is_broken = |row: usize| {

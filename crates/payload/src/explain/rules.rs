@@ -11,9 +11,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 const MAX_CONDITIONS: usize = 3;
-/// This many of the best single conditions are tested, and this many are narrowed down by further
-/// ones.
+/// How many of the best single conditions are tested.
 const MAX_SINGLES: usize = 20;
+/// How many of the best single conditions are narrowed down by further ones.
 const MAX_BASES: usize = 8;
 /// A condition that chance explains this easily is not worth narrowing down.
 const MAX_BASE_P_VALUE: f64 = 0.01;

@@ -36,7 +36,7 @@ fn fail_at_random(log: &mut [Order], random: &mut Random, probability: f64) {
         .for_each(|order| order.is_unlucky |= random.fraction() < probability);
 }
 
-/// Each scenario has the beginnings of the findings that it expects.
+/// The scenarios, each with the beginnings of the findings that it expects.
 const CAUSES: [(&[&str], Scenario); 15] = [
     (&[r#".currency == "JPY""#], |log, _| {
         fail_if(log, |order| order.currency == "JPY")

@@ -58,7 +58,8 @@ impl Comparisons {
             .for_each(|comparison| comparison.observe(message));
     }
 
-    /// They quote neither a message nor a constant.
+    /// Returns warnings about comparisons that probably do not mean what they say. A warning quotes
+    /// neither a message nor a constant.
     pub fn cautions(&self) -> Vec<String> {
         let mut cautions = Vec::from_iter(self.0.iter().filter_map(Comparison::caution));
         cautions.dedup();

@@ -163,7 +163,7 @@ impl Function {
         match self {
             Self::Builtin(builtin) => builtin.gives,
             Self::Test(_) => Boolean,
-            // It has no result without a match.
+            // A capture has no result without a match.
             Self::Capture(_) => Anything,
             Self::Substitute(_) => Truthy,
         }
@@ -182,7 +182,7 @@ impl Function {
                 [input, argument].map(|value| value.type_() == Type::String);
             match self.name() {
                 "type" | "not" | "fromjson" => {}
-                // These cannot fail on text, so the rest of a condition may still decide.
+                // The text tests cannot fail on text, so the rest of a condition may still decide.
                 "test" if has_text => return Ok(Some(truth_value(None))),
                 "contains" | "startswith" | "endswith" if has_text && has_text_argument => {
                     return Ok(Some(truth_value(None)));

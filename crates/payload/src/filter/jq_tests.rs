@@ -202,8 +202,8 @@ fn filters_agree_with_jq() {
     );
 }
 
-/// Each is applied to the result of the one before. None shows how a number is written, which jq
-/// does not always keep.
+/// The stages from which expressions are built. Each stage is applied to the result of the one
+/// before. No stage shows how a number is written, which jq does not always keep.
 const STAGES: &str = r#".a; .b?; .[]?; .[0]; .[1:]; .[:-1]; .[.a]?; ..; $key; [.[]]; [.a, .b]; {a, x: .b}; {(.a): 1}; select(.a); select(. != 1)
     map(.a?); map(select(. != null)); . + {} | map_values([.]); add; any; all; any(.[]; . == 1); all(. != null); IN(1, "a"); IN(.[]; 1, 2)
     index("a"); index(1); keys; keys_unsorted; to_entries; with_entries(select(.value)); flatten; reverse; sort; unique; min; max

@@ -8,17 +8,17 @@ use jaq_core::ops::Cmp;
 /// Bounds what lists on both sides of a pipe multiply to.
 const MAX_ALTERNATIVES: usize = 16;
 
-/// Each list is in order and without duplicates. A path that an earlier change wrote is not the
-/// message's, so it is left out.
+/// The paths that an expression reads and writes. Each list is in order and without duplicates. A
+/// path that an earlier change wrote is not the message's, so it is left out.
 #[derive(Clone, Default)]
 pub(crate) struct Usage {
     pub read: Vec<Path>,
-    /// Those of which more is read than whether they are missing, null or of some type.
+    /// The paths of which more is read than whether they are missing, null or of some type.
     pub inspected: Vec<Path>,
-    /// Those that are stored elsewhere as they are, without a default.
+    /// The paths whose values are stored elsewhere as they are, without a default.
     pub copied: Vec<Path>,
     pub written: Vec<Path>,
-    /// Those that are compared with a constant.
+    /// The paths that are compared with a constant.
     pub compared: Vec<(Path, Cmp, Value)>,
     /// The paths of the variables of `as`, outermost first.
     locals: Vec<Vec<Path>>,

@@ -12,7 +12,7 @@ pub struct MaskedRecord {
     pub(crate) masks: Masks,
     pub(crate) key: Decoded,
     pub(crate) value: Decoded,
-    /// It has every header in order, including those with the same name.
+    /// Every header in order, including those with the same name.
     pub(crate) headers: Value,
     /// The value's true size, unless that would give away the length of a hidden part.
     pub(crate) size: Option<usize>,

@@ -18,7 +18,7 @@ use crate::filter::{Path, Root, Step};
 pub struct JsonSchema {
     text: String,
     references: Vec<SchemaFile>,
-    /// They are compiled for the first edit, and are `None` if the schema is not valid.
+    /// The validators are compiled for the first edit, and are `None` if the schema is not valid.
     validators: OnceLock<Option<Validators>>,
 }
 
@@ -76,7 +76,7 @@ impl JsonSchema {
         let (sender, unresolved) = mpsc::channel();
         let build = |checks_formats| {
             let mut options = jsonschema::options().should_validate_formats(checks_formats);
-            // This is the default of Confluent's serializers.
+            // Draft 7 is the default of Confluent's serializers.
             if schema.get("$schema").is_none() {
                 options = options.with_draft(Draft::Draft7);
             }

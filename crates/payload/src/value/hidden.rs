@@ -7,7 +7,8 @@ use std::sync::Arc;
 use super::{Object, Text, Type, Value};
 use crate::HIDDEN;
 
-/// It is never null. Two that look the same may differ, so one equals only its own clones.
+/// A masked value, which is never null. Two hidden values that look the same may differ, so each
+/// equals only its own clones.
 #[derive(Clone)]
 pub struct Hidden(Arc<Parts>);
 

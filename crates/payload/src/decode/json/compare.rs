@@ -3,8 +3,8 @@
 use super::{Parser, plain_length};
 use crate::Value;
 
-/// Each method reads one value and returns whether it is the expected one. After a mismatch, the
-/// position is undefined.
+/// Compares JSON text with expected values while parsing it. Each method reads one value and
+/// returns whether it is the expected one. After a mismatch, the position is undefined.
 pub struct Comparison<'a>(Parser<'a>);
 
 impl<'a> Comparison<'a> {

@@ -5,7 +5,7 @@ use crate::quote;
 use jiff::Timestamp;
 use std::collections::BTreeSet;
 
-/// This many of the others must agree on a format before all messages are checked.
+/// The number of other messages that must agree on a format before all messages are checked.
 const PROBES: usize = 20;
 /// A field with more values than this has no fixed vocabulary.
 const MAX_VOCABULARY: usize = 30;

@@ -22,9 +22,9 @@ pub struct Order {
     pub region: &'static str,
     pub schema_id: u32,
     pub is_truncated: bool,
-    /// It fails because of its contents.
+    /// Whether the order fails because of its contents.
     pub has_cause: bool,
-    /// It fails whatever it contains.
+    /// Whether the order fails regardless of its contents.
     pub is_unlucky: bool,
 }
 

@@ -7,7 +7,8 @@ use jaq_core::load::lex::{StrPart, Tok, Token};
 use jaq_core::load::span;
 
 const MAX_OPERATORS: usize = 200;
-/// Each of these takes several times the stack of an operator.
+/// The limit on `if`, `try`, `as`, slices and interpolations, each of which takes several times the
+/// stack of an operator.
 const MAX_CONSTRUCTS: usize = 32;
 const COMPARISONS: [&str; 6] = ["==", "!=", "<", "<=", ">", ">="];
 const ASSIGNMENTS: [&str; 8] = ["=", "|=", "+=", "-=", "*=", "/=", "%=", "//="];
