@@ -48,9 +48,9 @@ use tokio::sync::Mutex;
 /// The open messages of one queue at one time.
 #[derive(Debug, Default)]
 pub struct OpenMessages {
-    /// Includes the unconfirmed and the lost ones.
+    /// All open messages, including the unconfirmed and the lost ones.
     pub count: u64,
-    /// Those that are neither.
+    /// The open messages that are neither unconfirmed nor lost.
     pub pending: u64,
     pub unconfirmed: u64,
     pub lost: u64,
@@ -125,7 +125,7 @@ fn topic_key(queue: &Queue, dlq_id: TopicId) -> TopicKey {
 #[derive(Default)]
 struct Slot {
     counter: Mutex<Counter>,
-    /// It has its own lock, so that a scan never waits for a count.
+    /// The index of closed dead letters has its own lock, so that a scan never waits for a count.
     closed: parking_lot::Mutex<Arc<ClosedIndex>>,
 }
 

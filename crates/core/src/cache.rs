@@ -1,6 +1,6 @@
 //! Caches for connections and the data read over them.
 //!
-//! They keep the simulation repeatable: moka starts no thread, and reads only the standard
+//! The caches keep the simulation repeatable: moka starts no thread, and reads only the standard
 //! library's clock and hash keys.
 
 use std::hash::Hash;
@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 
 /// With default settings, an entry that is still needed is used more often than this.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15 * 60);
-/// This is far below the time within which a change must be noticed.
+/// How long a fetched value is reused. The time is far below that within which a change must be
+/// noticed.
 const TTL: Duration = Duration::from_secs(1);
 
 /// A cache whose entries expire when they are idle. Clones share the entries.

@@ -252,7 +252,7 @@ impl Run {
         Ok(())
     }
 
-    /// This may wait for memory, so the run must hold no share of the budget.
+    /// Loading the evidence may wait for memory, so the run must hold no share of the budget.
     async fn load_evidence(&mut self) -> Result<(), RunError> {
         let replaced = evidence::load(&self.job).boxed().await?;
         let entries = replaced.entries_before_sending();

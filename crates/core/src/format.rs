@@ -59,7 +59,8 @@ pub enum ParseDeadLetterError {
     InvalidNumber { header: &'static str, value: String },
     #[error("header {0} is too large for an offset")]
     OffsetTooLarge(String),
-    /// It does not quote the value, because a wrong mapping can name a header with payload data.
+    /// A header does not fit the mapping. The error does not quote the header's value, because a
+    /// wrong mapping can name a header with payload data.
     #[error("header {header} {problem}")]
     Mismatch {
         header: String,
@@ -71,7 +72,8 @@ pub enum ParseDeadLetterError {
     NotAnEnvelope,
 }
 
-/// It is cheap to clone. The default is the format of brokers (KIP-1191).
+/// The format of a queue's dead letters, which is cheap to clone. The default is the format of
+/// brokers (KIP-1191).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Format(Option<Arc<MappedFormat>>);
 

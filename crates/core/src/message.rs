@@ -56,8 +56,8 @@ pub struct Facts {
     pub is_lost: bool,
     /// The last thing that a user did with the message was to undo its dismissal.
     pub is_reopened: bool,
-    /// Its position is certainly wrong although the topic is not known to have been recreated, as
-    /// after a migration.
+    /// The source position that the dead letter names is certainly wrong although the topic is not
+    /// known to have been recreated, as after a migration.
     pub is_misplaced: bool,
 }
 

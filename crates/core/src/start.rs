@@ -127,7 +127,8 @@ async fn decide_first_start(
     if let Some(message) = find_ledger_loss(queue, object, observed.ledger.as_ref()).await? {
         return Ok(Decision::Finish(Reason::LedgerLost, message));
     }
-    // This can be fixed without changing the spec, so the replay waits instead of failing.
+    // Whatever prevents the creation of a topic can be fixed without changing the spec, so the
+    // replay waits instead of failing.
     if let Some(topic) = observed
         .uncreatable_topics
         .iter()

@@ -24,7 +24,7 @@ pub struct Account {
     pub in_doubt: PartitionSets,
     /// Unsendable messages, which this replay will never send.
     pub skipped: PartitionSets,
-    /// Those that a broker has rejected while this process was sending.
+    /// The messages that a broker has rejected while this process was sending.
     pub rejected: PartitionSets,
     /// Marked as handled.
     pub dismissed: PartitionSets,

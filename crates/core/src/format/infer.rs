@@ -37,7 +37,7 @@ const MAX_STRIPPED: usize = 32;
 
 pub struct Group<'a> {
     pub id: &'a str,
-    /// The topics that it reads.
+    /// The topics that the group reads.
     pub sources: &'a BTreeMap<String, BTreeMap<i32, LogRange>>,
     /// The IDs of all groups on the cluster.
     pub all: &'a BTreeSet<String>,

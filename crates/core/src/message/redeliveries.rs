@@ -1,8 +1,8 @@
 //! Does the group still need the message?
 //!
-//! It may not if it has received the message again since the failure, and has not failed on it
-//! again. That happens after a rewind, through another replay, or when a script resends a dead
-//! letter.
+//! The group may no longer need a message that it has received again since the failure, without
+//! failing on it again. Such a redelivery happens after a rewind, through another replay, or when a
+//! script resends a dead letter.
 
 mod changes;
 mod copies;

@@ -5,12 +5,14 @@ use crate::api::dlq_query::RedeliveryCause::{Replayed, Rewound};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Retry {
-    /// It is sent once its backoff has passed, unless it has no attempts left or the run's preview
-    /// holds it.
+    /// The message is sent once its backoff has passed, unless it has no attempts left or the run's
+    /// preview holds it.
     Send,
-    /// The group may have processed it already, so it is sent only with `retryUnconfirmed`.
+    /// The group may have processed the message already, so it is sent only with
+    /// `retryUnconfirmed`.
     MayDuplicate,
-    /// It is lost, or a user may have skipped or corrected it on purpose.
+    /// The message is never sent automatically, because it is lost, or a user may have skipped or
+    /// corrected it on purpose.
     Never,
 }
 

@@ -8,11 +8,11 @@ use crate::ledger::ActionKind;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum State {
-    /// It failed and was not handled since, or it returned from a replay.
+    /// The message failed and was not handled since, or it returned from a replay.
     Pending,
-    /// A replay has begun to send it, and the outcome is not known yet.
+    /// A replay has begun to send the message, and the outcome is not known yet.
     InDoubt,
-    /// The group may or may not have processed it.
+    /// The group may or may not have processed the message.
     Unconfirmed(Doubt),
     Sent,
     Dismissed,
@@ -38,11 +38,11 @@ pub enum Doubt {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DuplicateOf {
-    /// One that was sent or dismissed.
+    /// A dead letter that was sent or dismissed.
     Closed,
-    /// One that is open in another queue of the group.
+    /// A dead letter that is open in another queue of the group.
     OtherQueue,
-    /// That of a copy which a script has resent.
+    /// The dead letter of a copy that a script has resent.
     Copy(CopyId),
 }
 
@@ -57,9 +57,9 @@ pub struct Evidence {
     pub is_open_elsewhere: bool,
     /// The source offset is within the log and was never a record.
     pub is_marker: bool,
-    /// It would look like this if it were a marker that retention has deleted.
+    /// The source offset looks as it would if it held a marker that retention has deleted.
     pub may_be_marker: bool,
-    /// An earlier scan found it to be a duplicate or a marker.
+    /// An earlier scan found the dead letter to be a duplicate or a marker.
     pub was_redundant: bool,
     /// If the source topic is unknown, the latest action on a message at the same coordinates.
     pub collision: Option<ActionKind>,

@@ -9,7 +9,8 @@ use crate::scan::result::ScanResult;
 /// These limits apply to each of the two lists and keep the status small.
 const MAX_PARTITIONS: usize = 256;
 const MAX_RANGE_BYTES: usize = 8 << 10;
-/// This is enough for about 8,000 messages of which no two are adjacent.
+/// The limit for the ranges in an approval. It is enough for about 8,000 messages of which no two
+/// are adjacent.
 const MAX_APPROVAL_BYTES: usize = 60 << 10;
 
 /// Returns `None` if the scan skipped nothing, or more than fits in a status.

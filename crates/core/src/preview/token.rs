@@ -1,8 +1,8 @@
 //! The preview token, a short identifier for exactly one set of messages. Pure.
 //!
-//! It hashes everything that determines what a replay would send and where. A replay that quotes it
-//! sends that set or nothing. Newer dead letters do not change it, because the verifying scan stays
-//! within the preview's bounds.
+//! The token hashes everything that determines what a replay would send and where. A replay that
+//! quotes it sends that set or nothing. Newer dead letters do not change it, because the verifying
+//! scan stays within the preview's bounds.
 
 use crate::api::Edit;
 use crate::kafka::offset_set::PartitionSets;

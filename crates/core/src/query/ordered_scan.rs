@@ -67,7 +67,8 @@ pub struct Position {
     scanned: i64,
     remaining: i64,
     pub unsearchable: u64,
-    /// Only for a sealed answer, because it can name fields of messages.
+    /// The report on the filters. Only a sealed answer may include it, because it can name fields
+    /// of messages.
     pub filters: Option<FilterReport>,
 }
 

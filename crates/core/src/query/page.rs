@@ -22,7 +22,8 @@ pub struct Page<A = String> {
 /// The messages that a page has contents of, for the record of reads.
 #[derive(Clone, Default)]
 pub struct Contents {
-    /// It includes the neighbors that `why` compares, which have no dead letters.
+    /// The number of messages. It includes the neighbors that `why` compares, which have no dead
+    /// letters.
     pub messages: usize,
     pub dead_letters: PartitionSets,
 }

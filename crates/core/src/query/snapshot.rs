@@ -54,7 +54,7 @@ pub struct Snapshot<'a> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LedgerState {
     Complete,
-    /// It is not the one that the queue has recorded, or it has lost entries.
+    /// The ledger is not the one that the queue has recorded, or it has lost entries.
     Lost,
     Denied,
 }

@@ -1,7 +1,7 @@
 //! Finds the messages that `skipSuperseded` and `skipRepublished` leave out of a query.
 //!
-//! That takes a scan of the whole selection and its source topics, so later pages reuse the result
-//! of the first.
+//! Finding them takes a scan of the whole selection and its source topics, so later pages reuse the
+//! result of the first.
 
 use super::error::QueryError;
 use super::snapshot::Snapshot;

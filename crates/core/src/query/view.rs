@@ -93,8 +93,8 @@ impl View {
         Ok(self.row_with(resolved, decoding, |_| ())?.0)
     }
 
-    /// Also returns what `extract` takes from the payload. No other code here sees the record
-    /// without its masks.
+    /// Returns the row, and what `extract` takes from the payload. No other code here sees the
+    /// record without its masks.
     fn row_with<T: Default>(
         &self,
         resolved: &ResolvedMessage<Record>,

@@ -107,7 +107,8 @@ mod tests {
         // The status with the new ID has not been written.
         observations.record(&queue(OLD), &found(NEW), 30);
         assert_eq!(times(), [Some(20), None]);
-        // It has been written, but a reader may still hold the previous one.
+        // The status with the new ID has been written, but a reader may still hold the previous
+        // one.
         observations.record(&queue(NEW), &found(NEW), 40);
         assert_eq!(times(), [None, Some(40)]);
     }

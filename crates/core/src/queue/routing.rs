@@ -79,7 +79,7 @@ pub fn offset_reset_remedy(namespace: &str, queue: &str) -> Remedy {
 /// The topics that can never be a queue's replay topic.
 #[derive(Clone, Copy)]
 pub struct ReservedTopics<'a> {
-    /// Those of this queue and of any other that the operator knows.
+    /// The dead-letter topics of this queue and of any other that the operator knows.
     pub dead_letter_topics: &'a BTreeSet<String>,
     pub ledger: &'a str,
 }

@@ -60,9 +60,11 @@ pub struct SendOptions<'a> {
 /// skip them too, or it would select more than the preview showed.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PreviewSkips {
-    /// Another replay was about to send these, and may have turned out not to.
+    /// The dead letters that another replay was about to send. It may have turned out not to send
+    /// them.
     pub in_doubt: PartitionSets,
-    /// These have no message, which cannot be seen once retention has passed their source offset.
+    /// The dead letters that have no message, which cannot be seen once retention has passed their
+    /// source offset.
     pub phantoms: PartitionSets,
 }
 

@@ -63,9 +63,9 @@ pub struct Findings {
     pub not_committed: bool,
     /// The record to send is a copy that may differ from the original.
     pub inexact: bool,
-    /// That copy has no value.
+    /// The record to send is a copy that has no value.
     pub null_copy: bool,
-    /// It failed before the queue was declared.
+    /// The message failed before the queue was declared.
     pub predates_queue: bool,
     /// The record at the source position contradicts the dead letter, and the topic is not known to
     /// have been recreated.
@@ -95,19 +95,20 @@ pub struct ScanResult {
     pub selected: PartitionSets,
     /// The selected messages.
     pub seen: MessageSet,
-    /// Whether any of them cannot be traced to an origin in a current topic.
+    /// Whether any selected message cannot be traced to an origin in a current topic.
     pub has_unknown_origin: bool,
     /// The selected dead letters that may not come from the current topic of their source's name.
     pub from_other_topics: PartitionSets,
     /// The selected dead letters that name no position, but whose original was found.
     pub originals: FoundOriginals,
-    /// The other ones that name no position.
+    /// The selected dead letters that name no position, and whose original was not found.
     pub without_source: PartitionSets,
-    /// Those of them that name a topic, by that topic.
+    /// The dead letters in `without_source` that name a topic, by that topic.
     pub with_topic_only: BTreeMap<String, PartitionSets>,
-    /// The others, by source partition.
+    /// The selected dead letters that are not in `without_source`, by source partition.
     pub selected_by_source: BTreeMap<TopicPartition, PartitionSets>,
-    /// Those that failed in a replay topic, by the partition of their origin.
+    /// The selected dead letters whose message failed in a replay topic, by the partition of their
+    /// origin.
     pub from_replay_topics: BTreeMap<TopicPartition, PartitionSets>,
     /// Phantoms, and duplicate dead letters of a message that is selected or was already handled.
     pub redundant: PartitionSets,
@@ -125,7 +126,8 @@ pub struct ScanResult {
     /// The messages that `skipRepublished` left out, if it is set.
     pub republished: Option<Republished>,
     pub breakdown: Breakdown,
-    /// It is counted only if the selection takes only dismissed messages.
+    /// What reopening the messages would do. The scan counts it only if the selection takes only
+    /// dismissed messages.
     pub reopening: Reopening,
 }
 
@@ -145,7 +147,7 @@ pub struct Matching {
 pub struct PayloadSources {
     pub original: u64,
     pub embedded_only: u64,
-    /// Their dead letters.
+    /// The dead letters of the `embedded_only` messages.
     pub embedded: PartitionSets,
     /// The `embedded_only` messages by source topic.
     pub embedded_by_topic: BTreeMap<String, u64>,

@@ -102,7 +102,7 @@ type Candidate = (DeadLetter, Content);
 
 /// Classified candidates, and the records that they were classified with.
 struct Batch {
-    /// They are large, so a scan reads them in place.
+    /// Messages are large, so a scan reads them in place.
     messages: Vec<Message>,
     contents: Vec<Content>,
     originals: Originals,
@@ -164,8 +164,8 @@ impl<'a> Scanner<'a> {
         if let Some(edit) = self.edit.take() {
             self.result.add_edit(edit.result);
         }
-        // This comes last, so that the unselected records that it reads stay out of the filter
-        // report.
+        // The search for shifts comes last, so that the unselected records that it reads stay out
+        // of the filter report.
         self.find_shifts(&spans).await
     }
 

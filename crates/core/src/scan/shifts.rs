@@ -21,7 +21,7 @@ pub struct Shifts {
     wrong_until: BTreeMap<TopicPartition, i64>,
     /// The selected dead letters with an unproven position, by the hour of their failure.
     unproven: BTreeMap<TopicPartition, BTreeMap<i64, PartitionSets>>,
-    /// Those that may be older than their source topic.
+    /// The dead letters in `unproven` that may be older than their source topic.
     may_be_migrated: PartitionSets,
 }
 

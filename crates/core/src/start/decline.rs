@@ -47,7 +47,8 @@ pub async fn record_decline(
         ..End::default()
     };
 
-    // This is repeated if the status write after it fails.
+    // A failed status write makes the caller decline again, so the entries are written only if the
+    // ledger has no end for the replay.
     if handle
         .history()
         .await?

@@ -90,8 +90,8 @@ impl Owner {
         {
             return Err(OwnershipError::PrefixChanged(conflict));
         }
-        // This must precede the claim. If the commit's response is lost, a retry finds its own
-        // claim instead of the previous one.
+        // The previous claim must be noted before the new one is written. If the commit's response
+        // is lost, a retry finds its own claim instead of the previous one.
         ownerships.note_claim(
             queue.dead_letter_topic_id,
             previous_claim.as_ref(),

@@ -166,8 +166,8 @@ impl Run {
             .unwrap_or_default();
         self.job.start.watch_starts = starts;
         self.job.start.other_watch_starts = steps.returns.other_starts();
-        // This must precede the entry. If the commit's response is lost, this run still knows that
-        // it started the replay.
+        // The run must enter the sending phase before it records the start. If the commit's
+        // response is lost, this run still knows that it started the replay.
         self.start_sending(steps);
         self.record(vec![LedgerEntry::Start(self.job.start.clone())])
             .await

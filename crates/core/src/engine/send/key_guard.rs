@@ -120,7 +120,8 @@ impl KeyGuard {
 }
 
 impl StatefulTargets {
-    /// Also makes the long first read of each target, so that the one just before a send is short.
+    /// Finds the targets that hold state, and makes the long first read of each target, so that the
+    /// one just before a send is short.
     async fn read(
         job: &Job,
         remaining: PartitionSets,

@@ -38,7 +38,7 @@ const START_OFFSET_DELETED: &str = "group's start offset (deleted)";
 /// The kind of the settling group, which decides what its offsets prove.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SettlingKind {
-    /// It has a start offset and a lag, and brokers write its dead letters.
+    /// A share group. It has a start offset and a lag, and brokers write its dead letters.
     #[default]
     Share,
     /// A consumer group of which only the committed offsets are known. Its consumers may assign
@@ -274,7 +274,7 @@ impl WatchedMessages {
     }
 
     /// The messages that the group's offsets passed without showing that a consumer received them.
-    /// They are neither settled nor pending.
+    /// Such messages are neither settled nor pending.
     pub fn skipped(&self) -> &Offsets {
         &self.skipped
     }

@@ -56,9 +56,10 @@ pub struct Returned {
 pub enum OpenIn {
     /// The new dead letter is in the replay's own queue.
     SameQueue,
-    /// It is in another queue, which is named only within its namespace.
+    /// The new dead letter is in another queue, which is named only within its namespace.
     OtherQueue(Option<DlqRef>),
-    /// No queue shows it, so the dead letter that was replayed stands for the message.
+    /// No queue shows the new dead letter, so the dead letter that was replayed stands for the
+    /// message.
     ReplayedDeadLetter,
 }
 

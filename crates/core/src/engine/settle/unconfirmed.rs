@@ -14,13 +14,13 @@ pub struct UnconfirmedMessages {
     pub expired: PartitionSets,
     /// Out of the group's reach, with nothing to show that a consumer processed them.
     pub skipped: PartitionSets,
-    /// Those of `skipped` that may have returned.
+    /// The messages in `skipped` that may have returned.
     pub ambiguous: PartitionSets,
     /// Returned where no queue shows them. These are open again, but not unconfirmed.
     pub taken_back: PartitionSets,
     /// Settled or returned after the replay had stopped, and so not unconfirmed either.
     pub resolved: PartitionSets,
-    /// Those of `resolved` that were certainly processed.
+    /// The messages in `resolved` that were certainly processed.
     pub processed: PartitionSets,
 }
 

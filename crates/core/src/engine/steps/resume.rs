@@ -47,8 +47,8 @@ impl ActiveSteps {
             clock.now(),
         );
         restore_invalidation(history, &mut watched, &mut earlier);
-        // This must follow the sample, so that any correction made before the sample has been
-        // registered.
+        // The check for losses must follow the sample, so that any correction made before the
+        // sample has been registered.
         if let Some(cause) = find_unobserved_loss(job, &returns, &current, job.start.at) {
             watched.invalidate(cause.clone());
             earlier.invalidate(cause);

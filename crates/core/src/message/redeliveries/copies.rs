@@ -17,7 +17,8 @@ use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Each takes about 500 bytes. Further copies are unconfirmed, as are the failures that they name.
+/// The most copies that are tracked, at about 500 bytes each. Further copies are unconfirmed, as
+/// are the failures that they name.
 const MAX_COPIES: usize = 200_000;
 
 /// A copy's dead letter, which may be in another queue of the group.

@@ -14,7 +14,7 @@ use crate::time::Millis;
 
 pub struct Adoption {
     pub declared_at: Millis,
-    /// It covers the selected messages.
+    /// The history of the dead-letter topic, as far as it concerns the selected messages.
     pub history: TopicHistory,
     /// Whether dead letters or source records show that a script has resent some.
     pub has_resent: bool,
@@ -50,9 +50,9 @@ async fn observe(
     }))
 }
 
-/// Also searches for copies if the queue replays automatically. A script may have run just before
-/// the queue was declared. Automatic replay must find out, and so must a user who takes over what
-/// it has parked.
+/// Observes the adoption, and also searches for copies if the queue replays automatically. A script
+/// may have run just before the queue was declared. Automatic replay must find out, and so must a
+/// user who takes over what it has parked.
 pub async fn observe_with_copies(
     queue: &Queue,
     scope: &Scope<'_>,

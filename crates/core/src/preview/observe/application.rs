@@ -10,11 +10,12 @@ use std::sync::Arc;
 
 pub struct Application {
     pub rule: Arc<CommitRule>,
-    /// The topics that it reads.
+    /// The topics that the application reads.
     pub sources: BTreeSet<String>,
     /// Whether `sources` comes from the queue's spec, and so is complete.
     pub are_sources_declared: bool,
-    /// Those that its messages come from, which excludes retry and replay topics.
+    /// The topics that the application's messages come from, which excludes retry and replay
+    /// topics.
     pub main_sources: BTreeSet<String>,
     pub retry_topics: BTreeMap<String, TopicInfo>,
     pub is_format_pending: bool,

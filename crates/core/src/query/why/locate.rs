@@ -25,7 +25,7 @@ const MAX_BYTES: usize = 256 << 20;
 
 #[derive(Default)]
 pub struct Located {
-    /// Only for the messages whose original is not certain.
+    /// The located originals. Only a message whose original is not certain has an entry.
     pub originals: BTreeMap<DeadLetterId, Coordinates>,
     /// The source records that have the content of a dead letter.
     pub failed: PositionSet,

@@ -85,8 +85,8 @@ impl<'a> Sources<'a> {
     }
 
     /// Decides the age if a replay wrote to the dead letter's source offset in the current topic.
-    /// That can happen after the dead letter was written only if the topic was recreated. Offsets
-    /// decide where they can, because clocks may be wrong.
+    /// Such a write can happen after the dead letter was written only if the topic was recreated.
+    /// Offsets decide where they can, because clocks may be wrong.
     fn age_by_ledger(&self, links: Links<'_>, dead_letter: &DeadLetter) -> Option<Age> {
         let source = dead_letter.source.record();
         let link = links.of(Position::new(source, self.current_id(source)?))?;

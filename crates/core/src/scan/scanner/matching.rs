@@ -208,8 +208,8 @@ pub struct Remainder {
     uid: String,
     /// The dead letters that the replay selected and did not get to.
     unsent: PartitionSets,
-    /// Those that it sent without confirmation. Only a selection that asks for unconfirmed messages
-    /// takes them.
+    /// The dead letters that the replay sent without confirmation. Only a selection that asks for
+    /// unconfirmed messages takes them.
     unconfirmed: PartitionSets,
 }
 

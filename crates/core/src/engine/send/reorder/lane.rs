@@ -33,7 +33,7 @@ pub struct Lane {
 }
 
 enum Waiting {
-    /// It differs from the template at this index only in its offsets and its time.
+    /// A dead letter that differs from the template at this index only in its offsets and its time.
     Plain {
         template: u8,
         timestamp: i64,

@@ -2,8 +2,8 @@
 //! queues, and those that are named like a dead-letter topic of the target, of a source that it
 //! stands for, or of the group.
 //!
-//! They may belong to other teams, so one that is denied, deleted or truncated weakens the result
-//! but never ends the replay.
+//! These topics may belong to other teams, so one that is denied, deleted or truncated weakens the
+//! result but never ends the replay.
 
 use super::cursor::{self, TopicCursor};
 use super::search::Search;

@@ -206,7 +206,8 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    /// Also returns the sent record that the position or the headers name.
+    /// Returns the clues to whether a record is a returned message, and the sent record that its
+    /// position or its headers name.
     fn clues(&self, topic: &WatchedTopic, record: &Record) -> (Clues, Option<Coordinates>) {
         let mut clues = Clues {
             place: topic.place,

@@ -8,12 +8,13 @@ use crate::kafka::offset_set::PartitionSets;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Handling {
-    /// As a warning it changes nothing. Where it blocks a user's replay, it is treated as `Blocks`.
+    /// The problem changes nothing as long as it is a warning. Where it blocks a user's replay, it
+    /// is treated as `Blocks`.
     Harmless,
-    /// Its messages are parked until a user replays or dismisses them.
+    /// The affected messages are parked until a user replays or dismisses them.
     Holds,
-    /// Its messages wait for a later run, because the cause may pass. A problem with the whole
-    /// replay affects all of them.
+    /// The affected messages wait for a later run, because the cause may pass. A problem with the
+    /// whole replay affects all of them.
     Blocks,
 }
 
@@ -101,8 +102,8 @@ fn of_subtype(subtype: Subtype) -> Handling {
         | Subtype::ReturnsUnrecognized
         | Subtype::SchemaUnchecked
         | Subtype::SubjectMissing => Handling::Harmless,
-        // It applies to every replay of a Streams application, so whoever sets the policy has
-        // accepted it.
+        // This warning applies to every replay of a Streams application, so whoever sets the policy
+        // has accepted it.
         Subtype::RepeatsEffects => Handling::Harmless,
     }
 }

@@ -101,7 +101,7 @@ fn loss_cause<'c>(
     let info = input.observed.groups.get(group)?;
     let expected = &input.observed.dead_letter_topic.name;
     match dead_letter_topic_of(info) {
-        // This includes groups that are not share groups, for which no losses are computed.
+        // This case includes groups that are not share groups, for which no losses are computed.
         None => {
             let remedy = if is_own_group {
                 CHECK_QUEUE

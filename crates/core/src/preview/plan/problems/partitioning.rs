@@ -155,7 +155,8 @@ impl<'a> Placement<'a> {
         }
         let mut problems = self.partitions_missing();
         match self.keys_misplaced() {
-            // Its remedy names the hash too.
+            // The remedy for misplaced keys names the hash too, so the hash needs no problem of its
+            // own.
             Some(misplaced) => problems.push(misplaced),
             None if !problems.is_empty() => problems.extend(self.key_hash_differs()),
             None => {}
