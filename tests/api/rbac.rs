@@ -77,11 +77,11 @@ fn role_and_binding(name: &str, user: &str, rules: &str) -> String {
 }
 
 /// A chart release whose policies cover only [`NAMESPACE`], with [`USERS`] bound to their roles.
-struct Fixture {
+struct RbacFixture {
     cluster: &'static Cluster,
 }
 
-impl Fixture {
+impl RbacFixture {
     async fn install() -> Self {
         let cluster = Cluster::shared().await;
         cluster.create_namespace(NAMESPACE).await;
@@ -235,7 +235,7 @@ fn replay_spec(overrides: Value) -> Value {
 /// `preview` that the first one creates.
 #[tokio::test]
 async fn policies_enforce_permissions_and_record_the_requester() {
-    let fixture = Fixture::install().await;
+    let fixture = RbacFixture::install().await;
     check_creating_replays(&fixture).await;
     check_updating_a_replay(&fixture).await;
     check_resuming_with_a_quoted_token(&fixture).await;
@@ -253,7 +253,7 @@ async fn policies_enforce_permissions_and_record_the_requester() {
     assert_allowed("delete without custom verbs", deleted);
 }
 
-async fn check_creating_replays(fixture: &Fixture) {
+async fn check_creating_replays(fixture: &RbacFixture) {
     let dismiss = json!({"action": "Dismiss"});
     let replay_to = |topic: &str| replay_spec(json!({"target": {"topic": topic}}));
     let with_token = replay_spec(json!({"previewToken": "pv1-00000000000000000000"}));
@@ -315,7 +315,7 @@ async fn check_creating_replays(fixture: &Fixture) {
     }
 }
 
-async fn check_updating_a_replay(fixture: &Fixture) {
+async fn check_updating_a_replay(fixture: &RbacFixture) {
     let token = "pv1-11111111111111111111";
     assert_denied(
         "user writes status",
@@ -358,7 +358,7 @@ async fn check_updating_a_replay(fixture: &Fixture) {
 
 /// A policy can't see the target of the DLQReplay that a token was taken from, so the user must be
 /// allowed to publish anywhere.
-async fn check_resuming_with_a_quoted_token(fixture: &Fixture) {
+async fn check_resuming_with_a_quoted_token(fixture: &RbacFixture) {
     let token = "pv1-22222222222222222222";
     let spec = replay_spec(json!({"previewToken": token, "suspend": true}));
     assert_allowed(
@@ -383,7 +383,7 @@ async fn check_resuming_with_a_quoted_token(fixture: &Fixture) {
     );
 }
 
-async fn check_edits(fixture: &Fixture) {
+async fn check_edits(fixture: &RbacFixture) {
     let edit = json!({"edit": {"removeHeaders": ["trace"]}});
     for (name, path) in [
         ("direct", json!({})),
@@ -452,7 +452,7 @@ async fn check_edits(fixture: &Fixture) {
     );
 }
 
-async fn check_secret_references(fixture: &Fixture) {
+async fn check_secret_references(fixture: &RbacFixture) {
     let secret = json!({"name": "kafka-user"});
     for kafka in [
         json!({"bootstrapServers": "elsewhere:9092", "sasl": {"mechanism": "PLAIN", "secret": secret}}),
@@ -487,7 +487,7 @@ async fn check_secret_references(fixture: &Fixture) {
     );
 }
 
-async fn check_payload_references(fixture: &Fixture) {
+async fn check_payload_references(fixture: &RbacFixture) {
     let secret = json!({"name": "kafka-user"});
     let schemas = |topic: &str| json!([{"topic": topic, "configMap": {"name": "schemas"}}]);
     // The Kafka Secrets alone use up the cost limit of one expression.
@@ -556,7 +556,7 @@ async fn check_payload_references(fixture: &Fixture) {
     }
 }
 
-async fn check_auto_replay(fixture: &Fixture) {
+async fn check_auto_replay(fixture: &RbacFixture) {
     let create = async |user: &str, kind: &str, metadata: Value, spec: Value| {
         let object = json!({"apiVersion": "redrive.dev/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec});
         let arguments = [
@@ -661,7 +661,7 @@ async fn check_auto_replay(fixture: &Fixture) {
     );
 }
 
-async fn check_dlq_status(fixture: &Fixture) {
+async fn check_dlq_status(fixture: &RbacFixture) {
     let object = json!({
         "apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ",
         "metadata": {"name": "guarded", "namespace": NAMESPACE},
@@ -691,7 +691,7 @@ async fn check_dlq_status(fixture: &Fixture) {
     );
 }
 
-async fn check_queries(fixture: &Fixture) {
+async fn check_queries(fixture: &RbacFixture) {
     let query = async |user: &str, dlq: &str| {
         let spec = json!({"dlqRef": {"name": dlq}, "groups": {}});
         let object = json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "DLQQuery", "metadata": {"name": user}, "spec": spec});
@@ -730,7 +730,7 @@ async fn check_queries(fixture: &Fixture) {
     );
 }
 
-async fn check_requester_annotation(fixture: &Fixture) {
+async fn check_requester_annotation(fixture: &RbacFixture) {
     assert_eq!(
         fixture.requested_by("preview").await,
         "replayer",

@@ -7,7 +7,7 @@ mod shop;
 mod transcript;
 
 use self::reader::Reader;
-use self::shop::{MALFORMED, Shop, amount, failing, is_swiss};
+use self::shop::{GuideShop, MALFORMED, amount, failing, is_swiss};
 use crate::support::{Scenario, WAIT_TIMEOUT, accept, reject, until, until_within};
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -17,7 +17,7 @@ const NOT_STARTED: i32 = 4;
 
 #[tokio::test]
 async fn replay() {
-    let shop = Shop::with_share_group("g0", "orders").await;
+    let shop = GuideShop::with_share_group("g0", "orders").await;
     let mut reader = Reader::open("replay", &shop.names).await;
     shop.reject_swiss(0..200).await;
     reader.follow_until("Deploy your fix").await;
@@ -39,7 +39,7 @@ async fn replay() {
 
 #[tokio::test]
 async fn spring() {
-    let shop = Shop::without_queue("g1", "billing").await;
+    let shop = GuideShop::without_queue("g1", "billing").await;
     let mut reader = Reader::open("spring", &shop.names).await;
     let service = shop.start_spring().await;
     shop.pay(0..100).await;
@@ -52,7 +52,7 @@ async fn spring() {
 
 #[tokio::test]
 async fn poison_messages() {
-    let shop = Shop::with_share_group("g2", "orders").await;
+    let shop = GuideShop::with_share_group("g2", "orders").await;
     shop.deploy(reject()).await;
     shop.order(1000..1120).await;
     shop.until_open(120).await;
@@ -74,7 +74,7 @@ async fn poison_messages() {
 #[tokio::test]
 async fn auto_replay() {
     const POISON: usize = 150;
-    let shop = Shop::with_share_group("g3", "orders").await;
+    let shop = GuideShop::with_share_group("g3", "orders").await;
     let mut reader = Reader::open("auto-replay", &shop.names).await;
     shop.deploy(failing(40..60, "RELEASE")).await;
     reader.follow_until("## See what it is doing").await;
@@ -112,7 +112,7 @@ async fn until_automatic(scenario: &Scenario, is_reached: fn(&Value) -> bool) {
 
 #[tokio::test]
 async fn adopt() {
-    let shop = Shop::without_queue("g4", "billing").await;
+    let shop = GuideShop::without_queue("g4", "billing").await;
     let mut reader = Reader::open("adopt", &shop.names).await;
     let service = shop.start_spring().await;
     shop.pay(0..100).await;
@@ -156,7 +156,7 @@ async fn next_second() -> Timestamp {
 
 #[tokio::test]
 async fn replay_topic() {
-    let shop = Shop::with_share_group("g5", "billing").await;
+    let shop = GuideShop::with_share_group("g5", "billing").await;
     let mut reader = Reader::open("replay-topic", &shop.names).await;
     let Scenario { clients, name, .. } = &shop.scenario;
     let mailer = shop.names.actual("mailer");
@@ -188,8 +188,8 @@ async fn replay_topic() {
 }
 
 /// Starts a shop whose consumer has rejected the Swiss ones of 100 orders, and is now fixed.
-async fn after_incident(tag: &str) -> Shop {
-    let shop = Shop::with_share_group(tag, "orders").await;
+async fn after_incident(tag: &str) -> GuideShop {
+    let shop = GuideShop::with_share_group(tag, "orders").await;
     shop.reject_swiss(0..100).await;
     shop.deploy(accept()).await;
     shop
@@ -226,7 +226,7 @@ async fn selection() {
 
 #[tokio::test]
 async fn edit() {
-    let shop = Shop::with_share_group("g8", "orders").await;
+    let shop = GuideShop::with_share_group("g8", "orders").await;
     shop.deploy(failing(MALFORMED, "REJECT")).await;
     shop.order(1000..1120).await;
     shop.until_open(MALFORMED.len()).await;
@@ -247,7 +247,7 @@ async fn troubleshooting() {
 #[tokio::test]
 async fn why() {
     let is_large = |id: &usize| amount(*id) >= 90;
-    let shop = Shop::with_share_group("ga", "orders").await;
+    let shop = GuideShop::with_share_group("ga", "orders").await;
     let mut reader = Reader::open("why", &shop.names).await;
     let failed = Vec::from_iter((0..200).filter(|id| is_swiss(*id) || is_large(id)));
     shop.deploy(failing(failed.clone(), "REJECT")).await;
@@ -276,7 +276,7 @@ async fn read_and_export() {
 
 #[tokio::test]
 async fn unconfirmed_messages() {
-    let shop = Shop::with_share_group("gc", "orders").await;
+    let shop = GuideShop::with_share_group("gc", "orders").await;
     let scenario @ Scenario { clients, name, .. } = &shop.scenario;
     shop.reject_swiss(0..12).await;
     clients.stop_share_consumer(name).await;

@@ -4,7 +4,7 @@
 use super::incident::{FAILED, FAST_COMMITS, Incident, ORDERS};
 use super::shapes::shorten_waits;
 use crate::plugin::user::{User, assert_contains};
-use crate::support::frameworks::Application;
+use crate::support::frameworks::JavaApplication;
 use crate::support::{GroupScenario, base64, until};
 use serde_json::json;
 
@@ -47,7 +47,7 @@ async fn order_never_gets_the_type_of_its_spring_wrapper() {
         ("group", name),
         ("deadLetterTopic", "dt-wrapper-dlt"),
     ];
-    let application = Application::deploy("spring", name, &settings);
+    let application = JavaApplication::deploy("spring", name, &settings);
     let records = Vec::from_iter((0..49).map(|id| {
         let order = json!({"id": id, "customer": "c", "iban": (id % 7 != 3).then_some("CH93")});
         let headers = [["__TypeId__".into(), base64(TYPE)], ["tenant".into(), base64("eu")]];

@@ -2,7 +2,7 @@
 //! and the rest is replayed.
 
 use super::{assert_blockers, counts};
-use crate::support::frameworks::Application;
+use crate::support::frameworks::JavaApplication;
 use crate::support::{Cluster, ConsumedRecord, GroupScenario, base64, until};
 use redrive::api::{Preview, SettlementStrength};
 use serde_json::{Value, json};
@@ -18,7 +18,7 @@ pub const FAST_COMMITS: (&str, &str) = ("commitMillis", "500");
 
 pub struct Incident {
     pub scenario: GroupScenario,
-    pub application: Application,
+    pub application: JavaApplication,
     stale_header: Option<&'static str>,
 }
 
@@ -59,7 +59,8 @@ impl Incident {
             ("group", &scenario.group),
             ("deadLetterTopic", &scenario.dead_letter_topic),
         ];
-        let application = Application::deploy(framework, &base.name, &[&common, settings].concat());
+        let application =
+            JavaApplication::deploy(framework, &base.name, &[&common, settings].concat());
         let records: Vec<_> = (0..ORDERS)
             .map(|id| order_record(id, stale_header))
             .collect();

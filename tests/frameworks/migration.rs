@@ -6,7 +6,7 @@ use super::handmade::{
 };
 use super::incident::{fast_queue, order};
 use super::{assert_blockers, problem, run_query};
-use crate::support::frameworks::Application;
+use crate::support::frameworks::JavaApplication;
 use crate::support::{GroupScenario, base64, until};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use redrive::api::dlq_query::{Content, MessagesQuestion};
@@ -102,7 +102,7 @@ async fn spring_processes_every_order_once_across_a_migration() {
     clients
         .request("produce", json!({"topic": name, "records": records}))
         .await;
-    let application = Application::deploy(
+    let application = JavaApplication::deploy(
         "spring",
         name,
         &[("bootstrap", &bootstrap), ("topic", name), ("group", name)],

@@ -13,7 +13,7 @@ const STOPPED: i32 = 2;
 const BLOCKED: i32 = 4;
 
 /// See `parsing_service.py`.
-struct Shop {
+struct ParsingScenario {
     scenario: GroupScenario,
     service: Python,
     user: User,
@@ -32,7 +32,7 @@ fn record(id: usize, key: &str) -> Value {
     json!({"key": base64(key), "value": base64(&order(id)), "partition": id / 2 % 2, "headers": headers})
 }
 
-impl Shop {
+impl ParsingScenario {
     /// Starts the service on one topic or on two. It has no orders yet.
     async fn open(name: &str, style: &str, topic_count: usize) -> Self {
         let scenario = GroupScenario::start(name).await;
@@ -182,7 +182,7 @@ impl Shop {
 
 #[tokio::test]
 async fn messages_of_two_topics_go_home_under_live_traffic() {
-    let shop = Shop::start("og-two", "busy", 2).await;
+    let shop = ParsingScenario::start("og-two", "busy", 2).await;
     shop.user
         .expect_output("why og-two", 0, &[".iban == null"])
         .await;
@@ -215,7 +215,7 @@ async fn messages_of_two_topics_go_home_under_live_traffic() {
 
 #[tokio::test]
 async fn rest_includes_the_returned_canary_after_a_restart() {
-    let mut shop = Shop::start("og-rest", "plain", 1).await;
+    let mut shop = ParsingScenario::start("og-rest", "plain", 1).await;
     shop.shorten_grace_period().await;
     let stopped = shop.replay("", STOPPED).await;
     assert_contains(&stopped, &["1 failed again"]);
@@ -240,7 +240,7 @@ async fn rest_includes_the_returned_canary_after_a_restart() {
 
 #[tokio::test]
 async fn next_operator_sends_the_originals_in_the_ledger() {
-    let mut shop = Shop::start("og-takeover", "plain", 2).await;
+    let mut shop = ParsingScenario::start("og-takeover", "plain", 2).await;
     shop.shorten_grace_period().await;
     shop.fix();
     shop.scenario
@@ -267,7 +267,7 @@ async fn next_operator_sends_the_originals_in_the_ledger() {
 
 #[tokio::test]
 async fn existing_queue_is_not_advised_one_target_for_two_sources() {
-    let shop = Shop::open("og-old", "plain", 2).await;
+    let shop = ParsingScenario::open("og-old", "plain", 2).await;
     shop.produce_orders().await;
     shop.scenario
         .apply_queue(json!({"format": "Custom", "custom": {}, "gracePeriodSeconds": 1}))
@@ -292,7 +292,7 @@ async fn existing_queue_is_not_advised_one_target_for_two_sources() {
 
 #[tokio::test]
 async fn uncertain_or_repeated_originals_are_not_sent() {
-    let shop = Shop::open("og-doubt", "plain", 2).await;
+    let shop = ParsingScenario::open("og-doubt", "plain", 2).await;
     shop.produce_orders().await;
     // Order 3 has an older twin with another key, order 10 fails twice, and no record has the value
     // of order 66.
@@ -329,7 +329,7 @@ async fn uncertain_or_repeated_originals_are_not_sent() {
 
 #[tokio::test]
 async fn twin_does_not_stand_in_for_a_deleted_original() {
-    let shop = Shop::open("og-deleted", "plain", 2).await;
+    let shop = ParsingScenario::open("og-deleted", "plain", 2).await;
     shop.produce("og-deleted", vec![record(3, "twin")]).await;
     shop.produce_orders().await;
     let purge = json!({"topic": "og-deleted-refunds", "partition": 1, "before": 1});
@@ -379,7 +379,7 @@ async fn commits_and_newer_records_are_checked_at_the_original() {
 
 #[tokio::test]
 async fn canary_waits_for_a_home_made_retry_topic() {
-    let shop = Shop::open("og-slow", "retry", 1).await;
+    let shop = ParsingScenario::open("og-slow", "retry", 1).await;
     shop.produce_orders().await;
     assert_contains(
         &shop.create().await,
@@ -400,7 +400,7 @@ async fn canary_waits_for_a_home_made_retry_topic() {
 
 #[tokio::test]
 async fn queue_for_an_empty_topic_gets_its_mapping_and_shows_the_traceback() {
-    let shop = Shop::open("og-empty", "traceback", 1).await;
+    let shop = ParsingScenario::open("og-empty", "traceback", 1).await;
     assert_contains(
         &shop.create().await,
         &["run this command again", "Ready: 1 of 1."],
@@ -432,7 +432,7 @@ async fn queue_for_an_empty_topic_gets_its_mapping_and_shows_the_traceback() {
 
 #[tokio::test]
 async fn queue_without_its_format_is_not_advised_to_send_envelopes() {
-    let shop = Shop::open("og-pending", "plain", 1).await;
+    let shop = ParsingScenario::open("og-pending", "plain", 1).await;
     shop.create().await;
     let envelope = json!({"payload": order(3), "error": "no IBAN"}).to_string();
     write_dead_letters(
@@ -453,7 +453,7 @@ async fn queue_without_its_format_is_not_advised_to_send_envelopes() {
 
 #[tokio::test]
 async fn explicit_resend_delivers_another_version() {
-    let shop = Shop::start("og-resend", "plain", 1).await;
+    let shop = ParsingScenario::start("og-resend", "plain", 1).await;
     shop.shorten_grace_period().await;
     shop.fix();
     shop.replay("--key k3", 0).await;

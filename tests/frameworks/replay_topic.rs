@@ -3,14 +3,14 @@
 use super::counts;
 use super::incident::{FAILED, FAST_COMMITS, Incident, ORDERS, fast_queue};
 use crate::plugin::user::{User, assert_contains};
-use crate::support::frameworks::Application;
+use crate::support::frameworks::JavaApplication;
 use crate::support::{GroupScenario, until};
 use serde_json::json;
 
 const PATTERN: &str = "{topic}.billing.replay";
 
 /// Deploys a Spring application of another group that processes every order.
-fn deploy_healthy(scenario: &GroupScenario, style: &str) -> Application {
+fn deploy_healthy(scenario: &GroupScenario, style: &str) -> JavaApplication {
     let (topic, bootstrap) = (&scenario.base.name, scenario.base.kafka.direct());
     let group = format!("{topic}-mailer");
     let settings = [
@@ -19,12 +19,12 @@ fn deploy_healthy(scenario: &GroupScenario, style: &str) -> Application {
         ("group", &group),
         ("style", style),
     ];
-    let application = Application::deploy("spring", &group, &settings);
+    let application = JavaApplication::deploy("spring", &group, &settings);
     application.fix();
     application
 }
 
-async fn until_processed_once(application: &Application) {
+async fn until_processed_once(application: &JavaApplication) {
     let processed = until(
         "every order",
         async || application.processed(),

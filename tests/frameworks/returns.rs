@@ -4,7 +4,7 @@
 use super::counts;
 use super::incident::{FAILED, Incident, ORDERS};
 use crate::plugin::user::{User, assert_contains, suggested_command};
-use crate::support::frameworks::Application;
+use crate::support::frameworks::JavaApplication;
 use crate::support::{GroupScenario, message, until};
 use serde_json::{Value, json};
 
@@ -178,7 +178,7 @@ async fn failure_of_a_renamed_group_stays_open() {
             .await;
     }
     let bootstrap = scenario.base.kafka.direct();
-    let application = Application::deploy(
+    let application = JavaApplication::deploy(
         "spring",
         group,
         &[("bootstrap", &bootstrap), ("topic", name), ("group", group)],

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 pub const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A uniquely named topic for one test.
-pub struct Topic {
+pub struct TestTopic {
     pub name: String,
     pub settings: Settings,
 }
@@ -34,7 +34,7 @@ fn unique(prefix: &str) -> String {
     )
 }
 
-impl Topic {
+impl TestTopic {
     pub async fn create(
         settings: &Settings,
         prefix: &str,

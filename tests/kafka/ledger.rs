@@ -16,18 +16,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-struct Fixture {
+struct LedgerFixture {
     settings: Settings,
     admin: Admin,
     spec: LedgerSpec,
     follower: Follower,
 }
 
-async fn fixture(partitions: i32) -> Fixture {
+async fn fixture(partitions: i32) -> LedgerFixture {
     let settings = Kafka::shared().await.settings();
     let admin = Admin::connect(&settings);
     let topic = format!("ledger.{}", uuid::Uuid::new_v4().simple());
-    Fixture {
+    LedgerFixture {
         follower: Follower::new(&settings, &admin),
         settings,
         admin,
@@ -35,7 +35,7 @@ async fn fixture(partitions: i32) -> Fixture {
     }
 }
 
-impl Fixture {
+impl LedgerFixture {
     async fn read(&self, ledger: &Ledger, dlq: TopicId) -> Result<Arc<History>, LedgerError> {
         self.follower.read(ledger).await?.history(dlq).await
     }

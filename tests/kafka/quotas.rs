@@ -1,6 +1,6 @@
 //! Kafka quotas slow Redrive down but cause no failures.
 
-use super::helpers::{Topic, collect};
+use super::helpers::{TestTopic, collect};
 use crate::support::{Kafka, KafkaOptions, Scenario, accept, base64, java, message, reason};
 use redrive::api::DLQReplayStatus;
 use redrive::kafka::admin::{Admin, NewTopic};
@@ -146,7 +146,7 @@ async fn replay_reports_request_quota_until_raised() {
     assert_delivered_once(&scenario, 30).await;
 }
 
-fn records(topic: &Topic, count: usize, bytes: usize) -> Vec<OutgoingRecord> {
+fn records(topic: &TestTopic, count: usize, bytes: usize) -> Vec<OutgoingRecord> {
     let to = Arc::new(TopicPartition::new(&topic.name, 0));
     vec![OutgoingRecord::new(to, None, Some(vec![b'v'; bytes].into())); count]
 }
@@ -154,7 +154,7 @@ fn records(topic: &Topic, count: usize, bytes: usize) -> Vec<OutgoingRecord> {
 #[tokio::test]
 async fn long_throttle_shortens_batch_without_loss() {
     let kafka = Kafka::shared().await;
-    let topic = Topic::create(&kafka.settings(), "quota-cut", 1, &[]).await;
+    let topic = TestTopic::create(&kafka.settings(), "quota-cut", 1, &[]).await;
     let settings = set_quota(kafka, "quota-cut", "producer_byte_rate=5000").await;
     let sender = Sender::take_over_with_limit(&settings, &topic.name, 1 << 20)
         .await
@@ -179,7 +179,7 @@ async fn long_throttle_shortens_batch_without_loss() {
 #[tokio::test]
 async fn reader_timeout_excludes_throttle_time() {
     let kafka = Kafka::shared().await;
-    let topic = Topic::create(&kafka.settings(), "quota-read", 1, &[]).await;
+    let topic = TestTopic::create(&kafka.settings(), "quota-read", 1, &[]).await;
     let sender = Sender::take_over(&topic.settings, &topic.name)
         .await
         .expect("a sender");

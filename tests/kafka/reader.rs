@@ -3,7 +3,7 @@
 
 mod decompression;
 
-use super::helpers::{Topic, collect, groups, in_transaction, offsets, values};
+use super::helpers::{TestTopic, collect, groups, in_transaction, offsets, values};
 use crate::replay::failover::three_brokers;
 use crate::support::{Kafka, until};
 use rdkafka::producer::Producer;
@@ -31,7 +31,7 @@ async fn settings() -> Settings {
 
 #[tokio::test]
 async fn span_ending_in_transaction_marker_completes() {
-    let topic = Topic::create(&settings().await, "markers", 1, &[]).await;
+    let topic = TestTopic::create(&settings().await, "markers", 1, &[]).await;
     let committed = in_transaction(&topic.settings, "markers");
     topic.send(&committed, 0, 0..5);
     committed
@@ -63,7 +63,7 @@ async fn span_ending_in_transaction_marker_completes() {
 
 #[tokio::test]
 async fn committed_spans_wait_for_open_transactions() {
-    let topic = Topic::create(&settings().await, "open", 1, &[]).await;
+    let topic = TestTopic::create(&settings().await, "open", 1, &[]).await;
     topic.send(&topic.producer(&[]), 0, 0..2);
     let open = in_transaction(&topic.settings, "open");
     topic.send(&open, 0, 2..4);
@@ -93,7 +93,7 @@ async fn committed_spans_wait_for_open_transactions() {
 
 #[tokio::test]
 async fn timeout_error_has_the_awaited_offset() {
-    let topic = Topic::create(&settings().await, "silence", 2, &[]).await;
+    let topic = TestTopic::create(&settings().await, "silence", 2, &[]).await;
     topic.send(&topic.producer(&[]), 1, 0..2);
     let spans = topic.span(1, 0, 5);
     let name = &topic.name;
@@ -120,7 +120,7 @@ async fn timeout_error_has_the_awaited_offset() {
 
 #[tokio::test]
 async fn compacted_offsets_are_skipped() {
-    let topic = Topic::create(&settings().await, "compacted", 1, &COMPACT_IMMEDIATELY).await;
+    let topic = TestTopic::create(&settings().await, "compacted", 1, &COMPACT_IMMEDIATELY).await;
     let producer = topic.producer(&[]);
     // Compaction keeps the last record of each key. It never touches the active segment, so one
     // more record rolls it.
@@ -156,7 +156,7 @@ async fn compacted_offsets_are_skipped() {
 
 #[tokio::test]
 async fn span_of_deleted_records_is_an_error() {
-    let topic = Topic::create(&settings().await, "deleted", 1, &[]).await;
+    let topic = TestTopic::create(&settings().await, "deleted", 1, &[]).await;
     topic.send(&topic.producer(&[]), 0, 0..10);
     topic.delete_before(0, 5).await;
     let error = topic
@@ -180,7 +180,7 @@ async fn span_of_deleted_records_is_an_error() {
 
 #[tokio::test]
 async fn records_deleted_while_reading_are_an_error() {
-    let topic = Topic::create(&settings().await, "overtaken", 1, &[]).await;
+    let topic = TestTopic::create(&settings().await, "overtaken", 1, &[]).await;
     let producer = topic.producer(&[]);
     topic.send(&producer, 0, 0..400_000);
     let mut reader = Reader::open(
@@ -219,7 +219,7 @@ async fn records_deleted_while_reading_are_an_error() {
 
 #[tokio::test]
 async fn missing_topic_is_an_error() {
-    let mut topic = Topic::create(&settings().await, "vanished", 1, &[]).await;
+    let mut topic = TestTopic::create(&settings().await, "vanished", 1, &[]).await;
     let error = topic
         .read(topic.span(7, 0, 5), ReadUncommitted)
         .await
@@ -242,7 +242,7 @@ async fn missing_topic_is_an_error() {
 
 #[tokio::test]
 async fn topic_deleted_while_reading_is_an_error() {
-    let topic = Topic::create(&settings().await, "vanishing", 1, &[]).await;
+    let topic = TestTopic::create(&settings().await, "vanishing", 1, &[]).await;
     topic.send(&topic.producer(&[]), 0, 0..10);
     let mut reader = Reader::open(
         &topic.settings,
@@ -262,7 +262,7 @@ async fn topic_deleted_while_reading_is_an_error() {
 
 #[tokio::test]
 async fn partitions_are_merged_by_time() {
-    let topic = Topic::create(&settings().await, "merged", 3, &[]).await;
+    let topic = TestTopic::create(&settings().await, "merged", 3, &[]).await;
     let producer = topic.producer(&[]);
     let ends = [3000usize, 2000, 1];
     // Timestamps in partition 1 jump backward halfway, but its records must stay in offset order.
@@ -322,7 +322,7 @@ async fn partitions_are_merged_by_time() {
 
 #[tokio::test]
 async fn overlapping_spans_are_read_once() {
-    let topic = Topic::create(&settings().await, "spans", 1, &[]).await;
+    let topic = TestTopic::create(&settings().await, "spans", 1, &[]).await;
     topic.send(&topic.producer(&[]), 0, 0..20_000);
     let mut spans = topic.span(0, 15_000, 15_003);
     spans.extend(topic.span(0, 2, 4));
@@ -351,7 +351,7 @@ async fn fetcher_reads_every_codec() {
     let mut wanted = BTreeSet::new();
     let mut expected = BTreeSet::new();
     for codec in ["none", "gzip", "snappy", "lz4", "zstd"] {
-        let topic = Topic::create(&settings, &format!("codec.{codec}"), 2, &[]).await;
+        let topic = TestTopic::create(&settings, &format!("codec.{codec}"), 2, &[]).await;
         let producer = topic.producer(&[("compression.type", codec), ("linger.ms", "50")]);
         topic.send(&producer, 1, 0..3000);
         for offset in [0, 1, 2, 700, 1500, 2999, 3000, 1_000_000] {
@@ -386,7 +386,7 @@ async fn fetcher_reads_every_codec() {
 
 #[tokio::test]
 async fn fetcher_reads_aborted_and_open_transactions() {
-    let topic = Topic::create(&settings().await, "transactional", 1, &[]).await;
+    let topic = TestTopic::create(&settings().await, "transactional", 1, &[]).await;
     let committed = in_transaction(&topic.settings, "fetch");
     topic.send(&committed, 0, 0..3);
     committed
@@ -406,7 +406,7 @@ async fn fetcher_reads_aborted_and_open_transactions() {
 
 #[tokio::test]
 async fn fetcher_omits_deleted_records() {
-    let topic = Topic::create(&settings().await, "gone", 1, &[]).await;
+    let topic = TestTopic::create(&settings().await, "gone", 1, &[]).await;
     topic.send(&topic.producer(&[]), 0, 0..10);
     topic.delete_before(0, 5).await;
     let fetcher = Fetcher::new(&topic.settings);
@@ -430,7 +430,7 @@ async fn fetcher_omits_deleted_records() {
 
 #[tokio::test]
 async fn fetcher_finds_all_scattered_records() {
-    let topic = Topic::create(&settings().await, "scattered", 3, &[]).await;
+    let topic = TestTopic::create(&settings().await, "scattered", 3, &[]).await;
     let producer = topic.producer(&[("compression.type", "lz4")]);
     for partition in 0..3 {
         topic.send(&producer, partition, 0..30_000);
@@ -451,7 +451,7 @@ async fn fetcher_finds_all_scattered_records() {
 
 #[tokio::test]
 async fn reading_creates_no_consumer_group() {
-    let topic = Topic::create(&settings().await, "groupless", 1, &[]).await;
+    let topic = TestTopic::create(&settings().await, "groupless", 1, &[]).await;
     topic.send(&topic.producer(&[]), 0, 0..10);
     let before = groups(&topic.settings);
     topic.read_all(0, ReadCommitted).await;
@@ -483,7 +483,7 @@ fn fetched_offsets(fetched: &Fetched<Record>) -> Vec<i64> {
     fetched.iter().map(|(at, _)| at.offset).collect()
 }
 
-fn coordinates(topic: &Topic, offsets: impl IntoIterator<Item = i64>) -> BTreeSet<Coordinates> {
+fn coordinates(topic: &TestTopic, offsets: impl IntoIterator<Item = i64>) -> BTreeSet<Coordinates> {
     offsets
         .into_iter()
         .map(|offset| Coordinates::new(&topic.name, 0, offset))
@@ -493,7 +493,7 @@ fn coordinates(topic: &Topic, offsets: impl IntoIterator<Item = i64>) -> BTreeSe
 #[tokio::test]
 async fn preferred_read_replica_is_followed() {
     let (kafka, _guard) = three_brokers().await;
-    let topic = Topic {
+    let topic = TestTopic {
         name: "follower-reads".into(),
         settings: kafka.settings(),
     };

@@ -1,6 +1,6 @@
 //! Transactional sends to a real broker: commits, aborts and fencing.
 
-use super::helpers::{Topic, offsets};
+use super::helpers::{TestTopic, offsets};
 use crate::support::Kafka;
 use crate::support::proxy::{END_TXN, Gate, Side};
 use bytes::Bytes;
@@ -20,11 +20,11 @@ fn transactional_id() -> String {
     format!("redrive.test.{}", uuid::Uuid::new_v4())
 }
 
-fn partition_of(topic: &Topic, partition: i32) -> Arc<TopicPartition> {
+fn partition_of(topic: &TestTopic, partition: i32) -> Arc<TopicPartition> {
     TopicPartition::new(&topic.name, partition).into()
 }
 
-fn outgoing(topic: &Topic, partition: i32, value: &str) -> OutgoingRecord {
+fn outgoing(topic: &TestTopic, partition: i32, value: &str) -> OutgoingRecord {
     let value = Some(value.as_bytes().to_vec().into());
     OutgoingRecord::new(partition_of(topic, partition), None, value)
 }
@@ -38,7 +38,7 @@ fn header<'h>(key: &'h [u8], value: Option<&'h [u8]>) -> Header<'h> {
 }
 
 /// Returns records with every combination of null, empty and binary keys, values and headers.
-fn edge_case_records(topic: &Topic) -> Vec<OutgoingRecord> {
+fn edge_case_records(topic: &TestTopic) -> Vec<OutgoingRecord> {
     let every_byte: Vec<u8> = (0..=255).collect();
     let parts: [Option<&[u8]>; 4] = [None, Some(b""), Some(b"text"), Some(&every_byte)];
     let headers = vec![
@@ -69,7 +69,7 @@ fn edge_case_records(topic: &Topic) -> Vec<OutgoingRecord> {
 
 #[tokio::test]
 async fn records_arrive_unchanged_and_in_order() {
-    let topic = Topic::create(&settings().await, "exact", 3, &[]).await;
+    let topic = TestTopic::create(&settings().await, "exact", 3, &[]).await;
     let sender = Sender::take_over(&topic.settings, &transactional_id())
         .await
         .unwrap();
@@ -97,7 +97,7 @@ async fn records_arrive_unchanged_and_in_order() {
 
 #[tokio::test]
 async fn closing_records_join_the_transaction() {
-    let topic = Topic::create(&settings().await, "closing", 2, &[]).await;
+    let topic = TestTopic::create(&settings().await, "closing", 2, &[]).await;
     let mut sender = Sender::take_over(&topic.settings, &transactional_id())
         .await
         .unwrap();
@@ -127,7 +127,7 @@ async fn closing_records_join_the_transaction() {
 
 #[tokio::test]
 async fn failed_transaction_commits_nothing() {
-    let topic = Topic::create(
+    let topic = TestTopic::create(
         &settings().await,
         "refused",
         2,
@@ -166,7 +166,7 @@ async fn failed_transaction_commits_nothing() {
 
 #[tokio::test]
 async fn rejected_record_is_not_reported_as_fencing() {
-    let topic = Topic::create(
+    let topic = TestTopic::create(
         &settings().await,
         "nameless",
         2,
@@ -193,7 +193,7 @@ async fn rejected_record_is_not_reported_as_fencing() {
 
 #[tokio::test]
 async fn missing_target_is_rejected() {
-    let mut topic = Topic::create(&settings().await, "missing", 1, &[]).await;
+    let mut topic = TestTopic::create(&settings().await, "missing", 1, &[]).await;
     let sender = Sender::take_over(&topic.settings, &transactional_id())
         .await
         .unwrap();
@@ -234,7 +234,7 @@ fn pause(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sender_is_fenced_during_transaction() {
-    let topic = Topic::create(&settings().await, "fenced", 2, &[]).await;
+    let topic = TestTopic::create(&settings().await, "fenced", 2, &[]).await;
     let id = transactional_id();
     for closing in [vec![outgoing(&topic, 1, "entry")], Vec::new()] {
         let first = Sender::take_over(&topic.settings, &id).await.unwrap();
@@ -281,7 +281,7 @@ async fn sender_is_fenced_during_transaction() {
 #[tokio::test(flavor = "multi_thread")]
 async fn late_commit_does_not_commit_next_transaction() {
     let kafka = Kafka::shared().await;
-    let topic = Topic::create(&Settings::plaintext(kafka.proxied()), "stray", 1, &[]).await;
+    let topic = TestTopic::create(&Settings::plaintext(kafka.proxied()), "stray", 1, &[]).await;
     let id = transactional_id();
     let gate = |side| Gate {
         api: END_TXN,
@@ -327,7 +327,7 @@ async fn late_commit_does_not_commit_next_transaction() {
 
 #[tokio::test]
 async fn sender_is_fenced_between_transactions() {
-    let topic = Topic::create(&settings().await, "fenced", 1, &[]).await;
+    let topic = TestTopic::create(&settings().await, "fenced", 1, &[]).await;
     let id = transactional_id();
     let first = Sender::take_over(&topic.settings, &id).await.unwrap();
     let (first, sent, _) = first
@@ -349,7 +349,7 @@ async fn sender_is_fenced_between_transactions() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dropped_transaction_is_not_committed() {
-    let topic = Topic::create(&settings().await, "abandoned", 1, &[]).await;
+    let topic = TestTopic::create(&settings().await, "abandoned", 1, &[]).await;
     let id = transactional_id();
     let sender = Sender::take_over(&topic.settings, &id).await.unwrap();
     let (paused, is_paused) = std::sync::mpsc::channel();
@@ -372,7 +372,7 @@ async fn dropped_transaction_is_not_committed() {
 
 #[tokio::test]
 async fn large_batch_spans_many_partitions() {
-    let topic = Topic::create(&settings().await, "batch", 8, &[]).await;
+    let topic = TestTopic::create(&settings().await, "batch", 8, &[]).await;
     let sender = Sender::take_over(&topic.settings, &transactional_id())
         .await
         .unwrap();

@@ -1,7 +1,7 @@
 //! Edits messages of every format, and checks what the consumer receives.
 
 use super::gateway::Gateway;
-use super::{Shop, with_key};
+use super::{RegistryScenario, with_key};
 use crate::plugin::user::assert_contains;
 use crate::support::registry::{Format, Framing, Registry, Schema, order};
 use crate::support::{accept, base64, until};
@@ -13,8 +13,8 @@ use std::io::Write;
 #[tokio::test]
 async fn one_rule_fixes_500_avro_messages() {
     let topic = "payload-edit";
-    let (shop, registry) = tokio::join!(Shop::start(topic), Registry::shared());
-    let Shop { scenario, user } = &shop;
+    let (shop, registry) = tokio::join!(RegistryScenario::start(topic), Registry::shared());
+    let RegistryScenario { scenario, user } = &shop;
     let orders = |currency| {
         (0..500)
             .map(|id| order(id, currency))
@@ -103,7 +103,7 @@ async fn one_rule_fixes_500_avro_messages() {
 }
 
 /// The values that replays have written.
-async fn replayed(shop: &Shop) -> Vec<Vec<u8>> {
+async fn replayed(shop: &RegistryScenario) -> Vec<Vec<u8>> {
     let records = shop
         .scenario
         .clients
@@ -122,8 +122,11 @@ fn with_header(value: &[u8], name: &str, text: &str) -> Value {
 #[tokio::test]
 async fn json_schema_and_encrypt_rule_stop_an_edit() {
     let topic = "payload-contracts";
-    let (shop, registry, gateway) =
-        tokio::join!(Shop::start(topic), Registry::shared(), Gateway::start());
+    let (shop, registry, gateway) = tokio::join!(
+        RegistryScenario::start(topic),
+        Registry::shared(),
+        Gateway::start()
+    );
     let mut records = Vec::new();
     for (name, schema) in [
         ("json", Schema::json_order()),
@@ -183,7 +186,7 @@ async fn json_schema_and_encrypt_rule_stop_an_edit() {
 #[tokio::test]
 async fn json_schema_defaults_to_draft_7_and_only_warns_of_formats() {
     let topic = "payload-draft";
-    let (shop, registry) = tokio::join!(Shop::start(topic), Registry::shared());
+    let (shop, registry) = tokio::join!(RegistryScenario::start(topic), Registry::shared());
     let properties = json!({"pair": {"items": [{"type": "integer"}]}, "day": {"format": "date"}});
     let text = json!({"title": "Visit", "type": "object", "properties": properties}).to_string();
     let schema = Schema {
@@ -229,7 +232,7 @@ async fn json_schema_defaults_to_draft_7_and_only_warns_of_formats() {
 #[tokio::test]
 async fn branch_of_an_avro_union_is_found_and_kept() {
     let topic = "payload-union";
-    let (shop, registry) = tokio::join!(Shop::start(topic), Registry::shared());
+    let (shop, registry) = tokio::join!(RegistryScenario::start(topic), Registry::shared());
     let branches = ["shop.Created", "shop.Cancelled"];
     let union = branches.map(
         |name| json!({"type": "record", "name": name, "fields": [{"name": "id", "type": "int"}]}),
@@ -288,7 +291,7 @@ async fn branch_of_an_avro_union_is_found_and_kept() {
 #[tokio::test]
 async fn values_and_keys_without_a_schema_are_taken_for_what_they_are() {
     let topic = "payload-plain";
-    let shop = Shop::start(topic).await;
+    let shop = RegistryScenario::start(topic).await;
     let user = &shop.user;
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
     gzip.write_all(br#"{"packed":true}"#)
@@ -354,7 +357,7 @@ async fn values_and_keys_without_a_schema_are_taken_for_what_they_are() {
 #[tokio::test]
 async fn diff_of_a_truncated_value_shows_every_change() {
     let topic = "payload-diff";
-    let shop = Shop::start(topic).await;
+    let shop = RegistryScenario::start(topic).await;
     let note = "n".repeat(300);
     let start = |currency, status| {
         format!(
@@ -382,8 +385,8 @@ async fn diff_of_a_truncated_value_shows_every_change() {
 #[tokio::test]
 async fn schema_with_a_syntax_error_is_reported_at_once() {
     let topic = "payload-syntax";
-    let shop = Shop::start(topic).await;
-    let Shop { scenario, user } = &shop;
+    let shop = RegistryScenario::start(topic).await;
+    let RegistryScenario { scenario, user } = &shop;
     shop.fail(&[json!({"value": BASE64_STANDARD.encode([2])})])
         .await;
     let schema = "{\"type\": \"record\", \"name\": \"Order\",\n \"fields\": [{\"name\": \"id\" \

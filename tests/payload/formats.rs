@@ -1,7 +1,7 @@
 //! Every format and framing decodes to the same fields, so that one filter works for all.
 
 use super::gateway::Gateway;
-use super::{Shop, with_key};
+use super::{RegistryScenario, with_key};
 use crate::support::registry::{Framing, Registry, Schema, order};
 use crate::support::until;
 use redrive::api::DlqReason;
@@ -24,7 +24,7 @@ async fn orders(topic: &str, name: &str, schema: &Schema, framing: Framing) -> V
 }
 
 /// Asserts that a list and an export find exactly one order of each named encoding.
-async fn assert_filters(shop: &Shop, names: &[&str]) {
+async fn assert_filters(shop: &RegistryScenario, names: &[&str]) {
     let keys = format!(r#"$key | test("^({})$")"#, names.join("|"));
     let filter = format!(
         r#".id == {ID} and .total.currency == "CHF" and .total.cents == 1230 and .iban == null"#
@@ -63,8 +63,11 @@ async fn assert_filters(shop: &Shop, names: &[&str]) {
 #[tokio::test]
 async fn registry_formats_decode_and_filter() {
     let topic = "payload-formats";
-    let (shop, registry, gateway) =
-        tokio::join!(Shop::start(topic), Registry::shared(), Gateway::start());
+    let (shop, registry, gateway) = tokio::join!(
+        RegistryScenario::start(topic),
+        Registry::shared(),
+        Gateway::start()
+    );
     let mut records = Vec::new();
     for (name, schema, framing) in [
         ("avro", Schema::avro_order(), Framing::Confluent),
@@ -136,7 +139,7 @@ async fn registry_formats_decode_and_filter() {
 #[tokio::test]
 async fn config_map_schemas_decode_and_filter() {
     let topic = "payload-local";
-    let (shop, registry) = tokio::join!(Shop::start(topic), Registry::shared());
+    let (shop, registry) = tokio::join!(RegistryScenario::start(topic), Registry::shared());
     let avro = Schema::avro_order();
     let protobuf = Schema::protobuf_order();
     let mut records = orders(topic, "avro", &avro, Framing::None).await;

@@ -13,12 +13,12 @@ use redrive::api::{Condition, DlqReason};
 use serde_json::{Value, json};
 
 /// A queue whose source topic has one partition, and a user of the plugin.
-struct Shop {
+struct RegistryScenario {
     scenario: Scenario,
     user: User,
 }
 
-impl Shop {
+impl RegistryScenario {
     async fn start(name: &str) -> Self {
         let kafka = Kafka::shared().await;
         kafka.clients().create_topic(name, 1, json!({})).await;

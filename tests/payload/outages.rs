@@ -1,7 +1,7 @@
 //! A registry that is down, slow, behind a login, or missing an ID.
 
 use super::gateway::{Gateway, PASSWORD, PRIVATE_BODY, TOKEN, USERNAME};
-use super::{Shop, with_key};
+use super::{RegistryScenario, with_key};
 use crate::plugin::user::assert_contains;
 use crate::support::registry::{Framing, Registry, Schema, order};
 use crate::support::tokens::{CLIENT_ID, CLIENT_SECRET, TokenServer};
@@ -16,9 +16,12 @@ const UNKNOWN_ID: u32 = 70_000;
 
 /// Starts a queue with three Avro dead letters: one that matches [`FILTER`], one that doesn't, and
 /// one with [`UNKNOWN_ID`].
-async fn start(name: &str) -> (Shop, Gateway) {
-    let (shop, registry, gateway) =
-        tokio::join!(Shop::start(name), Registry::shared(), Gateway::start());
+async fn start(name: &str) -> (RegistryScenario, Gateway) {
+    let (shop, registry, gateway) = tokio::join!(
+        RegistryScenario::start(name),
+        Registry::shared(),
+        Gateway::start()
+    );
     let values = [order(1, "CHF"), order(2, "EUR")];
     let mut records = registry
         .serialize(name, &Schema::avro_order(), Framing::Confluent, &values)
@@ -37,7 +40,7 @@ async fn start(name: &str) -> (Shop, Gateway) {
 async fn outage_fails_filters_but_not_lists_or_plain_replays() {
     let name = "payload-outage";
     let (shop, gateway) = start(name).await;
-    let Shop { scenario, user } = &shop;
+    let RegistryScenario { scenario, user } = &shop;
 
     scenario
         .apply_dlq(json!({"payload": gateway.spec("slow")}))
@@ -127,7 +130,7 @@ async fn outage_fails_filters_but_not_lists_or_plain_replays() {
 async fn login_missing_id_and_wrong_addresses() {
     let name = "payload-login";
     let (shop, gateway) = start(name).await;
-    let Shop { scenario, user } = &shop;
+    let RegistryScenario { scenario, user } = &shop;
     let login = |secret: &str| {
         let mut spec = gateway.spec("login");
         spec["schemaRegistry"]["secret"] = json!({"name": secret});

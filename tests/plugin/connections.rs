@@ -95,7 +95,7 @@ async fn start_gateway(target: u16) -> (u16, String) {
     (port, certificate)
 }
 
-struct Case {
+struct ConnectionCase {
     environment: String,
     cluster: Value,
     /// Replaces the administrator's certificate, unless it is null.
@@ -105,9 +105,9 @@ struct Case {
     is_proxied: bool,
 }
 
-fn case(environment: &str, cluster: &Value, flags: &str) -> Case {
+fn case(environment: &str, cluster: &Value, flags: &str) -> ConnectionCase {
     let (environment, flags) = (environment.into(), flags.into());
-    Case {
+    ConnectionCase {
         environment,
         cluster: cluster.clone(),
         user: Value::Null,
@@ -117,20 +117,20 @@ fn case(environment: &str, cluster: &Value, flags: &str) -> Case {
     }
 }
 
-fn login(user: Value) -> Case {
-    Case {
+fn login(user: Value) -> ConnectionCase {
+    ConnectionCase {
         user,
         ..case("", &json!({}), "")
     }
 }
 
-fn proxy_cases(proxy: &str, port: u16) -> Vec<Case> {
+fn proxy_cases(proxy: &str, port: u16) -> Vec<ConnectionCase> {
     let loopback = json!({});
     // Go never uses a proxy from the environment for loopback. This address is not loopback, but
     // Linux connects it there.
     let remote =
         json!({"server": format!("https://0.0.0.0:{port}"), "tls-server-name": "localhost"});
-    let proxied = |case| Case {
+    let proxied = |case| ConnectionCase {
         is_proxied: true,
         ..case
     };
@@ -164,11 +164,11 @@ fn proxy_cases(proxy: &str, port: u16) -> Vec<Case> {
     ]
 }
 
-fn flag_cases(port: u16, token: &str) -> Vec<Case> {
+fn flag_cases(port: u16, token: &str) -> Vec<ConnectionCase> {
     let plain = json!({});
     let untrusted = json!({"certificate-authority-data": null});
     let server = format!("https://127.0.0.1:{port}");
-    let fails = |case| Case {
+    let fails = |case| ConnectionCase {
         succeeds: false,
         ..case
     };
@@ -183,11 +183,11 @@ fn flag_cases(port: u16, token: &str) -> Vec<Case> {
         fails(case("", &untrusted, "")),
         case("", &untrusted, "--insecure-skip-tls-verify"),
         case("", &untrusted, "--certificate-authority ca.crt"),
-        Case {
+        ConnectionCase {
             user: json!({"token": "wrong"}),
             ..case("", &plain, &format!("--token {token}"))
         },
-        fails(Case {
+        fails(ConnectionCase {
             user: json!({"token": token}),
             ..case("", &plain, "--token wrong")
         }),
@@ -209,7 +209,7 @@ const VERSION_1_CERTIFICATE: &str = "
 openssl req -new -newkey rsa:2048 -nodes -keyout v1.key -subj /O=system:masters/CN=v1 |
   openssl x509 -req -CA ca.crt -CAkey ca.key -set_serial 1 -days 1 -out v1.crt";
 
-async fn login_cases(user: &User, token: &str) -> Vec<Case> {
+async fn login_cases(user: &User, token: &str) -> Vec<ConnectionCase> {
     user.shell(VERSION_1_CERTIFICATE, 0).await;
     let read = |name| std::fs::read_to_string(user.path(name)).expect("the file was copied");
     let credential = |name: &str, status: Value| {
@@ -228,11 +228,11 @@ async fn login_cases(user: &User, token: &str) -> Vec<Case> {
     user.write("token", &format!("{token}\r\n"));
     vec![
         login(json!({"tokenFile": "token"})),
-        Case {
+        ConnectionCase {
             succeeds: false,
             ..login(json!({"token": format!("{token}\n")}))
         },
-        Case {
+        ConnectionCase {
             succeeds: false,
             ..login(credential(
                 "exec-line-break",
@@ -292,7 +292,7 @@ async fn plugin_and_kubectl_have_the_same_outcome() {
     cases.extend(flag_cases(cluster.port(), &token));
     cases.extend(login_cases(&user, &token).await);
     cases.push(case("", &gateway, ""));
-    for Case {
+    for ConnectionCase {
         environment,
         cluster,
         user: login,

@@ -12,12 +12,12 @@ const WRAPPER: &str = "org.springframework.kafka.listener.ListenerExecutionFaile
 
 /// A consumer group that reads the scenario's topic, and its dead-letter topic. Both are named
 /// `TOPIC-app`.
-pub struct Application<'a> {
+pub struct DeadLetterWriter<'a> {
     scenario: &'a Scenario,
     name: String,
 }
 
-impl<'a> Application<'a> {
+impl<'a> DeadLetterWriter<'a> {
     /// Returns once the group has committed past the topic's first `records` records.
     pub async fn start(scenario: &'a Scenario, records: i64) -> Self {
         let name = format!("{}-app", scenario.name);
@@ -101,7 +101,7 @@ fn assert_lacks(text: &str, unexpected: &[&str]) {
 async fn spring_queue_is_replayed_beside_a_share_group_of_the_same_name() {
     let scenario = Scenario::with_one_partition("kr-spring", 6).await;
     let user = User::in_namespace("kr-spring").await;
-    let app = Application::start(&scenario, 6).await;
+    let app = DeadLetterWriter::start(&scenario, 6).await;
     let failures = [NO_IBAN, NO_IBAN, NO_IBAN, TIMEOUT];
     app.dead_letter(
         (0..)
@@ -298,7 +298,7 @@ async fn connect_queue_without_headers_needs_a_target_and_claims_no_more_than_it
     let scenario = Scenario::start_with_topic(kafka, "kr-sink", 1).await;
     let user = User::in_namespace("kr-sink").await;
     scenario.clients.produce("kr-sink", 2, 1).await;
-    let app = Application::start(&scenario, 2).await;
+    let app = DeadLetterWriter::start(&scenario, 2).await;
     let produced = jiff::Timestamp::now().as_millisecond() - 3 * 3_600_000;
     let values = [
         r#"{"schema":{"type":"struct","fields":[]},"payload":{"id":7}}"#,

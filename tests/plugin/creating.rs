@@ -1,7 +1,7 @@
 //! `kubectl redrive create`. The test of `--all` has its own broker, because it covers every group
 //! there.
 
-use super::consumer_groups::Application;
+use super::consumer_groups::DeadLetterWriter;
 use super::user::{User, assert_contains, suggested_command};
 use crate::support::{Kafka, KafkaOptions, Scenario, accept, until};
 use serde_json::{Value, json};
@@ -164,7 +164,7 @@ async fn consumer_group_format_is_detected() {
     let scenario = Scenario::start("kr-detect").await;
     scenario.clients.produce(&scenario.name, 2, 1).await;
     let user = User::in_namespace("kr-detect").await;
-    let app = Application::start(&scenario, 2).await;
+    let app = DeadLetterWriter::start(&scenario, 2).await;
     let create = |topic: &str| {
         format!(
             "create kr-detect-app --bootstrap-server {} --yes {topic}",

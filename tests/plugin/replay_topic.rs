@@ -9,14 +9,14 @@ use serde_json::{Value, json};
 
 const BLOCKED: i32 = 4;
 
-struct Shop {
+struct ReplayTopicScenario {
     queue: Queue,
     user: User,
     /// The name that `{topic}.NAME.replay` gives.
     replay_topic: String,
 }
 
-impl Shop {
+impl ReplayTopicScenario {
     async fn of(scenario: Scenario) -> Self {
         let (user, replay_topic) = (
             User::in_namespace(&scenario.name).await,
@@ -94,7 +94,7 @@ impl Shop {
 #[tokio::test]
 async fn outage_in_one_of_three_groups_resolves_itself() {
     let name = "kr-three";
-    let shop = Shop::of(Scenario::start(name).await).await;
+    let shop = ReplayTopicScenario::of(Scenario::start(name).await).await;
     let scenario = &shop.queue.scenario;
     let limit = json!({"resource": "TOPIC", "name": name, "set": {"max.message.bytes": "2000000", "retention.ms": "2592000000"}});
     scenario.clients.request("alterConfigs", limit).await;
@@ -197,7 +197,7 @@ async fn outage_in_one_of_three_groups_resolves_itself() {
 #[tokio::test]
 async fn returned_message_keeps_its_origin_and_schema() {
     let name = "kr-origin";
-    let shop = Shop::of(Scenario::start(name).await).await;
+    let shop = ReplayTopicScenario::of(Scenario::start(name).await).await;
     let (scenario, user) = (&shop.queue.scenario, &shop.user);
     user.write(
         "order.avsc",
@@ -274,7 +274,7 @@ async fn returned_message_keeps_its_origin_and_schema() {
 #[tokio::test]
 async fn unusable_replay_topic_sends_nothing() {
     let name = "kr-unusable";
-    let shop = Shop::of(Scenario::with_one_partition(name, 3).await).await;
+    let shop = ReplayTopicScenario::of(Scenario::with_one_partition(name, 3).await).await;
     let (scenario, user) = (&shop.queue.scenario, &shop.user);
     scenario.start_consumer(accept()).await;
     scenario.create_replay("earlier", json!({})).await;
@@ -406,7 +406,7 @@ async fn unusable_replay_topic_sends_nothing() {
 #[tokio::test]
 async fn group_that_starts_at_the_latest_offset_misses_nothing() {
     let name = "kr-latest";
-    let shop = Shop::of(Scenario::with_dead_letters(name, 4).await).await;
+    let shop = ReplayTopicScenario::of(Scenario::with_dead_letters(name, 4).await).await;
     shop.queue
         .patch(json!({"groupConfig": {"share.auto.offset.reset": "latest"}}))
         .await;
@@ -452,7 +452,7 @@ async fn group_that_starts_at_the_latest_offset_misses_nothing() {
 #[tokio::test]
 async fn other_group_can_skip_replayed_records_by_their_header() {
     let name = "kr-skipping";
-    let shop = Shop::of(Scenario::with_one_partition(name, 3).await).await;
+    let shop = ReplayTopicScenario::of(Scenario::with_one_partition(name, 3).await).await;
     let skip = json!({"default": "ACCEPT", "rules": [{"then": "REJECT", "header": ["redrive.group", base64(name)]}]});
     shop.start_other_group("kr-skipping-mailer", name, skip)
         .await;

@@ -9,11 +9,11 @@ mod recovery;
 mod traffic;
 mod worker;
 
-pub use recovery::{Delivery, Failure, Recovery, now_millis};
+pub use recovery::{Delivery, FailedOrder, Recovery, now_millis};
 pub use traffic::Load;
 
 use super::apply::{Objects, merge_patch};
-use super::frameworks::Application;
+use super::frameworks::JavaApplication;
 use super::{Scenario, until};
 use kube::api::{ApiResource, DynamicObject};
 use kube::{Api, CustomResourceExt};
@@ -198,7 +198,7 @@ impl Service {
         self.logs.push(log);
     }
 
-    fn deploy_java(&self, name: &str, style: &str, log: &Path) -> Application {
+    fn deploy_java(&self, name: &str, style: &str, log: &Path) -> JavaApplication {
         let outage = self.outage_file();
         let settings = [
             ("style", style),
@@ -208,7 +208,7 @@ impl Service {
             ("log", log.to_str().expect("a UTF-8 path")),
             ("outage", outage.to_str().expect("a UTF-8 path")),
         ];
-        Application::deploy("spring", name, &settings)
+        JavaApplication::deploy("spring", name, &settings)
     }
 
     async fn until_members_receive(&self) {

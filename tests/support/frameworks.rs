@@ -38,12 +38,12 @@ impl Host {
 
 /// A running application. It fails on orders without an IBAN until it is fixed, and stops when
 /// dropped.
-pub struct Application {
+pub struct JavaApplication {
     /// The path of its files, without an extension.
     path: PathBuf,
 }
 
-impl Application {
+impl JavaApplication {
     /// `framework` is a folder in `tests/env/frameworks`, whose `Main.java` lists the settings.
     pub fn deploy(framework: &'static str, name: &str, settings: &[(&str, &str)]) -> Self {
         let mut hosts = HOSTS
@@ -102,7 +102,7 @@ impl Application {
     }
 }
 
-impl Drop for Application {
+impl Drop for JavaApplication {
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!(

@@ -104,7 +104,7 @@ enum Delay {
 type Delays = Arc<Mutex<Option<Delay>>>;
 
 /// Request counts by API key.
-type Counts = Arc<Mutex<BTreeMap<i16, usize>>>;
+type RequestCounts = Arc<Mutex<BTreeMap<i16, usize>>>;
 
 /// Counts the bytes that the brokers send in response to fetches of one topic.
 #[derive(Clone, Default)]
@@ -122,7 +122,7 @@ type Meters = Arc<Mutex<HashMap<TopicId, Meter>>>;
 pub struct KafkaProxy {
     pub ports: Vec<u16>,
     gates: Gates,
-    counts: Counts,
+    counts: RequestCounts,
     meters: Meters,
     response_bytes: Arc<AtomicUsize>,
     delays: Delays,
@@ -134,7 +134,7 @@ impl KafkaProxy {
     /// Starts a listener for each broker port.
     pub fn start(brokers: Vec<u16>) -> Self {
         let gates = Gates::default();
-        let counts = Counts::default();
+        let counts = RequestCounts::default();
         let meters = Meters::default();
         let response_bytes = Arc::new(AtomicUsize::new(0));
         let delays = Delays::default();
@@ -326,7 +326,7 @@ async fn until_open(open: &mut watch::Receiver<bool>) {
 #[derive(Clone)]
 struct Faults {
     gates: Gates,
-    counts: Counts,
+    counts: RequestCounts,
     meters: Meters,
     response_bytes: Arc<AtomicUsize>,
     delays: Delays,

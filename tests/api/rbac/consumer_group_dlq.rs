@@ -2,7 +2,7 @@
 //! users have permissions on.
 
 use super::{
-    Fixture, NAMESPACE, NEEDS_PREVIEW, NEEDS_PUBLISH_ANYWHERE, OPERATOR, OPERATOR_ONLY,
+    NAMESPACE, NEEDS_PREVIEW, NEEDS_PUBLISH_ANYWHERE, OPERATOR, OPERATOR_ONLY, RbacFixture,
     assert_allowed, assert_denied,
 };
 use crate::support::apply::merge_patch;
@@ -43,7 +43,7 @@ pub(super) const USERS: [(&str, &str); 6] = [
     ),
 ];
 
-pub(super) async fn check(fixture: &Fixture) {
+pub(super) async fn check(fixture: &RbacFixture) {
     check_replays_and_queries(fixture).await;
     check_creating_a_queue(fixture).await;
     check_naming_a_replay_topic(fixture).await;
@@ -63,7 +63,7 @@ fn queue_spec(overrides: Value) -> Value {
     merge_patch(&spec, overrides)
 }
 
-impl Fixture {
+impl RbacFixture {
     async fn create(
         &self,
         user: &str,
@@ -137,7 +137,7 @@ fn assert_result(case: &str, result: Result<String, String>, denial: Option<&str
     }
 }
 
-async fn check_replays_and_queries(fixture: &Fixture) {
+async fn check_replays_and_queries(fixture: &RbacFixture) {
     let spec = |kind: &str, rest: &Value| {
         merge_patch(rest, json!({"dlqRef": {"kind": kind, "name": "orders"}}))
     };
@@ -197,7 +197,7 @@ async fn check_replays_and_queries(fixture: &Fixture) {
     }
 }
 
-async fn check_creating_a_queue(fixture: &Fixture) {
+async fn check_creating_a_queue(fixture: &RbacFixture) {
     let sources = json!({"sourceTopics": ["orders"]});
     let custom = json!({"format": "Custom", "custom": {}});
     let retries = json!({"format": "SpringRetryTopics", "retryTopics": [{"name": "retry", "groupId": "retry"}]});
@@ -234,7 +234,7 @@ async fn check_creating_a_queue(fixture: &Fixture) {
     }
 }
 
-async fn check_changing_a_queue(fixture: &Fixture) {
+async fn check_changing_a_queue(fixture: &RbacFixture) {
     fixture.store_queue("orders", json!({})).await;
     for change in [
         json!({"kafka": {"bootstrapServers": "elsewhere:9092"}}),
@@ -266,7 +266,7 @@ async fn check_changing_a_queue(fixture: &Fixture) {
     }
 }
 
-async fn check_changing_trusted_fields(fixture: &Fixture) {
+async fn check_changing_trusted_fields(fixture: &RbacFixture) {
     fixture
         .store_queue(
             "trusted",
@@ -312,7 +312,7 @@ async fn check_changing_trusted_fields(fixture: &Fixture) {
         .await;
 }
 
-async fn check_naming_a_replay_topic(fixture: &Fixture) {
+async fn check_naming_a_replay_topic(fixture: &RbacFixture) {
     let named = |name: &str| json!({"replayTopic": {"name": name}});
     let (own, needs_own) = (
         named("{topic}.billing.replay"),
@@ -373,7 +373,7 @@ async fn check_naming_a_replay_topic(fixture: &Fixture) {
     }
 }
 
-async fn check_status(fixture: &Fixture) {
+async fn check_status(fixture: &RbacFixture) {
     let patch = [
         "patch",
         "cgdlq",

@@ -2,7 +2,7 @@
 
 use crate::query::round_trip;
 use crate::support::Scenario;
-use crate::support::busy::{Failure, Recovery, Service};
+use crate::support::busy::{FailedOrder, Recovery, Service};
 use redrive::api::dlq_query::{Content, MessagesQuestion, QueryPager, UnconfirmedCause};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -88,11 +88,11 @@ impl Report {
         );
         println!(
             "  their waits: {}",
-            percentiles(recoverable, Failure::wait_millis)
+            percentiles(recoverable, FailedOrder::wait_millis)
         );
         println!(
             "  with the time behind their key: {}",
-            percentiles(recoverable, Failure::total_wait_millis)
+            percentiles(recoverable, FailedOrder::total_wait_millis)
         );
         println!(
             "  behind poison: {}, of which {} were processed",
@@ -191,7 +191,7 @@ async fn list_unconfirmed(scenario: &Scenario, service: &Service) -> Result<Unco
     Ok(unconfirmed)
 }
 
-fn is_excused(failure: &Failure, unconfirmed: &Unconfirmed, restarts: &[Range<i64>]) -> bool {
+fn is_excused(failure: &FailedOrder, unconfirmed: &Unconfirmed, restarts: &[Range<i64>]) -> bool {
     match unconfirmed.get(&failure.id) {
         None => false,
         // A consumer may never see the record of an aborted transaction.
@@ -206,14 +206,14 @@ fn is_excused(failure: &Failure, unconfirmed: &Unconfirmed, restarts: &[Range<i6
     }
 }
 
-fn finished(failures: &[Failure]) -> usize {
+fn finished(failures: &[FailedOrder]) -> usize {
     failures
         .iter()
         .filter(|failure| failure.finished.is_some())
         .count()
 }
 
-fn percentiles(failures: &[Failure], wait_millis: fn(&Failure) -> Option<i64>) -> String {
+fn percentiles(failures: &[FailedOrder], wait_millis: fn(&FailedOrder) -> Option<i64>) -> String {
     let mut waits: Vec<_> = failures.iter().filter_map(wait_millis).collect();
     if waits.is_empty() {
         return "none".into();

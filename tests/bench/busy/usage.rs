@@ -6,21 +6,21 @@ use crate::support::{ApiGate, Kafka, Operator, Scenario};
 use std::time::Duration;
 
 pub struct Usage {
-    sources: Vec<Topic>,
-    dead_letters: Vec<Topic>,
+    sources: Vec<MeteredTopic>,
+    dead_letters: Vec<MeteredTopic>,
     initial_ledger_bytes: usize,
     initial_cpu: Duration,
     cpu: Duration,
     pub peak_mib: u64,
 }
 
-struct Topic {
+struct MeteredTopic {
     name: String,
     initial_bytes: usize,
     fetched: Meter,
 }
 
-impl Topic {
+impl MeteredTopic {
     async fn watch(kafka: &Kafka, name: String) -> Self {
         Self {
             initial_bytes: kafka.topic_bytes(&name),
@@ -36,8 +36,8 @@ impl Usage {
         let mut sources = Vec::new();
         let mut dead_letters = Vec::new();
         for service in services {
-            sources.push(Topic::watch(kafka, service.name.clone()).await);
-            dead_letters.push(Topic::watch(kafka, service.dead_letter_topic()).await);
+            sources.push(MeteredTopic::watch(kafka, service.name.clone()).await);
+            dead_letters.push(MeteredTopic::watch(kafka, service.dead_letter_topic()).await);
         }
 
         gate.take_requests();

@@ -1,7 +1,7 @@
 //! Follows the guides that set up a queue, its connection or a checkout.
 
 use super::reader::Reader;
-use super::shop::Shop;
+use super::shop::GuideShop;
 use super::{NOT_STARTED, after_incident};
 use crate::docs::kafka::install_tools;
 use crate::plugin::user::User;
@@ -16,7 +16,7 @@ const RUNNING: i32 = 3;
 
 #[tokio::test]
 async fn create() {
-    let shop = Shop::without_queue("s0", "billing").await;
+    let shop = GuideShop::without_queue("s0", "billing").await;
     let _service = shop.start_spring().await;
     shop.pay(0..20).await;
     Reader::open("create", &shop.names).await.finish(&[]).await;
@@ -24,7 +24,7 @@ async fn create() {
 
 #[tokio::test]
 async fn queues() {
-    let shop = Shop::without_queue("s1", "orders").await;
+    let shop = GuideShop::without_queue("s1", "orders").await;
     let mut reader = Reader::open("queues", &shop.names).await;
     reader.follow_until("## Open messages").await;
     shop.scenario
@@ -37,7 +37,10 @@ async fn queues() {
 
 #[tokio::test]
 async fn connections() {
-    let (shop, kafka) = tokio::join!(Shop::without_queue("s2", "orders"), SecuredKafka::shared());
+    let (shop, kafka) = tokio::join!(
+        GuideShop::without_queue("s2", "orders"),
+        SecuredKafka::shared()
+    );
     let mut reader = Reader::open("connections", &shop.names).await;
     reader
         .names
@@ -49,7 +52,10 @@ async fn connections() {
 
 #[tokio::test]
 async fn strimzi() {
-    let (shop, secured) = tokio::join!(Shop::without_queue("s7", "orders"), SecuredKafka::shared());
+    let (shop, secured) = tokio::join!(
+        GuideShop::without_queue("s7", "orders"),
+        SecuredKafka::shared()
+    );
     let (cluster, namespace) = (Cluster::shared().await, &shop.scenario.namespace);
     install_kafka(cluster, namespace, "tls", true, &secured.address("SCRAM")).await;
     install_kafka_topic_crd(cluster).await;
@@ -84,7 +90,7 @@ async fn strimzi() {
 /// The broker is dedicated, because all operators share a client ID.
 #[tokio::test]
 async fn quotas() {
-    let shop = Shop::on(
+    let shop = GuideShop::on(
         Kafka::dedicated(KafkaOptions::default()).await,
         "s8",
         "orders",
@@ -127,7 +133,7 @@ async fn contributing() {
 async fn schemas() {
     const SCHEMA: &str = r#"{"type": "record", "name": "Order",
         "fields": [{"name": "id", "type": "int"}, {"name": "currency", "type": "string"}]}"#;
-    let shop = Shop::with_share_group("s3", "orders").await;
+    let shop = GuideShop::with_share_group("s3", "orders").await;
     shop.deploy(reject()).await;
     // Avro doubles small numbers and lengths.
     shop.produce(1..3, |id| format!("{}\x06CHF", char::from(2 * id as u8)))
@@ -166,7 +172,7 @@ async fn permissions() {
 
 #[tokio::test]
 async fn sensitive_data() {
-    let mut shop = Shop::with_share_group("s6", "orders").await;
+    let mut shop = GuideShop::with_share_group("s6", "orders").await;
     let mut reader = Reader::open("sensitive-data", &shop.names).await;
     install_policies(&mut shop, &mut reader).await;
     shop.deploy(accept_except("1", "REJECT")).await;
@@ -207,7 +213,7 @@ async fn sensitive_data() {
 
 /// Installs the chart's roles under the namespace's name, and its policies for that namespace
 /// alone.
-async fn install_policies(shop: &mut Shop, reader: &mut Reader) {
+async fn install_policies(shop: &mut GuideShop, reader: &mut Reader) {
     let name = &shop.scenario.namespace;
     shop.scenario.operator.terminate();
     shop.scenario.operator.until_exited().await;

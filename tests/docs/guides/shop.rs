@@ -1,7 +1,7 @@
 //! The service that the guides describe: a topic of orders, and the groups that read it.
 
 use super::reader::Names;
-use crate::support::frameworks::Application;
+use crate::support::frameworks::JavaApplication;
 use crate::support::{Kafka, Scenario, accept, base64, until};
 use serde_json::{Value, json};
 use std::ops::Range;
@@ -53,14 +53,14 @@ pub fn failing(ids: impl IntoIterator<Item = usize>, verdict: &str) -> Value {
     json!({"default": "ACCEPT", "rules": rules})
 }
 
-pub struct Shop {
+pub struct GuideShop {
     /// The scenario, whose name is also that of the group and its queue.
     pub scenario: Scenario,
     pub names: Names,
     pub topic: String,
 }
 
-impl Shop {
+impl GuideShop {
     pub async fn without_queue(tag: &str, group: &str) -> Self {
         Self::on(Kafka::shared().await, tag, group).await
     }
@@ -102,7 +102,7 @@ impl Shop {
             .await;
     }
 
-    pub async fn start_spring(&self) -> Application {
+    pub async fn start_spring(&self) -> JavaApplication {
         let Scenario {
             clients,
             kafka,
@@ -112,7 +112,7 @@ impl Shop {
         clients
             .create_topic(&self.names.actual("orders-dlt"), 1, json!({}))
             .await;
-        Application::deploy(
+        JavaApplication::deploy(
             "spring",
             name,
             &[

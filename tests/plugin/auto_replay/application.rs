@@ -22,15 +22,15 @@ pub enum Behavior {
 }
 
 #[derive(Default)]
-struct State {
+struct ControlledState {
     behavior: Behavior,
     processed: Vec<String>,
 }
 
 /// A running consumer, which stops when dropped.
-pub struct Application(Arc<Mutex<State>>);
+pub struct ControlledConsumer(Arc<Mutex<ControlledState>>);
 
-impl Application {
+impl ControlledConsumer {
     pub fn start(scenario: &GroupScenario) -> Self {
         let mut config = ClientConfig::new();
         config.set("bootstrap.servers", scenario.base.kafka.proxied());
@@ -66,7 +66,7 @@ impl Application {
 
 fn consume(
     consumer: &BaseConsumer,
-    state: &Weak<Mutex<State>>,
+    state: &Weak<Mutex<ControlledState>>,
     fail: impl Fn(&BorrowedMessage<'_>),
 ) {
     let mut next = None;

@@ -1,6 +1,6 @@
 //! Automatic replay for a consumer group, judged by what the consumer processed.
 
-use super::application::{Application, Behavior};
+use super::application::{Behavior, ControlledConsumer};
 use crate::plugin::user::{User, assert_contains, suggested_command};
 use crate::queue::KafkaAdmin;
 use crate::replay::helpers::gate;
@@ -16,7 +16,7 @@ const ALL_DUE_AFTER: Duration = Duration::from_secs(2);
 
 struct Outage {
     scenario: GroupScenario,
-    application: Application,
+    application: ControlledConsumer,
 }
 
 impl Outage {
@@ -24,7 +24,7 @@ impl Outage {
     async fn start(name: &str, records: &[(&str, &str)]) -> Self {
         let scenario = GroupScenario::start(name).await;
         let outage = Self {
-            application: Application::start(&scenario),
+            application: ControlledConsumer::start(&scenario),
             scenario,
         };
         outage.apply(Value::Null).await;

@@ -1,7 +1,7 @@
 //! A member on librdkafka that commits automatically, and writes dead letters with headers of its
 //! own.
 
-use super::traffic::{Iban, Order, producer, send};
+use super::traffic::{Iban, TrafficOrder, producer, send};
 use super::worker::Worker;
 use super::{Delivery, Service, now_millis};
 use rdkafka::consumer::{BaseConsumer, Consumer};
@@ -71,7 +71,7 @@ pub fn start(service: &Service, log: &Path) -> Worker {
 }
 
 fn process(record: &BorrowedMessage<'_>, is_outage: bool) -> Delivery {
-    let order: Order =
+    let order: TrafficOrder =
         serde_json::from_slice(record.payload().expect("a value")).expect("an order");
     let replayed = record
         .headers()

@@ -1,6 +1,6 @@
 //! Works out what became of each order from the members' logs, without asking Redrive.
 
-use super::traffic::{Iban, Order};
+use super::traffic::{Iban, TrafficOrder};
 use serde::{Deserialize, Serialize};
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -36,7 +36,7 @@ impl Delivery {
 
 /// An order whose original record was delivered, and never succeeded.
 #[derive(Debug)]
-pub struct Failure {
+pub struct FailedOrder {
     pub id: usize,
     /// Oldest first.
     pub deliveries: Vec<Delivery>,
@@ -46,7 +46,7 @@ pub struct Failure {
     first_in_key: i64,
 }
 
-impl Failure {
+impl FailedOrder {
     pub fn wait_millis(&self) -> Option<i64> {
         Some(self.finished? - self.first_in_key)
     }
@@ -60,10 +60,10 @@ impl Failure {
 #[derive(Default)]
 pub struct Recovery {
     /// The failures that are neither poison nor behind it.
-    pub recoverable: Vec<Failure>,
+    pub recoverable: Vec<FailedOrder>,
     /// The orders that failed while earlier poison of their key had attempts left.
-    pub behind_poison: Vec<Failure>,
-    pub poison: Vec<Failure>,
+    pub behind_poison: Vec<FailedOrder>,
+    pub poison: Vec<FailedOrder>,
     /// The number of orders that no member has received.
     pub undelivered: usize,
     /// The orders that succeeded from more than one record, which only a replay can cause.
@@ -74,7 +74,7 @@ pub struct Recovery {
 
 impl Recovery {
     pub(super) fn new(
-        orders: &[Order],
+        orders: &[TrafficOrder],
         mut deliveries: Vec<Delivery>,
         max_attempts: usize,
     ) -> Self {
@@ -107,7 +107,7 @@ impl Recovery {
         recovery
     }
 
-    fn count_repeats(&mut self, order: &Order, deliveries: &[Delivery]) {
+    fn count_repeats(&mut self, order: &TrafficOrder, deliveries: &[Delivery]) {
         let successes = deliveries.iter().filter(|delivery| delivery.succeeded);
         let records: HashSet<_> = successes
             .clone()
@@ -121,7 +121,7 @@ impl Recovery {
 
     fn add_failure(
         &mut self,
-        order: &Order,
+        order: &TrafficOrder,
         deliveries: Vec<Delivery>,
         key: &mut KeyHistory,
         max_attempts: usize,
@@ -140,7 +140,7 @@ impl Recovery {
             .iter()
             .copied()
             .filter(|earlier| finished.is_some_and(|own| *earlier <= own));
-        let failure = Failure {
+        let failure = FailedOrder {
             id: order.id,
             deliveries,
             finished,
@@ -159,7 +159,7 @@ impl Recovery {
     }
 
     /// Returns the recoverable failures that have not been processed.
-    pub fn unprocessed(&self) -> impl Iterator<Item = &Failure> {
+    pub fn unprocessed(&self) -> impl Iterator<Item = &FailedOrder> {
         self.recoverable
             .iter()
             .filter(|failure| failure.finished.is_none())
@@ -198,7 +198,7 @@ mod tests {
         let orders: Vec<_> = ibans
             .iter()
             .enumerate()
-            .map(|(id, &iban)| Order {
+            .map(|(id, &iban)| TrafficOrder {
                 id,
                 customer: 0,
                 iban,
@@ -245,7 +245,7 @@ mod tests {
             result
                 .recoverable
                 .iter()
-                .filter_map(Failure::wait_millis)
+                .filter_map(FailedOrder::wait_millis)
                 .collect::<Vec<_>>(),
             [60, 5]
         );

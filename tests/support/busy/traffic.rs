@@ -33,7 +33,7 @@ pub enum Iban {
 }
 
 #[derive(Clone, Copy, Deserialize)]
-pub struct Order {
+pub struct TrafficOrder {
     /// The order's position in the traffic, from 0.
     pub id: usize,
     /// The record's key.
@@ -42,13 +42,13 @@ pub struct Order {
 }
 
 pub struct Traffic {
-    state: Arc<State>,
+    state: Arc<TrafficState>,
     _worker: Worker,
 }
 
 #[derive(Default)]
-struct State {
-    orders: Mutex<Vec<Order>>,
+struct TrafficState {
+    orders: Mutex<Vec<TrafficOrder>>,
     has_failures: AtomicBool,
 }
 
@@ -56,7 +56,7 @@ impl Traffic {
     /// All orders are valid until [`Self::start_failures`]. From then on, the same seed gives the
     /// same traffic.
     pub fn start(bootstrap: &str, topic: &str, load: Load, seed: u64) -> Self {
-        let state = Arc::new(State::default());
+        let state = Arc::new(TrafficState::default());
         let shared = state.clone();
         let producer = producer(bootstrap);
         let topic = topic.to_owned();
@@ -68,7 +68,7 @@ impl Traffic {
             let order = if shared.has_failures.load(Ordering::Relaxed) {
                 random_order(id, load, &mut rng)
             } else {
-                Order {
+                TrafficOrder {
                     id,
                     customer: id as u64 % KEYS,
                     iban: Iban::Valid,
@@ -98,12 +98,12 @@ impl Traffic {
     }
 
     /// Returns the orders that the broker has acknowledged.
-    pub fn orders(&self) -> Vec<Order> {
+    pub fn orders(&self) -> Vec<TrafficOrder> {
         self.state.orders.lock().clone()
     }
 }
 
-fn random_order(id: usize, load: Load, rng: &mut SeededRng) -> Order {
+fn random_order(id: usize, load: Load, rng: &mut SeededRng) -> TrafficOrder {
     // Squaring gives a tenth of the traffic to the busiest 1% of the keys.
     let uniform = rng.below(1_000_000) as f64 / 1e6;
     let customer = (uniform * uniform * KEYS as f64) as u64;
@@ -112,7 +112,7 @@ fn random_order(id: usize, load: Load, rng: &mut SeededRng) -> Order {
         draw if draw < load.poison_per_thousand + load.flaky_per_thousand => Iban::Flaky,
         _ => Iban::Valid,
     };
-    Order { id, customer, iban }
+    TrafficOrder { id, customer, iban }
 }
 
 pub fn producer(bootstrap: &str) -> FutureProducer {

@@ -13,7 +13,7 @@ use super::batcher::{Batcher, MutationBatcher};
 use super::configs::ConfigsResult;
 use super::configs::Resource;
 use super::error::required_acl;
-use super::offsets::Outcome;
+use super::offsets::PositionResult;
 use super::share_groups::{Reader, ShareGroup};
 use super::topics::Creations;
 use super::{
@@ -27,7 +27,7 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 const POLICY_VIOLATION: i16 = 44;
 
-type Positions = BTreeMap<TopicPartition, Outcome>;
+type Positions = BTreeMap<TopicPartition, PositionResult>;
 type PositionsBatcher =
     Batcher<(BTreeSet<TopicPartition>, OffsetSpec), Result<Positions, AdminError>>;
 
@@ -42,9 +42,9 @@ pub(super) struct Batchers {
     log_bounds: PositionsBatcher,
     offset_searches: PositionsBatcher,
     creations: MutationBatcher<NewTopic, Result<TopicId, AdminError>>,
-    topic_changes: MutationBatcher<Change, Result<(), AdminError>>,
-    group_changes: MutationBatcher<Change, Result<(), AdminError>>,
-    group_dry_runs: Batcher<Change, Result<(), AdminError>>,
+    topic_changes: MutationBatcher<AlterRequest, Result<(), AdminError>>,
+    group_changes: MutationBatcher<AlterRequest, Result<(), AdminError>>,
+    group_dry_runs: Batcher<AlterRequest, Result<(), AdminError>>,
     deletions: MutationBatcher<TopicId, Result<(), AdminError>>,
     appends: Batcher<Append, Result<(), AdminError>>,
     dead_letter_topics: Batcher<(), Result<DeadLetterTopics, AdminError>>,
@@ -55,7 +55,7 @@ pub(super) struct Batchers {
 pub type DeadLetterTopics = Arc<BTreeMap<String, Result<Option<String>, BrokerError>>>;
 
 /// The name of a topic or group, and the changes to its configs.
-type Change = (String, Vec<ConfigChange>);
+type AlterRequest = (String, Vec<ConfigChange>);
 
 impl fmt::Debug for Batchers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -385,7 +385,7 @@ impl Admin {
     async fn alter<const MUTATES: bool>(
         &self,
         kind: Resource,
-        batcher: &Batcher<Change, Result<(), AdminError>, MUTATES>,
+        batcher: &Batcher<AlterRequest, Result<(), AdminError>, MUTATES>,
         name: &str,
         changes: &[ConfigChange],
         validate_only: bool,
@@ -424,7 +424,7 @@ impl Admin {
     async fn bulk_alter(
         self,
         kind: Resource,
-        requests: Vec<Change>,
+        requests: Vec<AlterRequest>,
         validate_only: bool,
     ) -> Vec<Result<(), AdminError>> {
         let mut results: Vec<Option<Result<(), AdminError>>> = vec![None; requests.len()];

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::{Admin, AdminError, BrokerError};
 use crate::connection::{
-    Attempt, Call, ConnectionError, Deadline, Route, all_failed, retry_pending, topic_name,
+    Call, ConnectionError, Deadline, RetryStep, Route, all_failed, retry_pending, topic_name,
 };
 use crate::{Isolation, TopicPartition};
 
@@ -17,8 +17,8 @@ const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
 const LEADER_NOT_AVAILABLE: i16 = 5;
 
 /// The result for one partition.
-pub(crate) type Outcome = Result<Position, BrokerError>;
-pub(crate) type Attempts = Vec<(TopicPartition, Attempt<Outcome>)>;
+pub(crate) type PositionResult = Result<Position, BrokerError>;
+pub(crate) type Attempts = Vec<(TopicPartition, RetryStep<PositionResult>)>;
 
 /// Selects an offset in a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,7 +66,7 @@ impl Admin {
         isolation: Isolation,
     ) -> Result<BTreeMap<TopicPartition, Result<i64, BrokerError>>, AdminError> {
         let positions = self.positions(partitions, spec, isolation).await?;
-        let offset = |outcome: Outcome| outcome.map(|position| position.offset);
+        let offset = |outcome: PositionResult| outcome.map(|position| position.offset);
         Ok(positions
             .into_iter()
             .map(|(partition, outcome)| (partition, offset(outcome)))
@@ -79,7 +79,7 @@ impl Admin {
         partitions: &BTreeSet<TopicPartition>,
         spec: OffsetSpec,
         isolation: Isolation,
-    ) -> Result<BTreeMap<TopicPartition, Outcome>, AdminError> {
+    ) -> Result<BTreeMap<TopicPartition, PositionResult>, AdminError> {
         let deadline = self.deadline();
         let round = |pending| self.offsets_round(pending, spec, isolation, deadline);
         let offsets = retry_pending(partitions.clone(), deadline, round).await?;
@@ -141,7 +141,7 @@ impl Admin {
             });
         attempts.extend(join_all(requests).await.into_iter().flatten());
         for (tp, attempt) in &attempts {
-            if !matches!(attempt, Attempt::Done(Ok(_))) {
+            if !matches!(attempt, RetryStep::Done(Ok(_))) {
                 self.connection.invalidate_leader(tp);
             }
         }
@@ -248,16 +248,16 @@ fn read_offsets(response: ListOffsetsResponse) -> Attempts {
 
 /// Also retries an unknown partition: the retry looks up the leader again, and that metadata is
 /// authoritative.
-pub(super) fn classify_leader_result(outcome: Outcome) -> Attempt<Outcome> {
+pub(super) fn classify_leader_result(outcome: PositionResult) -> RetryStep<PositionResult> {
     match outcome {
         Err(broker_error) if broker_error.is_retriable_at_leader() => {
-            Attempt::Retry(Err(broker_error))
+            RetryStep::Retry(Err(broker_error))
         }
-        outcome => Attempt::Done(outcome),
+        outcome => RetryStep::Done(outcome),
     }
 }
 
-fn read_offset(partition: &ListOffsetsPartitionResponse) -> Outcome {
+fn read_offset(partition: &ListOffsetsPartitionResponse) -> PositionResult {
     BrokerError::from_code(partition.error_code, None).map_or(
         Ok(Position {
             offset: partition.offset,
@@ -267,10 +267,10 @@ fn read_offset(partition: &ListOffsetsPartitionResponse) -> Outcome {
     )
 }
 
-fn classify(outcome: Outcome) -> Attempt<Outcome> {
+fn classify(outcome: PositionResult) -> RetryStep<PositionResult> {
     match outcome {
-        Err(broker_error) if broker_error.is_retriable() => Attempt::Retry(Err(broker_error)),
-        outcome => Attempt::Done(outcome),
+        Err(broker_error) if broker_error.is_retriable() => RetryStep::Retry(Err(broker_error)),
+        outcome => RetryStep::Done(outcome),
     }
 }
 
@@ -324,22 +324,22 @@ mod tests {
     fn retries_election_but_not_unknown_partition() {
         assert!(matches!(
             classify(Err(BrokerError::new(6, None))),
-            Attempt::Retry(_)
+            RetryStep::Retry(_)
         ));
         assert!(matches!(
             classify(Err(BrokerError::new(3, None))),
-            Attempt::Done(_)
+            RetryStep::Done(_)
         ));
         assert!(matches!(
             classify_leader_result(Err(BrokerError::new(3, None))),
-            Attempt::Retry(_)
+            RetryStep::Retry(_)
         ));
         let expected = Position {
             offset: 7,
             timestamp: -1,
         };
         assert!(
-            matches!(classify(Ok(expected)), Attempt::Done(Ok(position)) if position == expected)
+            matches!(classify(Ok(expected)), RetryStep::Done(Ok(position)) if position == expected)
         );
     }
 }

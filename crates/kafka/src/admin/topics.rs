@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::error::required_acl;
 use super::{Admin, AdminError, BrokerError, TopicLookup};
 use crate::connection::{
-    Attempt, Backoff, Deadline, Route, all_failed, is_final_code, retry_pending, text, topic_name,
+    Backoff, Deadline, RetryStep, Route, all_failed, is_final_code, retry_pending, text, topic_name,
 };
 use crate::{TopicId, topic_id_text};
 
@@ -101,7 +101,7 @@ impl Admin {
         pending: BTreeSet<String>,
         deadline: Deadline,
         maybe_created: &Mutex<BTreeSet<String>>,
-    ) -> Vec<(String, Attempt<Result<TopicId, BrokerError>>)> {
+    ) -> Vec<(String, RetryStep<Result<TopicId, BrokerError>>)> {
         let topics = pending
             .iter()
             .filter_map(|name| new.get(name))
@@ -123,7 +123,7 @@ impl Admin {
                     .collect();
                 let created = attempts
                     .iter()
-                    .filter(|(_, attempt)| matches!(attempt, Attempt::Done(Ok(_))));
+                    .filter(|(_, attempt)| matches!(attempt, RetryStep::Done(Ok(_))));
                 maybe_created
                     .lock()
                     .extend(created.map(|(name, _)| name.clone()));
@@ -136,7 +136,7 @@ impl Admin {
                 }
                 pending
                     .into_iter()
-                    .map(|name| (name, Attempt::Failed(error.clone())))
+                    .map(|name| (name, RetryStep::Failed(error.clone())))
                     .collect()
             }
         }
@@ -295,7 +295,7 @@ impl Admin {
         &self,
         pending: BTreeSet<TopicId>,
         deadline: Deadline,
-    ) -> Vec<(TopicId, Attempt<Result<(), BrokerError>>)> {
+    ) -> Vec<(TopicId, RetryStep<Result<(), BrokerError>>)> {
         let topics = pending
             .iter()
             .map(|id| {
@@ -346,19 +346,19 @@ fn failed_creations<'a>(
         .collect()
 }
 
-fn classify_creation(topic: &CreatableTopicResult) -> Attempt<Result<TopicId, BrokerError>> {
+fn classify_creation(topic: &CreatableTopicResult) -> RetryStep<Result<TopicId, BrokerError>> {
     match BrokerError::from_code(topic.error_code, topic.error_message.as_deref()) {
-        None => Attempt::Done(Ok(topic.topic_id)),
-        Some(broker_error) if is_final_code(topic.error_code) => Attempt::Done(Err(broker_error)),
-        Some(broker_error) => Attempt::Retry(Err(broker_error)),
+        None => RetryStep::Done(Ok(topic.topic_id)),
+        Some(broker_error) if is_final_code(topic.error_code) => RetryStep::Done(Err(broker_error)),
+        Some(broker_error) => RetryStep::Retry(Err(broker_error)),
     }
 }
 
-fn classify_deletion(topic: &DeletableTopicResult) -> Attempt<Result<(), BrokerError>> {
+fn classify_deletion(topic: &DeletableTopicResult) -> RetryStep<Result<(), BrokerError>> {
     match BrokerError::from_code(topic.error_code, topic.error_message.as_deref()) {
-        None => Attempt::Done(Ok(())),
-        Some(broker_error) if is_final_code(topic.error_code) => Attempt::Done(Err(broker_error)),
-        Some(broker_error) => Attempt::Retry(Err(broker_error)),
+        None => RetryStep::Done(Ok(())),
+        Some(broker_error) if is_final_code(topic.error_code) => RetryStep::Done(Err(broker_error)),
+        Some(broker_error) => RetryStep::Retry(Err(broker_error)),
     }
 }
 

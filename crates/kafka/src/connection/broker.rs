@@ -47,7 +47,7 @@ type InFlight = Mutex<HashMap<i32, (ApiKey, i16, ResponseSender)>>;
 /// When the connection last received a response.
 type LastResponse = Mutex<tokio::time::Instant>;
 
-struct Request {
+struct QueuedRequest {
     api: ApiKey,
     version: i16,
     body: BytesMut,
@@ -59,7 +59,7 @@ pub struct BrokerConnection {
     address: Address,
     /// The lowest and highest version that the broker supports, by API key.
     versions: BTreeMap<i16, (i16, i16)>,
-    requests: mpsc::Sender<Request>,
+    requests: mpsc::Sender<QueuedRequest>,
     /// Includes requests whose callers have been dropped.
     in_flight: Arc<InFlight>,
     last_response: Arc<LastResponse>,
@@ -230,7 +230,7 @@ impl BrokerConnection {
         body: BytesMut,
     ) -> Result<Bytes, ConnectionError> {
         let (respond_to, response) = oneshot::channel();
-        let request = Request {
+        let request = QueuedRequest {
             api,
             version,
             body,
@@ -437,7 +437,7 @@ pub fn api_versions() -> ApiVersionsRequest {
 /// closing their channels.
 async fn serve(
     stream: Box<dyn Transport>,
-    mut queue: mpsc::Receiver<Request>,
+    mut queue: mpsc::Receiver<QueuedRequest>,
     settings: Settings,
     in_flight: Arc<InFlight>,
     last_response: Arc<LastResponse>,
@@ -459,7 +459,7 @@ async fn serve(
 /// Writes requests until that fails, and returns the reason.
 async fn write_requests(
     mut stream: impl AsyncWrite + Unpin,
-    queue: &mut mpsc::Receiver<Request>,
+    queue: &mut mpsc::Receiver<QueuedRequest>,
     client_id: &str,
     in_flight: &InFlight,
     throttle: &Throttle,

@@ -7,7 +7,7 @@ use kafka_protocol::protocol::StrBytes;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    Attempt, BrokerError, Call, Connection, ConnectionError, Deadline, Route, all_failed,
+    BrokerError, Call, Connection, ConnectionError, Deadline, RetryStep, Route, all_failed,
     retry_pending,
 };
 
@@ -49,7 +49,7 @@ impl Connection {
         deadline: Deadline,
         request: impl Fn(&[String]) -> C,
         split: impl Fn(C::Response) -> Vec<(String, GroupResult<A>)>,
-    ) -> Vec<(String, Attempt<GroupResult<A>>)> {
+    ) -> Vec<(String, RetryStep<GroupResult<A>>)> {
         match self
             .attempt(Route::Broker(broker), &request(groups), deadline)
             .await
@@ -70,13 +70,13 @@ impl Connection {
         &self,
         group: String,
         outcome: GroupResult<A>,
-    ) -> (String, Attempt<GroupResult<A>>) {
+    ) -> (String, RetryStep<GroupResult<A>>) {
         match outcome {
             Err(broker_error) if broker_error.is_retriable() => {
                 self.invalidate_coordinators(std::slice::from_ref(&group));
-                (group, Attempt::Retry(Err(broker_error)))
+                (group, RetryStep::Retry(Err(broker_error)))
             }
-            outcome => (group, Attempt::Done(outcome)),
+            outcome => (group, RetryStep::Done(outcome)),
         }
     }
 
@@ -88,7 +88,7 @@ impl Connection {
         deadline: Deadline,
     ) -> (
         BTreeMap<i32, Vec<String>>,
-        Vec<(String, Attempt<GroupResult<A>>)>,
+        Vec<(String, RetryStep<GroupResult<A>>)>,
     ) {
         let unknown: Vec<String> = {
             let cache = self.cache();
@@ -116,7 +116,7 @@ impl Connection {
         &self,
         groups: &[String],
         deadline: Deadline,
-    ) -> Vec<(String, Attempt<GroupResult<A>>)> {
+    ) -> Vec<(String, RetryStep<GroupResult<A>>)> {
         let keys = groups
             .iter()
             .map(|group| StrBytes::from_string(group.clone()))
@@ -138,7 +138,7 @@ impl Connection {
     fn cache_coordinator<A>(
         &self,
         coordinator: &Coordinator,
-    ) -> Option<(String, Attempt<GroupResult<A>>)> {
+    ) -> Option<(String, RetryStep<GroupResult<A>>)> {
         let group = coordinator.key.to_string();
         match BrokerError::from_code(coordinator.error_code, coordinator.error_message.as_deref()) {
             None => {

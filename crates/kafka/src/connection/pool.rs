@@ -16,7 +16,7 @@ use crate::transport::Address;
 #[derive(Debug)]
 pub struct Pool {
     settings: Settings,
-    slots: Mutex<BTreeMap<(Address, TrafficClass), Arc<Slot>>>,
+    slots: Mutex<BTreeMap<(Address, TrafficClass), Arc<ConnectionSlot>>>,
 }
 
 /// Selects one of several connections to the same broker, so that slow or throttled requests do not
@@ -50,14 +50,14 @@ impl TrafficClass {
 }
 
 #[derive(Debug, Default)]
-struct Slot {
+struct ConnectionSlot {
     /// Held while connecting, so that concurrent callers share one connection.
     opening: tokio::sync::Mutex<()>,
-    state: Mutex<State>,
+    state: Mutex<SlotState>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct SlotState {
     broker: Option<Arc<BrokerConnection>>,
     /// The most recent failure. A successful connect clears it.
     failure: Option<(Instant, ConnectionError)>,
@@ -176,13 +176,13 @@ impl Pool {
         classes
     }
 
-    fn slot(&self, address: &Address, class: TrafficClass) -> Arc<Slot> {
+    fn slot(&self, address: &Address, class: TrafficClass) -> Arc<ConnectionSlot> {
         let mut slots = self.slots.lock();
         Arc::clone(slots.entry((address.clone(), class)).or_default())
     }
 }
 
-impl Slot {
+impl ConnectionSlot {
     fn open_broker(&self) -> Option<Arc<BrokerConnection>> {
         self.state
             .lock()
@@ -202,7 +202,7 @@ impl Slot {
 
     fn set_broker(&self, broker: BrokerConnection) -> Arc<BrokerConnection> {
         let broker = Arc::new(broker);
-        *self.state.lock() = State {
+        *self.state.lock() = SlotState {
             broker: Some(Arc::clone(&broker)),
             failure: None,
         };

@@ -7,7 +7,7 @@ use super::{ConnectionError, Deadline};
 
 /// The result of one round for one item.
 #[derive(Debug)]
-pub enum Attempt<A> {
+pub enum RetryStep<A> {
     Done(A),
     /// A retriable broker error, which becomes the item's result if it persists until the deadline.
     Retry(A),
@@ -19,10 +19,10 @@ pub enum Attempt<A> {
 pub fn all_failed<K, A>(
     items: impl IntoIterator<Item = K>,
     error: &ConnectionError,
-) -> Vec<(K, Attempt<A>)> {
+) -> Vec<(K, RetryStep<A>)> {
     items
         .into_iter()
-        .map(|item| (item, Attempt::Failed(error.clone())))
+        .map(|item| (item, RetryStep::Failed(error.clone())))
         .collect()
 }
 
@@ -35,7 +35,7 @@ pub async fn retry_pending<K, A, F>(
 ) -> Result<BTreeMap<K, A>, ConnectionError>
 where
     K: Ord + Clone,
-    F: Future<Output = Vec<(K, Attempt<A>)>>,
+    F: Future<Output = Vec<(K, RetryStep<A>)>>,
 {
     retry_pending_with(Backoff::default(), items, deadline, round).await
 }
@@ -49,7 +49,7 @@ pub async fn retry_pending_with<K, A, F>(
 ) -> Result<BTreeMap<K, A>, ConnectionError>
 where
     K: Ord + Clone,
-    F: Future<Output = Vec<(K, Attempt<A>)>>,
+    F: Future<Output = Vec<(K, RetryStep<A>)>>,
 {
     let mut pending = items;
     let mut done = BTreeMap::new();
@@ -58,11 +58,11 @@ where
         let mut failure = None;
         for (item, attempt) in round(pending.clone()).await {
             match attempt {
-                Attempt::Done(result) if pending.remove(&item) => drop(done.insert(item, result)),
-                Attempt::Retry(result) => retriable.push((item, result)),
-                Attempt::Failed(error) if !error.is_retriable() => return Err(error),
-                Attempt::Failed(error) => failure = Some(error),
-                Attempt::Done(_) => {}
+                RetryStep::Done(result) if pending.remove(&item) => drop(done.insert(item, result)),
+                RetryStep::Retry(result) => retriable.push((item, result)),
+                RetryStep::Failed(error) if !error.is_retriable() => return Err(error),
+                RetryStep::Failed(error) => failure = Some(error),
+                RetryStep::Done(_) => {}
             }
         }
         if !pending.is_empty() && !backoff.wait(deadline).await {
@@ -91,9 +91,9 @@ mod tests {
             |pending| {
                 let attempts = pending.iter().map(|&item| {
                     if item == 1 || rounds.len() == 2 {
-                        (item, Attempt::Done("done"))
+                        (item, RetryStep::Done("done"))
                     } else {
-                        (item, Attempt::Retry("again"))
+                        (item, RetryStep::Retry("again"))
                     }
                 });
                 let attempts: Vec<_> = attempts.collect();
@@ -113,7 +113,7 @@ mod tests {
             |pending| async {
                 pending
                     .into_iter()
-                    .map(|item| (item, Attempt::Retry(item)))
+                    .map(|item| (item, RetryStep::Retry(item)))
                     .collect()
             },
         );
@@ -131,8 +131,8 @@ mod tests {
             Deadline::within(Duration::from_millis(1200)),
             |pending| {
                 let attempts = pending.into_iter().map(|item| match item {
-                    1 => (item, Attempt::Done(())),
-                    _ => (item, Attempt::Failed(unreachable())),
+                    1 => (item, RetryStep::Done(())),
+                    _ => (item, RetryStep::Failed(unreachable())),
                 });
                 std::future::ready(attempts.collect())
             },

@@ -9,7 +9,8 @@ use super::error::RequestError;
 use super::queue::Batches;
 use crate::admin::{ACKS_ALL, Admin, BrokerError};
 use crate::connection::{
-    Attempt, Backoff, Call, CheckedBuf, Deadline, Route, all_failed, retry_pending_with, topic_name,
+    Backoff, Call, CheckedBuf, Deadline, RetryStep, Route, all_failed, retry_pending_with,
+    topic_name,
 };
 use crate::settings::Settings;
 use crate::{TopicId, TopicPartition};
@@ -31,9 +32,9 @@ const CONNECTIONS_PER_BROKER: usize = 3;
 const MAX_THROTTLE_WAIT: Duration = Duration::from_secs(1);
 
 /// A record batch's base offset, or the leader's error.
-pub(super) type Outcome = Result<i64, Rejected>;
-pub(super) type Outcomes = BTreeMap<TopicPartition, Outcome>;
-type Attempts = Vec<(TopicPartition, Attempt<Outcome>)>;
+pub(super) type ProduceResult = Result<i64, Rejected>;
+pub(super) type Outcomes = BTreeMap<TopicPartition, ProduceResult>;
+type Attempts = Vec<(TopicPartition, RetryStep<ProduceResult>)>;
 
 #[derive(Clone, Debug)]
 pub(super) struct Rejected {
@@ -107,7 +108,7 @@ impl Leaders {
                     }
                 });
         let rejected = |(tp, attempt)| match attempt {
-            Attempt::Done(Err(broker_error)) | Attempt::Retry(Err(broker_error)) => {
+            RetryStep::Done(Err(broker_error)) | RetryStep::Retry(Err(broker_error)) => {
                 Some((tp, classify(broker_error, 0)))
             }
             _ => None,
@@ -115,7 +116,7 @@ impl Leaders {
         attempts.extend(leaderless.into_iter().filter_map(rejected));
         attempts.extend(join_all(requests).await.into_iter().flatten());
         for (tp, attempt) in &attempts {
-            if !matches!(attempt, Attempt::Done(_)) {
+            if !matches!(attempt, RetryStep::Done(_)) {
                 metadata_client.connection.invalidate_leader(tp);
             }
         }
@@ -141,7 +142,7 @@ impl Leaders {
             attempts.extend(
                 partitions
                     .extract_if(.., &mut is_recreated)
-                    .map(|tp| (tp, Attempt::Done(Err(rejected.clone())))),
+                    .map(|tp| (tp, RetryStep::Done(Err(rejected.clone())))),
             );
         }
         attempts
@@ -224,7 +225,7 @@ fn read(response: &ProduceResponse) -> Attempts {
                 .and_then(|record| usize::try_from(record.batch_index).ok())
                 .unwrap_or(0);
             let attempt = broker_error
-                .map_or(Attempt::Done(Ok(partition.base_offset)), |broker_error| {
+                .map_or(RetryStep::Done(Ok(partition.base_offset)), |broker_error| {
                     classify(broker_error, record)
                 });
             attempts.push((
@@ -236,15 +237,15 @@ fn read(response: &ProduceResponse) -> Attempts {
     attempts
 }
 
-fn classify(broker_error: BrokerError, record: usize) -> Attempt<Outcome> {
+fn classify(broker_error: BrokerError, record: usize) -> RetryStep<ProduceResult> {
     let is_retriable = broker_error.is_retriable_at_leader();
     let rejected = Err(Rejected {
         broker_error,
         record,
     });
     if is_retriable {
-        Attempt::Retry(rejected)
+        RetryStep::Retry(rejected)
     } else {
-        Attempt::Done(rejected)
+        RetryStep::Done(rejected)
     }
 }

@@ -90,13 +90,13 @@ impl Pending {
 }
 
 /// An encoded record batch for one partition.
-pub(super) struct Batch {
+pub(super) struct OutgoingBatch {
     pub bytes: Bytes,
     /// The batch's range within the partition's records.
     records: Range<usize>,
 }
 
-pub(super) type Batches = BTreeMap<Arc<TopicPartition>, Batch>;
+pub(super) type Batches = BTreeMap<Arc<TopicPartition>, OutgoingBatch>;
 
 impl<'r> Queue<'r> {
     pub(super) fn new(records: &'r [OutgoingRecord]) -> Self {
@@ -152,7 +152,7 @@ impl<'r> Queue<'r> {
             sequences.advance(tp, writer.count());
             batches.insert(
                 tp.clone(),
-                Batch {
+                OutgoingBatch {
                     bytes: writer.finish(),
                     records,
                 },
@@ -185,7 +185,12 @@ impl<'r> Queue<'r> {
     }
 
     /// Converts an index within a record batch to an index among all records.
-    pub(super) fn index_of(&self, tp: &TopicPartition, batch: &Batch, record: usize) -> usize {
+    pub(super) fn index_of(
+        &self,
+        tp: &TopicPartition,
+        batch: &OutgoingBatch,
+        record: usize,
+    ) -> usize {
         let indexes = self
             .partitions
             .get(tp)
@@ -197,7 +202,7 @@ impl<'r> Queue<'r> {
     }
 
     /// Records that the batch was written starting at `offset`.
-    pub(super) fn acknowledge(&mut self, tp: &TopicPartition, batch: &Batch, offset: i64) {
+    pub(super) fn acknowledge(&mut self, tp: &TopicPartition, batch: &OutgoingBatch, offset: i64) {
         let Some(pending) = self.partitions.get(tp) else {
             return;
         };
@@ -237,7 +242,7 @@ mod tests {
     }
 
     /// Returns the value sizes and the first record's sequence number.
-    fn read(batch: &Batch) -> (Vec<usize>, i32) {
+    fn read(batch: &OutgoingBatch) -> (Vec<usize>, i32) {
         let records = RecordBatchDecoder::decode(&mut batch.bytes.clone())
             .expect("a batch")
             .records;

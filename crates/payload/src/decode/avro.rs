@@ -47,7 +47,7 @@ pub fn decode_bare(schema: &AvroSchema, bytes: &[u8], start: usize) -> Decoded {
 
 /// Returns the value and the position of its end.
 fn read(schema: &AvroSchema, bytes: &[u8], start: usize) -> (Decoded, usize) {
-    let mut reader = Reader::new(schema, bytes, start);
+    let mut reader = AvroReader::new(schema, bytes, start);
     let mut decoded = Decoded::new(Format::Avro, reader.value(schema.root))
         .with_whitespace_notes()
         .starting_at(start);
@@ -64,20 +64,20 @@ pub fn value_end(
     bytes: &[u8],
     start: usize,
 ) -> Result<usize, DecodeError> {
-    let mut reader = Reader::new(schema, bytes, start);
+    let mut reader = AvroReader::new(schema, bytes, start);
     reader.value(id)?;
     Ok(reader.cursor.position())
 }
 
 /// Returns the position up to which a malformed body holds complete values.
 pub fn intact_end(schema: &AvroSchema, bytes: &[u8], start: usize) -> usize {
-    let mut reader = Reader::new(schema, bytes, start);
+    let mut reader = AvroReader::new(schema, bytes, start);
     // The caller knows the defect already.
     let (Ok(_) | Err(_)) = reader.value(schema.root);
     reader.intact_end
 }
 
-struct Reader<'a> {
+struct AvroReader<'a> {
     schema: &'a AvroSchema,
     cursor: Cursor<'a>,
     budget: Budget,
@@ -86,7 +86,7 @@ struct Reader<'a> {
     intact_end: usize,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> AvroReader<'a> {
     fn new(schema: &'a AvroSchema, bytes: &'a [u8], start: usize) -> Self {
         let cursor = Cursor::new(Format::Avro, bytes, start..bytes.len());
         Self {

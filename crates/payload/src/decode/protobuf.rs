@@ -17,7 +17,9 @@ use super::cursor::{Cursor, from_zigzag};
 use super::framing::Frame;
 use super::limits::Budget;
 use super::{Body, DecodeError, Decoded, Format, Note, logical, text};
-use crate::schema::protobuf::{Field, FieldType, Message, MessageId, ProtobufSchema, WellKnown};
+use crate::schema::protobuf::{
+    Field, FieldType, MessageDefinition, MessageId, ProtobufSchema, WellKnown,
+};
 use crate::{Text, Value};
 use wire::{WireField, WireType};
 
@@ -46,7 +48,7 @@ pub fn decode_framed(schema: &ProtobufSchema, bytes: &[u8], frame: &Frame<'_>) -
 }
 
 pub fn decode(schema: &ProtobufSchema, id: MessageId, payload: &[u8], start: usize) -> Decoded {
-    let mut reader = Reader {
+    let mut reader = ProtobufReader {
         schema,
         payload,
         budget: Budget::default(),
@@ -75,7 +77,7 @@ pub fn decode(schema: &ProtobufSchema, id: MessageId, payload: &[u8], start: usi
     decoded
 }
 
-struct Reader<'a> {
+struct ProtobufReader<'a> {
     schema: &'a ProtobufSchema,
     payload: &'a [u8],
     budget: Budget,
@@ -90,7 +92,7 @@ struct Occurrences {
     unknown: Vec<WireField>,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> ProtobufReader<'a> {
     fn whole_message(&mut self, id: MessageId, range: Range<usize>) -> Result<Value, DecodeError> {
         self.message(
             id,
@@ -125,7 +127,7 @@ impl<'a> Reader<'a> {
 
     fn split(
         &mut self,
-        message: &Message,
+        message: &MessageDefinition,
         parts: &[WireField],
     ) -> Result<Occurrences, DecodeError> {
         let mut known = Vec::new();
@@ -157,7 +159,7 @@ impl<'a> Reader<'a> {
     /// unknown ones.
     fn fields(
         &mut self,
-        message: &Message,
+        message: &MessageDefinition,
         occurrences: &Occurrences,
     ) -> Result<Vec<(Text, Value)>, DecodeError> {
         let mut fields = Vec::with_capacity(message.defaulted.len());
@@ -188,7 +190,7 @@ impl<'a> Reader<'a> {
 
     fn field(
         &mut self,
-        message: &Message,
+        message: &MessageDefinition,
         field: &Field,
         occurrences: &[WireField],
     ) -> Result<(Text, Value), DecodeError> {
@@ -209,7 +211,7 @@ impl<'a> Reader<'a> {
     /// The last occurrence wins. Without any, the value is the type's default.
     fn singular(
         &mut self,
-        message: &Message,
+        message: &MessageDefinition,
         field_type: FieldType,
         occurrences: &[WireField],
     ) -> Result<Value, DecodeError> {
@@ -227,7 +229,7 @@ impl<'a> Reader<'a> {
 
     fn list(
         &mut self,
-        message: &Message,
+        message: &MessageDefinition,
         field_type: FieldType,
         occurrences: &[WireField],
     ) -> Result<Value, DecodeError> {
@@ -249,7 +251,11 @@ impl<'a> Reader<'a> {
         Ok(Value::Array(items))
     }
 
-    fn map(&mut self, entry_type: &Message, entries: &[WireField]) -> Result<Value, DecodeError> {
+    fn map(
+        &mut self,
+        entry_type: &MessageDefinition,
+        entries: &[WireField],
+    ) -> Result<Value, DecodeError> {
         self.budget.enter()?;
         let mut map = Vec::with_capacity(entries.len());
         for entry in entries {
@@ -269,7 +275,11 @@ impl<'a> Reader<'a> {
     }
 
     /// Unpacks the embedded message if the schema has its type. Otherwise, it stays bytes.
-    fn any(&mut self, any: &Message, occurrences: &[WireField]) -> Result<Value, DecodeError> {
+    fn any(
+        &mut self,
+        any: &MessageDefinition,
+        occurrences: &[WireField],
+    ) -> Result<Value, DecodeError> {
         let (type_urls, contents) =
             occurrences.split_at(occurrences.partition_point(|field| field.number == 1));
         let type_url = self.singular(any, FieldType::String, type_urls)?;
@@ -369,7 +379,7 @@ pub fn accepts(field: &Field, wire_type: WireType) -> bool {
 
 /// Setting a member of a oneof clears the others, so only the last run of occurrences of one member
 /// counts.
-fn drop_replaced_oneof_members(message: &Message, occurrences: &mut Vec<WireField>) {
+fn drop_replaced_oneof_members(message: &MessageDefinition, occurrences: &mut Vec<WireField>) {
     let oneof = |occurrence: &WireField| message.field(occurrence.number)?.oneof;
     // For each oneof, the member that was set last and the index at which its run starts.
     let mut last_runs = HashMap::new();

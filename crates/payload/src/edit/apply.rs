@@ -94,7 +94,7 @@ fn apply(
     }
 }
 
-type Change<'c> = &'c mut dyn FnMut(&mut Draft<'_>) -> Result<(), Failure>;
+type DraftChange<'c> = &'c mut dyn FnMut(&mut Draft<'_>) -> Result<(), Failure>;
 
 /// Calls `change` for each value at the path, creating what is missing. Returns whether there was
 /// any.
@@ -102,7 +102,7 @@ fn visit(
     draft: &mut Draft<'_>,
     path: &[Hop],
     evaluator: &Evaluator<'_>,
-    change: Change<'_>,
+    change: DraftChange<'_>,
 ) -> Result<bool, Failure> {
     let access = match path.first() {
         None => return change(draft).map(|()| true),
@@ -133,7 +133,7 @@ fn visit_members(
     access: &Access,
     rest: &[Hop],
     evaluator: &Evaluator<'_>,
-    change: Change<'_>,
+    change: DraftChange<'_>,
 ) -> Result<bool, Failure> {
     expand(draft)?;
     let (members, index) = match (&access.step, &mut *draft) {
@@ -191,7 +191,7 @@ fn visit_member(
     step: &Step,
     rest: &[Hop],
     evaluator: &Evaluator<'_>,
-    change: Change<'_>,
+    change: DraftChange<'_>,
 ) -> Result<bool, Failure> {
     if let Some(member) = index.and_then(|index| members.get_mut(index)) {
         return visit(&mut member.value, rest, evaluator, change);

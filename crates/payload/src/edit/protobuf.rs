@@ -13,7 +13,9 @@ use crate::decode::cursor::Cursor;
 use crate::decode::limits::Budget;
 use crate::decode::protobuf::accepts;
 use crate::decode::protobuf::wire::{self, WireField, WireType};
-use crate::schema::protobuf::{Field, FieldType, Message, MessageId, ProtobufSchema, WellKnown};
+use crate::schema::protobuf::{
+    Field, FieldType, MessageDefinition, MessageId, ProtobufSchema, WellKnown,
+};
 use crate::{Format, Value};
 use scalar::{write_content, write_number, write_tag};
 
@@ -111,7 +113,7 @@ impl Writer<'_> {
 
     fn fields(
         &self,
-        message: &Message,
+        message: &MessageDefinition,
         members: &[Member<'_>],
         original: Original<'_>,
     ) -> Result<Vec<u8>, Failure> {
@@ -211,7 +213,7 @@ impl Writer<'_> {
 
     fn field(
         &self,
-        message: &Message,
+        message: &MessageDefinition,
         field: &Field,
         draft: &Draft<'_>,
         original: Original<'_>,
@@ -404,7 +406,7 @@ fn occurrences_of(number: u32, all: &[Occurrence]) -> Vec<Occurrence> {
 
 /// Serializers omit a field without presence if it has its default, which is encoded as zeros after
 /// the tag.
-fn is_implicit_default(message: &Message, field: &Field, encoded: &[u8]) -> bool {
+fn is_implicit_default(message: &MessageDefinition, field: &Field, encoded: &[u8]) -> bool {
     let mut after_tag = encoded.iter().skip_while(|byte| **byte >= 0x80).skip(1);
     !message.is_map_entry
         && after_tag.all(|byte| *byte == 0)

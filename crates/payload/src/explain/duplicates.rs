@@ -4,7 +4,7 @@ use super::columns::Column;
 use super::conditions::Conditions;
 use super::rows::Rows;
 use super::runs::Runs;
-use super::statistics::{Counts, SIGNIFICANCE};
+use super::statistics::{ContingencyTable, SIGNIFICANCE};
 use super::{Duplicates, MIN_SUPPORT, Position, Sample};
 use crate::filter::{Path, Step};
 use std::cmp::Reverse;
@@ -30,7 +30,7 @@ pub fn find(
             continue;
         };
         let (matching, all_failed) = runs.count(failed, &rows);
-        let counts = Counts {
+        let counts = ContingencyTable {
             failed: matching,
             all_failed,
             others: repeats,

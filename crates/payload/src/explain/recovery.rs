@@ -55,12 +55,12 @@ pub struct Recovery {
 /// Collects the evidence for all causes. In each partition, it must be given all finished records
 /// from some offset on.
 pub struct RecoveryCheck {
-    causes: Vec<Evidence>,
+    causes: Vec<CauseEvidence>,
     /// The sampled failures, with their errors.
-    known: BTreeMap<Position, (Failure, Option<usize>)>,
+    known: BTreeMap<Position, (FailureTime, Option<usize>)>,
 }
 
-struct Evidence {
+struct CauseEvidence {
     error: Option<usize>,
     /// Selects the messages of its kind. Without it, all in its partitions are.
     filter: Option<Filter>,
@@ -76,13 +76,13 @@ struct Evidence {
     /// The time of the last failure that probably had this cause.
     last_seen: i64,
     /// The last failure that may have had it, and the offset of the last such in each partition.
-    last: Failure,
+    last: FailureTime,
     last_offsets: BTreeMap<usize, i64>,
     records: Vec<Observation>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Failure {
+struct FailureTime {
     time: i64,
     /// The partition, if the group had not passed the failure's offset there at that time.
     partition: Option<usize>,
@@ -111,10 +111,15 @@ impl RecoveryCheck {
         Self {
             causes: causes
                 .iter()
-                .map(|cause| Evidence::new(sample, cause, weight))
+                .map(|cause| CauseEvidence::new(sample, cause, weight))
                 .collect(),
             known: failed
-                .map(|(row, failed)| (failed.position, (Failure::of(sample, row), failed.error)))
+                .map(|(row, failed)| {
+                    (
+                        failed.position,
+                        (FailureTime::of(sample, row), failed.error),
+                    )
+                })
                 .collect(),
         }
     }
@@ -164,7 +169,7 @@ impl RecoveryCheck {
             .count();
         // A failure outside the sample came at some time after its record was produced.
         let unsampled = (
-            Failure {
+            FailureTime {
                 time: produced,
                 partition: Some(position.partition),
             },
@@ -205,7 +210,7 @@ impl RecoveryCheck {
     }
 }
 
-impl Failure {
+impl FailureTime {
     fn of(sample: &Sample<'_>, row: usize) -> Self {
         let failed = &sample.failed[row];
         Self {
@@ -215,7 +220,7 @@ impl Failure {
     }
 }
 
-impl Evidence {
+impl CauseEvidence {
     fn new(sample: &Sample<'_>, cause: &Cause, weight: f64) -> Self {
         let kind = match &cause.pattern {
             Pattern::Condition(finding) => Some(finding),
@@ -223,7 +228,10 @@ impl Evidence {
             Pattern::Outage(outage) => outage.hints.first(),
             _ => None,
         };
-        let failures = cause.certain.iter().map(|row| Failure::of(sample, *row));
+        let failures = cause
+            .certain
+            .iter()
+            .map(|row| FailureTime::of(sample, *row));
         let (first, last) = (
             failures.clone().min().unwrap_or_default(),
             failures.max().unwrap_or_default(),
@@ -256,7 +264,7 @@ impl Evidence {
         }
     }
 
-    fn add_failure(&mut self, position: Position, failure: Failure) {
+    fn add_failure(&mut self, position: Position, failure: FailureTime) {
         self.last_offsets
             .insert(position.partition, position.offset);
         self.last = self.last.max(failure);

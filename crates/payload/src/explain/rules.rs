@@ -5,7 +5,7 @@ use super::coincidences;
 use super::conditions::{Condition, Conditions, Kind};
 use super::rows::Rows;
 use super::runs::Runs;
-use super::statistics::{Counts, SIGNIFICANCE};
+use super::statistics::{ContingencyTable, SIGNIFICANCE};
 use super::{MIN_RATIO, MIN_SUPPORT, share};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -53,12 +53,12 @@ impl Contrast {
         Self::new(self.failed.and(rows), self.others.and(rows))
     }
 
-    fn counts(&self, rows: &Rows) -> Counts {
+    fn counts(&self, rows: &Rows) -> ContingencyTable {
         self.with_matches(rows.count_in(&self.failed), rows.count_in(&self.others))
     }
 
-    fn with_matches(&self, failed: usize, others: usize) -> Counts {
-        Counts {
+    fn with_matches(&self, failed: usize, others: usize) -> ContingencyTable {
+        ContingencyTable {
             failed,
             all_failed: self.all_failed,
             others,
@@ -139,7 +139,7 @@ impl<'a> RuleSearch<'a> {
             return None;
         }
         let singles = self
-            .ranked(&contrast, &contrast, Counts::score)
+            .ranked(&contrast, &contrast, ContingencyTable::score)
             .into_iter()
             .take(MAX_SINGLES);
         let mut rules: Vec<_> = singles.map(|condition| Rule(vec![condition])).collect();
@@ -199,7 +199,7 @@ impl<'a> RuleSearch<'a> {
             return Vec::new();
         }
         let contrast = Contrast::new(members.clone(), others.clone());
-        let mut hints = self.ranked(&contrast, &contrast, Counts::score);
+        let mut hints = self.ranked(&contrast, &contrast, ContingencyTable::score);
         // Every clock and counter has a range of its own during an outage.
         hints.retain(|hint| {
             let counts = contrast.counts(&hint.rows);
@@ -220,7 +220,7 @@ impl<'a> RuleSearch<'a> {
         &self,
         scope: &Contrast,
         whole: &Contrast,
-        rate: fn(Counts) -> f64,
+        rate: fn(ContingencyTable) -> f64,
     ) -> Vec<Cow<'a, Condition>> {
         let rate = |failed, others| rate(whole.with_matches(failed, others));
         let thresholds = self
@@ -248,7 +248,10 @@ impl<'a> RuleSearch<'a> {
 
     /// Returns the conditions that hold for many failed messages, but for some others too.
     fn bases(&self, contrast: &Contrast) -> Vec<Cow<'a, Condition>> {
-        let mut bases = best_of_each_field(self.ranked(contrast, contrast, Counts::difference), 2);
+        let mut bases = best_of_each_field(
+            self.ranked(contrast, contrast, ContingencyTable::difference),
+            2,
+        );
         bases.truncate(MAX_BASES);
         bases.retain(|base| contrast.counts(&base.rows).p_value() < MAX_BASE_P_VALUE);
         bases
@@ -258,9 +261,13 @@ impl<'a> RuleSearch<'a> {
     /// conditions is then needless.
     fn narrow(&self, rule: &Rule<'a>, contrast: &Contrast) -> Option<Rule<'a>> {
         let best_addition = |rule: &Rule<'a>| {
-            self.ranked(&contrast.within(&rule.rows()), contrast, Counts::score)
-                .into_iter()
-                .next()
+            self.ranked(
+                &contrast.within(&rule.rows()),
+                contrast,
+                ContingencyTable::score,
+            )
+            .into_iter()
+            .next()
         };
         if contrast.counts(&rule.rows()).others == 0 {
             return None;
@@ -300,7 +307,7 @@ impl<'a> RuleSearch<'a> {
             return false;
         }
         let (failed, all_failed) = self.runs.count(&contrast.failed, &rows);
-        let by_run = Counts {
+        let by_run = ContingencyTable {
             failed,
             all_failed,
             ..counts
@@ -324,7 +331,7 @@ impl<'a> RuleSearch<'a> {
 
     /// Applies the Bonferroni correction. A rule of several conditions was chosen from more
     /// candidates.
-    fn is_significant(&self, counts: Counts, rule: &[Cow<'_, Condition>]) -> bool {
+    fn is_significant(&self, counts: ContingencyTable, rule: &[Cow<'_, Condition>]) -> bool {
         let has_relation = rule
             .iter()
             .any(|condition| condition.kind == Kind::Relation);

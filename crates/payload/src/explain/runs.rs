@@ -29,7 +29,7 @@ pub struct Runs {
     positions: Vec<(Position, usize)>,
 }
 
-struct Run {
+struct FailureRun {
     partition: usize,
     /// In the order of their offsets.
     rows: Vec<usize>,
@@ -120,7 +120,7 @@ impl Runs {
     }
 }
 
-fn runs(sample: &Sample<'_>) -> Vec<Run> {
+fn runs(sample: &Sample<'_>) -> Vec<FailureRun> {
     let position = |row: usize| sample.failed[row].position;
     let mut rows: Vec<_> = (0..sample.failed.len()).collect();
     rows.sort_by_key(|row| position(*row));
@@ -134,7 +134,7 @@ fn runs(sample: &Sample<'_>) -> Vec<Run> {
     };
     let run = |rows: &[usize]| {
         let times = || rows.iter().map(|row| sample.failed[*row].time);
-        Run {
+        FailureRun {
             partition: position(rows[0]).partition,
             rows: rows.to_vec(),
             from: times().min().unwrap_or_default(),
@@ -144,7 +144,7 @@ fn runs(sample: &Sample<'_>) -> Vec<Run> {
     rows.chunk_by(is_unbroken).map(run).collect()
 }
 
-impl Run {
+impl FailureRun {
     /// Whether the run is too long to be chance. Where most messages fail because of their
     /// contents, long runs are normal.
     fn is_improbable(&self, sample: &Sample<'_>) -> bool {
@@ -175,9 +175,9 @@ impl Run {
     }
 }
 
-fn group_by_time(mut runs: Vec<Run>) -> Vec<Vec<Run>> {
+fn group_by_time(mut runs: Vec<FailureRun>) -> Vec<Vec<FailureRun>> {
     runs.sort_by_key(|run| run.from);
-    let mut groups: Vec<Vec<Run>> = Vec::new();
+    let mut groups: Vec<Vec<FailureRun>> = Vec::new();
     let mut until = i64::MIN;
     for run in runs {
         let is_close = run.from <= until.saturating_add(MAX_OUTAGE_GAP_MILLIS);
@@ -192,7 +192,7 @@ fn group_by_time(mut runs: Vec<Run>) -> Vec<Vec<Run>> {
 
 /// An outage hits all partitions at once, so their first runs are one observation, their second
 /// runs another, and so on.
-fn merge_partitions(runs: Vec<Run>) -> Vec<Vec<usize>> {
+fn merge_partitions(runs: Vec<FailureRun>) -> Vec<Vec<usize>> {
     let mut observations: Vec<Vec<usize>> = Vec::new();
     let mut runs_so_far = BTreeMap::<usize, usize>::new();
     for run in runs {

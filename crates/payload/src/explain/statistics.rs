@@ -8,14 +8,14 @@ pub const SIGNIFICANCE: f64 = 0.005;
 
 /// How many of the failed messages and of the others match a condition.
 #[derive(Clone, Copy)]
-pub struct Counts {
+pub struct ContingencyTable {
     pub failed: usize,
     pub all_failed: usize,
     pub others: usize,
     pub all_others: usize,
 }
 
-impl Counts {
+impl ContingencyTable {
     pub fn failed_share(self) -> f64 {
         share(self.failed, self.all_failed)
     }
@@ -67,12 +67,12 @@ pub fn ln_choose(n: usize, k: usize) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use super::Counts;
+    use super::ContingencyTable;
 
     #[test]
     fn p_value_matches_the_tea_tasting_experiment() {
         let p_value = |failed, others| {
-            Counts {
+            ContingencyTable {
                 failed,
                 all_failed: 4,
                 others,

@@ -10,20 +10,25 @@ mod orders;
 
 use super::*;
 use log::Random;
-use orders::{Order, explain_log, orders};
+use orders::{GeneratedOrder, explain_log, orders};
 
 const SEEDS: u64 = 6;
 const QUIET_SEEDS: u64 = 8;
 
 /// Changes the orders and marks those that fail.
-type Scenario = fn(&mut [Order], &mut Random);
+type Scenario = fn(&mut [GeneratedOrder], &mut Random);
 
-fn fail_if(log: &mut [Order], is_bad: impl Fn(&Order) -> bool) {
+fn fail_if(log: &mut [GeneratedOrder], is_bad: impl Fn(&GeneratedOrder) -> bool) {
     log.iter_mut()
         .for_each(|order| order.has_cause |= is_bad(order));
 }
 
-fn spoil(log: &mut [Order], random: &mut Random, count: usize, change: impl Fn(&mut Order)) {
+fn spoil(
+    log: &mut [GeneratedOrder],
+    random: &mut Random,
+    count: usize,
+    change: impl Fn(&mut GeneratedOrder),
+) {
     for _ in 0..count {
         let order = &mut log[random.below(log.len())];
         change(order);
@@ -31,7 +36,7 @@ fn spoil(log: &mut [Order], random: &mut Random, count: usize, change: impl Fn(&
     }
 }
 
-fn fail_at_random(log: &mut [Order], random: &mut Random, probability: f64) {
+fn fail_at_random(log: &mut [GeneratedOrder], random: &mut Random, probability: f64) {
     log.iter_mut()
         .for_each(|order| order.is_unlucky |= random.fraction() < probability);
 }
@@ -113,7 +118,7 @@ const NO_CAUSES: [Scenario; 8] = [
     },
 ];
 
-fn run(scenario: Scenario, seed: u64) -> (Vec<Order>, Explanation) {
+fn run(scenario: Scenario, seed: u64) -> (Vec<GeneratedOrder>, Explanation) {
     let mut random = Random(seed);
     let mut log = orders(&mut random);
     scenario(&mut log, &mut random);
@@ -131,7 +136,7 @@ fn expressions(findings: &[Finding]) -> Vec<&str> {
 /// Whether the findings select every message with a planted cause, and no neighbor from the time
 /// when it failed.
 fn is_exact(
-    log: &[Order],
+    log: &[GeneratedOrder],
     Explanation {
         findings, causes, ..
     }: &Explanation,
@@ -140,7 +145,7 @@ fn is_exact(
         .iter()
         .map(|finding| Filter::parse(&finding.expression).unwrap())
         .collect();
-    let is_selected = |order: &Order| {
+    let is_selected = |order: &GeneratedOrder| {
         filters
             .iter()
             .any(|filter| filter.matches(&order.record().message()))

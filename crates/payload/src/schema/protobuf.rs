@@ -21,7 +21,7 @@ pub type MessageId = usize;
 
 #[derive(Debug)]
 pub struct ProtobufSchema {
-    pub messages: Vec<Message>,
+    pub messages: Vec<MessageDefinition>,
     pub enums: Vec<HashMap<i32, Text>>,
     /// The message that a record holds unless it says otherwise.
     pub default_message: MessageId,
@@ -36,7 +36,7 @@ pub struct ProtobufSchema {
 }
 
 #[derive(Debug)]
-pub struct Message {
+pub struct MessageDefinition {
     /// Sorted by number.
     pub fields: Vec<Field>,
     /// The indexes of the fields that have a value even if they are absent.
@@ -48,7 +48,7 @@ pub struct Message {
     nested: Vec<MessageId>,
 }
 
-impl Message {
+impl MessageDefinition {
     pub fn field(&self, number: u32) -> Option<&Field> {
         let index = self
             .fields
@@ -314,7 +314,7 @@ struct TypeIds {
 }
 
 impl TypeIds {
-    fn message(&self, message: &MessageDescriptor) -> Message {
+    fn message(&self, message: &MessageDescriptor) -> MessageDefinition {
         let declared = message.fields().map(|field| {
             let compiled = Field {
                 name: field.name().into(),
@@ -348,7 +348,7 @@ impl TypeIds {
             .iter()
             .enumerate()
             .filter(|(_, (_, is_defaulted))| *is_defaulted);
-        Message {
+        MessageDefinition {
             defaulted: defaulted.map(|(index, _)| index).collect(),
             fields: fields.into_iter().map(|(field, _)| field).collect(),
             well_known: well_known(message.full_name()),

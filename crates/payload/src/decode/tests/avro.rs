@@ -215,13 +215,13 @@ fn schema_errors_name_the_cause() {
 
 /// A schema, a value for apache-avro to write, and what Redrive should read.
 #[derive(Clone, Debug)]
-pub(crate) struct Case {
+pub(crate) struct AvroCase {
     schema: Json,
     written: Avro,
     expected: Value,
 }
 
-impl Case {
+impl AvroCase {
     /// Returns the schema's text, with a unique name for each named type, and the encoded value.
     pub fn encode(&self) -> (String, Vec<u8>) {
         let text = self.schema.to_string();
@@ -235,8 +235,8 @@ impl Case {
     }
 }
 
-pub(crate) fn any_case() -> impl Strategy<Value = Case> {
-    let case = |schema, written, expected| Case {
+pub(crate) fn any_case() -> impl Strategy<Value = AvroCase> {
+    let case = |schema, written, expected| AvroCase {
         schema,
         written,
         expected,
@@ -264,7 +264,7 @@ pub(crate) fn any_case() -> impl Strategy<Value = Case> {
             )
         }),
     ];
-    let record = move |fields: Vec<Case>| {
+    let record = move |fields: Vec<AvroCase>| {
         let named = || {
             fields
                 .iter()

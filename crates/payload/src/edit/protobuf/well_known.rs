@@ -5,13 +5,13 @@ use crate::decode::logical::base64;
 use crate::edit::convert::{self, NANOS_PER_SECOND, Unscaled};
 use crate::edit::draft::{Draft, Member};
 use crate::edit::{Cause, Failure};
-use crate::schema::protobuf::{Message, WellKnown};
+use crate::schema::protobuf::{MessageDefinition, WellKnown};
 use crate::{Number, Value};
 
 /// Returns `None` if the draft holds the message's own fields already.
 pub fn to_fields<'a>(
     writer: &Writer<'_>,
-    message: &Message,
+    message: &MessageDefinition,
     draft: &Draft<'a>,
     original: Original<'_>,
 ) -> Result<Option<Vec<Member<'a>>>, Failure> {

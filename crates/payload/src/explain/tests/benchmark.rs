@@ -12,13 +12,13 @@ const FAULTY: [usize; 2] = [8, 30];
 const QUIET_SEEDS: u64 = 20;
 
 /// A name, the paths at fault, and the change that makes a booking fail.
-type Cause = (
+type PlantedCause = (
     &'static str,
     &'static [&'static str],
     fn(&mut Booking, &mut Random),
 );
 
-const CAUSES: [Cause; 36] = [
+const CAUSES: [PlantedCause; 36] = [
     ("null number", &[".stock"], |b, _| b.set("stock", "null")),
     ("missing object", &[".address"], |b, _| b.remove("address")),
     ("tombstone", &["."], |b, _| b.is_tombstone = true),
@@ -151,7 +151,7 @@ const CAUSES: [Cause; 36] = [
 /// Applies the cause to some bookings, and adds two failures without a cause. Returns which
 /// bookings are faulty.
 fn plant(
-    (name, _, spoil): Cause,
+    (name, _, spoil): PlantedCause,
     count: usize,
     log: &mut [Booking],
     random: &mut Random,
@@ -185,7 +185,7 @@ fn plant(
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Verdict {
+enum TrialScore {
     Missed,
     Found,
     Misleading,
@@ -195,10 +195,10 @@ enum Verdict {
 /// faulty messages and hardly any other, and not by way of a side effect such as a length.
 fn judge(
     finding: &Finding,
-    (name, paths, _): Cause,
+    (name, paths, _): PlantedCause,
     log: &[Booking],
     is_faulty: &[bool],
-) -> Verdict {
+) -> TrialScore {
     let filter = Filter::parse(&finding.expression).unwrap();
     let read: Vec<_> = filter.paths().iter().map(ToString::to_string).collect();
     let selected: Vec<_> = (0..log.len())
@@ -221,22 +221,22 @@ fn judge(
         || has_needless_part
         || right * 10 < selected.len() * 9
     {
-        Verdict::Misleading
+        TrialScore::Misleading
     } else if read.len() >= paths.len()
         && right * 10 >= is_faulty.iter().filter(|is| **is).count() * 9
     {
-        Verdict::Found
+        TrialScore::Found
     } else {
-        Verdict::Missed
+        TrialScore::Missed
     }
 }
 
 fn judge_duplicates(
     found: &Duplicates,
-    (name, paths, _): Cause,
+    (name, paths, _): PlantedCause,
     log: &[Booking],
     is_faulty: &[bool],
-) -> Verdict {
+) -> TrialScore {
     let failed: Vec<_> = (0..log.len())
         .filter(|index| log[*index].has_failed)
         .collect();
@@ -244,11 +244,11 @@ fn judge_duplicates(
         || found.path != paths[0]
         || found.failed.iter().any(|row| !is_faulty[failed[*row]])
     {
-        Verdict::Misleading
+        TrialScore::Misleading
     } else if found.failed.len() * 10 >= is_faulty.iter().filter(|is| **is).count() * 9 {
-        Verdict::Found
+        TrialScore::Found
     } else {
-        Verdict::Missed
+        TrialScore::Missed
     }
 }
 
@@ -282,7 +282,7 @@ fn finds_90_percent_of_causes_and_never_misleads() {
                 .duplicates
                 .iter()
                 .map(|found| judge_duplicates(found, cause, &log, &is_faulty));
-            let verdict = judged.chain(duplicates).max().unwrap_or(Verdict::Missed);
+            let verdict = judged.chain(duplicates).max().unwrap_or(TrialScore::Missed);
             println!(
                 "{verdict:?}: {count} × {}: {}",
                 cause.0,
@@ -299,11 +299,13 @@ fn finds_90_percent_of_causes_and_never_misleads() {
     };
     println!(
         "{} of {} found, {} misleading",
-        count(Verdict::Found),
+        count(TrialScore::Found),
         verdicts.len(),
-        count(Verdict::Misleading)
+        count(TrialScore::Misleading)
     );
-    assert!(count(Verdict::Found) * 10 >= verdicts.len() * 9 && count(Verdict::Misleading) == 0);
+    assert!(
+        count(TrialScore::Found) * 10 >= verdicts.len() * 9 && count(TrialScore::Misleading) == 0
+    );
 }
 
 #[test]

@@ -5,10 +5,14 @@ use super::expressions;
 use super::log::{PARTITIONS, Random};
 use crate::explain::Explanation;
 
-type Change = fn(&mut Booking, &mut Random);
+type BookingChange = fn(&mut Booking, &mut Random);
 
 /// Prepares every booking, and spoils those at the indexes.
-fn run(prepare: Change, indexes: impl IntoIterator<Item = usize>, spoil: Change) -> Explanation {
+fn run(
+    prepare: BookingChange,
+    indexes: impl IntoIterator<Item = usize>,
+    spoil: BookingChange,
+) -> Explanation {
     let mut random = Random(1);
     let mut log = bookings(&mut random);
     log.iter_mut()
@@ -71,7 +75,7 @@ fn wrong_time_unit_is_named() {
 
 #[test]
 fn relations_and_shapes_select_only_the_faulty() {
-    let cases: [(Change, Change, &str); 4] = [
+    let cases: [(BookingChange, BookingChange, &str); 4] = [
         (
             |b, r| {
                 let (qty, price) = (1 + r.below(5), 100 + r.below(900));
@@ -176,7 +180,7 @@ fn failing_partition_is_no_outage() {
 
 #[test]
 fn single_failure_gets_a_hint() {
-    let cases: [(Change, &str); 8] = [
+    let cases: [(BookingChange, &str); 8] = [
         (|b, _| b.remove("address"), ".address == null"),
         (
             |b, _| b.set_text("currency", "eur"),

@@ -14,7 +14,7 @@ const PLANTED: usize = 0;
 const OTHER: usize = 1;
 
 #[derive(Clone, Copy, Default)]
-struct Order {
+struct ConsumedOrder {
     is_swiss: bool,
     is_voucher: bool,
     error: Option<usize>,
@@ -41,8 +41,8 @@ fn millis(records: usize) -> i64 {
     records as i64 * MILLIS_PER_RECORD
 }
 
-fn record(orders: &[Order], index: usize, has_errors: bool) -> Record {
-    let Order {
+fn record(orders: &[ConsumedOrder], index: usize, has_errors: bool) -> Record {
+    let ConsumedOrder {
         is_swiss,
         is_voucher,
         error,
@@ -69,7 +69,7 @@ fn record(orders: &[Order], index: usize, has_errors: bool) -> Record {
 
 /// Returns each cause with its state, and the errors of its members.
 fn diagnose(
-    orders: &[Order],
+    orders: &[ConsumedOrder],
     now: i64,
     retry_delay: i64,
     has_errors: bool,
@@ -169,7 +169,7 @@ impl Trial {
             if applies && consumed >= fixed {
                 avoided += self.failure_rate;
             }
-            orders.push(Order {
+            orders.push(ConsumedOrder {
                 is_swiss: applies && self.prevalence < 1.0,
                 is_voucher: false,
                 error,
@@ -246,7 +246,7 @@ fn two_causes(has_errors: bool, last_swiss: usize) -> Vec<(String, RecoveryState
         } else {
             None
         };
-        Order {
+        ConsumedOrder {
             is_swiss,
             is_voucher,
             error,
@@ -297,15 +297,17 @@ fn cause_that_ended_is_told_from_one_that_goes_on() {
 }
 
 /// Every seventh order from 300 to 400 fails with one error, and `change` alters each order.
-fn state_after_a_quiet_time(change: impl Fn(usize, Order) -> Order) -> RecoveryState {
+fn state_after_a_quiet_time(
+    change: impl Fn(usize, ConsumedOrder) -> ConsumedOrder,
+) -> RecoveryState {
     let orders = Vec::from_iter((0..900).map(|index| {
         let error = ((300..400).contains(&index) && index % 7 == 0).then_some(PLANTED);
         change(
             index,
-            Order {
+            ConsumedOrder {
                 error,
                 consumed: millis(index),
-                ..Order::default()
+                ..ConsumedOrder::default()
             },
         )
     }));
@@ -319,7 +321,7 @@ fn other_traffic_proves_nothing_of_poison_or_of_a_stalled_partition() {
         RecoveryState::LooksFixed
     );
     assert_eq!(
-        state_after_a_quiet_time(|_, order| Order {
+        state_after_a_quiet_time(|_, order| ConsumedOrder {
             has_returned: true,
             ..order
         }),
@@ -327,7 +329,7 @@ fn other_traffic_proves_nothing_of_poison_or_of_a_stalled_partition() {
     );
     let stall = |index: usize, order| {
         if index >= 400 && index % PARTITIONS == 1 {
-            Order {
+            ConsumedOrder {
                 consumed: i64::MAX,
                 ..order
             }
@@ -350,11 +352,11 @@ fn error_without_a_condition_does_not_borrow_that_of_another() {
         } else {
             None
         };
-        Order {
+        ConsumedOrder {
             is_voucher,
             error,
             consumed: millis(index),
-            ..Order::default()
+            ..ConsumedOrder::default()
         }
     }));
     let causes = diagnose(&orders, millis(1500), 0, true);

@@ -6,7 +6,7 @@ use crate::quote;
 
 const ORDERS: usize = 2000;
 
-pub struct Order {
+pub struct GeneratedOrder {
     id: u64,
     pub time: i64,
     build: &'static str,
@@ -28,14 +28,14 @@ pub struct Order {
     pub is_unlucky: bool,
 }
 
-pub fn orders(random: &mut Random) -> Vec<Order> {
+pub fn orders(random: &mut Random) -> Vec<GeneratedOrder> {
     let mut tenant = 0;
     let order = |index: usize| {
         if random.below(50) == 0 {
             tenant = random.below(200);
         }
         let is_deployed = index * 10 >= ORDERS * 7;
-        Order {
+        GeneratedOrder {
             id: random.next(),
             time: 1_767_225_600_000 + index as i64 * 50 + random.below(40) as i64,
             build: if is_deployed { "v2" } else { "v1" },
@@ -62,7 +62,7 @@ pub fn orders(random: &mut Random) -> Vec<Order> {
     (0..ORDERS).map(order).collect()
 }
 
-impl Order {
+impl GeneratedOrder {
     fn has_failed(&self) -> bool {
         self.has_cause || self.is_unlucky
     }
@@ -111,7 +111,7 @@ impl Order {
     }
 }
 
-pub fn explain_log(orders: &[Order]) -> Explanation {
+pub fn explain_log(orders: &[GeneratedOrder]) -> Explanation {
     let failures: Vec<_> = orders
         .iter()
         .map(|order| order.has_failed().then_some(order.time))
