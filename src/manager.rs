@@ -227,7 +227,7 @@ impl Manager {
             named => named.iter().map(namespaced_api).collect(),
         };
         let params = ListParams::default().limit(1);
-        // This yields the first success, or else the last error.
+        // `select_ok` yields the first success, or else the last error.
         let try_list = || select_ok(apis.iter().map(|api| api.list_metadata(&params).boxed()));
         let kind = K::kind(&());
         let mut logged = String::new();

@@ -262,7 +262,7 @@ impl Controller {
         )
         .await?;
         let permits = timeout(WAIT_TIMEOUT, permits).await;
-        // This fails if the requester has deleted the query in the meantime.
+        // The read fails if the requester has deleted the query in the meantime.
         self.api(query).get_metadata(&query.name_any()).await?;
         Ok(permits.ok().and_then(Result::ok))
     }

@@ -5,7 +5,8 @@ use futures::FutureExt;
 use kube::Resource;
 use std::panic::AssertUnwindSafe;
 
-/// It does not quote the panic, which may hold payload data.
+/// The status message after a panic. The message never quotes the panic, which may hold payload
+/// data.
 pub const INTERNAL_ERROR: &str = "the operator hit an internal error, so this status may be out \
                                   of date. This is a bug, and the operator's log has the details";
 

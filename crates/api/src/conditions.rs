@@ -21,7 +21,7 @@ pub const FAILED: &str = "Failed";
 pub const FINISHED: &str = "Finished";
 pub const INTERRUPTED: &str = "Interrupted";
 
-// Both kinds.
+// Queues and DLQReplay.
 pub const SUSPENDED: &str = "Suspended";
 pub const RECONCILING: &str = "Reconciling";
 pub const STALLED: &str = "Stalled";

@@ -285,8 +285,8 @@ fn read_error(name: &str, error: kube::Error) -> KafkaTopicError {
 /// Returns whether a retry may succeed. Other 4xx codes reject the request itself.
 fn is_transient(error: &kube::Error) -> bool {
     match error {
-        // These cover credential rotation, a CRD being installed, timeouts, throttling and server
-        // errors.
+        // The codes cover credential rotation, a CRD being installed, timeouts, throttling and
+        // server errors.
         kube::Error::Api(status) => matches!(status.code, 401 | 404 | 408 | 429 | 500..),
         _ => true,
     }

@@ -108,8 +108,8 @@ impl KafkaTopicFinder {
         }
         let lookup = match lookup {
             Some(lookup) if !is_outdated(search, &lookup) => lookup,
-            // This finds a KafkaTopic that Redrive created since the listing, and it works without
-            // permission to list.
+            // A GET by name finds a KafkaTopic that Redrive created since the listing, and it works
+            // without permission to list.
             _ => {
                 self.kafka_topics
                     .get(

@@ -46,7 +46,8 @@ impl Config {
         Ok(self)
     }
 
-    /// Only warns, because a namespace may be created later.
+    /// Logs a warning for each watched namespace that has a problem. A missing namespace is not an
+    /// error, because it may be created later.
     pub async fn warn_of_missing_namespaces(self, client: Client) {
         for namespace in &self.namespaces {
             if let Some(problem) = namespace_problem(&client, namespace).await {

@@ -272,7 +272,8 @@ fn backlog(queue: &dyn QueueResource) -> Option<&Backlog> {
     queue.queue_status()?.backlog.as_ref()
 }
 
-/// Its numbers are parts of the open count, and unknown whenever that is.
+/// Returns the status of automatic replay. Its numbers are parts of the open count, so the result
+/// is `None` while that count is unknown.
 fn auto_replay(queue: &dyn QueueResource) -> Option<&AutoReplayStatus> {
     let status = queue.queue_status()?.auto_replay.as_deref()?;
     backlog(queue)?.not_replayed.map(|_| status)

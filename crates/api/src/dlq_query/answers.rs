@@ -38,7 +38,7 @@ pub struct OpenCount {
     pub messages: u64,
     pub unconfirmed: u64,
     pub lost: u64,
-    /// This and the remaining fields are as in `status.backlog` of the queue.
+    /// The fields from here on mean the same as in the queue's `status.backlog`.
     #[serde(default)]
     pub unsettled: u64,
     #[serde(default)]
@@ -184,8 +184,8 @@ pub enum UnconfirmedCause {
     Expired,
     /// The group's offsets passed the replayed record without showing that a consumer received it.
     Skipped,
-    /// It may be the same message as another dead letter. A recreated topic or retention has
-    /// removed the evidence.
+    /// The dead letter may stand for the same message as another one. A recreated topic or
+    /// retention has removed the evidence.
     Ambiguous,
 }
 

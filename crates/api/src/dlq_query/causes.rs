@@ -10,8 +10,8 @@ use std::fmt;
 #[derive(Serialize, Deserialize, Clone, Default, PartialEq)]
 #[serde(rename_all = "camelCase", default)]
 pub struct FailureCause {
-    /// It is extrapolated if the answer is `sampled`. The numbers of all causes add up to the
-    /// answer's.
+    /// The number of messages with this cause, extrapolated if the answer is `sampled`. The numbers
+    /// of all causes add up to the answer's.
     pub messages: u64,
     /// How many of them have failed again after a replay.
     pub returned: u64,

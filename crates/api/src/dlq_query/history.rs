@@ -64,15 +64,15 @@ pub struct Sent {
 /// What became of a record that a replay wrote.
 #[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SendOutcome {
-    /// It settled in the queue's group while every failure would have been seen.
+    /// The record settled in the queue's group while every failure would have been seen.
     Processed,
-    /// It settled, but a failure could have gone unnoticed.
+    /// The record settled, but a failure could have gone unnoticed.
     NoFailureSeen,
     Returned,
     /// The transaction was aborted, so only `read_uncommitted` consumers can have received it.
     Interrupted,
     Unconfirmed,
-    /// It has neither settled nor returned yet.
+    /// The record has neither settled nor returned yet.
     Unsettled,
     /// The ledger does not say.
     #[serde(other)]

@@ -82,7 +82,7 @@ pub struct Duplicates {
     /// The field that is otherwise unique.
     pub path: String,
     pub failed: u64,
-    /// Their dead letters, for `selection.offsets`.
+    /// The dead letters of the duplicates, for `selection.offsets`.
     pub offsets: Vec<PartitionRanges>,
 }
 

@@ -100,7 +100,7 @@ pub enum NextStepType {
 pub struct Leftovers {
     pub unsent: i64,
     pub returned: i64,
-    /// Those that returned as new messages, because their dead letters do not name a source.
+    /// Messages that returned as new messages, because their dead letters do not name a source.
     pub returned_as_new: i64,
     pub unconfirmed: i64,
 }

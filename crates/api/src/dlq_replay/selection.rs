@@ -344,9 +344,9 @@ pub enum KeyEncoding {
     strum::Display,
 )]
 pub enum Cause {
-    /// The consumer rejected it.
+    /// The consumer rejected the message.
     Rejected,
-    /// It reached the group's delivery count limit.
+    /// The message reached the group's delivery count limit.
     DeliveryLimit,
     /// The broker reported another cause, or an application wrote the dead letter.
     Other,

@@ -85,7 +85,8 @@ pub enum DlqReason {
     // Degraded
     MessageSizeBelowSource,
     RetentionBelowSource,
-    /// Also a reason of TopicReady, when under-replicated partitions reject dead letters.
+    /// The dead-letter topic has under-replicated partitions. TopicReady has this reason too, if
+    /// they reject dead letters.
     UnderReplicated,
     /// The brokers' own principals lack Write on the topic.
     BrokersNotAuthorized,

@@ -270,7 +270,7 @@ fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action:
                 &desired.changes,
             );
         }
-        // This is internal bookkeeping that users do not need to see.
+        // Recording ownership is internal bookkeeping, which users do not need to see.
         Action::RecordOwnership { .. } => return,
         Action::DeleteKafkaTopic { name, .. } => {
             return publish_deletion(

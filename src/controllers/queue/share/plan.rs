@@ -343,8 +343,8 @@ fn check_topic_and_group(
 ) -> (Check, Check, Vec<Action>) {
     let (topic, topic_actions) = provisioner::plan(object, observed, kafka);
     let (group, mut actions) = group::plan(object, observed, kafka, &topic, hold);
-    // Both have actions only when the group has drifted. The group goes first so that a rejected
-    // topic change cannot block it.
+    // The topic and the group both have actions only when the group has drifted. The group goes
+    // first so that a rejected topic change cannot block it.
     actions.extend(topic_actions);
     (topic, group, actions)
 }

@@ -137,7 +137,8 @@ impl Controller {
         status: &mut DLQReplayStatus,
     ) -> Result<(Reason, String), PollError> {
         let Some(dlq) = dlq else {
-            // Its last sample says nothing about the time without a queue.
+            // The watch must start over, because its last sample says nothing about the time
+            // without a queue.
             *watcher = None;
             return Err(PollError::NoConnection);
         };

@@ -13,7 +13,8 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio::time::{Duration, Instant, sleep};
 
-/// This gives 5 s with the default resync.
+/// How often the topics are polled in one resync interval. With the default resync, that is every 5
+/// s.
 const POLLS_PER_RESYNC: u32 = 12;
 const MIN_POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Lengthens the interval for a large installation, whose brokers would otherwise be busy with

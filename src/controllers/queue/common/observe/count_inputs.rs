@@ -24,8 +24,8 @@ pub struct CountInputs {
     /// The source topics that open messages depend on. `None` stands for one that is deleted or
     /// hidden.
     pub needed_sources: BTreeMap<String, Option<SourceLog>>,
-    /// It changes with the dead letters of the group's other queues, which may stand for this one's
-    /// messages.
+    /// The backlogs of the group's other queues. A change there needs a new count, because their
+    /// dead letters may stand for this queue's messages.
     pub other_queues: Vec<(i64, Option<Time>)>,
 }
 

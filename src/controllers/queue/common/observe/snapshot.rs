@@ -67,8 +67,9 @@ pub struct BacklogStats {
     /// The offset range of each partition, from log start to log end.
     pub spans: Vec<Span>,
     pub open: OpenCount,
-    /// This and the next timestamp are in milliseconds since the epoch.
+    /// The time of the oldest dead letter, in milliseconds since the epoch.
     pub oldest: Option<i64>,
+    /// The time of the newest dead letter, in milliseconds since the epoch.
     pub newest: Option<i64>,
     /// The number of dead letters written in the last hour.
     pub last_hour: Option<i64>,

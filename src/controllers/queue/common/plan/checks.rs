@@ -190,9 +190,10 @@ pub struct Checks {
     pub supported: Check,
     pub topic: Check,
     pub group: Check,
-    /// It does not contribute to Ready.
+    /// The Replayable condition. Ready does not depend on it.
     pub replayable: Check,
-    /// Only with `spec.payload`. It does not contribute to Ready.
+    /// The SchemasReady condition, which only a queue with `spec.payload` has. Ready does not
+    /// depend on it.
     pub schemas: Option<Check>,
     pub conflict: Option<Check>,
     pub warnings: Vec<Warning>,

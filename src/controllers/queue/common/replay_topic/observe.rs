@@ -21,7 +21,7 @@ pub struct ReplayTopicState {
     pub readers: Vec<Reader>,
     /// Whether a share group would start behind the replayed records in some partition.
     pub may_be_skipped: bool,
-    /// Its sources, if the topic is missing.
+    /// The layouts of the replay topic's sources. They are read only if the topic is missing.
     pub sources: Vec<SourceLayout>,
     /// The result of this reconcile's attempt to create it.
     pub creation: Option<Creation>,

@@ -12,23 +12,23 @@ type Age = (Option<jiff::Timestamp>, Option<String>);
 /// How another object relates to this one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Relation {
-    /// It declares the same group on the same cluster. `retains` means that it keeps the topic and
-    /// group when deleted.
+    /// The other object declares the same group on the same cluster. `retains` means that it keeps
+    /// the topic and group when deleted.
     SameGroup {
         name: String,
         is_older: bool,
         same_topic: bool,
         retains: bool,
     },
-    /// It sends another group's dead letters to the same topic. With `has_priority`, only it may
-    /// change the topic; otherwise the two would revert each other's changes forever.
+    /// The other object sends another group's dead letters to the same topic. With `has_priority`,
+    /// only it may change the topic; otherwise the two would revert each other's changes forever.
     SameTopic {
         name: String,
         group: String,
         has_priority: bool,
     },
-    /// It names the same group or topic, but its cluster is not known yet. This matters only when
-    /// this object is deleted.
+    /// The other object names the same group or topic, but its cluster is not known yet. This
+    /// matters only when this object is deleted.
     UnknownCluster { name: String, was_reconciled: bool },
 }
 

@@ -399,7 +399,7 @@ fn defer_to_same_group(
 }
 
 /// Skips or delays the cleanup if an object whose cluster is unknown names the same group or topic.
-/// It may be a replacement created moments ago, for example by a renamed Helm release.
+/// That object may be a replacement created moments ago, for example by a renamed Helm release.
 fn defer_to_unknown_cluster(
     object: &ShareGroupDLQ,
     observed: &ShareQueueObservation,

@@ -10,8 +10,8 @@ use crate::kafka::admin::ConfigChange;
 use crate::kafka::config;
 
 const MINUTE_MS: i64 = 60_000;
-/// This many restores within [`WINDOW_MS`] are a pattern. Two could be a user who tries a change
-/// twice.
+/// The number of restores within [`WINDOW_MS`] that counts as a pattern. Two could be a user who
+/// tries a change twice.
 const THRESHOLD: usize = 3;
 /// The window covers tools that run as rarely as every 30 minutes. Strimzi's Topic Operator runs
 /// every 2 minutes.
