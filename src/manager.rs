@@ -7,7 +7,7 @@ use crate::connect::{ConnectionResolver, KubeResolver};
 use crate::controllers::context::Context;
 use crate::controllers::{query, queue, replay};
 use crate::runtime::health::{self, Health};
-use crate::runtime::lease::{Candidate, Term};
+use crate::runtime::lease::{LeaseCandidate, Term};
 use crate::runtime::memory_limit;
 use crate::runtime::{Config, Events, Metrics, telemetry};
 use futures::FutureExt;
@@ -194,7 +194,7 @@ impl Manager {
         Ok(())
     }
 
-    fn candidate(&self) -> Candidate {
+    fn candidate(&self) -> LeaseCandidate {
         let namespace = self
             .config
             .lease_namespace
@@ -202,7 +202,7 @@ impl Manager {
             .unwrap_or(self.client.default_namespace());
         let name = &self.config.lease_name;
         let duration = self.config.lease_duration();
-        Candidate::new(
+        LeaseCandidate::new(
             self.client.clone(),
             namespace,
             name,

@@ -15,7 +15,7 @@ pub use backoff::{Backoff, backoff};
 pub use config::{Config, LogFormat};
 pub use events::Events;
 pub use installed::watch_when_installed;
-pub use metrics::{Metrics, Outcome};
+pub use metrics::{Metrics, ReconcileOutcome};
 pub use object::{apply_status, set_finalizers};
 
 use kube::runtime::watcher;

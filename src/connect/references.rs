@@ -1,7 +1,7 @@
 //! Gives the core the Secrets and ConfigMaps that a queue's spec names.
 
 use super::strimzi::client::KafkaTopicLookup;
-use super::strimzi::search::{KafkaTopicFinder, Search};
+use super::strimzi::search::{KafkaTopicFinder, KafkaTopicSearch};
 use super::{ConnectError, ConnectionResolver};
 use crate::api::{Kafka, SchemaRegistry};
 use crate::kafka::settings::Settings;
@@ -40,7 +40,7 @@ impl Resolver for KubeResolver {
         topic: &'a str,
     ) -> BoxFuture<'a, Option<String>> {
         Box::pin(async move {
-            let search = Search {
+            let search = KafkaTopicSearch {
                 namespace,
                 owner: "",
                 cluster: kafka.strimzi_cluster.as_ref()?,

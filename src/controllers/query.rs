@@ -51,7 +51,7 @@ type Query = PartialObjectMeta<DLQQuery>;
 /// deleted.
 type UntypedQuery = Object<Value, DLQQueryStatus>;
 
-struct Controller {
+struct QueryController {
     context: Arc<Context>,
     limits: Limits,
     audit: Audit,
@@ -62,7 +62,7 @@ struct Controller {
 /// Runs until `shutdown`. The next leader answers the queries that are still pending.
 pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
     let runner = Runner::new(&context);
-    let controller = Controller {
+    let controller = QueryController {
         context,
         limits: Limits::default(),
         audit: Audit::default(),
@@ -83,7 +83,7 @@ impl Supervised for Query {
     }
 }
 
-impl Reconciler for Controller {
+impl Reconciler for QueryController {
     type Object = Query;
 
     const MAX_RECONCILES: u16 = 0;
@@ -104,7 +104,7 @@ impl Reconciler for Controller {
     }
 }
 
-impl Controller {
+impl QueryController {
     async fn answer(&self, query: &Query, spec: Value) -> kube::Result<()> {
         let query_type = QUERY_TYPES
             .into_iter()

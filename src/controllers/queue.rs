@@ -28,16 +28,22 @@ pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
     let counts = CountService::new(outdated_sender, queues);
 
     context.metrics.watch_queues(share_queues.stores.clone());
-    let share =
-        share::controller::Controller::new(context.clone(), share_queues.clone(), counts.clone());
+    let share = share::controller::ShareQueueController::new(
+        context.clone(),
+        share_queues.clone(),
+        counts.clone(),
+    );
     let share = task::spawn(share_runner.run(Arc::new(share), shutdown.clone()));
 
     context
         .metrics
         .watch_consumer_queues(consumer_queues.stores.clone());
     context.queues.set(share_queues, consumer_queues.clone());
-    let consumer =
-        consumer::controller::Controller::new(context.clone(), consumer_queues, counts.clone());
+    let consumer = consumer::controller::ConsumerQueueController::new(
+        context.clone(),
+        consumer_queues,
+        counts.clone(),
+    );
     let consumer = task::spawn(consumer_runner.run(Arc::new(consumer), shutdown));
 
     let enqueue_outdated = async {

@@ -8,7 +8,7 @@ pub use self::objects::Objects;
 use super::context::Context;
 use super::error::ReconcileError;
 use super::supervisor::{Supervised, supervise};
-use crate::runtime::{Outcome, watch_config, watch_when_installed};
+use crate::runtime::{ReconcileOutcome, watch_config, watch_when_installed};
 use futures::future::join_all;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
@@ -264,7 +264,9 @@ impl<R: Reconciler> Running<R> {
             }
             None => self.objects.backoff.next_delay(&*object),
         };
-        self.context.metrics.reconciled(controller, Outcome::Failed);
+        self.context
+            .metrics
+            .reconciled(controller, ReconcileOutcome::Failed);
         Action::requeue(delay)
     }
 }

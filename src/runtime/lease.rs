@@ -40,7 +40,7 @@ pub enum LeaseError {
 }
 
 /// One replica in the election.
-pub struct Candidate {
+pub struct LeaseCandidate {
     api: Api<Lease>,
     namespace: String,
     name: String,
@@ -59,13 +59,13 @@ struct Observation {
 }
 
 #[derive(Debug, PartialEq)]
-enum Action {
+enum LeaseAction {
     Create,
     TakeOver,
     Wait,
 }
 
-impl Candidate {
+impl LeaseCandidate {
     pub fn new(
         client: Client,
         namespace: &str,
@@ -105,13 +105,13 @@ impl Candidate {
         let current = self.read().await?;
         let next = next_action(current.as_ref(), observed, boot_time(), self.duration);
         let lease = match next {
-            Action::Wait => return Ok(None),
-            Action::Create => self.claimed(Lease::default()),
-            Action::TakeOver => self.claimed(current.unwrap_or_default()),
+            LeaseAction::Wait => return Ok(None),
+            LeaseAction::Create => self.claimed(Lease::default()),
+            LeaseAction::TakeOver => self.claimed(current.unwrap_or_default()),
         };
         let sent_at = boot_time();
         let written = match next {
-            Action::Create => {
+            LeaseAction::Create => {
                 self.write(self.api.create(&PostParams::default(), &lease))
                     .await
             }
@@ -197,24 +197,24 @@ fn next_action(
     observed: &mut Option<Observation>,
     now: Duration,
     own_duration: Duration,
-) -> Action {
+) -> LeaseAction {
     let Some(lease) = lease else {
         let Some(previous) = observed else {
-            return Action::Create;
+            return LeaseAction::Create;
         };
         // The lease was deleted, and its holder may not have noticed yet.
         if previous.resource_version.take().is_some() {
             previous.since = now;
         }
         return if now.saturating_sub(previous.since) < previous.duration {
-            Action::Wait
+            LeaseAction::Wait
         } else {
-            Action::Create
+            LeaseAction::Create
         };
     };
     let spec = spec(lease);
     if spec.holder_identity.as_deref().unwrap_or("").is_empty() {
-        return Action::TakeOver;
+        return LeaseAction::TakeOver;
     }
     let resource_version = lease.resource_version();
     let since = match observed {
@@ -234,22 +234,22 @@ fn next_action(
         duration,
     });
     if now.saturating_sub(since) < duration {
-        Action::Wait
+        LeaseAction::Wait
     } else {
-        Action::TakeOver
+        LeaseAction::TakeOver
     }
 }
 
 /// The lease while this replica holds it.
 pub struct Term<'a> {
-    candidate: &'a Candidate,
+    candidate: &'a LeaseCandidate,
     lease: Lease,
     leadership: Leadership,
 }
 
 impl<'a> Term<'a> {
-    fn new(candidate: &'a Candidate, lease: Lease, sent_at: Duration) -> Self {
-        let Candidate {
+    fn new(candidate: &'a LeaseCandidate, lease: Lease, sent_at: Duration) -> Self {
+        let LeaseCandidate {
             namespace,
             name,
             identity,
@@ -393,15 +393,15 @@ mod tests {
         let mut observed = None;
         assert_eq!(
             next_action(None, &mut observed, at(5), DURATION),
-            Action::Create
+            LeaseAction::Create
         );
         assert_eq!(
             next_action(Some(&held("", "1", 15)), &mut observed, at(5), DURATION),
-            Action::TakeOver
+            LeaseAction::TakeOver
         );
         assert_eq!(
             next_action(Some(&Lease::default()), &mut observed, at(5), DURATION),
-            Action::TakeOver
+            LeaseAction::TakeOver
         );
     }
 
@@ -410,19 +410,19 @@ mod tests {
         let mut observed = None;
         assert_eq!(
             next_action(Some(&held("b", "1", 15)), &mut observed, at(0), DURATION),
-            Action::Wait
+            LeaseAction::Wait
         );
         assert_eq!(
             next_action(None, &mut observed, at(20), DURATION),
-            Action::Wait
+            LeaseAction::Wait
         );
         assert_eq!(
             next_action(None, &mut observed, at(34), DURATION),
-            Action::Wait
+            LeaseAction::Wait
         );
         assert_eq!(
             next_action(None, &mut observed, at(35), DURATION),
-            Action::Create
+            LeaseAction::Create
         );
     }
 
@@ -437,15 +437,15 @@ mod tests {
                 DURATION,
             )
         };
-        assert_eq!(action("1", 100), Action::Wait);
-        assert_eq!(action("1", 114), Action::Wait);
+        assert_eq!(action("1", 100), LeaseAction::Wait);
+        assert_eq!(action("1", 114), LeaseAction::Wait);
         assert_eq!(
             action("2", 115),
-            Action::Wait,
+            LeaseAction::Wait,
             "a renewal restarts the wait"
         );
-        assert_eq!(action("2", 129), Action::Wait);
-        assert_eq!(action("2", 130), Action::TakeOver);
+        assert_eq!(action("2", 129), LeaseAction::Wait);
+        assert_eq!(action("2", 130), LeaseAction::TakeOver);
     }
 
     #[test]
@@ -454,24 +454,24 @@ mod tests {
         let lease = held("b", "1", 60);
         assert_eq!(
             next_action(Some(&lease), &mut observed, at(0), DURATION),
-            Action::Wait
+            LeaseAction::Wait
         );
         assert_eq!(
             next_action(Some(&lease), &mut observed, at(59), DURATION),
-            Action::Wait
+            LeaseAction::Wait
         );
         assert_eq!(
             next_action(Some(&lease), &mut observed, at(60), DURATION),
-            Action::TakeOver
+            LeaseAction::TakeOver
         );
         let (mut observed, lease) = (None, held("b", "1", 1));
         assert_eq!(
             next_action(Some(&lease), &mut observed, at(0), DURATION),
-            Action::Wait
+            LeaseAction::Wait
         );
         assert_eq!(
             next_action(Some(&lease), &mut observed, at(14), DURATION),
-            Action::Wait
+            LeaseAction::Wait
         );
     }
 
@@ -480,7 +480,7 @@ mod tests {
         let mut observed = None;
         assert_eq!(
             next_action(Some(&held("own", "1", 15)), &mut observed, at(0), DURATION),
-            Action::Wait
+            LeaseAction::Wait
         );
     }
 }

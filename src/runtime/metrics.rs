@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 /// How a reconcile ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
-pub enum Outcome {
+pub enum ReconcileOutcome {
     /// There was nothing to do.
     Unchanged,
     /// The reconcile changed Kafka or the status.
@@ -27,7 +27,7 @@ pub enum Outcome {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ReconcileLabels {
     controller: String,
-    outcome: Outcome,
+    outcome: ReconcileOutcome,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -140,7 +140,7 @@ fn register<M: Metric + Clone + Default>(registry: &mut Registry, name: &str, he
 }
 
 impl Metrics {
-    pub fn reconciled(&self, controller: &str, outcome: Outcome) {
+    pub fn reconciled(&self, controller: &str, outcome: ReconcileOutcome) {
         self.reconciles
             .get_or_create(&ReconcileLabels {
                 controller: controller.into(),
@@ -247,7 +247,7 @@ mod tests {
     #[test]
     fn metrics_are_encoded_with_their_labels() -> Result<(), fmt::Error> {
         let metrics = Metrics::default();
-        metrics.reconciled("sharegroupdlq", Outcome::Changed);
+        metrics.reconciled("sharegroupdlq", ReconcileOutcome::Changed);
         metrics.failed("sharegroupdlq", "KafkaUnreachable");
         metrics.sent(12);
         let (store, mut watch) = reflector::store();

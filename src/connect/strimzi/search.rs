@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 const UNUSED_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// What to search for, and on whose behalf.
-pub struct Search<'a> {
+pub struct KafkaTopicSearch<'a> {
     /// The namespace of the ShareGroupDLQ.
     pub namespace: &'a str,
     /// The UID of the ShareGroupDLQ.
@@ -29,7 +29,7 @@ pub struct Search<'a> {
     pub topic: &'a str,
 }
 
-impl Search<'_> {
+impl KafkaTopicSearch<'_> {
     fn cluster_namespace(&self) -> &str {
         self.cluster.namespace.as_deref().unwrap_or(self.namespace)
     }
@@ -70,14 +70,14 @@ struct CachedListing {
 struct Listing {
     started_at: Option<Instant>,
     /// The best candidate for each topic, from the last listing that succeeded.
-    by_topic: HashMap<String, Candidate>,
+    by_topic: HashMap<String, ListedKafkaTopic>,
     error: Option<KafkaTopicError>,
 }
 
 /// Of several KafkaTopics for one topic, the one that sorts first is the one that the Topic
 /// Operator acts on.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Candidate {
+struct ListedKafkaTopic {
     is_unmanaged: bool,
     lost_conflict: bool,
     /// A KafkaTopic in a namespace that the Topic Operator does not watch never gets a status.
@@ -93,7 +93,7 @@ impl KafkaTopicFinder {
     pub async fn find(
         &self,
         client: &Client,
-        search: &Search<'_>,
+        search: &KafkaTopicSearch<'_>,
         not_before: Option<Instant>,
     ) -> SearchResult {
         let started_at = Instant::now();
@@ -127,10 +127,10 @@ impl KafkaTopicFinder {
     async fn read(
         &self,
         client: &Client,
-        search: &Search<'_>,
-        candidate: Option<Candidate>,
+        search: &KafkaTopicSearch<'_>,
+        candidate: Option<ListedKafkaTopic>,
     ) -> Option<Result<KafkaTopicLookup, KafkaTopicError>> {
-        let Candidate {
+        let ListedKafkaTopic {
             namespace, name, ..
         } = candidate?;
         let lookup = self
@@ -155,9 +155,9 @@ impl KafkaTopicFinder {
     async fn best_candidate(
         &self,
         client: &Client,
-        search: &Search<'_>,
+        search: &KafkaTopicSearch<'_>,
         not_before: Option<Instant>,
-    ) -> (Option<Candidate>, Option<KafkaTopicError>) {
+    ) -> (Option<ListedKafkaTopic>, Option<KafkaTopicError>) {
         let mut namespaces = vec![search.namespace, search.cluster_namespace()];
         namespaces.dedup();
         let mut candidates = vec![];
@@ -215,7 +215,7 @@ impl KafkaTopicFinder {
         &self,
         client: &Client,
         scope: &Scope,
-    ) -> Result<HashMap<String, Candidate>, KafkaTopicError> {
+    ) -> Result<HashMap<String, ListedKafkaTopic>, KafkaTopicError> {
         let Scope {
             namespace,
             cluster_namespace,
@@ -245,7 +245,10 @@ impl KafkaTopicFinder {
 
 /// Returns whether a listed KafkaTopic has since been deleted, or changed to another topic or
 /// cluster.
-fn is_outdated(search: &Search<'_>, lookup: &Result<KafkaTopicLookup, KafkaTopicError>) -> bool {
+fn is_outdated(
+    search: &KafkaTopicSearch<'_>,
+    lookup: &Result<KafkaTopicLookup, KafkaTopicError>,
+) -> bool {
     match lookup {
         Ok(KafkaTopicLookup::Found { topic, .. }) => !search.matches(topic),
         Ok(KafkaTopicLookup::Absent { .. } | KafkaTopicLookup::NotServed) => true,
@@ -253,9 +256,9 @@ fn is_outdated(search: &Search<'_>, lookup: &Result<KafkaTopicLookup, KafkaTopic
     }
 }
 
-fn add_candidate(by_topic: &mut HashMap<String, Candidate>, object: &DynamicObject) {
+fn add_candidate(by_topic: &mut HashMap<String, ListedKafkaTopic>, object: &DynamicObject) {
     let kafka_topic = KafkaTopic::read(object, "");
-    let candidate = Candidate {
+    let candidate = ListedKafkaTopic {
         is_unmanaged: !kafka_topic.is_managed,
         lost_conflict: matches!(&kafka_topic.status, OperatorStatus::NotReady { reason, .. } if reason == "ResourceConflict"),
         lacks_status: object.data["status"].is_null(),

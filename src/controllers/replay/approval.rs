@@ -19,7 +19,7 @@ const DIFF_UNLISTED: &str = "the queue requires an approval, but the preview can
                              preview, of at most 5,000 messages";
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ApprovalDecision {
     /// The status is `None` for an automatic replay, which the queue's spec has approved.
     Proceed(Option<ApprovalStatus>),
     Wait(ApprovalStatus, &'static str),
@@ -36,9 +36,9 @@ pub fn is_required(object: &DLQReplay, dlq: &dyn QueueResource) -> bool {
 
 /// Call it only while the admission policies are in effect, because anyone could write the labels
 /// and annotations otherwise.
-pub fn judge(object: &DLQReplay, preview: &Preview) -> Verdict {
+pub fn judge(object: &DLQReplay, preview: &Preview) -> ApprovalDecision {
     if object.auto_replay_run().is_some() {
-        return Verdict::Proceed(None);
+        return ApprovalDecision::Proceed(None);
     }
 
     let annotation = |name| {
@@ -53,7 +53,7 @@ pub fn judge(object: &DLQReplay, preview: &Preview) -> Verdict {
         || starter.is_none()
         || (object.spec.edit.is_some() && editor.is_none())
     {
-        return Verdict::Block(NAMES_UNVERIFIED);
+        return ApprovalDecision::Block(NAMES_UNVERIFIED);
     }
 
     if object.spec.action == Action::Replay
@@ -61,7 +61,7 @@ pub fn judge(object: &DLQReplay, preview: &Preview) -> Verdict {
         && edit.changed > 0
         && edit.changed_offsets.is_empty()
     {
-        return Verdict::Block(DIFF_UNLISTED);
+        return ApprovalDecision::Block(DIFF_UNLISTED);
     }
 
     let id = id(object, preview);
@@ -70,7 +70,7 @@ pub fn judge(object: &DLQReplay, preview: &Preview) -> Verdict {
             annotation(DECLINE_REASON).unwrap_or("no reason given"),
             MAX_DECLINE_REASON_CHARS,
         );
-        return Verdict::Decline(
+        return ApprovalDecision::Decline(
             id,
             Declined {
                 by: by.into(),
@@ -93,9 +93,9 @@ pub fn judge(object: &DLQReplay, preview: &Preview) -> Verdict {
         declined: None,
     };
     if status.approved_by.is_some() {
-        Verdict::Proceed(Some(status))
+        ApprovalDecision::Proceed(Some(status))
     } else {
-        Verdict::Wait(status, WAITING)
+        ApprovalDecision::Wait(status, WAITING)
     }
 }
 

@@ -38,7 +38,7 @@ use crate::controllers::context::Context;
 use crate::controllers::error::ReconcileError;
 use crate::controllers::runner::{Objects, Reconciler, Runner};
 use crate::controllers::supervisor::{INTERNAL_ERROR, Supervised};
-use crate::runtime::{Outcome, watch_when_installed};
+use crate::runtime::{ReconcileOutcome, watch_when_installed};
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt};
 use jiff::Timestamp;
@@ -79,7 +79,7 @@ const DLQ_GONE: &str = "the queue, and with it the Kafka connection, was deleted
                         operator was running this replay: nothing more is sent. status.sent is as \
                         last reported; the ledger has the complete record";
 
-pub(super) struct Controller {
+pub(super) struct ReplayController {
     pub context: Arc<Context>,
     pub objects: Arc<Objects<Guarded>>,
     pub runs: Runs,
@@ -100,7 +100,7 @@ pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
     let objects = runner.objects();
     context.metrics.watch_replays(objects.stores.clone());
     context.replays.set(objects.stores.clone());
-    let controller = Arc::new(Controller {
+    let controller = Arc::new(ReplayController {
         context,
         objects,
         runs: Runs::default(),
@@ -153,7 +153,7 @@ impl Supervised for Guarded {
     }
 }
 
-impl Reconciler for Controller {
+impl Reconciler for ReplayController {
     type Object = Guarded;
 
     const MAX_RECONCILES: u16 = 0;
@@ -178,9 +178,9 @@ impl Reconciler for Controller {
             self.context.metrics.reconciled(
                 CONTROLLER,
                 if wrote_status {
-                    Outcome::Changed
+                    ReconcileOutcome::Changed
                 } else {
-                    Outcome::Unchanged
+                    ReconcileOutcome::Unchanged
                 },
             );
         }
@@ -232,7 +232,7 @@ fn referring_to(
     })
 }
 
-impl Controller {
+impl ReplayController {
     /// Runs until it is dropped.
     async fn follow_all_queues(&self) {
         let share_queues = self

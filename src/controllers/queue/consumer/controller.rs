@@ -12,7 +12,7 @@ use crate::controllers::queue::common::status::{
 use crate::controllers::queue::common::{auto_replay, replay_topic, until_next_resync};
 use crate::controllers::runner::{CONFLICT_DELAY, Objects, Reconciler};
 use crate::controllers::supervisor::Supervised;
-use crate::runtime::{Outcome, apply_status};
+use crate::runtime::{ReconcileOutcome, apply_status};
 use kube::core::DeserializeGuard;
 use kube::runtime::controller::Action;
 use kube::{Resource, ResourceExt};
@@ -24,7 +24,7 @@ type Guarded = DeserializeGuard<ConsumerGroupDLQ>;
 
 const MAX_STATUS_WRITES: usize = 32;
 
-pub struct Controller {
+pub struct ConsumerQueueController {
     context: Arc<Context>,
     objects: Arc<Objects<Guarded>>,
     caches: Caches,
@@ -41,7 +41,7 @@ impl Supervised for Guarded {
     }
 }
 
-impl Reconciler for Controller {
+impl Reconciler for ConsumerQueueController {
     type Object = Guarded;
 
     /// The limit is high because Kafka requests are batched together.
@@ -64,7 +64,7 @@ impl Reconciler for Controller {
     }
 }
 
-impl Controller {
+impl ConsumerQueueController {
     pub fn new(
         context: Arc<Context>,
         objects: Arc<Objects<Guarded>>,
@@ -121,14 +121,14 @@ impl Controller {
         if plan.is_retry {
             self.context
                 .metrics
-                .reconciled(KIND.singular(), Outcome::Failed);
+                .reconciled(KIND.singular(), ReconcileOutcome::Failed);
             return Ok(Action::requeue(self.objects.backoff.next_delay(object)));
         }
         self.objects.backoff.reset(object);
         let outcome = if has_changed {
-            Outcome::Changed
+            ReconcileOutcome::Changed
         } else {
-            Outcome::Unchanged
+            ReconcileOutcome::Unchanged
         };
         self.context.metrics.reconciled(KIND.singular(), outcome);
         // Open messages are counted only once the stored status names the cluster, and writing it

@@ -6,7 +6,7 @@ pub mod error;
 use self::error::ApplyError;
 use super::CONTROLLER;
 use super::observe::Caches;
-use super::plan::{Action, Plan, StatusUpdate, format_changes};
+use super::plan::{KafkaAction, Plan, StatusUpdate, format_changes};
 use crate::api::{Backlog, ShareGroupDLQ};
 use crate::connect::strimzi::client;
 use crate::controllers::context::Context;
@@ -25,7 +25,7 @@ pub struct Applied {
     pub created: Option<TopicId>,
     /// The ID of the ledger that was written to.
     pub ledger: Option<TopicId>,
-    pub failure: Option<(Action, ApplyError)>,
+    pub failure: Option<(KafkaAction, ApplyError)>,
     /// Whether the lease was lost before all actions ran.
     pub stopped: bool,
 }
@@ -59,7 +59,7 @@ pub async fn apply(
             applied.stopped = true;
             break;
         }
-        if let Action::RecordOwnership { topic, id, adopted } = action {
+        if let KafkaAction::RecordOwnership { topic, id, adopted } = action {
             applied.ledger =
                 record_ownership(context, caches, &settings, topic, *id, *adopted).await;
             applied.completed += 1;
@@ -69,7 +69,7 @@ pub async fn apply(
         match execute(context, &namespace, &admin, action).await {
             Ok(created) => {
                 applied.created = created.or(applied.created);
-                if let Action::CreateTopic(new) = action
+                if let KafkaAction::CreateTopic(new) = action
                     && let Some(id) = created
                     && plan.has_ledger
                 {
@@ -129,15 +129,17 @@ async fn record_ownership(
 
 /// Records drift that made brokers drop dead letters. Once it is reverted, a replay with messages
 /// in flight cannot detect it.
-fn record_correction(context: &Context, object: &ShareGroupDLQ, action: &Action) {
+fn record_correction(context: &Context, object: &ShareGroupDLQ, action: &KafkaAction) {
     let (resource, changes, keys) = match action {
-        Action::AlterGroup { group, changes, .. } => (group, changes, &[config::TOPIC_NAME][..]),
+        KafkaAction::AlterGroup { group, changes, .. } => {
+            (group, changes, &[config::TOPIC_NAME][..])
+        }
         // A spec cannot request compaction, so a change of the cleanup policy means that the topic
         // was compacted.
-        Action::AlterTopic { topic, changes, .. } => {
+        KafkaAction::AlterTopic { topic, changes, .. } => {
             (topic, changes, &[config::DLQ_ENABLED, config::CLEANUP][..])
         }
-        Action::ApplyKafkaTopic(desired) => (
+        KafkaAction::ApplyKafkaTopic(desired) => (
             &desired.topic,
             &desired.config_changes,
             &[config::DLQ_ENABLED, config::CLEANUP][..],
@@ -165,13 +167,13 @@ async fn execute(
     context: &Context,
     namespace: &str,
     admin: &Admin,
-    action: &Action,
+    action: &KafkaAction,
 ) -> Result<Option<TopicId>, ApplyError> {
     match action {
-        Action::ApplyKafkaTopic(desired) => {
+        KafkaAction::ApplyKafkaTopic(desired) => {
             Box::pin(client::apply(&context.client, namespace, desired)).await?
         }
-        Action::DeleteKafkaTopic { version, name, uid } => {
+        KafkaAction::DeleteKafkaTopic { version, name, uid } => {
             Box::pin(client::delete(
                 &context.client,
                 namespace,
@@ -186,46 +188,53 @@ async fn execute(
     Ok(None)
 }
 
-async fn execute_in_kafka(admin: &Admin, action: &Action) -> Result<Option<TopicId>, AdminError> {
+async fn execute_in_kafka(
+    admin: &Admin,
+    action: &KafkaAction,
+) -> Result<Option<TopicId>, AdminError> {
     match action {
-        Action::CreateTopic(new) => admin.create_topic(new).await.map(Some),
-        Action::GrowPartitions { topic, count } => Box::pin(admin.grow_partitions(topic, *count))
-            .await
-            .map(|()| None),
-        Action::AlterTopic { topic, changes, .. } => admin
+        KafkaAction::CreateTopic(new) => admin.create_topic(new).await.map(Some),
+        KafkaAction::GrowPartitions { topic, count } => {
+            Box::pin(admin.grow_partitions(topic, *count))
+                .await
+                .map(|()| None)
+        }
+        KafkaAction::AlterTopic { topic, changes, .. } => admin
             .alter_topic_config(topic, changes)
             .await
             .map(|()| None),
-        Action::AlterGroup { group, changes, .. } => admin
+        KafkaAction::AlterGroup { group, changes, .. } => admin
             .alter_group_config(group, changes)
             .await
             .map(|()| None),
-        Action::DeleteTopic { id, .. } => match Box::pin(admin.delete_topic_by_id(*id)).await {
-            // The topic is already deleted.
-            Err(error) if error.is_unknown() => Ok(None),
-            result => result.map(|()| None),
-        },
-        Action::ApplyKafkaTopic(_)
-        | Action::DeleteKafkaTopic { .. }
-        | Action::RecordOwnership { .. } => Ok(None),
+        KafkaAction::DeleteTopic { id, .. } => {
+            match Box::pin(admin.delete_topic_by_id(*id)).await {
+                // The topic is already deleted.
+                Err(error) if error.is_unknown() => Ok(None),
+                result => result.map(|()| None),
+            }
+        }
+        KafkaAction::ApplyKafkaTopic(_)
+        | KafkaAction::DeleteKafkaTopic { .. }
+        | KafkaAction::RecordOwnership { .. } => Ok(None),
     }
 }
 
 /// Publishes an Event for a completed action. Topics and groups use different Event actions so that
 /// each gets its own series.
-fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action: &Action) {
+fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action: &KafkaAction) {
     let event_action = if action.concerns_topic() {
         "ConfigureTopic"
     } else {
         "ConfigureGroup"
     };
     let (reason, note) = match action {
-        Action::CreateTopic(new) => ("TopicCreated", format!("created topic {}", new.name)),
-        Action::GrowPartitions { topic, count } => (
+        KafkaAction::CreateTopic(new) => ("TopicCreated", format!("created topic {}", new.name)),
+        KafkaAction::GrowPartitions { topic, count } => (
             "PartitionsAdded",
             format!("topic {topic} now has {count} partitions"),
         ),
-        Action::AlterTopic {
+        KafkaAction::AlterTopic {
             topic,
             changes,
             drift: false,
@@ -233,7 +242,7 @@ fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action:
             "TopicChanged",
             format!("set on topic {topic}: {}", format_changes(changes)),
         ),
-        Action::AlterGroup {
+        KafkaAction::AlterGroup {
             group,
             changes,
             drift: false,
@@ -241,7 +250,7 @@ fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action:
             "GroupChanged",
             format!("set on group {group}: {}", format_changes(changes)),
         ),
-        Action::DeleteTopic { topic, .. } => {
+        KafkaAction::DeleteTopic { topic, .. } => {
             return publish_deletion(
                 context,
                 object,
@@ -250,18 +259,18 @@ fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action:
                 format!("deleted topic {topic}"),
             );
         }
-        Action::ApplyKafkaTopic(desired) if desired.uid.is_none() => (
+        KafkaAction::ApplyKafkaTopic(desired) if desired.uid.is_none() => (
             "KafkaTopicCreated",
             format!(
                 "created KafkaTopic {} for topic {}",
                 desired.name, desired.topic
             ),
         ),
-        Action::ApplyKafkaTopic(desired) if !desired.drift => (
+        KafkaAction::ApplyKafkaTopic(desired) if !desired.drift => (
             "KafkaTopicChanged",
             format!("set in KafkaTopic {}: {}", desired.name, desired.changes),
         ),
-        Action::ApplyKafkaTopic(desired) => {
+        KafkaAction::ApplyKafkaTopic(desired) => {
             return publish_drift(
                 context,
                 object,
@@ -271,8 +280,8 @@ fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action:
             );
         }
         // Recording ownership is internal bookkeeping, which users do not need to see.
-        Action::RecordOwnership { .. } => return,
-        Action::DeleteKafkaTopic { name, .. } => {
+        KafkaAction::RecordOwnership { .. } => return,
+        KafkaAction::DeleteKafkaTopic { name, .. } => {
             return publish_deletion(
                 context,
                 object,
@@ -281,12 +290,12 @@ fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action:
                 format!("deleted KafkaTopic {name}"),
             );
         }
-        Action::AlterTopic {
+        KafkaAction::AlterTopic {
             topic: resource,
             changes,
             drift: true,
         }
-        | Action::AlterGroup {
+        | KafkaAction::AlterGroup {
             group: resource,
             changes,
             drift: true,

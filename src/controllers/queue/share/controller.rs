@@ -18,7 +18,7 @@ use crate::controllers::queue::common::status::write_internal_error;
 use crate::controllers::queue::common::{auto_replay, replay_topic, until_next_resync};
 use crate::controllers::runner::{Objects, Reconciler};
 use crate::controllers::supervisor::Supervised;
-use crate::runtime::Outcome;
+use crate::runtime::ReconcileOutcome;
 use kube::Resource;
 use kube::core::DeserializeGuard;
 use kube::runtime::controller::Action;
@@ -43,7 +43,7 @@ const SHORT_REQUEUE: Duration = Duration::from_millis(300);
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(8);
 const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub struct Controller {
+pub struct ShareQueueController {
     context: Arc<Context>,
     objects: Arc<Objects<Guarded>>,
     caches: Caches,
@@ -63,7 +63,7 @@ impl Supervised for Guarded {
     }
 }
 
-impl Reconciler for Controller {
+impl Reconciler for ShareQueueController {
     type Object = Guarded;
 
     /// The limit is high because Kafka requests are batched together. Rarely used futures are
@@ -110,7 +110,7 @@ impl Reconciler for Controller {
     }
 }
 
-impl Controller {
+impl ShareQueueController {
     pub fn new(
         context: Arc<Context>,
         objects: Arc<Objects<Guarded>>,
@@ -338,13 +338,13 @@ fn has_new_spec(object: &ShareGroupDLQ) -> bool {
             .and_then(|status| status.observed_generation)
 }
 
-fn outcome(plan: &Plan, applied: &Applied, written: bool) -> Outcome {
+fn outcome(plan: &Plan, applied: &Applied, written: bool) -> ReconcileOutcome {
     if applied.failure.is_some() || plan.requeue == Requeue::BackOff {
-        return Outcome::Failed;
+        return ReconcileOutcome::Failed;
     }
     if written || applied.completed > 0 {
-        Outcome::Changed
+        ReconcileOutcome::Changed
     } else {
-        Outcome::Unchanged
+        ReconcileOutcome::Unchanged
     }
 }

@@ -55,7 +55,7 @@ use redrive_core::queue::loss::{LossCause, MIN_SHARE_VERSION};
 
 /// One idempotent change to Kafka or to a KafkaTopic.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Action {
+pub enum KafkaAction {
     CreateTopic(NewTopic),
     GrowPartitions {
         topic: String,
@@ -92,7 +92,7 @@ pub enum Action {
     },
 }
 
-impl Action {
+impl KafkaAction {
     pub fn concerns_topic(&self) -> bool {
         !matches!(self, Self::AlterGroup { .. } | Self::RecordOwnership { .. })
     }
@@ -118,7 +118,7 @@ pub enum Requeue {
 /// The actions to execute and the status to report.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
-    pub actions: Vec<Action>,
+    pub actions: Vec<KafkaAction>,
     pub checks: Checks,
     /// `None` keeps the current value.
     pub broker: Option<BrokerStatus>,
@@ -149,7 +149,7 @@ impl Plan {
     /// Returns the name of the topic that the plan creates.
     pub fn created_topic(&self) -> Option<&str> {
         self.actions.iter().find_map(|action| match action {
-            Action::CreateTopic(new) => Some(new.name.as_str()),
+            KafkaAction::CreateTopic(new) => Some(new.name.as_str()),
             _ => None,
         })
     }
@@ -193,8 +193,8 @@ pub fn assumes_no_kafka_topic(object: &ShareGroupDLQ, observed: &ShareQueueObser
         .actions
         .iter()
         .any(|action| match action {
-            Action::AlterTopic { .. } | Action::GrowPartitions { .. } => true,
-            Action::ApplyKafkaTopic(desired) => desired.uid.is_none(),
+            KafkaAction::AlterTopic { .. } | KafkaAction::GrowPartitions { .. } => true,
+            KafkaAction::ApplyKafkaTopic(desired) => desired.uid.is_none(),
             _ => false,
         })
 }
@@ -273,7 +273,7 @@ fn plan_with_state(
         suspended: object.spec.suspend,
         summary: summary(object, kafka),
     };
-    let changes_topic = actions.iter().any(Action::concerns_topic);
+    let changes_topic = actions.iter().any(KafkaAction::concerns_topic);
     let group_configs = group::configs_to_track(object, kafka, &checks.group, &actions);
     if hold.is_none() {
         actions.extend(topic::record_ownership(object, observed, kafka));
@@ -340,7 +340,7 @@ fn check_topic_and_group(
     observed: &ShareQueueObservation,
     kafka: &KafkaState,
     hold: Option<&Hold>,
-) -> (Check, Check, Vec<Action>) {
+) -> (Check, Check, Vec<KafkaAction>) {
     let (topic, topic_actions) = provisioner::plan(object, observed, kafka);
     let (group, mut actions) = group::plan(object, observed, kafka, &topic, hold);
     // The topic and the group both have actions only when the group has drifted. The group goes
@@ -431,12 +431,12 @@ fn summary(object: &ShareGroupDLQ, kafka: &KafkaState) -> String {
 
 /// Returns whether the topic is only waiting for Strimzi's Topic Operator or for brokers to come
 /// back.
-fn awaits_external(object: &ShareGroupDLQ, topic: &Check, actions: &[Action]) -> bool {
+fn awaits_external(object: &ShareGroupDLQ, topic: &Check, actions: &[KafkaAction]) -> bool {
     let is_external = object.spec.topic.provisioner == Provisioner::KafkaTopic
         || topic.reason == Reason::UnderReplicated;
     is_external
         && topic.health == Health::Progressing
-        && !actions.iter().any(Action::concerns_topic)
+        && !actions.iter().any(KafkaAction::concerns_topic)
 }
 
 fn supported(object: &ShareGroupDLQ, kafka: &KafkaState) -> Check {

@@ -2,7 +2,7 @@
 //! for changed conditions.
 
 use super::apply::Applied;
-use super::plan::{Action, Checks, Plan, Requeue};
+use super::plan::{Checks, KafkaAction, Plan, Requeue};
 use crate::api::{
     BrokerStatus, ShareGroupDLQ, ShareGroupDLQStatus, Time, TopicOrigin, TopicStatus,
 };
@@ -94,7 +94,7 @@ fn topic(before: Option<TopicStatus>, plan: &Plan, applied: &Applied) -> Option<
     }
     // The failed action may or may not have changed the topic, and later actions did not run.
     let mut unfinished = plan.actions.iter().skip(applied.completed);
-    if applied.failure.is_some() && unfinished.any(Action::concerns_topic) {
+    if applied.failure.is_some() && unfinished.any(KafkaAction::concerns_topic) {
         return before;
     }
     plan.topic.apply(before)

@@ -1,7 +1,7 @@
 //! Handles the cancellation or deletion of a DLQReplay that has no running task, even if Kafka is
 //! unreachable or the ShareGroupDLQ is not ready. A running task handles its own cancellation.
 
-use super::{Controller, Guarded, ReconcileError, SHORT_REQUEUE};
+use super::{Guarded, ReconcileError, ReplayController, SHORT_REQUEUE};
 use crate::api::DLQReplay;
 use crate::api::outcome::Reason;
 use crate::controllers::replay::status::watch;
@@ -45,7 +45,7 @@ impl Cancels {
     }
 }
 
-impl Controller {
+impl ReplayController {
     /// Runs `work`, but abandons it on a cancel. If the replay is already cancelled, `work` gets
     /// [`CANCEL_TIMEOUT`] to finish.
     pub(super) async fn unless_cancelled(

@@ -1,7 +1,7 @@
 //! Handles a finished replay: resolves the outcome of its last transaction, and deletes the object
 //! when its TTL expires.
 
-use super::{Controller, RUNNING_REQUEUE, ReconcileError};
+use super::{RUNNING_REQUEUE, ReconcileError, ReplayController};
 use crate::api::outcome::Reason;
 use crate::api::{self, DLQReplay, QueueResource};
 use crate::controllers::replay::reference;
@@ -18,7 +18,7 @@ const LEDGER_ENTRY_LOST: &str = "cancelled, but the ledger no longer has an entr
                                  status.inDoubt show the last known state. Check what happened to \
                                  the ledger topic";
 
-impl Controller {
+impl ReplayController {
     /// Deletes a finished replay or an unused preview once its TTL has expired.
     pub(super) async fn clean_up(&self, object: &DLQReplay) -> Result<Action, ReconcileError> {
         self.cancels.forget(object);

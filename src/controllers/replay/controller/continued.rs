@@ -4,7 +4,7 @@
 //! The later replay changes the queue's open count, which triggers a reconcile of all the queue's
 //! replays.
 
-use super::{Controller, ReconcileError, referring_to};
+use super::{ReconcileError, ReplayController, referring_to};
 use crate::api::DLQReplay;
 use crate::api::replay_status;
 use crate::api::successor::{handled, left_over, successor};
@@ -30,7 +30,7 @@ pub(super) fn may_be_continued(object: &DLQReplay) -> bool {
     !is_recorded && left_over(object) > 0
 }
 
-impl Controller {
+impl ReplayController {
     pub(super) fn continuation(&self, object: &DLQReplay) -> Continuation {
         if !may_be_continued(object) {
             return Continuation::None;

@@ -3,7 +3,7 @@
 //!
 //! A queue's status says whether it has unsettled messages, so other queues cost no request.
 
-use super::Controller;
+use super::ReplayController;
 use super::post_run::poll_interval;
 use crate::api::outcome::Reason;
 use crate::api::text::counted;
@@ -47,7 +47,7 @@ struct Orphan {
     next_poll: Instant,
 }
 
-impl Controller {
+impl ReplayController {
     /// Queues are checked independently, so that an unreachable cluster does not delay the others.
     pub(super) async fn watch_orphans(&self) -> Infallible {
         for store in &self.objects.stores {

@@ -2,7 +2,7 @@
 
 use super::cleanup::ttl_remaining;
 use super::orphans::was_recreated;
-use super::{Controller, ReconcileError};
+use super::{ReconcileError, ReplayController};
 use crate::api::outcome::Reason;
 use crate::api::replay_status;
 use crate::api::{DLQReplay, DLQReplayStatus, QueueResource};
@@ -87,7 +87,7 @@ impl PostRunWatches {
     }
 }
 
-impl Controller {
+impl ReplayController {
     pub(super) async fn continue_watch(
         &self,
         object: &DLQReplay,

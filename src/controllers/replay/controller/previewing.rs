@@ -1,6 +1,6 @@
 //! Takes the preview of a DLQReplay and reports how to start the replay.
 
-use super::{Controller, ReconcileError};
+use super::{ReconcileError, ReplayController};
 use crate::api::outcome::Reason;
 use crate::api::{Action as ReplayAction, DLQReplay, DLQReplaySpec, DlqReason, Preview, Progress};
 use crate::controllers::replay::CONTROLLER;
@@ -15,7 +15,7 @@ use redrive_core::queue::Queue;
 use redrive_core::start::{self, PreviewScan, Purpose, StartError};
 use std::time::Duration;
 
-impl Controller {
+impl ReplayController {
     /// `previous` is an earlier preview of the same object, whose bounds the new one keeps.
     pub(super) async fn take_preview(
         &self,

@@ -74,12 +74,12 @@ impl RunHandle {
 type SlotHolders = Arc<Mutex<HashMap<String, SlotHolder>>>;
 
 /// Exclusive use of a dead-letter topic and a group, released on drop.
-pub struct Slot {
+pub struct RunSlot {
     uid: String,
     entries: SlotHolders,
 }
 
-impl Slot {
+impl RunSlot {
     fn cancel(&self) {
         let entries = self.entries.lock();
         if let Some(running) = entries
@@ -93,7 +93,7 @@ impl Slot {
     }
 }
 
-impl Drop for Slot {
+impl Drop for RunSlot {
     fn drop(&mut self) {
         self.entries.lock().remove(&self.uid);
     }
@@ -192,7 +192,7 @@ impl Runs {
         cluster: &str,
         topic: &str,
         group: &str,
-    ) -> Result<Slot, String> {
+    ) -> Result<RunSlot, String> {
         let uid = object.uid().unwrap_or_default();
         let name = format!(
             "{}/{}",
@@ -224,7 +224,7 @@ impl Runs {
                 running: None,
             },
         );
-        Ok(Slot {
+        Ok(RunSlot {
             uid,
             entries: self.entries.clone(),
         })
@@ -236,7 +236,7 @@ impl Runs {
         context: Arc<Context>,
         object: DLQReplay,
         queue: Queue,
-        slot: Slot,
+        slot: RunSlot,
         job: Job,
         requests: Requests,
     ) {
@@ -293,7 +293,7 @@ impl Runs {
 
     /// Checks `stopping` under the lock, so that a concurrent [`Self::release`] cannot miss this
     /// replay.
-    fn register(&self, slot: &Slot, running: RunHandle) {
+    fn register(&self, slot: &RunSlot, running: RunHandle) {
         let mut entries = self.entries.lock();
         if self.is_stopping() {
             running
@@ -330,7 +330,7 @@ impl Runs {
 }
 
 async fn run_and_report(
-    slot: &Slot,
+    slot: &RunSlot,
     writer: StatusWriter,
     job: Job,
     requests: watch::Receiver<Requests>,

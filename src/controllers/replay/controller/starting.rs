@@ -1,13 +1,13 @@
 //! Starts the run of a DLQReplay when it is its turn, or reports what it is waiting for.
 
-use super::runs::Slot;
-use super::{Controller, RUNNING_REQUEUE, ReconcileError, referring_to};
+use super::runs::RunSlot;
+use super::{RUNNING_REQUEUE, ReconcileError, ReplayController, referring_to};
 use crate::api::outcome::Reason;
 use crate::api::text::counted;
 use crate::api::{ApprovalStatus, DLQReplay, DLQReplayStatus, Declined, Preview, QueueResource};
 use crate::controllers::policies;
 use crate::controllers::replay::CONTROLLER;
-use crate::controllers::replay::approval::{self, Verdict};
+use crate::controllers::replay::approval::{self, ApprovalDecision};
 use crate::controllers::replay::reference::{self, ReferencedPreview};
 use crate::controllers::replay::status::report;
 use crate::controllers::replay::status::state::{has_started, wait_reason};
@@ -21,7 +21,7 @@ use redrive_core::queue::Queue;
 use redrive_core::start::{self, Decision, StartError};
 use std::ops::ControlFlow;
 
-impl Controller {
+impl ReplayController {
     pub(super) async fn start(
         &self,
         object: &DLQReplay,
@@ -119,25 +119,25 @@ impl Controller {
         }
         let mut status = object.status.clone().unwrap_or_default();
         match approval::judge(object, preview) {
-            Verdict::Proceed(approval) => {
+            ApprovalDecision::Proceed(approval) => {
                 status.approval = approval;
                 Ok(ControlFlow::Continue(DLQReplay {
                     status: Some(status),
                     ..object.clone()
                 }))
             }
-            Verdict::Wait(approval, message) => {
+            ApprovalDecision::Wait(approval, message) => {
                 status.approval = Some(approval);
                 self.write(object, status, Reason::AwaitingApproval, message)
                     .await?;
                 Ok(ControlFlow::Break(Action::await_change()))
             }
-            Verdict::Decline(id, declined) => self
+            ApprovalDecision::Decline(id, declined) => self
                 .decline(object, queue, preview, id, declined)
                 .boxed()
                 .await
                 .map(ControlFlow::Break),
-            Verdict::Block(message) => self
+            ApprovalDecision::Block(message) => self
                 .finish(object, Reason::Blocked, message)
                 .await
                 .map(ControlFlow::Break),
@@ -201,7 +201,7 @@ impl Controller {
         object: &DLQReplay,
         dlq: &dyn QueueResource,
         queue: &Queue,
-        slot: Slot,
+        slot: RunSlot,
         mut job: engine::Job,
         referenced: ReferencedPreview,
     ) -> Result<Action, ReconcileError> {

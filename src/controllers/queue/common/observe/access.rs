@@ -23,14 +23,14 @@ const QUEUE_TTL: Duration = Duration::from_secs(600);
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// When a check last ran, and its last successful result.
-type Slot<T> = Arc<Mutex<(Option<Instant>, Option<T>)>>;
+type AccessSlot<T> = Arc<Mutex<(Option<Instant>, Option<T>)>>;
 
 /// Clones share the results.
 #[derive(Clone, Default)]
 pub struct AccessCache {
-    connections: IdleCache<Settings, Slot<Arc<Prerequisites>>>,
-    queues: IdleCache<(Settings, TopicId), Slot<TransactionAccess>>,
-    readers: IdleCache<(Settings, BTreeSet<String>), Slot<Vec<Reader>>>,
+    connections: IdleCache<Settings, AccessSlot<Arc<Prerequisites>>>,
+    queues: IdleCache<(Settings, TopicId), AccessSlot<TransactionAccess>>,
+    readers: IdleCache<(Settings, BTreeSet<String>), AccessSlot<Vec<Reader>>>,
 }
 
 impl AccessCache {
@@ -44,7 +44,7 @@ impl AccessCache {
     ) -> Result<Vec<Reader>, AdminError> {
         let slot = self
             .readers
-            .get_or_insert_with((settings.clone(), topics.clone()), Slot::default);
+            .get_or_insert_with((settings.clone(), topics.clone()), AccessSlot::default);
         let (checked_at, readers) = &mut *slot.lock().await;
         if checked_at.is_none_or(|at| at.elapsed() >= SHARED_TTL) {
             *readers = Some(admin.readers(&topics).await?);
@@ -65,7 +65,7 @@ impl AccessCache {
         let ledger = context.config.ledger();
         let slot = self
             .connections
-            .get_or_insert_with(settings.clone(), Slot::default);
+            .get_or_insert_with(settings.clone(), AccessSlot::default);
         let read = async {
             Box::pin(Prerequisites::read(
                 &admin.with_retry_time(TIMEOUT),
@@ -82,7 +82,7 @@ impl AccessCache {
         {
             let slot = self
                 .queues
-                .get_or_insert_with((settings.clone(), topic.id), Slot::default);
+                .get_or_insert_with((settings.clone(), topic.id), AccessSlot::default);
             let id = ledger.transactional_id(topic.id);
             if let Some(access) = refresh(
                 &slot,
@@ -110,7 +110,7 @@ impl AccessCache {
 }
 
 async fn refresh<T: Clone>(
-    slot: &Slot<T>,
+    slot: &AccessSlot<T>,
     ttl: Duration,
     read: impl Future<Output = Result<T, AdminError>>,
 ) -> Option<T> {

@@ -22,13 +22,13 @@ const REPORTED_FAILURES: u32 = 3;
 #[derive(Default)]
 pub struct CountState {
     last: Option<Finished>,
-    running: Option<Attempt>,
+    running: Option<CountAttempt>,
     failed: Option<Failed>,
     /// Set from the end of a count until a reconcile has reported it.
     is_unreported: bool,
 }
 
-struct Attempt {
+struct CountAttempt {
     inputs: CountInputs,
     started_at: Instant,
 }
@@ -40,7 +40,7 @@ struct Failed {
 }
 
 struct Finished {
-    attempt: Attempt,
+    attempt: CountAttempt,
     ended_at: Instant,
     summary: OpenSummary,
 }
@@ -85,7 +85,7 @@ impl CountState {
             Some(last) if offsets > MAX_OFFSETS_WITHOUT_PAUSE => now.max(last.ended_at + PAUSE),
             _ => now,
         };
-        self.running = Some(Attempt { inputs, started_at });
+        self.running = Some(CountAttempt { inputs, started_at });
         started_at
     }
 

@@ -67,12 +67,12 @@ impl Refresh {
     }
 }
 
-type Slot = Arc<tokio::sync::Mutex<CacheEntry>>;
+type LedgerSlot = Arc<tokio::sync::Mutex<CacheEntry>>;
 
 /// The cached ledgers of all clusters. Clones share the cache.
 #[derive(Clone, Default)]
 pub struct LedgerCache {
-    slots: IdleCache<Settings, Slot>,
+    slots: IdleCache<Settings, LedgerSlot>,
 }
 
 impl LedgerCache {
@@ -139,16 +139,16 @@ impl LedgerCache {
         written
     }
 
-    fn slot(&self, settings: &Settings) -> Slot {
+    fn slot(&self, settings: &Settings) -> LedgerSlot {
         self.slots
-            .get_or_insert_with(settings.clone(), Slot::default)
+            .get_or_insert_with(settings.clone(), LedgerSlot::default)
     }
 }
 
 /// Holds the lock only until the ledger exists, so that concurrent entries can share one produce
 /// request.
 async fn write(
-    slot: &Slot,
+    slot: &LedgerSlot,
     admin: &Admin,
     spec: &LedgerSpec,
     dlq: TopicId,

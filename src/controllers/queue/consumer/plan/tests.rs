@@ -96,8 +96,8 @@ fn message<'s>(status: &'s ConsumerGroupDLQStatus, type_: &str) -> &'s str {
 
 #[test]
 fn each_problem_has_its_reason() {
-    type Change = fn(&mut KafkaState);
-    let table: [(Change, [&str; 2]); 8] = [
+    type KafkaStateChange = fn(&mut KafkaState);
+    let table: [(KafkaStateChange, [&str; 2]); 8] = [
         (|_| {}, ["Ready", "NoWarnings"]),
         (
             |kafka| kafka.topic = TopicLookup::Missing,
@@ -247,8 +247,8 @@ fn prerequisites(kafka: &mut KafkaState) -> &mut Prerequisites {
 
 #[test]
 fn replayable_never_changes_ready() {
-    type Change = fn(&mut KafkaState);
-    let table: [(Change, [&str; 2]); 9] = [
+    type KafkaStateChange = fn(&mut KafkaState);
+    let table: [(KafkaStateChange, [&str; 2]); 9] = [
         (|_| {}, ["True", "Replayable"]),
         (
             |kafka| prerequisites(kafka).groups.denies_unknown = true,

@@ -1,7 +1,7 @@
 //! Handles deletion of a ShareGroupDLQ. With `deletionPolicy: Delete`, a finalizer keeps the object
 //! until its topic and group configs are removed.
 
-use super::{Controller, ReconcileError};
+use super::{ReconcileError, ShareQueueController};
 use crate::api::QueueResource;
 use crate::api::{DLQReplay, DeletionPolicy, ShareGroupDLQ, Time};
 use crate::controllers::queue::share::CONTROLLER;
@@ -11,10 +11,8 @@ use crate::controllers::queue::share::observe::object_index::Guarded;
 use crate::controllers::queue::share::observe::related_objects::is_orphaned;
 use crate::controllers::queue::share::observe::snapshot::ShareQueueObservation;
 use crate::controllers::queue::share::plan::deletion::{self, DeletionStep};
-use crate::controllers::queue::share::plan::{
-    self, Action as Change, Check, Requeue, format_changes,
-};
-use crate::runtime::{Outcome, set_finalizers};
+use crate::controllers::queue::share::plan::{self, Check, KafkaAction, Requeue, format_changes};
+use crate::runtime::{ReconcileOutcome, set_finalizers};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::ListParams;
@@ -44,7 +42,7 @@ trait Finalizable:
 impl Finalizable for ShareGroupDLQ {}
 impl Finalizable for Guarded {}
 
-impl Controller {
+impl ShareQueueController {
     /// Adds or removes the finalizer to match the deletion policy. Returns false if the object no
     /// longer exists, in which case nothing may be created for it.
     pub(super) async fn sync_finalizer(
@@ -169,7 +167,7 @@ impl Controller {
         &self,
         object: &ShareGroupDLQ,
         observed: &ShareQueueObservation,
-        actions: Vec<Change>,
+        actions: Vec<KafkaAction>,
         kept: Option<String>,
     ) -> Result<Action, ReconcileError> {
         // Do not report a missing topic as lost, because the previous pass may have deleted it.
@@ -181,7 +179,9 @@ impl Controller {
         let applied = self.apply(object, &plan).await?;
         let kept = match &applied.failure {
             None => kept,
-            Some((Change::DeleteTopic { topic, .. }, error)) if is_deletion_disabled(error) => {
+            Some((KafkaAction::DeleteTopic { topic, .. }, error))
+                if is_deletion_disabled(error) =>
+            {
                 Some(format!(
                     "topic {topic} is kept: topic deletion is disabled on the brokers \
                      (delete.topic.enable is false)"
@@ -216,7 +216,9 @@ impl Controller {
         let plan = deletion::blocked_plan(plan::plan(object, observed), blocker);
         self.report(object, object.status.as_ref(), &plan, &Applied::default())
             .await?;
-        self.context.metrics.reconciled(CONTROLLER, Outcome::Failed);
+        self.context
+            .metrics
+            .reconciled(CONTROLLER, ReconcileOutcome::Failed);
         let delay = self.objects.backoff.next_delay(object);
         Ok(Action::requeue(
             grace_period_left(object).map_or(delay, |left| left.min(delay)),
@@ -227,7 +229,7 @@ impl Controller {
         self.remove_finalizer(object).await?;
         self.context
             .metrics
-            .reconciled(CONTROLLER, Outcome::Changed);
+            .reconciled(CONTROLLER, ReconcileOutcome::Changed);
         Ok(Action::await_change())
     }
 
@@ -326,13 +328,13 @@ fn is_deletion_disabled(error: &ApplyError) -> bool {
         .is_some_and(|broker_error| broker_error.code == TOPIC_DELETION_DISABLED)
 }
 
-fn describe_removals(actions: &[Change]) -> String {
-    let name = |action: &Change| match action {
-        Change::AlterGroup { group, changes, .. } => {
+fn describe_removals(actions: &[KafkaAction]) -> String {
+    let name = |action: &KafkaAction| match action {
+        KafkaAction::AlterGroup { group, changes, .. } => {
             format!("configs of group {group}: {}", format_changes(changes))
         }
-        Change::DeleteTopic { topic, .. } => format!("topic {topic}"),
-        Change::DeleteKafkaTopic { name, .. } => format!("KafkaTopic {name}"),
+        KafkaAction::DeleteTopic { topic, .. } => format!("topic {topic}"),
+        KafkaAction::DeleteKafkaTopic { name, .. } => format!("KafkaTopic {name}"),
         other => format!("{other:?}"),
     };
     actions.iter().map(name).collect::<Vec<_>>().join("; ")

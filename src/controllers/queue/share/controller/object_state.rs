@@ -6,7 +6,7 @@ use crate::api::{ShareGroupDLQ, ShareGroupDLQStatus};
 use crate::controllers::queue::share::apply::Applied;
 use crate::controllers::queue::share::apply::error::CreationOutcome;
 use crate::controllers::queue::share::observe::snapshot::{InSync, RecentActivity};
-use crate::controllers::queue::share::plan::{Action, Check, Plan, Reason, Requeue, Restores};
+use crate::controllers::queue::share::plan::{Check, KafkaAction, Plan, Reason, Requeue, Restores};
 use kube::ResourceExt;
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -121,13 +121,13 @@ impl ObjectStates {
             if plan.requeue != Requeue::BackOff {
                 state.in_sync = (in_sync, object.metadata.generation);
             }
-            if completed.iter().any(Action::concerns_topic) {
+            if completed.iter().any(KafkaAction::concerns_topic) {
                 state.topic_changed = now;
             }
-            if completed.iter().any(Action::concerns_group) {
+            if completed.iter().any(KafkaAction::concerns_group) {
                 state.group_changed = now;
             }
-            if let Some((Action::CreateTopic(new), error)) = &applied.failure {
+            if let Some((KafkaAction::CreateTopic(new), error)) = &applied.failure {
                 state.creation = match error.creation_outcome() {
                     CreationOutcome::Unconfirmed => Some((new.name.clone(), Instant::now())),
                     CreationOutcome::Inconclusive => state.creation.take(),
@@ -300,7 +300,7 @@ mod tests {
     fn recreated_object_starts_with_empty_state() {
         let states = ObjectStates::default();
         let mut object = fixtures::object();
-        let grown = Action::GrowPartitions {
+        let grown = KafkaAction::GrowPartitions {
             topic: "dlq.orders".into(),
             count: 3,
         };

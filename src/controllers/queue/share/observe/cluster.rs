@@ -47,7 +47,7 @@ pub struct ClusterInventory {
 }
 
 type ReadResult = Result<Arc<ClusterInfo>, Arc<AdminError>>;
-type Slot = Arc<tokio::sync::Mutex<CacheEntry>>;
+type ClusterSlot = Arc<tokio::sync::Mutex<CacheEntry>>;
 
 #[derive(Default)]
 struct CacheEntry {
@@ -60,7 +60,7 @@ struct CacheEntry {
 /// Caches [`ClusterInfo`] for every cluster in use. Clones share the cache.
 #[derive(Clone, Default)]
 pub struct ClusterCache {
-    slots: IdleCache<Settings, Slot>,
+    slots: IdleCache<Settings, ClusterSlot>,
     /// Cluster IDs are kept outside the slots so that they stay available during a refresh or an
     /// outage.
     ids: IdleCache<Settings, String>,
@@ -108,9 +108,9 @@ impl ClusterCache {
         self.ids.get(settings)
     }
 
-    fn slot(&self, settings: &Settings) -> Slot {
+    fn slot(&self, settings: &Settings) -> ClusterSlot {
         self.slots
-            .get_or_insert_with(settings.clone(), Slot::default)
+            .get_or_insert_with(settings.clone(), ClusterSlot::default)
     }
 }
 

@@ -4,7 +4,7 @@
 use super::snapshot::{KafkaObservation, ShareQueueObservation};
 use crate::api::{Provisioner, ShareGroupDLQ, conditions};
 use crate::connect::strimzi::client::KafkaTopicLookup;
-use crate::connect::strimzi::search::{KafkaTopicFinder, Search};
+use crate::connect::strimzi::search::{KafkaTopicFinder, KafkaTopicSearch};
 use crate::controllers::context::Context;
 use crate::controllers::queue::share::plan;
 use kube::ResourceExt;
@@ -64,7 +64,7 @@ async fn search(
     };
     let namespace = object.namespace().unwrap_or_default();
     let owner = object.uid().unwrap_or_default();
-    let search = Search {
+    let search = KafkaTopicSearch {
         namespace: &namespace,
         owner: &owner,
         cluster,

@@ -2,7 +2,7 @@
 //! deleted.
 
 use super::{
-    Action, Check, Health, Plan, Reason, StatusUpdate, Warning, check_cluster_id, group, topic,
+    Check, Health, KafkaAction, Plan, Reason, StatusUpdate, Warning, check_cluster_id, group, topic,
 };
 use crate::api::{
     DeletionPolicy, FIELD_MANAGER_FLAG, ORPHAN, ShareGroupDLQ, TopicOrigin, conditions,
@@ -24,7 +24,7 @@ pub enum DeletionStep {
     /// Execute the actions, then remove the finalizer. `kept` explains why the topic stays, if a
     /// user might not expect that.
     Proceed {
-        actions: Vec<Action>,
+        actions: Vec<KafkaAction>,
         kept: Option<String>,
     },
     /// The deletion is blocked.
@@ -292,7 +292,7 @@ fn step_with_state(
 
 /// What to do with the topic, provided that no other group uses it.
 enum TopicCleanup {
-    Delete(Action),
+    Delete(KafkaAction),
     Keep(String),
     Nothing,
 }
@@ -319,7 +319,7 @@ fn topic_cleanup(
             })),
             topic,
         ) if kafka_topic.is_owned || (kafka_topic.created_by_redrive && topic.is_some()) => {
-            TopicCleanup::Delete(Action::DeleteKafkaTopic {
+            TopicCleanup::Delete(KafkaAction::DeleteKafkaTopic {
                 version,
                 name: kafka_topic.name.clone(),
                 uid: kafka_topic.uid.clone(),
@@ -337,7 +337,7 @@ fn topic_cleanup(
         (Some(_), Some(_)) => TopicCleanup::Keep(
             "it has no KafkaTopic, and spec.topic.provisioner is KafkaTopic".into(),
         ),
-        (None, Some(topic)) => TopicCleanup::Delete(Action::DeleteTopic {
+        (None, Some(topic)) => TopicCleanup::Delete(KafkaAction::DeleteTopic {
             topic: topic.name.clone(),
             id: topic.id,
         }),
@@ -474,7 +474,7 @@ fn hidden_references_message(kafka: &KafkaState) -> Option<String> {
 
 /// Resets the group configs that the object set. If the group now points at another topic, its
 /// dead-letter configs belong to whoever changed it and are left alone.
-fn reset_group(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Action> {
+fn reset_group(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<KafkaAction> {
     let group = &object.spec.group_id;
     let configs = kafka.group_configs.as_ref().ok()?;
     if kafka
@@ -495,7 +495,7 @@ fn reset_group(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Action> {
         .filter(|name| configs.is_set(name))
         .map(ConfigChange::delete)
         .collect();
-    (!changes.is_empty()).then(|| Action::AlterGroup {
+    (!changes.is_empty()).then(|| KafkaAction::AlterGroup {
         group: group.clone(),
         changes,
         drift: false,

@@ -1,6 +1,6 @@
 //! Reports an action that failed in the check that it concerns.
 
-use super::{Action, Check, Checks, Reason};
+use super::{Check, Checks, KafkaAction, Reason};
 use crate::connect::strimzi::client::KafkaTopicError;
 use crate::controllers::queue::common::plan::checks::reason_for;
 use crate::controllers::queue::share::apply::error::ApplyError;
@@ -12,7 +12,7 @@ const INVALID_TOPIC: i16 = 17;
 
 impl Checks {
     /// Updates the checks after `action` failed.
-    pub fn after_failure(self, action: &Action, error: &ApplyError) -> Self {
+    pub fn after_failure(self, action: &KafkaAction, error: &ApplyError) -> Self {
         match error {
             ApplyError::Kafka(error) => self.after_kafka_error(action, error),
             ApplyError::KafkaTopic(KafkaTopicError::Conflict { .. }) => self,
@@ -34,7 +34,7 @@ impl Checks {
         }
     }
 
-    fn after_kafka_error(mut self, action: &Action, error: &AdminError) -> Self {
+    fn after_kafka_error(mut self, action: &KafkaAction, error: &AdminError) -> Self {
         let reason = match (reason_for(error), error) {
             // The topic exists or soon will, and the next reconcile will see it.
             (_, AdminError::TopicExists { .. } | AdminError::LeadersPending { .. }) => return self,

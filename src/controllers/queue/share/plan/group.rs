@@ -2,7 +2,7 @@
 
 use super::config_values::{self, changes, format_changes};
 use super::topic::was_in_sync;
-use super::{Action, Check, Hold, Reason, config_validation};
+use super::{Check, Hold, KafkaAction, Reason, config_validation};
 use crate::api::{Condition, ShareGroupDLQ, conditions};
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::kafka::admin::{BrokerError, ConfigChange, Configs};
@@ -17,7 +17,7 @@ pub fn plan(
     kafka: &KafkaState,
     topic: &Check,
     hold: Option<&Hold>,
-) -> (Check, Vec<Action>) {
+) -> (Check, Vec<KafkaAction>) {
     let group = &object.spec.group_id;
     if let Some(kind) = kafka
         .cluster
@@ -63,7 +63,7 @@ pub fn plan(
     };
     (
         check,
-        vec![Action::AlterGroup {
+        vec![KafkaAction::AlterGroup {
             group: group.clone(),
             changes: diff,
             drift,
@@ -128,14 +128,14 @@ pub fn configs_to_track(
     object: &ShareGroupDLQ,
     kafka: &KafkaState,
     group: &Check,
-    actions: &[Action],
+    actions: &[KafkaAction],
 ) -> Option<Vec<String>> {
     if !group.is_true() {
         return None;
     }
     let configs = kafka.group_configs.as_ref().ok()?;
     let changes = actions.iter().filter_map(|action| match action {
-        Action::AlterGroup { changes, .. } => Some(changes),
+        KafkaAction::AlterGroup { changes, .. } => Some(changes),
         _ => None,
     });
     let reset: BTreeSet<_> = changes

@@ -1,7 +1,7 @@
 //! Dispatches topic planning to the configured provisioner: the Kafka admin API or Strimzi's Topic
 //! Operator.
 
-use super::{Action, Check, config_validation, strimzi_topic, topic};
+use super::{Check, KafkaAction, config_validation, strimzi_topic, topic};
 use crate::api::{Provisioner, ShareGroupDLQ};
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::kafka::admin::TopicLookup;
@@ -11,7 +11,7 @@ pub fn plan(
     object: &ShareGroupDLQ,
     observed: &ShareQueueObservation,
     kafka: &KafkaState,
-) -> (Check, Vec<Action>) {
+) -> (Check, Vec<KafkaAction>) {
     let blocker = topic::check_prefix(object, observed, kafka)
         .or_else(|| topic::check_not_a_source(object, kafka))
         .or_else(|| config_validation::check_topic_configs(object, kafka));

@@ -2,7 +2,7 @@
 //! the queue looks healthy, but brokers drop dead letters from each revert until the next
 //! reconcile.
 
-use super::{Action, Check, Checks, Reason};
+use super::{Check, Checks, KafkaAction, Reason};
 use crate::api::{Condition, Provisioner, ShareGroupDLQ, conditions};
 use crate::connect::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
@@ -58,14 +58,18 @@ impl Restores {
     }
 
     /// Records a completed action.
-    pub fn record(&mut self, action: &Action, now: i64) {
+    pub fn record(&mut self, action: &KafkaAction, now: i64) {
         match action {
-            Action::AlterTopic { changes, drift, .. } => self.topic.record(changes, *drift, now),
-            Action::ApplyKafkaTopic(desired) => {
+            KafkaAction::AlterTopic { changes, drift, .. } => {
+                self.topic.record(changes, *drift, now)
+            }
+            KafkaAction::ApplyKafkaTopic(desired) => {
                 self.topic
                     .record(&desired.config_changes, desired.drift, now)
             }
-            Action::AlterGroup { changes, drift, .. } => self.group.record(changes, *drift, now),
+            KafkaAction::AlterGroup { changes, drift, .. } => {
+                self.group.record(changes, *drift, now)
+            }
             _ => {}
         }
     }
@@ -218,15 +222,15 @@ mod tests {
     use crate::controllers::queue::common::plan::to_time;
     use crate::controllers::queue::share::plan::{Plan, fixtures, plan};
 
-    fn alter_topic(name: &str, drift: bool) -> Action {
-        Action::AlterTopic {
+    fn alter_topic(name: &str, drift: bool) -> KafkaAction {
+        KafkaAction::AlterTopic {
             topic: "dlq.orders".into(),
             changes: vec![ConfigChange::set(name, "true")],
             drift,
         }
     }
 
-    fn restored(action: &Action, minutes: &[i64]) -> Restores {
+    fn restored(action: &KafkaAction, minutes: &[i64]) -> Restores {
         let mut restores = Restores::default();
         minutes
             .iter()
@@ -297,7 +301,7 @@ mod tests {
         let changes = vec![ConfigChange::set(config::TOPIC_NAME, "dlq.orders")];
         let ready = ready_at(
             restored(
-                &Action::AlterGroup {
+                &KafkaAction::AlterGroup {
                     group: "orders".into(),
                     changes,
                     drift: true,
@@ -332,7 +336,7 @@ mod tests {
         );
         assert_eq!(plan.checks.ready().reason, Reason::ConfigReverted);
         assert!(
-            matches!(plan.actions[..], [Action::AlterTopic { .. }]),
+            matches!(plan.actions[..], [KafkaAction::AlterTopic { .. }]),
             "{:?}",
             plan.actions
         );

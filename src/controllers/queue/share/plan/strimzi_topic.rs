@@ -14,7 +14,7 @@ use super::topic::{
     in_sync, may_change, not_adopted, partitions, replication_factor_of, stale_configs,
     topic_missing, unreadable, unsupported_change, was_in_sync,
 };
-use super::{Action, Check, Reason, limits, losses};
+use super::{Check, KafkaAction, Reason, limits, losses};
 use crate::api::{CreatePolicy, ShareGroupDLQ, StrimziCluster, conditions};
 use crate::connect::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
 use crate::connect::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic, belongs_to, name_for};
@@ -37,7 +37,7 @@ pub fn plan(
     object: &ShareGroupDLQ,
     observed: &ShareQueueObservation,
     kafka: &KafkaState,
-) -> (Check, Vec<Action>) {
+) -> (Check, Vec<KafkaAction>) {
     let Some(cluster) = &object.spec.kafka.strimzi_cluster else {
         return (without_cluster(), vec![]);
     };
@@ -111,7 +111,7 @@ fn lookup_failed(error: &KafkaTopicError) -> Check {
 
 impl Planner<'_> {
     /// Plans for a topic that has no KafkaTopic.
-    fn plan_absent(&self) -> (Check, Vec<Action>) {
+    fn plan_absent(&self) -> (Check, Vec<KafkaAction>) {
         let name = &self.kafka.topic_name;
         let never_create = self.object.spec.topic.create == CreatePolicy::Never;
         let topic = match &self.kafka.topic {
@@ -168,7 +168,7 @@ impl Planner<'_> {
         Some(lookup_failed(error))
     }
 
-    fn plan_existing(&self, existing: &KafkaTopic) -> (Check, Vec<Action>) {
+    fn plan_existing(&self, existing: &KafkaTopic) -> (Check, Vec<KafkaAction>) {
         if existing.deleted_at.is_some() {
             return (
                 topic_operator::check_deleting(self.observed.now, existing),
@@ -272,7 +272,7 @@ impl Planner<'_> {
                 && (self.object.spec.topic.adopt || is_owned_topic()))
     }
 
-    fn write(&self, reason: Reason, desired: DesiredKafkaTopic) -> (Check, Vec<Action>) {
+    fn write(&self, reason: Reason, desired: DesiredKafkaTopic) -> (Check, Vec<KafkaAction>) {
         let message = format!(
             "KafkaTopic {} is being written for topic {}",
             desired.name, desired.topic
@@ -280,7 +280,7 @@ impl Planner<'_> {
         let actions = if self.observed.recent.topic_changed {
             vec![]
         } else {
-            vec![Action::ApplyKafkaTopic(Box::new(desired))]
+            vec![KafkaAction::ApplyKafkaTopic(Box::new(desired))]
         };
         (Check::progressing(reason, message), actions)
     }

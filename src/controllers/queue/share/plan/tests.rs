@@ -45,20 +45,20 @@ fn scenario(change: fn(&mut ShareGroupDLQ, &mut KafkaState)) -> Scenario {
     (object, observed(kafka))
 }
 
-fn action_names(actions: &[Action]) -> Vec<&'static str> {
-    let name = |action: &Action| match action {
-        Action::CreateTopic(_) => "create",
-        Action::GrowPartitions { .. } => "grow",
-        Action::AlterTopic { drift: false, .. } => "topic",
-        Action::AlterTopic { drift: true, .. } => "topic drift",
-        Action::AlterGroup { drift: false, .. } => "group",
-        Action::AlterGroup { drift: true, .. } => "group drift",
-        Action::DeleteTopic { .. } => "delete",
-        Action::ApplyKafkaTopic(desired) if desired.uid.is_none() => "create KafkaTopic",
-        Action::ApplyKafkaTopic(desired) if desired.drift => "KafkaTopic drift",
-        Action::ApplyKafkaTopic(_) => "KafkaTopic",
-        Action::DeleteKafkaTopic { .. } => "delete KafkaTopic",
-        Action::RecordOwnership { .. } => "own",
+fn action_names(actions: &[KafkaAction]) -> Vec<&'static str> {
+    let name = |action: &KafkaAction| match action {
+        KafkaAction::CreateTopic(_) => "create",
+        KafkaAction::GrowPartitions { .. } => "grow",
+        KafkaAction::AlterTopic { drift: false, .. } => "topic",
+        KafkaAction::AlterTopic { drift: true, .. } => "topic drift",
+        KafkaAction::AlterGroup { drift: false, .. } => "group",
+        KafkaAction::AlterGroup { drift: true, .. } => "group drift",
+        KafkaAction::DeleteTopic { .. } => "delete",
+        KafkaAction::ApplyKafkaTopic(desired) if desired.uid.is_none() => "create KafkaTopic",
+        KafkaAction::ApplyKafkaTopic(desired) if desired.drift => "KafkaTopic drift",
+        KafkaAction::ApplyKafkaTopic(_) => "KafkaTopic",
+        KafkaAction::DeleteKafkaTopic { .. } => "delete KafkaTopic",
+        KafkaAction::RecordOwnership { .. } => "own",
     };
     actions.iter().map(name).collect()
 }
@@ -233,7 +233,7 @@ fn group_is_configured_only_after_topic_is_ready() {
         let (object, observed) = scenario(row.change);
         let plan = plan(&object, &observed);
         let ready = status_of(&plan, conditions::TOPIC_READY) == Some(ConditionStatus::True);
-        let changes_group = plan.actions.iter().any(Action::concerns_group);
+        let changes_group = plan.actions.iter().any(KafkaAction::concerns_group);
         assert!(ready || !changes_group, "{}", row.name);
     }
 }
@@ -353,7 +353,7 @@ fn new_topic_matches_spec_and_is_dlq_enabled() {
         .config
         .insert("retention.ms".into(), "1000".into());
     let plan = plan(&object, &without_topic());
-    let [Action::CreateTopic(new)] = plan.actions.as_slice() else {
+    let [KafkaAction::CreateTopic(new)] = plan.actions.as_slice() else {
         panic!("{:?}", plan.actions)
     };
     let configs = [(config::DLQ_ENABLED, "true"), ("retention.ms", "1000")];
@@ -375,7 +375,7 @@ fn new_topic_fits_payloads_and_headers() {
         object.spec.copy_records = true;
         change(&mut object);
         let plan = plan(&object, &without_topic());
-        let [Action::CreateTopic(new)] = plan.actions.as_slice() else {
+        let [KafkaAction::CreateTopic(new)] = plan.actions.as_slice() else {
             panic!("{:?}", plan.actions)
         };
         new.configs.get(config::MAX_MESSAGE).cloned()
@@ -399,8 +399,8 @@ fn new_topic_fits_payloads_and_headers() {
 fn ownership_is_recorded_once() {
     let recorded = |change: fn(&mut ShareGroupDLQ, &mut KafkaState)| {
         let (object, observed) = scenario(change);
-        let recorded = |action: Action| match action {
-            Action::RecordOwnership { adopted, .. } => Some(adopted),
+        let recorded = |action: KafkaAction| match action {
+            KafkaAction::RecordOwnership { adopted, .. } => Some(adopted),
             other => panic!("{other:?}"),
         };
         plan(&object, &observed)
@@ -493,7 +493,7 @@ fn only_object_with_priority_changes_shared_topic() {
         panic!("expected Kafka to be reachable")
     };
     disable_dlq(kafka);
-    let [Action::AlterTopic { changes, .. }] = &plan(&object, &observed).actions[..] else {
+    let [KafkaAction::AlterTopic { changes, .. }] = &plan(&object, &observed).actions[..] else {
         panic!("expected one AlterTopic")
     };
     assert_eq!(
@@ -572,7 +572,7 @@ fn removed_group_configs_are_reset() {
     });
     let first = plan(&object, &observed);
     let [
-        Action::AlterGroup {
+        KafkaAction::AlterGroup {
             changes,
             drift: false,
             ..
@@ -720,17 +720,17 @@ fn failed_action_updates_matching_condition() {
             message: "m".into(),
         },
     };
-    let alter = Action::AlterGroup {
+    let alter = KafkaAction::AlterGroup {
         group: "orders".into(),
         changes: vec![],
         drift: false,
     };
-    let create = Action::GrowPartitions {
+    let create = KafkaAction::GrowPartitions {
         topic: "dlq.orders".into(),
         count: 3,
     };
     let checks = plan(&object(), &in_sync()).checks;
-    let after = |action: &Action, error: &AdminError| {
+    let after = |action: &KafkaAction, error: &AdminError| {
         checks.clone().after_failure(action, &error.clone().into())
     };
     assert_eq!(
@@ -921,7 +921,7 @@ fn removed_topic_config_is_reset_if_topic_is_owned() {
     let changes = vec![ConfigChange::delete("retention.ms")];
     assert_eq!(
         first.actions.first(),
-        Some(&Action::AlterTopic {
+        Some(&KafkaAction::AlterTopic {
             topic: "dlq.orders".into(),
             changes,
             drift: false

@@ -2,7 +2,7 @@
 //! changes.
 
 use super::config_values::{self, changes, format_changes};
-use super::{Action, Check, Hold, Reason, StatusUpdate, limits, losses, reverts, topic_name};
+use super::{Check, Hold, KafkaAction, Reason, StatusUpdate, limits, losses, reverts, topic_name};
 use crate::api::{CreatePolicy, Provisioner, ShareGroupDLQ, TopicOrigin, TopicStatus, conditions};
 use crate::connect::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::common::observe::snapshot::Ownership;
@@ -79,7 +79,7 @@ pub fn plan_missing(
     object: &ShareGroupDLQ,
     observed: &ShareQueueObservation,
     kafka: &KafkaState,
-) -> (Check, Vec<Action>) {
+) -> (Check, Vec<KafkaAction>) {
     let name = &kafka.topic_name;
     if object.spec.topic.create == CreatePolicy::Never {
         return (topic_missing(name), vec![]);
@@ -88,7 +88,7 @@ pub fn plan_missing(
         return (blocker, vec![]);
     }
     let check = Check::progressing(Reason::Creating, format!("topic {name} is being created"));
-    let create = Action::CreateTopic(new_topic(object, kafka));
+    let create = KafkaAction::CreateTopic(new_topic(object, kafka));
     (
         check,
         if observed.recent.topic_changed {
@@ -225,7 +225,7 @@ pub fn plan_existing(
     observed: &ShareQueueObservation,
     kafka: &KafkaState,
     topic: &Topic,
-) -> (Check, Vec<Action>) {
+) -> (Check, Vec<KafkaAction>) {
     let Some(Ok(configs)) = &kafka.topic_configs else {
         return (unreadable(&topic.name), vec![]);
     };
@@ -256,13 +256,13 @@ pub fn plan_existing(
         return (unusable, vec![]);
     }
     let mut actions = vec![];
-    actions.extend(growth.map(|count| Action::GrowPartitions {
+    actions.extend(growth.map(|count| KafkaAction::GrowPartitions {
         topic: topic.name.clone(),
         count,
     }));
     if !diff.is_empty() {
         let drift = was_in_sync(object, observed, conditions::TOPIC_READY);
-        actions.push(Action::AlterTopic {
+        actions.push(KafkaAction::AlterTopic {
             topic: topic.name.clone(),
             changes: diff,
             drift,
@@ -426,16 +426,16 @@ pub fn in_sync(
 }
 
 /// Describes the deviation from the spec that a topic action would fix.
-pub fn deviation(action: &Action) -> Option<String> {
+pub fn deviation(action: &KafkaAction) -> Option<String> {
     match action {
-        Action::CreateTopic(topic) => Some(format!("topic {} does not exist", topic.name)),
-        Action::GrowPartitions { topic, count } => {
+        KafkaAction::CreateTopic(topic) => Some(format!("topic {} does not exist", topic.name)),
+        KafkaAction::GrowPartitions { topic, count } => {
             Some(format!("topic {topic} has fewer than {count} partitions"))
         }
-        Action::AlterTopic { topic, changes, .. } => {
+        KafkaAction::AlterTopic { topic, changes, .. } => {
             Some(format!("topic {topic} lacks {}", format_changes(changes)))
         }
-        Action::ApplyKafkaTopic(desired) => Some(format!(
+        KafkaAction::ApplyKafkaTopic(desired) => Some(format!(
             "KafkaTopic {} does not match the spec",
             desired.name
         )),
@@ -558,7 +558,7 @@ pub fn record_ownership(
     object: &ShareGroupDLQ,
     observed: &ShareQueueObservation,
     kafka: &KafkaState,
-) -> Option<Action> {
+) -> Option<KafkaAction> {
     if kafka.ownership != Ownership::NotRecorded {
         return None;
     }
@@ -568,7 +568,7 @@ pub fn record_ownership(
         origin => origin == TopicOrigin::Adopted,
     };
     let is_same_ledger = super::accepted_ledger(object, &kafka.state()) == kafka.cluster.ledger;
-    is_same_ledger.then(|| Action::RecordOwnership {
+    is_same_ledger.then(|| KafkaAction::RecordOwnership {
         topic: topic.name.clone(),
         id: topic.id,
         adopted,

@@ -6,9 +6,9 @@ use crate::controllers::queue::share::observe::snapshot::TopicUsers;
 use crate::controllers::queue::share::plan::{self, fixtures};
 use std::sync::Arc;
 
-type Change = fn(&mut ShareGroupDLQ, &mut ShareQueueObservation);
+type FixtureChange = fn(&mut ShareGroupDLQ, &mut ShareQueueObservation);
 
-fn describe_step(change: Change) -> String {
+fn describe_step(change: FixtureChange) -> String {
     let mut object = fixtures::object();
     let status = object.status.get_or_insert_default();
     status.broker = Some(BrokerStatus {
@@ -28,12 +28,12 @@ fn describe_step(change: Change) -> String {
     match next_step(&object, &observed) {
         DeletionStep::Blocked(check) => format!("wait: {}", check.message),
         DeletionStep::Proceed { actions, kept } => {
-            let name = |action: &Action| match action {
-                Action::AlterGroup { changes, .. } => {
+            let name = |action: &KafkaAction| match action {
+                KafkaAction::AlterGroup { changes, .. } => {
                     format!("reset {}, ", plan::format_changes(changes))
                 }
-                Action::DeleteTopic { topic, .. } => format!("delete {topic}, "),
-                Action::DeleteKafkaTopic { name, .. } => format!("delete KafkaTopic {name}, "),
+                KafkaAction::DeleteTopic { topic, .. } => format!("delete {topic}, "),
+                KafkaAction::DeleteKafkaTopic { name, .. } => format!("delete KafkaTopic {name}, "),
                 other => panic!("{other:?}"),
             };
             format!(
@@ -74,7 +74,7 @@ const RESET: &str = "reset errors.deadletterqueue.copy.record.enable (default), 
 
 /// Each case has a name, a change to the fixture and the expected step, in which "reset, " stands
 /// for [`RESET`].
-const CASES: [(&str, Change, &str); 19] = [
+const CASES: [(&str, FixtureChange, &str); 19] = [
     ("created", |_, _| {}, "reset, delete dlq.orders, "),
     (
         "topic already deleted",
@@ -278,7 +278,7 @@ fn deletes_only_owned_unshared_resources() {
 
 #[test]
 fn object_that_never_held_group_removes_nothing() {
-    let lost_conflict: Change = |object, _| {
+    let lost_conflict: FixtureChange = |object, _| {
         let all = &mut object.status.get_or_insert_default().conditions;
         let now = crate::api::Time(Default::default());
         conditions::set(
@@ -291,7 +291,7 @@ fn object_that_never_held_group_removes_nothing() {
             &now,
         );
     };
-    let never_reconciled: Change =
+    let never_reconciled: FixtureChange =
         |object, observed| (object.status, kafka(observed).ownership) = (None, Ownership::Created);
     for change in [lost_conflict, never_reconciled] {
         assert_eq!(
@@ -322,7 +322,7 @@ fn replacement_advice_warns_about_delete_policy() {
 
 #[test]
 fn blocked_deletion_reports_cause_and_remedy() {
-    let rows: [(&str, Change, &str); 7] = [
+    let rows: [(&str, FixtureChange, &str); 7] = [
         (
             "a replacement object",
             |_, observed| {

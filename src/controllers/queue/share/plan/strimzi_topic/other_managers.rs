@@ -4,24 +4,24 @@
 use crate::connect::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic};
 use crate::controllers::queue::share::observe::snapshot::KafkaState;
 use crate::controllers::queue::share::plan::topic::{deviation, enables_dlq};
-use crate::controllers::queue::share::plan::{Action, Check, Reason, format_changes};
+use crate::controllers::queue::share::plan::{Check, KafkaAction, Reason, format_changes};
 
 /// Drops direct changes to a topic that the Topic Operator manages, because it would revert them.
 pub fn unless_managed(
     kafka: &KafkaState,
-    (check, actions): (Check, Vec<Action>),
-) -> (Check, Vec<Action>) {
+    (check, actions): (Check, Vec<KafkaAction>),
+) -> (Check, Vec<KafkaAction>) {
     match &kafka.managed_by {
         Some(kafka_topic) if !actions.is_empty() => (managed(kafka_topic, &actions), vec![]),
         _ => (check, actions),
     }
 }
 
-fn managed(kafka_topic: &KafkaTopic, actions: &[Action]) -> Check {
-    let needs_dlq_enable = |action: &Action| matches!(action, Action::AlterTopic { changes, .. } if changes.iter().any(enables_dlq));
+fn managed(kafka_topic: &KafkaTopic, actions: &[KafkaAction]) -> Check {
+    let needs_dlq_enable = |action: &KafkaAction| matches!(action, KafkaAction::AlterTopic { changes, .. } if changes.iter().any(enables_dlq));
     let needed = actions.iter().filter_map(|action| match action {
-        Action::GrowPartitions { count, .. } => Some(format!("{count} in spec.partitions")),
-        Action::AlterTopic { changes, .. } => {
+        KafkaAction::GrowPartitions { count, .. } => Some(format!("{count} in spec.partitions")),
+        KafkaAction::AlterTopic { changes, .. } => {
             Some(format!("{} in spec.config", format_changes(changes)))
         }
         _ => None,

@@ -473,10 +473,10 @@ pub(super) const ROWS: &[Row] = &[
 fn topic_is_never_changed_through_admin_api() {
     for row in ROWS {
         let (object, observed) = scenario(row.change);
-        let by_admin = |action: &Action| {
+        let by_admin = |action: &KafkaAction| {
             !matches!(
                 action,
-                Action::ApplyKafkaTopic(_) | Action::AlterGroup { .. }
+                KafkaAction::ApplyKafkaTopic(_) | KafkaAction::AlterGroup { .. }
             )
         };
         assert!(
@@ -576,7 +576,7 @@ fn kafka_topic_matches_spec_and_keeps_overrides() {
             .actions
             .as_slice()
         {
-            [Action::ApplyKafkaTopic(desired)] => (**desired).clone(),
+            [KafkaAction::ApplyKafkaTopic(desired)] => (**desired).clone(),
             other => panic!("{other:?}"),
         };
     let first = declared(&object, &observed);
