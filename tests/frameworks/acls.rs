@@ -1,7 +1,7 @@
 //! The ACLs that docs/how-to/connections.md lists for a ConsumerGroupDLQ are sufficient.
 
 use super::handmade::{RETRY_TOPICS, commit, fail_records, start_consumer};
-use super::{counts, run_query};
+use super::{ReplayTotals, counts, run_query};
 use crate::support::GroupScenario;
 use crate::support::acls::{connection, documented_acls, start_with_authorizer};
 use redrive::api::dlq_query::MessagesQuestion;
@@ -44,7 +44,14 @@ async fn documented_acls_suffice_for_a_replay() {
         3
     );
     let status = scenario.replay("all", json!({}), "AllSettled").await;
-    assert_eq!(counts(&status), (3, 3, 0));
+    assert_eq!(
+        counts(&status),
+        ReplayTotals {
+            sent: 3,
+            settled: 3,
+            returned: 0
+        }
+    );
     assert_eq!(
         status.preview.and_then(|preview| preview.settlement),
         Some(SettlementStrength::Confirmed)

@@ -4,7 +4,7 @@ use super::handmade::{
     RECOVERER, RETRY_TOPICS, commit, fail_records, replayed, spring_dead_letter, start_consumer,
     write_dead_letters,
 };
-use super::{assert_blockers, counts, problem, run_query};
+use super::{ReplayTotals, assert_blockers, counts, problem, run_query};
 use crate::support::{GroupScenario, until};
 use redrive::api::SettlementStrength;
 use redrive::api::dlq_query::{Content, MessagesQuestion};
@@ -176,7 +176,14 @@ async fn aborted_dead_letters_and_those_of_another_group_are_no_messages() {
     let status = scenario
         .replay("both", json!({"allowOtherReaders": [other]}), "AllSettled")
         .await;
-    assert_eq!(counts(&status), (2, 2, 0));
+    assert_eq!(
+        counts(&status),
+        ReplayTotals {
+            sent: 2,
+            settled: 2,
+            returned: 0
+        }
+    );
     let values: Vec<_> = replayed(&scenario)
         .await
         .into_iter()

@@ -1,7 +1,7 @@
 //! A Kafka Connect sink, with and without context headers.
 
 use super::incident::{FAILED, FAST_COMMITS, Incident, fast_queue};
-use super::{assert_blockers, counts, problem};
+use super::{ReplayTotals, assert_blockers, counts, problem};
 use crate::support::GroupScenario;
 use redrive::api::SettlementStrength::NoFailureSeen;
 use serde_json::json;
@@ -58,7 +58,14 @@ async fn without_context_headers_needs_a_target() {
     incident.stop_canary(target.clone()).await;
     incident.application.fix();
     let status = scenario.replay("after-fix", target, "AllSettled").await;
-    assert_eq!(counts(&status), (FAILED as i64, FAILED as i64, 0));
+    assert_eq!(
+        counts(&status),
+        ReplayTotals {
+            sent: FAILED as i64,
+            settled: FAILED as i64,
+            returned: 0
+        }
+    );
     assert_eq!(
         status.preview.and_then(|preview| preview.settlement),
         Some(NoFailureSeen)

@@ -1,8 +1,8 @@
 //! A format that has no preset.
 
-use super::counts;
 use super::handmade::{commit, replayed, start_consumer, write_dead_letters};
 use super::incident::fast_queue;
+use super::{ReplayTotals, counts};
 use crate::support::{GroupScenario, base64};
 use redrive::api::SettlementStrength;
 use serde_json::json;
@@ -55,7 +55,14 @@ async fn mapping_locates_filters_and_strips() {
     scenario.apply_queue(queue).await;
     scenario.until_open(2).await;
     let status = scenario.replay("all", json!({}), "AllSettled").await;
-    assert_eq!(counts(&status), (2, 2, 0));
+    assert_eq!(
+        counts(&status),
+        ReplayTotals {
+            sent: 2,
+            settled: 2,
+            returned: 0
+        }
+    );
     let preview = status.preview.expect("a preview");
     assert_eq!(preview.settlement, Some(SettlementStrength::NoFailureSeen));
     assert_eq!(preview.sample[0].message, "Billing.NoIban");

@@ -1,7 +1,7 @@
 //! The incident that every framework goes through: orders fail, a canary stops, the bug is fixed,
 //! and the rest is replayed.
 
-use super::{assert_blockers, counts};
+use super::{ReplayTotals, assert_blockers, counts};
 use crate::support::frameworks::JavaApplication;
 use crate::support::{Cluster, ConsumedRecord, GroupScenario, base64, until};
 use redrive::api::{Preview, SettlementStrength};
@@ -90,7 +90,14 @@ impl Incident {
             .scenario
             .replay("after-fix", json!({}), "AllSettled")
             .await;
-        assert_eq!(counts(&status), (FAILED as i64, FAILED as i64, 0));
+        assert_eq!(
+            counts(&status),
+            ReplayTotals {
+                sent: FAILED as i64,
+                settled: FAILED as i64,
+                returned: 0
+            }
+        );
         self.assert_resolved(1 + FAILED).await;
         preview
     }
@@ -131,7 +138,14 @@ impl Incident {
             .scenario
             .replay("before-fix", spec, "MessagesReturned")
             .await;
-        assert_eq!(counts(&status), (1, 0, 1));
+        assert_eq!(
+            counts(&status),
+            ReplayTotals {
+                sent: 1,
+                settled: 0,
+                returned: 1
+            }
+        );
         self.scenario.until_committed().await;
         self.scenario.until_open(FAILED).await;
     }

@@ -69,8 +69,18 @@ fn assert_blockers(preview: &Preview, expected: &[&str]) {
     assert_eq!(blocking, expected, "{:?}", preview.problems);
 }
 
-/// Returns how many messages were sent, settled and returned.
-fn counts(status: &DLQReplayStatus) -> (i64, i64, i64) {
+#[derive(Debug, PartialEq)]
+struct ReplayTotals {
+    sent: i64,
+    settled: i64,
+    returned: i64,
+}
+
+fn counts(status: &DLQReplayStatus) -> ReplayTotals {
     let progress = status.progress.clone().unwrap_or_default();
-    (progress.sent, progress.settled, progress.returned)
+    ReplayTotals {
+        sent: progress.sent,
+        settled: progress.settled,
+        returned: progress.returned,
+    }
 }

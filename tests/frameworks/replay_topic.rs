@@ -1,7 +1,7 @@
 //! Two applications read a topic, and one fails. A replay reaches only that one.
 
-use super::counts;
 use super::incident::{FAILED, FAST_COMMITS, Incident, ORDERS, fast_queue};
+use super::{ReplayTotals, counts};
 use crate::plugin::user::{User, assert_contains};
 use crate::support::frameworks::JavaApplication;
 use crate::support::{GroupScenario, until};
@@ -152,7 +152,11 @@ async fn connect_sink_gets_the_original_topic_name() {
                 .replay("before-fix", json!({}), "MessagesReturned")
                 .await
         ),
-        (1, 0, 1)
+        ReplayTotals {
+            sent: 1,
+            settled: 0,
+            returned: 1
+        }
     );
     scenario.until_open(FAILED).await;
     let committed = || {

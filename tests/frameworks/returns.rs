@@ -1,8 +1,8 @@
 //! A replayed message that fails again stops the replay and stays open, wherever its dead letter
 //! lands and whatever that lacks.
 
-use super::counts;
 use super::incident::{FAILED, Incident, ORDERS};
+use super::{ReplayTotals, counts};
 use crate::plugin::user::{User, assert_contains, suggested_command};
 use crate::support::frameworks::JavaApplication;
 use crate::support::{GroupScenario, message, until};
@@ -43,7 +43,14 @@ async fn routed_failure_is_open_in_exactly_one_queue() {
     let status = scenario
         .replay("undeclared", json!({}), "MessagesReturned")
         .await;
-    assert_eq!(counts(&status), (1, 0, 1));
+    assert_eq!(
+        counts(&status),
+        ReplayTotals {
+            sent: 1,
+            settled: 0,
+            returned: 1
+        }
+    );
     let returned = &status.returned[0];
     assert_eq!(
         (
@@ -189,7 +196,11 @@ async fn failure_of_a_renamed_group_stays_open() {
     let spec = json!({"target": {"topic": name, "groupId": group}, "allowOtherReaders": ["*"]});
     assert_eq!(
         counts(&scenario.replay("try", spec, "MessagesReturned").await),
-        (1, 0, 1)
+        ReplayTotals {
+            sent: 1,
+            settled: 0,
+            returned: 1
+        }
     );
     scenario.until_open(FAILED).await;
     application.fix();
@@ -241,7 +252,14 @@ async fn failure_that_cannot_be_matched_leaves_the_step_unconfirmed() {
             "Unconfirmed",
         )
         .await;
-    assert_eq!(counts(&status), (1, 0, 0));
+    assert_eq!(
+        counts(&status),
+        ReplayTotals {
+            sent: 1,
+            settled: 0,
+            returned: 0
+        }
+    );
     assert_contains(
         &message(&status),
         &["a new record in fw-envelope-dlt may be the failure"],

@@ -79,21 +79,34 @@ pub async fn shorten_waits(user: &User, queue: &str) {
     .await;
 }
 
-async fn start(name: &str, shapes: &[&str]) -> (Scenario, Service, User, String) {
+struct ShapeScenario {
+    scenario: Scenario,
+    service: Service,
+    user: User,
+    /// The flags for `create`.
+    flags: String,
+}
+
+async fn start(name: &str, shapes: &[&str]) -> ShapeScenario {
     let kafka = Kafka::shared().await;
     let (scenario, service) =
         tokio::join!(Scenario::start(name), Service::start(kafka, name, shapes));
-    (
+    ShapeScenario {
         scenario,
         service,
-        User::in_namespace(name).await,
-        format!("--bootstrap-server {} --yes", kafka.direct()),
-    )
+        user: User::in_namespace(name).await,
+        flags: format!("--bootstrap-server {} --yes", kafka.direct()),
+    }
 }
 
 #[tokio::test]
 async fn listed_shapes_are_replayed_or_refused_with_the_cause() {
-    let (_scenario, service, _, flags) = start("shape", &[]).await;
+    let ShapeScenario {
+        scenario: _scenario,
+        service,
+        flags,
+        ..
+    } = start("shape", &[]).await;
     let resolve = async |shape: String| {
         let (user, name) = (User::in_namespace("shape").await, service.name(&shape));
         let create = format!("create {name} --dead-letter-topic {name}.dlq {flags}");
@@ -131,7 +144,12 @@ async fn listed_shapes_are_replayed_or_refused_with_the_cause() {
 
 #[tokio::test]
 async fn envelope_without_position_is_found_by_name_and_its_return_is_seen() {
-    let (_scenario, service, user, flags) = start("usual", &["faust"]).await;
+    let ShapeScenario {
+        scenario: _scenario,
+        service,
+        user,
+        flags,
+    } = start("usual", &["faust"]).await;
     let name = service.name("faust");
     let created = user.run(&format!("create {name} {flags}"), 0).await;
     assert_contains(
@@ -166,7 +184,12 @@ async fn envelope_without_position_is_found_by_name_and_its_return_is_seen() {
 
 #[tokio::test]
 async fn envelope_stands_in_for_an_expired_original() {
-    let (scenario, service, user, flags) = start("expired", &["devkit"]).await;
+    let ShapeScenario {
+        scenario,
+        service,
+        user,
+        flags,
+    } = start("expired", &["devkit"]).await;
     let name = service.name("devkit");
     user.run(&format!("create {name} {flags}"), 0).await;
     shorten_waits(&user, &name).await;
@@ -195,7 +218,12 @@ async fn envelope_stands_in_for_an_expired_original() {
 #[tokio::test]
 async fn envelope_is_mapped_by_its_names_if_all_originals_have_expired() {
     let shapes = ["sarama-envelope", "franz-envelope"];
-    let (scenario, service, user, flags) = start("unverified", &shapes).await;
+    let ShapeScenario {
+        scenario,
+        service,
+        user,
+        flags,
+    } = start("unverified", &shapes).await;
     for shape in shapes {
         let name = service.name(shape);
         for partition in 0..2 {

@@ -3,7 +3,7 @@
 use super::incident::{
     EXCEPTION_CLASS, EXCEPTION_TEXT, FAILED, Incident, ORDERS, fast_queue, order, order_record,
 };
-use super::{counts, run_query};
+use super::{ReplayTotals, counts, run_query};
 use crate::plugin::user::User;
 use crate::support::{GroupScenario, Kafka, KafkaOptions, KafkaVersion, Operator, message, until};
 use redrive::api::SettlementStrength::{Confirmed, NoFailureSeen};
@@ -99,13 +99,25 @@ async fn retry_topics_settle_only_after_the_last_hop() {
         "{}",
         message(&status)
     );
-    assert_eq!(counts(&status), (1, 0, 0));
+    assert_eq!(
+        counts(&status),
+        ReplayTotals {
+            sent: 1,
+            settled: 0,
+            returned: 0
+        }
+    );
     application.fix();
     application.release_retries();
     scenario
         .base
         .until_replay("held", "the retry to settle", |status| {
-            counts(status) == (1, 1, 0)
+            counts(status)
+                == ReplayTotals {
+                    sent: 1,
+                    settled: 1,
+                    returned: 0,
+                }
         })
         .await;
 
@@ -246,7 +258,11 @@ async fn rewound_messages_are_not_sent_again() {
     let _successor = Operator::start(name, &[]).await;
     assert_eq!(
         counts(&scenario.replay("others", json!({}), "AllSettled").await),
-        (2, 2, 0)
+        ReplayTotals {
+            sent: 2,
+            settled: 2,
+            returned: 0
+        }
     );
     assert_eq!(
         application.processed(),
@@ -300,7 +316,11 @@ async fn queries_edit_dismissal_and_automatic_replay() {
         json!({"selection": {"where": [".id == 1"]}, "edit": {"rules": [r#".iban = "CH00""#]}});
     assert_eq!(
         counts(&scenario.replay("edit", edit, "AllSettled").await),
-        (1, 1, 0)
+        ReplayTotals {
+            sent: 1,
+            settled: 1,
+            returned: 0
+        }
     );
     scenario
         .replay(

@@ -1,8 +1,8 @@
 //! A replayed message that hangs or kills the application produces neither a commit nor a dead
 //! letter.
 
-use super::counts;
 use super::handmade::{RECOVERER, fail_records, replayed, until_joined};
+use super::{ReplayTotals, counts};
 use crate::support::{GroupScenario, message};
 use serde_json::json;
 
@@ -31,7 +31,14 @@ async fn replay_stops_when_the_offset_stays_at_a_message() {
             "NoneSettled",
         )
         .await;
-    assert_eq!(counts(&status), (1, 0, 0));
+    assert_eq!(
+        counts(&status),
+        ReplayTotals {
+            sent: 1,
+            settled: 0,
+            returned: 0
+        }
+    );
     assert_eq!(replayed(&scenario).await.len(), 1);
 }
 
@@ -55,7 +62,14 @@ async fn replay_stops_when_the_members_leave() {
     let (reason, status) = scenario.base.until_finished("left").await;
     assert_eq!(
         (reason.as_str(), counts(&status)),
-        ("Unsettled", (1, 0, 0)),
+        (
+            "Unsettled",
+            ReplayTotals {
+                sent: 1,
+                settled: 0,
+                returned: 0
+            }
+        ),
         "{}",
         message(&status)
     );

@@ -133,10 +133,10 @@ impl World {
             .unwrap_or_default()
         };
         let matches =
-            |(reason, message): &(String, String)| reason == expected && message.contains(phrase);
+            |ready: &ReadyReport| ready.reason == expected && ready.message.contains(phrase);
         until(&format!("{name}: {expected}, {phrase}"), get, matches)
             .await
-            .1
+            .message
     }
 
     /// Returns a `spec.kafka` that gets OAuth tokens from this path of the token server.
@@ -166,9 +166,18 @@ impl World {
     }
 }
 
-fn ready(dlq: &ShareGroupDLQ) -> Option<(String, String)> {
+#[derive(Debug, Default)]
+struct ReadyReport {
+    reason: String,
+    message: String,
+}
+
+fn ready(dlq: &ShareGroupDLQ) -> Option<ReadyReport> {
     let ready = conditions::find(&dlq.status.as_ref()?.conditions, "Ready")?;
-    Some((ready.reason.clone(), ready.message.clone()))
+    Some(ReadyReport {
+        reason: ready.reason.clone(),
+        message: ready.message.clone(),
+    })
 }
 
 /// Sets the value at each JSON pointer. A null removes the field.
@@ -480,7 +489,7 @@ async fn strimzi_cluster_and_binding_supply_the_connection() {
                 .expect("the ShareGroupDLQ"),
         )
         .unwrap_or_default()
-        .1
+        .message
     };
     until("the missing CA Secret to be reported", get, |message| {
         message.contains("no Secret our-cluster-ca-cert")
@@ -510,10 +519,10 @@ async fn strimzi_cluster_and_binding_supply_the_connection() {
         .apply("bound", &json!({"bindingSecret": {"name": "bound"}}))
         .await;
     world.until_ready_is("bound", "Ready").await;
-    let (certificates, key) = &world.secured.client;
+    let client = &world.secured.client;
     let mutual = json!({
         "type": "kafka", "bootstrapServers": world.secured.address("MUTUAL"), "securityProtocol": "SSL",
-        "ssl.truststore.crt": world.secured.ca, "ssl.keystore.crt": certificates, "ssl.keystore.key": key,
+        "ssl.truststore.crt": world.secured.ca, "ssl.keystore.crt": client.certificate, "ssl.keystore.key": client.key,
     });
     world.put_strings("bound-mutual", mutual).await;
     world

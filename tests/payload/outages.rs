@@ -4,6 +4,7 @@ use super::gateway::{Gateway, PASSWORD, PRIVATE_BODY, TOKEN, USERNAME};
 use super::{RegistryScenario, with_key};
 use crate::plugin::user::assert_contains;
 use crate::support::registry::{Framing, Registry, Schema, order};
+use crate::support::secured::CertificateAndKey;
 use crate::support::tokens::{CLIENT_ID, CLIENT_SECRET, TokenServer};
 use crate::support::{accept, free_port, until};
 use base64::Engine;
@@ -249,7 +250,7 @@ async fn contexts_rate_limits_hidden_subjects_and_other_logins() {
         json!({"stringData": {"user.crt": certificate, "user.key": key}}),
     )
     .await;
-    let tokens = TokenServer::start(&(certificate, key)).await;
+    let tokens = TokenServer::start(&CertificateAndKey { certificate, key }).await;
     let mut spec = mutual.spec("oauth");
     let registry = &mut spec["schemaRegistry"];
     registry["caSecret"] = json!({"name": "mutual-ca"});

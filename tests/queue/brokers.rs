@@ -26,7 +26,7 @@ async fn low_share_version_blocks_until_upgrade() {
     let object = world.reaches("version", "ShareVersionTooLow").await;
     assert!(
         ready(&object)
-            .is_some_and(|(_, message)| message.contains("upgrade --feature share.version=2"))
+            .is_some_and(|ready| ready.message.contains("upgrade --feature share.version=2"))
     );
     assert_eq!(clients.topic("dlq.version").await, None);
 
@@ -37,7 +37,7 @@ async fn low_share_version_blocks_until_upgrade() {
         )
         .await;
     let object = world.reaches("version", "Ready").await;
-    assert!(condition(&object, conditions::SUPPORTED).is_some_and(|(status, ..)| status == "True"));
+    assert!(condition(&object, conditions::SUPPORTED).is_some_and(|found| found.status == "True"));
 }
 
 #[tokio::test]
@@ -57,8 +57,7 @@ async fn broker_prefix_and_auto_create_are_followed() {
         .await;
     let object = world.reaches("letters", "PrefixMismatch").await;
     assert!(
-        ready(&object)
-            .is_some_and(|(_, message)| message.contains(r#"does not begin with "dlq.""#))
+        ready(&object).is_some_and(|ready| ready.message.contains(r#"does not begin with "dlq.""#))
     );
 
     clients.configure("BROKER", "", PREFIX, Some("dead.")).await;
@@ -103,7 +102,7 @@ async fn required_prefix_applies_without_broker_prefix() {
     // The first reconcile may still see the broker's old setting.
     let names_flag = |object: &ShareGroupDLQ| {
         ready(object)
-            .is_some_and(|(_, message)| message.contains("the operator's --required-prefix"))
+            .is_some_and(|ready| ready.message.contains("the operator's --required-prefix"))
     };
     until(
         "the operator's own prefix",
@@ -146,10 +145,10 @@ async fn kafka_outage_emits_one_event_and_recovers() {
     kafka.kill(0);
     let object = world.reaches("away", "KafkaUnreachable").await;
     assert!(
-        condition(&object, conditions::RECONCILING).is_some_and(|(status, ..)| status == "True")
+        condition(&object, conditions::RECONCILING).is_some_and(|found| found.status == "True")
     );
     assert!(
-        condition(&object, conditions::TOPIC_READY).is_some_and(|(status, ..)| status == "Unknown")
+        condition(&object, conditions::TOPIC_READY).is_some_and(|found| found.status == "Unknown")
     );
     let topic = |object: &ShareGroupDLQ| object.status.clone().and_then(|status| status.topic);
     assert_eq!(

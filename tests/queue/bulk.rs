@@ -35,7 +35,7 @@ async fn unready(world: &World) -> Vec<String> {
     let mut unready = Vec::new();
     for object in &objects {
         let ready = ready(object);
-        if ready.as_ref().is_none_or(|(reason, _)| reason != "Ready") {
+        if ready.as_ref().is_none_or(|ready| ready.reason != "Ready") {
             unready.push(format!("{:?}: {ready:?}", object.metadata.name));
         }
     }
@@ -143,7 +143,7 @@ async fn assert_cached_secret_survives_api_errors(
     world.apply("bulk-new", "", spec).await;
     let object = world.reaches("bulk-new", "ApiServerUnavailable").await;
     assert!(
-        ready(&object).is_some_and(|(_, message)| message.contains("Secret new")),
+        ready(&object).is_some_and(|ready| ready.message.contains("Secret new")),
         "{object:?}"
     );
     gate.fail_reads(None);

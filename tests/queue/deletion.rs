@@ -1,6 +1,8 @@
 //! What happens to the topic and the group when a ShareGroupDLQ is deleted.
 
-use super::world::{DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition, ready, spare_broker};
+use super::world::{
+    ConditionReport, DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition, ready, spare_broker,
+};
 use crate::support::{ApiGate, Cluster, Kafka, KafkaOptions, Operator, Scenario, accept, until};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::Api;
@@ -46,9 +48,9 @@ impl World {
     }
 
     async fn until_blocked(&self, name: &str, phrase: &str) {
-        let is_blocked = |ready: &Option<(String, String)>| {
-            ready.as_ref().is_some_and(|(reason, message)| {
-                reason == "DeletionBlocked" && message.contains(phrase)
+        let is_blocked = |ready: &Option<ConditionReport>| {
+            ready.as_ref().is_some_and(|ready| {
+                ready.reason == "DeletionBlocked" && ready.message.contains(phrase)
             })
         };
         until(
@@ -368,8 +370,8 @@ async fn deletion_waits_for_running_replay() {
         .await
         .expect("the delete succeeds");
     let is_blocked = |dlq: &redrive::api::ShareGroupDLQ| {
-        condition(dlq, conditions::DEGRADED).is_some_and(|(_, reason, message)| {
-            reason == "DeletionBlocked" && message.contains("DLQReplay slow")
+        condition(dlq, conditions::DEGRADED).is_some_and(|degraded| {
+            degraded.reason == "DeletionBlocked" && degraded.message.contains("DLQReplay slow")
         })
     };
     until(

@@ -93,7 +93,7 @@ async fn repeatedly_reverted_config_is_not_ready() {
     until("the Event", revert_and_check, |events| !events.is_empty()).await;
     revert().await;
     let object = world.reaches("flapping", "ConfigReverted").await;
-    assert!(ready(&object).is_some_and(|(_, message)| message.contains(TOPIC_NAME)));
+    assert!(ready(&object).is_some_and(|ready| ready.message.contains(TOPIC_NAME)));
 }
 
 #[tokio::test]
@@ -158,7 +158,7 @@ async fn older_object_wins_conflict_until_deleted() {
     let second = world.reaches("second", "ResourceConflict").await;
     assert!(
         ready(&second)
-            .is_some_and(|(_, message)| message.starts_with("dlq-conflicting/first is older"))
+            .is_some_and(|ready| ready.message.starts_with("dlq-conflicting/first is older"))
     );
 
     world

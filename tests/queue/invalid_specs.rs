@@ -1,6 +1,6 @@
 //! Specs that would lose dead letters are rejected before anything is created.
 
-use super::world::{DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition, ready};
+use super::world::{ConditionReport, DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition, ready};
 use crate::support::{ConsumedRecord, Kafka, reject, until};
 use k8s_openapi::api::events::v1::Event;
 use redrive::api::conditions;
@@ -18,8 +18,12 @@ async fn compacted_topic_spec_creates_nothing() {
         .apply("losing", &kafka.direct(), spec("compact,delete"))
         .await;
     let object = world.reaches("losing", "CompactedTopic").await;
-    assert!(ready(&object).is_some_and(|(_, message)| message.starts_with("spec.topic.config has cleanup.policy")));
-    assert!(condition(&object, conditions::STALLED).is_some_and(|(status, ..)| status == "True"));
+    assert!(ready(&object).is_some_and(|ready| {
+        ready
+            .message
+            .starts_with("spec.topic.config has cleanup.policy")
+    }));
+    assert!(condition(&object, conditions::STALLED).is_some_and(|found| found.status == "True"));
     assert_eq!(clients.topic("dlq.losing").await, None);
     world.apply("losing", &kafka.direct(), spec("delete")).await;
     world.reaches("losing", "Ready").await;
@@ -53,8 +57,11 @@ async fn invalid_group_config_is_reported_without_topic() {
             )
             .await;
         let object = world.reaches(name, "TopicMissing").await;
-        let (status, reason, message) =
-            condition(&object, conditions::GROUP_CONFIGURED).expect("it is in the status");
+        let ConditionReport {
+            status,
+            reason,
+            message,
+        } = condition(&object, conditions::GROUP_CONFIGURED).expect("it is in the status");
         assert_eq!(
             (status.as_str(), reason.as_str()),
             ("False", "InvalidConfig"),

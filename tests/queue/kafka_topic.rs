@@ -2,7 +2,7 @@
 //! so the two never fight.
 
 use super::bulk::idle_reconciles;
-use super::world::{DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition, ready};
+use super::world::{ConditionReport, DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition, ready};
 use crate::support::strimzi::{self, TopicOperator};
 use crate::support::{ApiGate, Cluster, Kafka, KafkaOptions, Operator, until};
 use kube::Api;
@@ -118,9 +118,7 @@ impl Strimzi {
 }
 
 fn message(object: &ShareGroupDLQ) -> String {
-    ready(object)
-        .map(|(_, message)| message)
-        .unwrap_or_default()
+    ready(object).map(|ready| ready.message).unwrap_or_default()
 }
 
 async fn assert_no_idle_writes(gate: &ApiGate, operator: &Operator) {
@@ -168,7 +166,8 @@ async fn topic_is_changed_only_through_kafka_topic() {
     let topic_spec = |partitions: i32| json!({"partitions": partitions, "replicationFactor": 1, "config": {RETENTION: "3600000"}});
     strimzi.apply("made", topic_spec(2), json!({})).await;
     let object = strimzi.world.reaches("made", "Ready").await;
-    let (status, reason, _) = condition(&object, conditions::TOPIC_READY).expect("TopicReady");
+    let ConditionReport { status, reason, .. } =
+        condition(&object, conditions::TOPIC_READY).expect("TopicReady");
     assert_eq!((status.as_str(), reason.as_str()), ("True", "Created"));
     assert_eq!(
         object.status.and_then(|status| status.topic?.origin),
@@ -314,7 +313,7 @@ async fn silent_or_failing_topic_operator_is_reported() {
         "{}",
         message(&object)
     );
-    let status = |type_| condition(&object, type_).map(|(status, ..)| status);
+    let status = |type_| condition(&object, type_).map(|found| found.status);
     assert_eq!(
         (
             status(conditions::RECONCILING),
@@ -829,7 +828,7 @@ async fn remedy_for_an_unsafe_ledger_names_its_kafka_topic() {
     let message = async || {
         condition(&strimzi.world.get(name).await, "Replayable")
             .unwrap_or_default()
-            .2
+            .message
     };
     let message = until("the remedy", message, |message| {
         message.contains("spec.config of KafkaTopic our-ledger")

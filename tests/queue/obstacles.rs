@@ -67,7 +67,7 @@ async fn rejected_ledger_is_reported_with_create_command() {
     let warnings = async || {
         condition(&world.get(name).await, conditions::DEGRADED)
             .unwrap_or_default()
-            .2
+            .message
     };
     let message = until("the policy error", warnings, |message| {
         message.contains("compaction needs approval")

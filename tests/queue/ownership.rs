@@ -211,7 +211,7 @@ async fn group_config_removed_from_spec_is_reset() {
     let object = world.reaches("left", "Ready").await;
     assert!(
         condition(&object, conditions::GROUP_CONFIGURED)
-            .is_some_and(|(_, reason, _)| reason == "Enforced")
+            .is_some_and(|found| found.reason == "Enforced")
     );
     assert!(world.events("left", "DriftCorrected").await.is_empty());
 }

@@ -117,8 +117,8 @@ async fn malformed_config_is_reported_by_name() {
     ] {
         let spec = json!({"topic": {"create": "Always", "config": topic_config}, "groupConfig": group_config});
         world.apply("misspelt", &kafka.direct(), spec).await;
-        let (_, message) =
-            ready(&world.reaches("misspelt", "InvalidConfig").await).expect("it is in the status");
+        let object = world.reaches("misspelt", "InvalidConfig").await;
+        let message = ready(&object).expect("it is in the status").message;
         assert!(message.contains(expected), "{message}");
     }
 }

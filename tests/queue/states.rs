@@ -14,11 +14,11 @@ const MIN_ISR: &str = "min.insync.replicas";
 impl World {
     async fn wait_for_degraded(&self, name: &str, reason: &str) -> String {
         let matches = |object: &ShareGroupDLQ| {
-            condition(object, conditions::DEGRADED).is_some_and(|(_, actual, _)| actual == reason)
+            condition(object, conditions::DEGRADED).is_some_and(|found| found.reason == reason)
         };
         let object = until(&format!("{name}: {reason}"), || self.get(name), matches).await;
         condition(&object, conditions::DEGRADED)
-            .map(|(.., message)| message)
+            .map(|found| found.message)
             .unwrap_or_default()
     }
 }
@@ -44,7 +44,7 @@ async fn changed_cluster_needs_acceptance_and_new_ledger() {
     let object = world.reaches("moved", "ClusterChanged").await;
     assert_eq!(other.clients().topic("dlq.moved").await, None);
     let command = ready(&object)
-        .map(|(_, message)| message)
+        .map(|ready| ready.message)
         .unwrap_or_default();
     let command: Vec<_> = command
         .rsplit("kubectl ")
@@ -114,7 +114,7 @@ async fn wrong_group_type_and_replication_are_reported() {
         )
         .await;
     let object = world.reaches("factor", "ReplicationFactorDiffers").await;
-    assert!(ready(&object).is_some_and(|(_, message)| message.contains("replicationFactor to 1")));
+    assert!(ready(&object).is_some_and(|ready| ready.message.contains("replicationFactor to 1")));
 }
 
 #[tokio::test]
@@ -182,7 +182,7 @@ async fn missing_and_inconsistent_brokers_are_reported() {
         .await;
     let object = world.reaches("three", "UnderReplicated").await;
     assert!(
-        condition(&object, conditions::TOPIC_READY).is_some_and(|(status, ..)| status == "False")
+        condition(&object, conditions::TOPIC_READY).is_some_and(|found| found.status == "False")
     );
     clients.configure("TOPIC", "dlq.three", MIN_ISR, None).await;
     world.reaches("three", "Ready").await;

@@ -13,17 +13,15 @@ async fn suspended_object_is_observed_but_not_applied() {
     let spec = |suspend: bool| json!({"topic": {"create": "Always"}, "suspend": suspend});
     world.apply("suspend", &kafka.direct(), spec(true)).await;
     let object = world.reaches("suspend", "Suspended").await;
-    assert!(condition(&object, conditions::SUSPENDED).is_some_and(|(status, ..)| status == "True"));
+    assert!(condition(&object, conditions::SUSPENDED).is_some_and(|found| found.status == "True"));
     for type_ in [conditions::STALLED, conditions::RECONCILING] {
         assert!(
-            condition(&object, type_).is_some_and(|(status, ..)| status == "False"),
+            condition(&object, type_).is_some_and(|found| found.status == "False"),
             "{type_}"
         );
     }
     assert_eq!(kafka.clients().topic("dlq.suspend").await, None);
     world.apply("suspend", &kafka.direct(), spec(false)).await;
     let object = world.reaches("suspend", "Ready").await;
-    assert!(
-        condition(&object, conditions::SUSPENDED).is_some_and(|(status, ..)| status == "False")
-    );
+    assert!(condition(&object, conditions::SUSPENDED).is_some_and(|found| found.status == "False"));
 }

@@ -1,7 +1,7 @@
 //! Creating a dead-letter topic, and the problems that keep it from accepting dead letters. Each
 //! problem is reported, and clears once its cause is gone.
 
-use super::world::{DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition, ready};
+use super::world::{ConditionReport, DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition, ready};
 use crate::support::proxy::{CREATE_TOPICS, Gate, Side};
 use crate::support::{Kafka, accept, reject, until};
 use redrive::api::{ShareGroupDLQ, TopicOrigin, conditions};
@@ -59,7 +59,7 @@ async fn topic_is_created_and_group_configured() {
         world.wait_for_events("create", "TopicCreated").await.len(),
         1
     );
-    let (status, reason, _) =
+    let ConditionReport { status, reason, .. } =
         condition(&object, conditions::TOPIC_READY).expect("it is in the status");
     assert_eq!((status.as_str(), reason.as_str()), ("True", "Created"));
     let broker = object
@@ -152,7 +152,7 @@ async fn missing_topic_is_awaited_if_creation_is_off() {
         let object = world.reaches(name, reason).await;
         assert!(
             condition(&object, conditions::GROUP_CONFIGURED)
-                .is_some_and(|(status, ..)| status == "False")
+                .is_some_and(|found| found.status == "False")
         );
         assert_eq!(
             clients
@@ -168,7 +168,7 @@ async fn missing_topic_is_awaited_if_creation_is_off() {
         let object = world.reaches(name, "Ready").await;
         assert!(
             condition(&object, conditions::TOPIC_READY)
-                .is_some_and(|(_, reason, _)| reason == "Exists")
+                .is_some_and(|found| found.reason == "Exists")
         );
     }
 }
@@ -182,11 +182,11 @@ async fn topic_is_used_only_once_dlq_enabled() {
     clients.create_topic("dlq.consent", 1, json!({})).await;
     world.apply("consent", &kafka.direct(), json!({})).await;
     let object = world.reaches("consent", "NotEnabledForGroups").await;
-    assert!(
-        ready(&object).is_some_and(
-            |(_, message)| message.contains("--add-config errors.deadletterqueue.group")
-        )
-    );
+    assert!(ready(&object).is_some_and(|ready| {
+        ready
+            .message
+            .contains("--add-config errors.deadletterqueue.group")
+    }));
     assert_eq!(
         clients
             .config("TOPIC", "dlq.consent", DLQ_ENABLED)
@@ -253,7 +253,7 @@ async fn partitions_increase_but_never_decrease() {
 
     world.apply("grow", &kafka.direct(), spec(2)).await;
     let object = world.reaches("grow", "PartitionDecreaseNotSupported").await;
-    assert!(ready(&object).is_some_and(|(_, message)| message.contains("to 4 or more")));
+    assert!(ready(&object).is_some_and(|ready| ready.message.contains("to 4 or more")));
     assert_eq!(partitions(clients.topic("dlq.grow").await), Some(4));
     world.apply("grow", &kafka.direct(), spec(4)).await;
     world.reaches("grow", "Ready").await;
@@ -301,7 +301,7 @@ async fn deleted_topic_is_recreated_with_new_id() {
 }
 
 fn is_ready(object: &ShareGroupDLQ) -> bool {
-    ready(object).is_some_and(|(reason, _)| reason == "Ready")
+    ready(object).is_some_and(|ready| ready.reason == "Ready")
 }
 
 #[tokio::test]
@@ -324,7 +324,7 @@ async fn unusable_topic_is_reported_until_fixed() {
     world.apply("replicas", &kafka.direct(), replicas(3)).await;
     let object = world.reaches("replicas", "InvalidConfig").await;
     assert!(
-        ready(&object).is_some_and(|(_, message)| message.contains("INVALID_REPLICATION_FACTOR"))
+        ready(&object).is_some_and(|ready| ready.message.contains("INVALID_REPLICATION_FACTOR"))
     );
     let unknown_config = json!({"topic": {"create": "Always"}, "groupConfig": {"x.y": "1"}});
     world

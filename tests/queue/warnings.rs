@@ -1,24 +1,21 @@
 //! Warnings in the `Degraded` condition: the queue works but may lose dead letters or surprise.
 //! Each warning clears with its cause.
 
-use super::world::{World, condition};
+use super::world::{ConditionReport, World, condition};
 use crate::support::{Kafka, base64, forged_dead_letter, reject, until};
 use redrive::api::{ShareGroupDLQ, conditions};
 use serde_json::json;
 
-/// Returns the reason and message of Degraded.
-fn degraded(object: &ShareGroupDLQ) -> (String, String) {
-    condition(object, conditions::DEGRADED)
-        .map(|(_, reason, message)| (reason, message))
-        .unwrap_or_default()
+fn degraded(object: &ShareGroupDLQ) -> ConditionReport {
+    condition(object, conditions::DEGRADED).unwrap_or_default()
 }
 
 impl World {
     /// Waits until Degraded has this reason and its message contains every phrase.
     pub async fn wait_for_warning(&self, name: &str, reason: &str, phrases: &[&str]) {
         let matches = |object: &ShareGroupDLQ| {
-            let (actual, message) = degraded(object);
-            actual == reason && phrases.iter().all(|phrase| message.contains(phrase))
+            let actual = degraded(object);
+            actual.reason == reason && phrases.iter().all(|phrase| actual.message.contains(phrase))
         };
         until(&format!("{name}: {reason}"), || self.get(name), matches).await;
     }

@@ -192,21 +192,27 @@ fn has_reason(reason: String) -> impl Condition<ShareGroupDLQ> {
             .as_ref()
             .and_then(|status| status.observed_generation);
         observed == object.metadata.generation
-            && ready(object).is_some_and(|(actual, _)| actual == reason)
+            && ready(object).is_some_and(|ready| ready.reason == reason)
     }
 }
 
-/// Returns the reason and message of Ready.
-pub fn ready(object: &ShareGroupDLQ) -> Option<(String, String)> {
-    condition(object, conditions::READY).map(|(_, reason, message)| (reason, message))
+/// The parts of a condition that tests check.
+#[derive(Debug, Default)]
+pub struct ConditionReport {
+    pub status: String,
+    pub reason: String,
+    pub message: String,
 }
 
-/// Returns the status, reason and message of a condition.
-pub fn condition(object: &ShareGroupDLQ, type_: &str) -> Option<(String, String, String)> {
+pub fn ready(object: &ShareGroupDLQ) -> Option<ConditionReport> {
+    condition(object, conditions::READY)
+}
+
+pub fn condition(object: &ShareGroupDLQ, type_: &str) -> Option<ConditionReport> {
     let condition = conditions::find(&object.status.as_ref()?.conditions, type_)?;
-    Some((
-        condition.status.clone(),
-        condition.reason.clone(),
-        condition.message.clone(),
-    ))
+    Some(ConditionReport {
+        status: condition.status.clone(),
+        reason: condition.reason.clone(),
+        message: condition.message.clone(),
+    })
 }

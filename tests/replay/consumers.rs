@@ -42,15 +42,22 @@ fn verdicts(status: &DLQReplayStatus) -> Vec<StepVerdict> {
         .collect()
 }
 
-/// The numbers of sent, settled, returned and remaining messages.
-fn counts(status: &DLQReplayStatus) -> (i64, i64, i64, i64) {
+#[derive(Debug, PartialEq)]
+struct ConsumerProgress {
+    sent: i64,
+    settled: i64,
+    returned: i64,
+    remaining: i64,
+}
+
+fn counts(status: &DLQReplayStatus) -> ConsumerProgress {
     let progress = status.progress.clone().unwrap_or_default();
-    (
-        progress.sent,
-        progress.settled,
-        progress.returned,
-        progress.remaining,
-    )
+    ConsumerProgress {
+        sent: progress.sent,
+        settled: progress.settled,
+        returned: progress.returned,
+        remaining: progress.remaining,
+    }
 }
 
 /// Waits until the consumer has received a record.
@@ -181,7 +188,15 @@ async fn holding_consumer_stops_replay_after_first_step() {
     assert_eq!(reason, "NoneSettled", "{}", message(&status));
     assert_eq!(
         (counts(&status), verdicts(&status)),
-        ((10, 0, 0, 20), vec![StepVerdict::NoneSettled])
+        (
+            ConsumerProgress {
+                sent: 10,
+                settled: 0,
+                returned: 0,
+                remaining: 20
+            },
+            vec![StepVerdict::NoneSettled]
+        )
     );
     scenario.assert_status_matches_kafka("try", &status).await;
 }
@@ -243,7 +258,15 @@ async fn long_poll_receives_every_step_with_read_committed() {
         .await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(counts(&status), (150, 150, 0, 0));
+    assert_eq!(
+        counts(&status),
+        ConsumerProgress {
+            sent: 150,
+            settled: 150,
+            returned: 0,
+            remaining: 0
+        }
+    );
 }
 
 #[tokio::test]
@@ -256,7 +279,7 @@ async fn released_messages_return_at_the_delivery_limit() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
     assert_eq!(verdicts(&status), [StepVerdict::Returned]);
-    let (sent, ..) = counts(&status);
+    let ConsumerProgress { sent, .. } = counts(&status);
     assert_eq!(sent, 10);
     assert!(!status.returned.is_empty());
     for returned in &status.returned {
@@ -277,7 +300,15 @@ async fn messages_released_once_and_then_accepted_settle() {
         .await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(counts(&status), (30, 30, 0, 0));
+    assert_eq!(
+        counts(&status),
+        ConsumerProgress {
+            sent: 30,
+            settled: 30,
+            returned: 0,
+            remaining: 0
+        }
+    );
 }
 
 #[tokio::test]
@@ -310,7 +341,15 @@ async fn replay_waits_for_consumer_that_renews_locks() {
         .await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(counts(&status), (10, 10, 0, 0));
+    assert_eq!(
+        counts(&status),
+        ConsumerProgress {
+            sent: 10,
+            settled: 10,
+            returned: 0,
+            remaining: 0
+        }
+    );
 }
 
 #[tokio::test]
@@ -329,7 +368,7 @@ async fn crashing_consumer_returns_messages_at_delivery_limit() {
     }
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
-    assert_eq!(counts(&status).0, 10);
+    assert_eq!(counts(&status).sent, 10);
     assert!(!status.returned.is_empty());
     for returned in &status.returned {
         assert_eq!(
@@ -354,7 +393,15 @@ async fn restarted_consumer_settles_every_message() {
     scenario.start_consumer(accept()).await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(counts(&status), (30, 30, 0, 0));
+    assert_eq!(
+        counts(&status),
+        ConsumerProgress {
+            sent: 30,
+            settled: 30,
+            returned: 0,
+            remaining: 0
+        }
+    );
 }
 
 #[tokio::test]
@@ -369,7 +416,15 @@ async fn partly_settled_step_is_followed_and_can_settle_late() {
     fixture.change_rules(accept()).await;
     let (reason, status) = fixture.scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(counts(&status), (60, 60, 0, 0));
+    assert_eq!(
+        counts(&status),
+        ConsumerProgress {
+            sent: 60,
+            settled: 60,
+            returned: 0,
+            remaining: 0
+        }
+    );
     assert_eq!(
         verdicts(&status),
         [
@@ -393,7 +448,9 @@ async fn late_return_from_partly_settled_step_stops_replay() {
         status.steps.first().and_then(|step| step.verdict),
         Some(StepVerdict::PartlySettled)
     );
-    let (sent, _, _, remaining) = counts(&status);
+    let ConsumerProgress {
+        sent, remaining, ..
+    } = counts(&status);
     assert_eq!(
         (sent, remaining),
         (30, 30),
@@ -421,7 +478,9 @@ async fn stuck_message_blocks_later_steps_and_is_reported() {
         "{}",
         message(&status)
     );
-    let (sent, _, _, remaining) = counts(&status);
+    let ConsumerProgress {
+        sent, remaining, ..
+    } = counts(&status);
     assert_eq!((sent, remaining), (30, 30));
     scenario.assert_status_matches_kafka("try", &status).await;
 }
@@ -509,7 +568,7 @@ async fn offset_reset_backward_settles_nothing() {
         "{}",
         message(&status)
     );
-    assert_eq!(counts(&status).1, 0);
+    assert_eq!(counts(&status).settled, 0);
 }
 
 #[tokio::test]
@@ -525,7 +584,15 @@ async fn offset_reset_past_step_stops_the_replay() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
         (reason.as_str(), counts(&status)),
-        ("Unconfirmed", (10, 0, 0, 20)),
+        (
+            "Unconfirmed",
+            ConsumerProgress {
+                sent: 10,
+                settled: 0,
+                returned: 0,
+                remaining: 20
+            }
+        ),
         "{}",
         message(&status)
     );
@@ -543,7 +610,7 @@ async fn only_rejected_messages_are_listed_as_returned() {
         .await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
-    assert_eq!(counts(&status).0, 10);
+    assert_eq!(counts(&status).sent, 10);
     let returned: Vec<_> = status
         .returned
         .iter()

@@ -13,10 +13,20 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The numbers of sent, uncertain and remaining messages.
-fn counts(status: &DLQReplayStatus) -> (i64, i64, i64) {
+#[derive(Debug, PartialEq)]
+struct SendProgress {
+    sent: i64,
+    uncertain: i64,
+    remaining: i64,
+}
+
+fn counts(status: &DLQReplayStatus) -> SendProgress {
     let progress = status.progress.clone().unwrap_or_default();
-    (progress.sent, progress.uncertain, progress.remaining)
+    SendProgress {
+        sent: progress.sent,
+        uncertain: progress.uncertain,
+        remaining: progress.remaining,
+    }
 }
 
 /// Waits until the ShareGroupDLQ has recorded the ledger's topic ID, which it needs to detect a
@@ -87,7 +97,14 @@ async fn owner_recovers_when_fenced_by_a_late_request() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
         (reason.as_str(), counts(&status)),
-        ("Unsettled", (40, 20, 0)),
+        (
+            "Unsettled",
+            SendProgress {
+                sent: 40,
+                uncertain: 20,
+                remaining: 0
+            }
+        ),
         "{}",
         message(&status)
     );
@@ -129,7 +146,14 @@ async fn zombie_owner_of_deleted_replay_sends_no_duplicates() {
     let (reason, status) = scenario.until_finished("second").await;
     assert_eq!(
         (reason.as_str(), counts(&status)),
-        ("AllSettled", (50, 0, 0)),
+        (
+            "AllSettled",
+            SendProgress {
+                sent: 50,
+                uncertain: 0,
+                remaining: 0
+            }
+        ),
         "{}",
         message(&status)
     );
@@ -189,7 +213,14 @@ async fn next_replay_resolves_batch_of_a_deleted_replay() {
     let (reason, status) = scenario.until_finished("second").await;
     assert_eq!(
         (reason.as_str(), counts(&status)),
-        ("AllSettled", (20, 0, 0)),
+        (
+            "AllSettled",
+            SendProgress {
+                sent: 20,
+                uncertain: 0,
+                remaining: 0
+            }
+        ),
         "{}",
         message(&status)
     );
@@ -260,7 +291,7 @@ async fn lost_ledger_blocks_replays_until_accepted() {
         .await;
     let (reason, blocked) = scenario.until_finished("blocked").await;
     assert_eq!(
-        (reason.as_str(), counts(&blocked).0),
+        (reason.as_str(), counts(&blocked).sent),
         ("LedgerLost", 0),
         "{}",
         message(&blocked)
@@ -274,7 +305,7 @@ async fn lost_ledger_blocks_replays_until_accepted() {
         .await;
     let (reason, blocked) = scenario.until_finished("blocked-too").await;
     assert_eq!(
-        (reason.as_str(), counts(&blocked).0),
+        (reason.as_str(), counts(&blocked).sent),
         ("LedgerLost", 0),
         "{}",
         message(&blocked)
@@ -321,7 +352,14 @@ async fn lost_ledger_blocks_replays_until_accepted() {
     // The new ledger has no record of the ten messages that were already replayed.
     assert_eq!(
         (reason.as_str(), counts(&status)),
-        ("AllSettled", (40, 0, 0)),
+        (
+            "AllSettled",
+            SendProgress {
+                sent: 40,
+                uncertain: 0,
+                remaining: 0
+            }
+        ),
         "{}",
         message(&status)
     );
@@ -340,7 +378,7 @@ async fn ledger_lost_mid_run_stops_replay() {
     scenario.start_consumer(accept()).await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
-        (reason.as_str(), counts(&status).0),
+        (reason.as_str(), counts(&status).sent),
         ("LedgerLost", 10),
         "{}",
         message(&status)
@@ -376,7 +414,14 @@ async fn ledger_recreated_before_commit_is_detected() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
         (reason.as_str(), counts(&status)),
-        ("LedgerLost", (10, 0, 20)),
+        (
+            "LedgerLost",
+            SendProgress {
+                sent: 10,
+                uncertain: 0,
+                remaining: 20
+            }
+        ),
         "{}",
         message(&status)
     );
@@ -384,7 +429,7 @@ async fn ledger_recreated_before_commit_is_detected() {
     scenario.create_replay("next", replay_spec(json!({}))).await;
     let (reason, status) = scenario.until_finished("next").await;
     assert_eq!(
-        (reason.as_str(), counts(&status).0),
+        (reason.as_str(), counts(&status).sent),
         ("LedgerLost", 0),
         "{}",
         message(&status)
@@ -421,7 +466,14 @@ async fn takeover_over_slow_connections_reports_exact_counts() {
     held.release();
     assert_eq!(
         (reason.as_str(), counts(&status)),
-        ("Interrupted", (10, 20, 30)),
+        (
+            "Interrupted",
+            SendProgress {
+                sent: 10,
+                uncertain: 20,
+                remaining: 30
+            }
+        ),
         "{}",
         message(&status)
     );
@@ -432,7 +484,14 @@ async fn takeover_over_slow_connections_reports_exact_counts() {
     let (reason, rest) = scenario.until_finished("rest").await;
     assert_eq!(
         (reason.as_str(), counts(&rest)),
-        ("AllSettled", (30, 0, 0)),
+        (
+            "AllSettled",
+            SendProgress {
+                sent: 30,
+                uncertain: 0,
+                remaining: 0
+            }
+        ),
         "{}",
         message(&rest)
     );
@@ -483,7 +542,11 @@ async fn random_leader_kills_cause_no_duplicates() {
         scenario
             .assert_status_matches_kafka(&replay_name, &status)
             .await;
-        let (sent, uncertain, remaining) = counts(&status);
+        let SendProgress {
+            sent,
+            uncertain,
+            remaining,
+        } = counts(&status);
         assert_eq!(
             sent + uncertain + remaining,
             MESSAGES_PER_ROUND,
@@ -550,7 +613,7 @@ async fn deleting_ledger_is_unsafe_and_truncated_one_is_lost() {
         .await;
     let (reason, blocked) = scenario.until_finished("blocked").await;
     assert_eq!(
-        (reason.as_str(), counts(&blocked).0),
+        (reason.as_str(), counts(&blocked).sent),
         ("LedgerLost", 0),
         "{}",
         message(&blocked)

@@ -15,10 +15,20 @@ fn tolerating(max_returned: Value) -> Value {
     replay_spec(json!({"canary": {"maxReturned": max_returned}}))
 }
 
-/// The numbers of sent, settled and returned messages.
-fn counts(status: &DLQReplayStatus) -> (i64, i64, i64) {
+#[derive(Debug, PartialEq)]
+struct ToleranceProgress {
+    sent: i64,
+    settled: i64,
+    returned: i64,
+}
+
+fn counts(status: &DLQReplayStatus) -> ToleranceProgress {
     let progress = status.progress.clone().unwrap_or_default();
-    (progress.sent, progress.settled, progress.returned)
+    ToleranceProgress {
+        sent: progress.sent,
+        settled: progress.settled,
+        returned: progress.returned,
+    }
 }
 
 #[tokio::test]
@@ -31,7 +41,14 @@ async fn one_replay_delivers_all_but_the_poison_messages() {
     let (reason, status) = scenario.until_finished("all").await;
     assert_eq!(
         (reason.as_str(), counts(&status)),
-        ("WithinTolerance", (1000, 981, 19)),
+        (
+            "WithinTolerance",
+            ToleranceProgress {
+                sent: 1000,
+                settled: 981,
+                returned: 19
+            }
+        ),
         "{}",
         message(&status)
     );
@@ -70,7 +87,12 @@ async fn returns_count_across_a_pause_and_a_handover() {
     scenario.start_consumer(poison([2, 7, 25])).await;
     scenario
         .until_replay("try", "the first step's results", |status| {
-            counts(status) == (10, 8, 2)
+            counts(status)
+                == ToleranceProgress {
+                    sent: 10,
+                    settled: 8,
+                    returned: 2,
+                }
         })
         .await;
     scenario.operator.terminate();
@@ -82,7 +104,14 @@ async fn returns_count_across_a_pause_and_a_handover() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
         (reason.as_str(), counts(&status)),
-        ("WithinTolerance", (30, 27, 3)),
+        (
+            "WithinTolerance",
+            ToleranceProgress {
+                sent: 30,
+                settled: 27,
+                returned: 3
+            }
+        ),
         "{}",
         message(&status)
     );
@@ -114,7 +143,14 @@ async fn broken_consumer_stops_any_percentage_and_other_messages_are_counted() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
         (reason.as_str(), counts(&status)),
-        ("MessagesReturned", (10, 0, 10)),
+        (
+            "MessagesReturned",
+            ToleranceProgress {
+                sent: 10,
+                settled: 0,
+                returned: 10
+            }
+        ),
         "{}",
         message(&status)
     );
@@ -142,7 +178,14 @@ async fn late_returns_are_tolerated() {
         .expect("a status");
     assert_eq!(
         (reason(&status).as_str(), counts(&status)),
-        ("WithinTolerance", (10, 8, 2)),
+        (
+            "WithinTolerance",
+            ToleranceProgress {
+                sent: 10,
+                settled: 8,
+                returned: 2
+            }
+        ),
         "{}",
         message(&status)
     );

@@ -35,15 +35,22 @@ async fn write_commit_marker(scenario: &Scenario) -> i64 {
     sent[0]["offset"].as_i64().expect("an offset") + 1
 }
 
-/// Returns the selected, sent, skipped and remaining counts.
-fn progress(status: &DLQReplayStatus) -> (i64, i64, i64, i64) {
+#[derive(Debug, PartialEq)]
+struct SkipProgress {
+    selected: i64,
+    sent: i64,
+    skipped: i64,
+    remaining: i64,
+}
+
+fn progress(status: &DLQReplayStatus) -> SkipProgress {
     let progress = status.progress.clone().unwrap_or_default();
-    (
-        progress.selected,
-        progress.sent,
-        progress.skipped,
-        progress.remaining,
-    )
+    SkipProgress {
+        selected: progress.selected,
+        sent: progress.sent,
+        skipped: progress.skipped,
+        remaining: progress.remaining,
+    }
 }
 
 #[tokio::test]
@@ -89,7 +96,15 @@ async fn dead_letter_for_a_commit_marker_blocks_or_is_skipped() {
         .await;
     let (reason, status) = scenario.until_finished("skips").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(progress(&status), (9, 8, 1, 0));
+    assert_eq!(
+        progress(&status),
+        SkipProgress {
+            selected: 9,
+            sent: 8,
+            skipped: 1,
+            remaining: 0
+        }
+    );
     assert!(
         message(&status).contains(&format!(
             "skipped: dead letters {forged_offset} of partition 0"
@@ -149,7 +164,17 @@ async fn record_newer_than_its_dead_letter_is_never_sent() {
     scenario.create_replay("try", spec).await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(progress(&status), (2, 1, 1, 0), "{}", message(&status));
+    assert_eq!(
+        progress(&status),
+        SkipProgress {
+            selected: 2,
+            sent: 1,
+            skipped: 1,
+            remaining: 0
+        },
+        "{}",
+        message(&status)
+    );
     let records = scenario
         .clients
         .read("unsendable-newer", "read_committed")
@@ -303,7 +328,15 @@ async fn oversized_record_is_skipped_and_record_batches_fit() {
     scenario.create_replay("skips", spec("Skip")).await;
     let (reason, status) = scenario.until_finished("skips").await;
     assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));
-    assert_eq!(progress(&status), (60, 59, 1, 0));
+    assert_eq!(
+        progress(&status),
+        SkipProgress {
+            selected: 60,
+            sent: 59,
+            skipped: 1,
+            remaining: 0
+        }
+    );
     assert_eq!(
         scenario
             .replayed("unsendable-large-small", "skips", "read_committed")
@@ -340,7 +373,15 @@ async fn keyless_record_for_a_compacted_target_is_skipped() {
     scenario.create_replay("try", spec).await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));
-    assert_eq!(progress(&status), (2, 1, 1, 0));
+    assert_eq!(
+        progress(&status),
+        SkipProgress {
+            selected: 2,
+            sent: 1,
+            skipped: 1,
+            remaining: 0
+        }
+    );
 }
 
 #[tokio::test]
@@ -418,7 +459,12 @@ async fn dead_letters_deleted_mid_run_are_skipped() {
         .patch_replay("try", json!({"messagesPerSecond": 1000}))
         .await;
     let (reason, status) = scenario.until_finished("try").await;
-    let (selected, sent, skipped, remaining) = progress(&status);
+    let SkipProgress {
+        selected,
+        sent,
+        skipped,
+        remaining,
+    } = progress(&status);
     assert_eq!(
         (reason.as_str(), selected, remaining),
         ("AllSettled", 30, 0),

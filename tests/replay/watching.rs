@@ -8,15 +8,22 @@ use crate::support::{Operator, Scenario, accept, accept_except, message, reason,
 use redrive::api::{DLQReplayStatus, PartitionRanges, conditions};
 use serde_json::{Value, json};
 
-/// Returns the sent, settled, returned and unsettled counts.
-fn counts(status: &DLQReplayStatus) -> (i64, i64, i64, Option<i64>) {
+#[derive(Debug, PartialEq)]
+struct WatchProgress {
+    sent: i64,
+    settled: i64,
+    returned: i64,
+    unsettled: Option<i64>,
+}
+
+fn counts(status: &DLQReplayStatus) -> WatchProgress {
     let progress = status.progress.clone().unwrap_or_default();
-    (
-        progress.sent,
-        progress.settled,
-        progress.returned,
-        progress.unsettled,
-    )
+    WatchProgress {
+        sent: progress.sent,
+        settled: progress.settled,
+        returned: progress.returned,
+        unsettled: progress.unsettled,
+    }
 }
 
 fn ranges(list: &[PartitionRanges]) -> Vec<&str> {
@@ -36,7 +43,15 @@ async fn timed_out_replay(name: &str, count: usize) -> Scenario {
     let text = message(&status);
     assert_eq!(
         (reason.as_str(), counts(&status)),
-        ("NoneSettled", (10, 0, 0, Some(10))),
+        (
+            "NoneSettled",
+            WatchProgress {
+                sent: 10,
+                settled: 0,
+                returned: 0,
+                unsettled: Some(10)
+            }
+        ),
         "{text}"
     );
     assert_eq!(ranges(&status.unsettled), ["0-9"]);
@@ -84,7 +99,15 @@ async fn late_settlement_after_a_restart_succeeds() {
     let status = until_watch_ends(&scenario).await;
     assert_eq!(
         (reason(&status).as_str(), counts(&status)),
-        ("AllSettled", (10, 10, 0, Some(0)))
+        (
+            "AllSettled",
+            WatchProgress {
+                sent: 10,
+                settled: 10,
+                returned: 0,
+                unsettled: Some(0)
+            }
+        )
     );
     assert!(!conditions::is_true(&status.conditions, conditions::FAILED));
     scenario.assert_status_matches_kafka("try", &status).await;
@@ -108,7 +131,15 @@ async fn rest_replay_runs_during_the_watch_without_duplicates() {
     let status = until_watch_ends(&scenario).await;
     assert_eq!(
         (reason(&status).as_str(), counts(&status)),
-        ("SettledLate", (10, 10, 0, Some(0)))
+        (
+            "SettledLate",
+            WatchProgress {
+                sent: 10,
+                settled: 10,
+                returned: 0,
+                unsettled: Some(0)
+            }
+        )
     );
     let (reason, rest) = scenario.until_finished("rest").await;
     assert_eq!(
@@ -126,7 +157,15 @@ async fn returns_after_the_end_are_reported() {
     let status = until_watch_ends(&scenario).await;
     assert_eq!(
         (reason(&status).as_str(), counts(&status)),
-        ("MessagesReturned", (10, 8, 2, Some(0)))
+        (
+            "MessagesReturned",
+            WatchProgress {
+                sent: 10,
+                settled: 8,
+                returned: 2,
+                unsettled: Some(0)
+            }
+        )
     );
     assert!(
         message(&status).starts_with("2 of 10 sent messages returned"),
@@ -155,7 +194,12 @@ async fn status_lists_unsettled_messages_after_a_return() {
         .await;
     assert_eq!(
         counts(&until_watch_ends(&scenario).await),
-        (10, 9, 1, Some(0))
+        WatchProgress {
+            sent: 10,
+            settled: 9,
+            returned: 1,
+            unsettled: Some(0)
+        }
     );
 }
 
@@ -179,7 +223,15 @@ async fn counts_keep_updating_after_cancel_or_interruption() {
         let status = until_watch_ends(&scenario).await;
         assert_eq!(
             (reason(&status).as_str(), counts(&status)),
-            (expected_reason, (10, 10, 0, Some(0)))
+            (
+                expected_reason,
+                WatchProgress {
+                    sent: 10,
+                    settled: 10,
+                    returned: 0,
+                    unsettled: Some(0)
+                }
+            )
         );
     }
 }
@@ -197,7 +249,15 @@ async fn expired_messages_are_listed_and_can_be_selected() {
     let status = until_message(&scenario, "4 messages are unconfirmed").await;
     assert_eq!(
         (reason(&status).as_str(), counts(&status)),
-        ("Expired", (10, 0, 0, Some(6)))
+        (
+            "Expired",
+            WatchProgress {
+                sent: 10,
+                settled: 0,
+                returned: 0,
+                unsettled: Some(6)
+            }
+        )
     );
     assert_eq!(
         (ranges(&status.expired), ranges(&status.unsettled)),
@@ -231,7 +291,15 @@ async fn timeout_is_extended_while_consumers_are_scaled_to_zero() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(
         (reason.as_str(), counts(&status)),
-        ("AllSettled", (15, 15, 0, Some(0)))
+        (
+            "AllSettled",
+            WatchProgress {
+                sent: 15,
+                settled: 15,
+                returned: 0,
+                unsettled: Some(0)
+            }
+        )
     );
 }
 
@@ -262,7 +330,15 @@ async fn slow_consumer_extends_the_last_step() {
     .await;
     assert_eq!(
         (reason(&status).as_str(), counts(&status)),
-        ("Settling", (10, 5, 0, None))
+        (
+            "Settling",
+            WatchProgress {
+                sent: 10,
+                settled: 5,
+                returned: 0,
+                unsettled: None
+            }
+        )
     );
     for consumer in consumers {
         scenario.clients.change_rules(consumer, accept()).await;

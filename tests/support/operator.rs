@@ -13,8 +13,13 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-/// The namespace and identity of each operator that a test has killed.
-static KILLED: parking_lot::Mutex<Vec<(String, String)>> = parking_lot::Mutex::new(Vec::new());
+struct KilledOperator {
+    namespace: String,
+    identity: String,
+}
+
+/// The operators that tests have killed.
+static KILLED: parking_lot::Mutex<Vec<KilledOperator>> = parking_lot::Mutex::new(Vec::new());
 
 pub struct Operator {
     namespace: String,
@@ -259,9 +264,10 @@ impl Operator {
     /// lease to expire.
     pub fn kill(&self) {
         self.process.signal("KILL");
-        KILLED
-            .lock()
-            .push((self.namespace.clone(), self.identity.clone()));
+        KILLED.lock().push(KilledOperator {
+            namespace: self.namespace.clone(),
+            identity: self.identity.clone(),
+        });
     }
 
     /// Requests a graceful shutdown.
@@ -292,7 +298,7 @@ impl Operator {
 async fn release_leases_of_killed(cluster: &Cluster, namespace: &str) {
     let killed: Vec<_> = KILLED
         .lock()
-        .extract_if(.., |(other, _)| other == namespace)
+        .extract_if(.., |killed| killed.namespace == namespace)
         .collect();
     if killed.is_empty() {
         return;
@@ -303,7 +309,7 @@ async fn release_leases_of_killed(cluster: &Cluster, namespace: &str) {
         let holder = lease.spec.and_then(|spec| spec.holder_identity);
         if !killed
             .iter()
-            .any(|(_, identity)| holder.as_ref() == Some(identity))
+            .any(|operator| holder.as_ref() == Some(&operator.identity))
         {
             continue;
         }

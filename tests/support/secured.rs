@@ -30,11 +30,18 @@ pub struct SecuredKafka {
     /// rotated.
     pub other_ca: String,
     /// A broker certificate and key signed by the second CA.
-    other_broker: (String, String),
+    other_broker: CertificateAndKey,
     /// A certificate and key for another server, such as the token endpoint.
-    pub server: (String, String),
+    pub server: CertificateAndKey,
     /// A client certificate and key.
-    pub client: (String, String),
+    pub client: CertificateAndKey,
+}
+
+/// A certificate and its private key, both in PEM.
+#[derive(Clone)]
+pub struct CertificateAndKey {
+    pub certificate: String,
+    pub key: String,
 }
 
 type Ca = CertifiedIssuer<'static, KeyPair>;
@@ -48,15 +55,15 @@ fn new_ca(name: &str) -> Ca {
 }
 
 /// Returns a certificate and key that are valid for localhost, with `name` as the common name.
-fn issue_certificate(ca: &Ca, name: &str) -> (String, String) {
+fn issue_certificate(ca: &Ca, name: &str) -> CertificateAndKey {
     let mut params =
         CertificateParams::new(vec!["127.0.0.1".into(), "localhost".into()]).expect("parameters");
     params.distinguished_name.push(DnType::CommonName, name);
     let key = KeyPair::generate().expect("a key");
-    (
-        params.signed_by(&key, ca).expect("a certificate").pem(),
-        key.serialize_pem(),
-    )
+    CertificateAndKey {
+        certificate: params.signed_by(&key, ca).expect("a certificate").pem(),
+        key: key.serialize_pem(),
+    }
 }
 
 impl SecuredKafka {
@@ -125,7 +132,7 @@ pub fn escape_pem(pem: &str) -> String {
     pem.replace("\r\n", "\n").replace('\n', "\\n")
 }
 
-fn keystore((certificate, key): &(String, String)) -> String {
+fn keystore(CertificateAndKey { certificate, key }: &CertificateAndKey) -> String {
     format!(
         "ssl.keystore.certificate.chain={}\nssl.keystore.key={}\n",
         escape_pem(certificate),
@@ -133,7 +140,7 @@ fn keystore((certificate, key): &(String, String)) -> String {
     )
 }
 
-fn properties(ca: &str, broker: &(String, String)) -> String {
+fn properties(ca: &str, broker: &CertificateAndKey) -> String {
     let plain = format!(
         "org.apache.kafka.common.security.plain.PlainLoginModule required \
          user_{USER}=\"{PASSWORD}\";"

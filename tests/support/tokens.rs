@@ -1,6 +1,7 @@
 //! A mock OAuth server. It serves the client credentials grant over TLS and issues unsigned tokens
 //! that the brokers accept.
 
+use super::secured::CertificateAndKey;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -37,7 +38,7 @@ pub struct TokenServer {
 
 impl TokenServer {
     /// Starts the server, which runs until the test's runtime shuts down.
-    pub async fn start((certificate, key): &(String, String)) -> Self {
+    pub async fn start(CertificateAndKey { certificate, key }: &CertificateAndKey) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let tokens = Self {
             port: listener.local_addr().expect("its address").port(),

@@ -44,8 +44,14 @@ pub struct WebIdentity {
 /// Logins are equal if their settings are, and clones share the role's credentials.
 #[derive(Clone, Debug)]
 pub struct IamLogin {
-    settings: Arc<(String, CredentialSource)>,
+    settings: Arc<IamSettings>,
     cache: Arc<Mutex<SessionCache>>,
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct IamSettings {
+    region: String,
+    source: CredentialSource,
 }
 
 #[derive(Debug, Default)]
@@ -65,14 +71,14 @@ struct Session {
 impl IamLogin {
     pub fn new(region: String, source: CredentialSource) -> Self {
         Self {
-            settings: Arc::new((region, source)),
+            settings: Arc::new(IamSettings { region, source }),
             cache: Arc::default(),
         }
     }
 
     /// Signs a token for one connection.
     pub async fn token(&self) -> Result<Redacted, TokenError> {
-        let (region, source) = &*self.settings;
+        let IamSettings { region, source } = &*self.settings;
         let key = match source {
             CredentialSource::Static(key) => key.clone(),
             CredentialSource::WebIdentity(role) => self.cache.lock().await.key(role).await?,

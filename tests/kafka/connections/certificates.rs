@@ -1,7 +1,7 @@
 //! Certificates as OpenSSL and corporate CAs issue them.
 
 use super::*;
-use crate::support::secured::escape_pem;
+use crate::support::secured::{CertificateAndKey, escape_pem};
 use redrive::kafka::admin::AdminError;
 use redrive::kafka::settings::Tls;
 
@@ -163,15 +163,15 @@ async fn self_signed_certificate_needs_trust_host_and_validity() {
         params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
         params.not_after = rcgen::date_time_ymd(expiry_year, 1, 1);
         let key = rcgen::KeyPair::generate().expect("a key");
-        (
-            params.self_signed(&key).expect("a certificate").pem(),
-            key.serialize_pem(),
-        )
+        CertificateAndKey {
+            certificate: params.self_signed(&key).expect("a certificate").pem(),
+            key: key.serialize_pem(),
+        }
     };
     let table = [
         (
             self_signed("127.0.0.1", 2999),
-            Some(self_signed("127.0.0.1", 2999).0),
+            Some(self_signed("127.0.0.1", 2999).certificate),
             "not itself in the trust store",
         ),
         (
@@ -185,7 +185,7 @@ async fn self_signed_certificate_needs_trust_host_and_validity() {
         // Any TLS server works here, because the connection fails during the handshake.
         let address = TokenServer::start(&presented).await.url("");
         let tls = Some(Tls {
-            ca: trusted.or(Some(presented.0)),
+            ca: trusted.or(Some(presented.certificate)),
             ..Tls::default()
         });
         let error = Admin::connect(&Settings {

@@ -1,8 +1,8 @@
 //! Brokers drop dead letters, or an ACL is revoked, while Redrive waits for messages to settle.
 
 use super::{
-    counts, restart_operator, short_timeout_spec, timed_out_replay, until_message, until_status,
-    until_watch_ends,
+    WatchProgress, counts, restart_operator, short_timeout_spec, timed_out_replay, until_message,
+    until_status, until_watch_ends,
 };
 use crate::support::secured::{PASSWORD, SecuredKafka, USER};
 use crate::support::{Cluster, Kafka, KafkaOptions, Scenario, accept, message, reason, reject};
@@ -30,7 +30,15 @@ async fn messages_never_settle_once_dead_letters_may_be_dropped() {
     let status = until_watch_ends(&scenario).await;
     assert_eq!(
         (counts(&status), unconfirmed(&status)),
-        ((10, 0, 0, Some(0)), Some(10))
+        (
+            WatchProgress {
+                sent: 10,
+                settled: 0,
+                returned: 0,
+                unsettled: Some(0)
+            },
+            Some(10)
+        )
     );
     assert!(
         status
@@ -74,7 +82,12 @@ async fn target_groups_dlq_may_appear_late_but_needs_the_prefix() {
     let (_, status) = scenario.until_finished("late").await;
     assert_eq!(
         counts(&status),
-        (10, 0, 0, Some(10)),
+        WatchProgress {
+            sent: 10,
+            settled: 0,
+            returned: 0,
+            unsettled: Some(10)
+        },
         "{}",
         message(&status)
     );
@@ -84,7 +97,13 @@ async fn target_groups_dlq_may_appear_late_but_needs_the_prefix() {
         .await;
     scenario
         .until_replay("late", "the returns", |status| {
-            counts(status) == (10, 0, 10, Some(0))
+            counts(status)
+                == WatchProgress {
+                    sent: 10,
+                    settled: 0,
+                    returned: 10,
+                    unsettled: Some(0),
+                }
         })
         .await;
 
@@ -122,7 +141,12 @@ async fn target_groups_dlq_may_appear_late_but_needs_the_prefix() {
     .await;
     assert_eq!(
         counts(&status),
-        (10, 0, 0, Some(0)),
+        WatchProgress {
+            sent: 10,
+            settled: 0,
+            returned: 0,
+            unsettled: Some(0)
+        },
         "lost messages must not count as settled"
     );
 }

@@ -192,9 +192,26 @@ fn attempt_time(deliveries: &[Delivery], attempt: usize) -> Option<i64> {
 mod tests {
     use super::*;
 
-    /// All orders have one key and one attempt. Each delivery is a time, an ID, an offset and
-    /// whether it succeeded.
-    fn recovery(ibans: &[Iban], deliveries: &[(i64, usize, i64, bool)]) -> Recovery {
+    fn failed(millis: i64, id: usize, offset: i64) -> Delivery {
+        Delivery {
+            millis,
+            id,
+            partition: 0,
+            offset,
+            replayed: offset != id as i64,
+            succeeded: false,
+        }
+    }
+
+    fn succeeded(millis: i64, id: usize, offset: i64) -> Delivery {
+        Delivery {
+            succeeded: true,
+            ..failed(millis, id, offset)
+        }
+    }
+
+    /// All orders have one key and one attempt.
+    fn recovery(ibans: &[Iban], deliveries: impl Into<Vec<Delivery>>) -> Recovery {
         let orders: Vec<_> = ibans
             .iter()
             .enumerate()
@@ -204,28 +221,18 @@ mod tests {
                 iban,
             })
             .collect();
-        let deliveries = deliveries
-            .iter()
-            .map(|&(millis, id, offset, succeeded)| Delivery {
-                millis,
-                id,
-                partition: 0,
-                offset,
-                replayed: offset != id as i64,
-                succeeded,
-            });
-        Recovery::new(&orders, deliveries.collect(), 1)
+        Recovery::new(&orders, deliveries.into(), 1)
     }
 
     #[test]
     fn only_a_second_record_is_a_duplicate() {
         let result = recovery(
             &[Iban::Valid; 3],
-            &[
-                (1, 0, 0, true),
-                (2, 0, 0, true),
-                (3, 1, 1, true),
-                (4, 1, 9, true),
+            [
+                succeeded(1, 0, 0),
+                succeeded(2, 0, 0),
+                succeeded(3, 1, 1),
+                succeeded(4, 1, 9),
             ],
         );
         assert_eq!(result.duplicates, [1]);
@@ -235,12 +242,12 @@ mod tests {
     #[test]
     fn wait_excludes_the_time_behind_the_key() {
         let deliveries = [
-            (1, 0, 0, false),
-            (2, 1, 1, false),
-            (61, 0, 8, true),
-            (66, 1, 9, true),
+            failed(1, 0, 0),
+            failed(2, 1, 1),
+            succeeded(61, 0, 8),
+            succeeded(66, 1, 9),
         ];
-        let result = recovery(&[Iban::Flaky; 2], &deliveries);
+        let result = recovery(&[Iban::Flaky; 2], deliveries);
         assert_eq!(
             result
                 .recoverable
@@ -254,12 +261,12 @@ mod tests {
     #[test]
     fn poison_excuses_its_key_until_its_last_attempt() {
         let deliveries = [
-            (1, 0, 0, false),
-            (2, 1, 1, false),
-            (3, 0, 9, false),
-            (4, 2, 2, false),
+            failed(1, 0, 0),
+            failed(2, 1, 1),
+            failed(3, 0, 9),
+            failed(4, 2, 2),
         ];
-        let result = recovery(&[Iban::Poison, Iban::Flaky, Iban::Flaky], &deliveries);
+        let result = recovery(&[Iban::Poison, Iban::Flaky, Iban::Flaky], deliveries);
         assert_eq!(
             result
                 .unprocessed()

@@ -54,8 +54,11 @@ pub(super) struct Batchers {
 /// The dead-letter topic of each group.
 pub type DeadLetterTopics = Arc<BTreeMap<String, Result<Option<String>, BrokerError>>>;
 
-/// The name of a topic or group, and the changes to its configs.
-type AlterRequest = (String, Vec<ConfigChange>);
+/// Changes to the configs of one topic or group.
+struct AlterRequest {
+    name: String,
+    changes: Vec<ConfigChange>,
+}
 
 impl fmt::Debug for Batchers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -393,7 +396,10 @@ impl Admin {
         if changes.is_empty() {
             return Ok(());
         }
-        let request = (name.into(), changes.to_vec());
+        let request = AlterRequest {
+            name: name.into(),
+            changes: changes.to_vec(),
+        };
         self.batched(batcher, request, move |admin, requests| {
             admin.bulk_alter(kind, requests, validate_only)
         })
@@ -430,16 +436,16 @@ impl Admin {
         let mut results: Vec<Option<Result<(), AdminError>>> = vec![None; requests.len()];
         while results.iter().any(Option::is_none) {
             let mut indexes = BTreeMap::new();
-            for (index, (name, _)) in requests
+            for (index, request) in requests
                 .iter()
                 .enumerate()
                 .filter(|(index, _)| results[*index].is_none())
             {
-                indexes.entry(name.clone()).or_insert(index);
+                indexes.entry(request.name.clone()).or_insert(index);
             }
             let changes = indexes
                 .iter()
-                .map(|(name, index)| (name.clone(), requests[*index].1.clone()))
+                .map(|(name, index)| (name.clone(), requests[*index].changes.clone()))
                 .collect();
             let outcome = self.alter_configs(kind, &changes, validate_only).await;
             for (name, index) in indexes {

@@ -5,17 +5,23 @@ use super::batch::Batch;
 use super::batch_error::BatchError;
 use std::collections::BTreeSet;
 
+/// Where an aborted transaction begins. The order is that of the log.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct AbortedTransaction {
+    pub first_offset: i64,
+    pub producer_id: i64,
+}
+
 /// Tracks the aborted transactions of one fetch response while its batches are visited in order.
 pub(super) struct AbortedTransactions {
-    /// The first offset and producer ID of each transaction not reached yet, in descending order.
-    upcoming: Vec<(i64, i64)>,
+    /// The transactions not reached yet, in descending order.
+    upcoming: Vec<AbortedTransaction>,
     /// The producers with an aborted transaction open at the current position.
     open: BTreeSet<i64>,
 }
 
 impl AbortedTransactions {
-    /// Takes the first offset and producer ID of each aborted transaction.
-    pub(super) fn new(mut transactions: Vec<(i64, i64)>) -> Self {
+    pub(super) fn new(mut transactions: Vec<AbortedTransaction>) -> Self {
         transactions.sort_unstable_by(|a, b| b.cmp(a));
         Self {
             upcoming: transactions,
@@ -26,11 +32,11 @@ impl AbortedTransactions {
     /// Whether the batch belongs to an aborted transaction. Must be called for every batch, in
     /// order.
     pub(super) fn is_aborted(&mut self, batch: &Batch) -> Result<bool, BatchError> {
-        while let Some((_, producer)) = self
+        while let Some(transaction) = self
             .upcoming
-            .pop_if(|(first, _)| *first <= batch.last_offset)
+            .pop_if(|transaction| transaction.first_offset <= batch.last_offset)
         {
-            self.open.insert(producer);
+            self.open.insert(transaction.producer_id);
         }
         if batch.is_control() {
             if self.open.contains(&batch.producer_id) && is_abort(batch)? {
@@ -79,7 +85,11 @@ mod tests {
     #[test]
     fn batches_are_aborted_until_marker() {
         // One transaction began before the fetched range, and the other two share a producer.
-        let mut aborted = AbortedTransactions::new(vec![(5, 1), (2, 7), (12, 1)]);
+        let begun = |first_offset, producer_id| AbortedTransaction {
+            first_offset,
+            producer_id,
+        };
+        let mut aborted = AbortedTransactions::new(vec![begun(5, 1), begun(2, 7), begun(12, 1)]);
         let mut is_aborted = |batch: Batch| aborted.is_aborted(&batch).expect("no garbage");
         assert!(
             !is_aborted(batch(4, 1, true)),

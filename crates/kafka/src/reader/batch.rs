@@ -115,12 +115,19 @@ impl Batch {
         let mut records = VarintReader(&decompressed);
         let mut budget = limit::max_decoded_bytes();
         for _ in 0..self.count {
-            let (offset, timestamp, body) = self
+            let RawRecord {
+                offset,
+                timestamp,
+                body,
+            } = self
                 .next_record(&mut records)
                 .ok_or(BatchError::InvalidLength)?;
             if is_wanted(offset) {
-                let (key, value, headers) =
-                    read_content(body, &decompressed).ok_or(BatchError::InvalidLength)?;
+                let RecordContent {
+                    key,
+                    value,
+                    headers,
+                } = read_content(body, &decompressed).ok_or(BatchError::InvalidLength)?;
                 // Records and headers take a few bytes on the wire but many times that in memory.
                 budget = budget
                     .checked_sub(size_of::<Record>() + headers.count() * DECODED_HEADER_BYTES)
@@ -139,38 +146,45 @@ impl Batch {
         Ok(())
     }
 
-    /// Returns the next record's offset, timestamp and remaining bytes.
-    fn next_record<'b>(
-        &self,
-        records: &mut VarintReader<'b>,
-    ) -> Option<(i64, i64, VarintReader<'b>)> {
+    fn next_record<'b>(&self, records: &mut VarintReader<'b>) -> Option<RawRecord<'b>> {
         // Skip the record attributes, which are unused.
         let mut body = VarintReader(records.bytes()?.get(1..)?);
         let time = self.base_timestamp.wrapping_add(body.varint()?);
         let offset = self.base_offset.wrapping_add(body.varint()?);
-        Some((
+        let timestamp = if self.attributes & LOG_APPEND_TIME != 0 {
+            self.max_timestamp
+        } else {
+            time
+        };
+        Some(RawRecord {
             offset,
-            if self.attributes & LOG_APPEND_TIME != 0 {
-                self.max_timestamp
-            } else {
-                time
-            },
+            timestamp,
             body,
-        ))
+        })
     }
 }
 
+/// A record whose content has not been decoded yet.
+struct RawRecord<'b> {
+    offset: i64,
+    timestamp: i64,
+    body: VarintReader<'b>,
+}
+
+struct RecordContent {
+    key: Option<Bytes>,
+    value: Option<Bytes>,
+    headers: Headers,
+}
+
 /// Decodes the key, value and headers without copying. `body` must point into `buffer`.
-fn read_content(
-    mut body: VarintReader<'_>,
-    buffer: &Bytes,
-) -> Option<(Option<Bytes>, Option<Bytes>, Headers)> {
+fn read_content(mut body: VarintReader<'_>, buffer: &Bytes) -> Option<RecordContent> {
     let shared = |part| buffer.slice_ref(part);
-    Some((
-        body.nullable()?.map(shared),
-        body.nullable()?.map(shared),
-        Headers::read(body, buffer)?,
-    ))
+    Some(RecordContent {
+        key: body.nullable()?.map(shared),
+        value: body.nullable()?.map(shared),
+        headers: Headers::read(body, buffer)?,
+    })
 }
 
 #[cfg(test)]

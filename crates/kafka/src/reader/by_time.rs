@@ -10,13 +10,20 @@ use tokio::sync::{Semaphore, mpsc};
 
 pub(super) struct ByTime {
     inputs: Vec<Input>,
-    /// The timestamp and index of each input's next record. Ties go by partition order, so that a
-    /// repeated read gives the same order.
-    heads: BinaryHeap<Reverse<(i64, usize)>>,
+    /// The next record of each input. Ties go by partition order, so that a repeated read gives the
+    /// same order.
+    heads: BinaryHeap<Reverse<NextRecord>>,
     /// The inputs whose next record is not in `heads` yet.
     pending: Vec<usize>,
     /// An error to return after the records that were read before it.
     error: Option<ReadError>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct NextRecord {
+    timestamp: i64,
+    /// The index of the input that holds the record.
+    index: usize,
 }
 
 /// One partition's input to the merge.
@@ -52,7 +59,7 @@ impl ByTime {
         }
         let mut batch = Output::default();
         while !batch.is_full() && self.fill_heads(batch.records.is_empty()).await {
-            let Some(Reverse((_, index))) = self.heads.pop() else {
+            let Some(Reverse(NextRecord { index, .. })) = self.heads.pop() else {
                 break;
             };
             if let Some(record) = self.inputs[index].records.pop_front() {
@@ -74,7 +81,9 @@ impl ByTime {
             match self.inputs[index].head(may_wait).await {
                 Ok(Head::Pending) => return false,
                 Ok(Head::Finished) => {}
-                Ok(Head::At(timestamp)) => self.heads.push(Reverse((timestamp, index))),
+                Ok(Head::At(timestamp)) => {
+                    self.heads.push(Reverse(NextRecord { timestamp, index }))
+                }
                 Err(error) => {
                     self.error = Some(error);
                     return false;

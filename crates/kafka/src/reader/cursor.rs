@@ -3,27 +3,28 @@
 
 use crate::Span;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// Sorted, non-adjacent, half-open offset ranges of one partition.
 #[derive(Clone, Debug)]
-pub(super) struct OffsetRanges(Arc<[(i64, i64)]>);
+pub(super) struct OffsetRanges(Arc<[Range<i64>]>);
 
 impl OffsetRanges {
-    fn new(mut spans: Vec<(i64, i64)>) -> Self {
-        spans.sort_unstable();
-        let mut merged: Vec<(i64, i64)> = Vec::new();
-        for (from, until) in spans {
+    fn new(mut spans: Vec<Range<i64>>) -> Self {
+        spans.sort_unstable_by_key(|span| (span.start, span.end));
+        let mut merged: Vec<Range<i64>> = Vec::new();
+        for span in spans {
             match merged.last_mut() {
-                Some(last) if from <= last.1 => last.1 = last.1.max(until),
-                _ => merged.push((from, until)),
+                Some(last) if span.start <= last.end => last.end = last.end.max(span.end),
+                _ => merged.push(span),
             }
         }
         Self(merged.into())
     }
 
     /// The first range that ends after `offset`.
-    fn after(&self, offset: i64) -> Option<(i64, i64)> {
+    fn after(&self, offset: i64) -> Option<&Range<i64>> {
         first_ending_after(&self.0, offset)
     }
 
@@ -32,38 +33,33 @@ impl OffsetRanges {
     }
 
     pub(super) fn offsets(&self) -> usize {
-        self.0
-            .iter()
-            .map(|&(from, until)| (from..until).count())
-            .sum()
+        self.0.iter().map(|range| range.clone().count()).sum()
     }
 
     /// The offset after the last wanted one.
     pub(super) fn end(&self) -> i64 {
-        self.0.last().map_or(0, |range| range.1)
+        self.0.last().map_or(0, |range| range.end)
     }
 
     /// Returns a test of whether an offset in `first..=last` is wanted, which searches only the
     /// ranges in between.
     pub(super) fn filter(&self, first: i64, last: i64) -> impl Fn(i64) -> bool {
-        let ranges = &self.0[self.0.partition_point(|range| range.1 <= first)..];
-        let ranges = &ranges[..ranges.partition_point(|range| range.0 <= last)];
+        let ranges = &self.0[self.0.partition_point(|range| range.end <= first)..];
+        let ranges = &ranges[..ranges.partition_point(|range| range.start <= last)];
         move |offset| {
             offset >= first
-                && first_ending_after(ranges, offset).is_some_and(|range| range.0 <= offset)
+                && first_ending_after(ranges, offset).is_some_and(|range| range.start <= offset)
         }
     }
 
     /// Whether any offset in `first..=last` is wanted.
     pub(super) fn has_any(&self, first: i64, last: i64) -> bool {
-        self.after(first).is_some_and(|range| range.0 <= last)
+        self.after(first).is_some_and(|range| range.start <= last)
     }
 }
 
-fn first_ending_after(ranges: &[(i64, i64)], offset: i64) -> Option<(i64, i64)> {
-    ranges
-        .get(ranges.partition_point(|range| range.1 <= offset))
-        .copied()
+fn first_ending_after(ranges: &[Range<i64>], offset: i64) -> Option<&Range<i64>> {
+    ranges.get(ranges.partition_point(|range| range.end <= offset))
 }
 
 #[derive(Debug)]
@@ -76,7 +72,7 @@ impl Cursor {
     /// Returns a cursor for each partition with something to read, merging adjacent and overlapping
     /// spans.
     pub(super) fn by_partition(spans: impl IntoIterator<Item = Span>) -> BTreeMap<i32, Self> {
-        let mut by_partition: BTreeMap<i32, Vec<(i64, i64)>> = BTreeMap::new();
+        let mut by_partition: BTreeMap<i32, Vec<Range<i64>>> = BTreeMap::new();
         for Span {
             partition,
             from,
@@ -86,7 +82,7 @@ impl Cursor {
             by_partition
                 .entry(partition)
                 .or_default()
-                .push((from.max(0), until));
+                .push(from.max(0)..until);
         }
         by_partition
             .into_iter()
@@ -122,7 +118,7 @@ impl Cursor {
         self.position = self
             .wanted
             .after(reached)
-            .map_or(reached, |range| range.0.max(reached));
+            .map_or(reached, |range| range.start.max(reached));
     }
 
     /// Returns how many offsets to fetch in one request: at most `max_offsets`, and not across more
@@ -131,13 +127,13 @@ impl Cursor {
         let next = self
             .wanted
             .0
-            .partition_point(|range| range.1 <= self.position);
+            .partition_point(|range| range.end <= self.position);
         let mut until = self.position;
-        for (from, end) in &self.wanted.0[next..] {
-            if from - until > max_gap || until - self.position >= max_offsets {
+        for range in &self.wanted.0[next..] {
+            if range.start - until > max_gap || until - self.position >= max_offsets {
                 break;
             }
-            until = *end;
+            until = range.end;
         }
         (until - self.position).min(max_offsets)
     }

@@ -2,6 +2,7 @@
 //! are pinned by ID, so a recreated topic is never read in place of the original.
 
 use super::ReadError;
+use super::aborted::AbortedTransaction;
 use crate::admin::{Admin, BrokerError, OffsetSpec, Topic, TopicLookup};
 use crate::connection::{Deadline, Route};
 use crate::settings::Settings;
@@ -57,8 +58,8 @@ pub(super) struct FetchLimits {
 pub(super) struct LogData {
     /// Record batches, the last of which may be truncated.
     pub log: Bytes,
-    /// The first offset and producer ID of each aborted transaction in `log`.
-    pub aborted: Vec<(i64, i64)>,
+    /// The aborted transactions in `log`.
+    pub aborted: Vec<AbortedTransaction>,
     /// The end of the readable log at the requested isolation level.
     pub end: i64,
 }
@@ -245,7 +246,10 @@ impl LogClient {
             log: partition.records.unwrap_or_default(),
             aborted: aborted
                 .iter()
-                .map(|transaction| (transaction.first_offset, transaction.producer_id.0))
+                .map(|transaction| AbortedTransaction {
+                    first_offset: transaction.first_offset,
+                    producer_id: transaction.producer_id.0,
+                })
                 .collect(),
             end: match self.isolation {
                 Isolation::ReadCommitted => partition.last_stable_offset,

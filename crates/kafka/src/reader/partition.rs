@@ -78,11 +78,16 @@ pub(super) struct LastFetch {
 pub(super) struct Surplus {
     /// The batches hold all records from this offset to their end.
     from: i64,
-    /// Each comes with whether it holds readable records.
-    batches: Vec<(Batch, bool)>,
+    batches: Vec<FetchedBatch>,
     /// The size of the response that they keep in memory.
     pub bytes: usize,
     pub fetched_at: Instant,
+}
+
+struct FetchedBatch {
+    batch: Batch,
+    /// Whether the batch holds readable records, unlike a marker or an aborted batch.
+    has_records: bool,
 }
 
 impl Default for LastFetch {
@@ -244,17 +249,17 @@ impl PartitionReader {
         let mut batches = Vec::new();
         while let Some(batch) = Batch::split_first(&mut log)? {
             let has_records = !aborted.is_aborted(&batch)? && !batch.is_control();
-            batches.push((batch, has_records));
+            batches.push(FetchedBatch { batch, has_records });
         }
-        if let (Some((first, _)), Some((last, _))) = (batches.first(), batches.last())
-            && batches.iter().any(|(_, has_records)| *has_records)
+        if let (Some(first), Some(last)) = (batches.first(), batches.last())
+            && batches.iter().any(|entry| entry.has_records)
         {
-            let offsets = (last.last_offset + 1 - first.base_offset).max(1);
+            let offsets = (last.batch.last_offset + 1 - first.batch.base_offset).max(1);
             let bytes = i64::try_from(bytes - log.len()).unwrap_or(i64::MAX);
             self.last_fetch.bytes_per_offset = (bytes / offsets).clamp(1, MAX_GAP_BYTES);
             self.last_fetch.batch_bytes = batches
                 .iter()
-                .map(|(batch, _)| batch.size())
+                .map(|entry| entry.batch.size())
                 .max()
                 .unwrap_or(0);
         }
@@ -271,10 +276,10 @@ impl PartitionReader {
         let from = self.cursor.position();
         let wanted = self.cursor.wanted().clone();
         let mut batches = VecDeque::new();
-        for (batch, has_records) in fetched
+        for FetchedBatch { batch, has_records } in fetched
             .batches
             .iter()
-            .filter(|(batch, _)| batch.last_offset >= from)
+            .filter(|entry| entry.batch.last_offset >= from)
         {
             self.cursor.advance_to(batch.last_offset + 1);
             if *has_records && wanted.has_any(batch.base_offset.max(from), batch.last_offset) {
@@ -284,7 +289,7 @@ impl PartitionReader {
         fetched.from = wanted.end();
         fetched
             .batches
-            .retain(|(batch, _)| batch.last_offset >= wanted.end());
+            .retain(|entry| entry.batch.last_offset >= wanted.end());
         self.last_fetch.surplus = Some(fetched).filter(|surplus| !surplus.batches.is_empty());
         (!batches.is_empty()).then(|| Chunk {
             topic: self.topic.clone(),

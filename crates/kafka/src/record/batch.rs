@@ -144,25 +144,30 @@ mod tests {
 
     const PRODUCER: Producer = Producer { id: 7, epoch: 3 };
 
-    type Content = (
-        Option<Vec<u8>>,
-        Option<Vec<u8>>,
-        Vec<(String, Option<Vec<u8>>)>,
-    );
+    #[derive(Debug)]
+    struct Content {
+        key: Option<Vec<u8>>,
+        value: Option<Vec<u8>>,
+        headers: Vec<(String, Option<Vec<u8>>)>,
+    }
 
     fn content() -> impl Strategy<Value = Content> {
         let bytes = || prop::option::of(prop::collection::vec(any::<u8>(), 0..200));
         // kafka-protocol keeps only one header per key.
         let headers = prop::collection::btree_map(".{0,9}", bytes(), 0..4)
             .prop_map(|headers| headers.into_iter().collect());
-        (bytes(), bytes(), headers)
+        (bytes(), bytes(), headers).prop_map(|(key, value, headers)| Content {
+            key,
+            value,
+            headers,
+        })
     }
 
     proptest! {
         #[test]
         fn kafka_protocol_decodes_written_batch(records in prop::collection::vec(content(), 1..80), sequence in 0..i32::MAX / 2) {
             let mut writer = BatchWriter::new(1_000, Some(PRODUCER), sequence);
-            for (key, value, headers) in &records {
+            for Content { key, value, headers } in &records {
                 let headers: Headers = headers.iter().map(|(key, value)| Header::new(key, value.as_deref())).collect();
                 let before = writer.size();
                 writer.push(key.as_deref(), value.as_deref(), &headers);
@@ -172,7 +177,7 @@ mod tests {
             let mut batch = writer.finish();
             let read = RecordBatchDecoder::decode(&mut batch).expect("a batch").records;
             prop_assert_eq!(read.len(), records.len());
-            for (index, (read, (key, value, headers))) in read.iter().zip(&records).enumerate() {
+            for (index, (read, Content { key, value, headers })) in read.iter().zip(&records).enumerate() {
                 prop_assert_eq!((read.offset, read.timestamp), (index as i64, 1_000));
                 prop_assert_eq!((read.producer_id, read.producer_epoch, read.transactional), (PRODUCER.id, PRODUCER.epoch, true));
                 prop_assert_eq!(read.sequence, sequence + index as i32);

@@ -80,25 +80,31 @@ fn malformed(format: Format, defect: Defect, position: usize) -> Result<Value, D
     })
 }
 
-pub(crate) type Mutations = Vec<(u8, Index, u8)>;
+#[derive(Debug)]
+pub(crate) struct ByteMutation {
+    kind: u8,
+    index: Index,
+    byte: u8,
+}
+
+pub(crate) type Mutations = Vec<ByteMutation>;
 
 /// Favors the bytes that mean something in one of the formats.
 pub(crate) fn any_mutations() -> impl Strategy<Value = Mutations> {
     let meaningful =
         prop::sample::select(&b"\0\x01\x02\x0a\x0b\x0c\x7f\x80\xff\"\\{}[],:;.-e0u "[..]);
-    prop::collection::vec(
-        (
-            0..6_u8,
-            any::<Index>(),
-            prop_oneof![any::<u8>(), meaningful],
-        ),
-        1..4,
-    )
+    let byte = prop_oneof![any::<u8>(), meaningful];
+    let mutation = (0..6_u8, any::<Index>(), byte).prop_map(|(kind, index, byte)| ByteMutation {
+        kind,
+        index,
+        byte,
+    });
+    prop::collection::vec(mutation, 1..4)
 }
 
 pub(crate) fn mutate(bytes: &[u8], mutations: &Mutations) -> Vec<u8> {
     let mut bytes = bytes.to_vec();
-    for (kind, index, byte) in mutations {
+    for ByteMutation { kind, index, byte } in mutations {
         let position = index.index(bytes.len() + 1);
         match kind {
             _ if position == bytes.len() => bytes.push(*byte),

@@ -167,9 +167,15 @@ pub fn written_scale(number: &Number) -> i64 {
     (decimals as i64).saturating_sub(exponent.parse().unwrap_or(i64::MIN))
 }
 
-/// Returns the time since 1970, and whether the text has a UTC offset. A date alone stands for its
-/// midnight.
-pub fn timestamp_nanos(text: &str) -> Option<(i128, bool)> {
+pub struct ParsedTime {
+    /// The time since 1970.
+    pub nanos: i128,
+    /// Whether the text has a UTC offset.
+    pub has_offset: bool,
+}
+
+/// Parses a timestamp or a date. A date alone stands for its midnight.
+pub fn parse_timestamp(text: &str) -> Option<ParsedTime> {
     let pieces = Pieces::parse(text).ok()?;
     let local = pieces
         .date()
@@ -177,13 +183,16 @@ pub fn timestamp_nanos(text: &str) -> Option<(i128, bool)> {
         .duration_since(EPOCH);
     let offset = pieces.to_numeric_offset();
     let offset_nanos = offset.map_or(0, |offset| i128::from(offset.seconds()) * NANOS_PER_SECOND);
-    Some((local.as_nanos() - offset_nanos, offset.is_some()))
+    Some(ParsedTime {
+        nanos: local.as_nanos() - offset_nanos,
+        has_offset: offset.is_some(),
+    })
 }
 
 /// Requires an offset, because a local time would silently be taken for UTC.
 pub fn utc_timestamp_nanos(value: &Value) -> Result<i128, Cause> {
-    match value.as_str().and_then(timestamp_nanos) {
-        Some((nanos, true)) => Ok(nanos),
+    match value.as_str().and_then(parse_timestamp) {
+        Some(time) if time.has_offset => Ok(time.nanos),
         _ => Err(Cause::Expected("a timestamp such as 2026-01-31T12:00:00Z")),
     }
 }

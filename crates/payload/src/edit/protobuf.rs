@@ -53,6 +53,13 @@ struct Writer<'a> {
     body: &'a [u8],
 }
 
+/// A field whose original bytes are copied.
+#[derive(PartialEq, Eq, Hash)]
+struct KeptField {
+    number: u32,
+    is_known: bool,
+}
+
 impl Writer<'_> {
     /// Returns the fields of a message in wire order. A message that occurs several times has
     /// several `parts`.
@@ -132,7 +139,10 @@ impl Writer<'_> {
                 if !is_kept {
                     return Err(Cause::UnknownFieldChanged.in_field(&member.name));
                 }
-                kept.insert((number, false));
+                kept.insert(KeptField {
+                    number,
+                    is_known: false,
+                });
                 continue;
             }
             let field = message
@@ -147,7 +157,10 @@ impl Writer<'_> {
                 .insert(field)
                 .map_err(|cause| cause.in_field(&member.name))?;
             if is_kept {
-                kept.insert((field.number, true));
+                kept.insert(KeptField {
+                    number: field.number,
+                    is_known: true,
+                });
                 continue;
             }
             let own = original.map(|all| occurrences_of(field.number, all));
@@ -172,7 +185,7 @@ impl Writer<'_> {
     fn splice(
         &self,
         original: &[Occurrence],
-        kept: &HashSet<(u32, bool)>,
+        kept: &HashSet<KeptField>,
         mut written: BTreeMap<u32, Vec<u8>>,
     ) -> Vec<u8> {
         let known = original
@@ -193,7 +206,11 @@ impl Writer<'_> {
             while let Some((_, bytes)) = added.next_if(|(number, _)| *number < wire.number) {
                 out.extend(bytes);
             }
-            if kept.contains(&(wire.number, *is_known)) {
+            let field = KeptField {
+                number: wire.number,
+                is_known: *is_known,
+            };
+            if kept.contains(&field) {
                 out.extend(&self.body[span.clone()]);
             } else if *is_known && let Some(bytes) = replaced.remove(&wire.number) {
                 out.extend(bytes);

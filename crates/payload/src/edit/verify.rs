@@ -114,7 +114,7 @@ fn is_respelled(written: &Value, read: &Value) -> bool {
     let is_same = |parse: fn(&str) -> Option<i128>| {
         parse(written).is_some_and(|value| parse(read) == Some(value))
     };
-    is_same(|text| Some(convert::timestamp_nanos(text)?.0))
+    is_same(|text| Some(convert::parse_timestamp(text)?.nanos))
         || is_same(convert::time_of_day_nanos)
         || is_same(convert::duration_nanos)
         || is_same(|text| Some(uuid::Uuid::try_parse(text).ok()?.as_u128().cast_signed()))

@@ -3,7 +3,7 @@
 use super::columns::Column;
 use super::conditions::Conditions;
 use super::rows::Rows;
-use super::runs::Runs;
+use super::runs::{Runs, Tally};
 use super::statistics::{ContingencyTable, SIGNIFICANCE};
 use super::{Duplicates, MIN_SUPPORT, Position, Sample};
 use crate::filter::{Path, Step};
@@ -26,14 +26,19 @@ pub fn find(
     let columns = &conditions.columns.scalars;
     let mut found = Vec::new();
     for column in columns {
-        let Some((rows, repeats, all_others)) = repeated(sample, column, failed) else {
+        let Some(Repeats {
+            rows,
+            others,
+            all_others,
+        }) = repeated(sample, column, failed)
+        else {
             continue;
         };
-        let (matching, all_failed) = runs.count(failed, &rows);
+        let Tally { matching, all } = runs.count(failed, &rows);
         let counts = ContingencyTable {
             failed: matching,
-            all_failed,
-            others: repeats,
+            all_failed: all,
+            others,
             all_others,
         };
         if matching >= MIN_SUPPORT && counts.p_value() * (columns.len() as f64) < SIGNIFICANCE {
@@ -50,9 +55,18 @@ pub fn find(
     })
 }
 
-/// Returns the failed rows that repeat a value, how many of the others do, and how many have one.
+/// The messages that repeat a value of a column.
+struct Repeats {
+    /// The failed rows that repeat a value.
+    rows: Rows,
+    /// How many of the other messages repeat a value.
+    others: usize,
+    /// How many of the other messages have a value.
+    all_others: usize,
+}
+
 /// Returns `None` if the column is no ID.
-fn repeated(sample: &Sample<'_>, column: &Column, failed: &Rows) -> Option<(Rows, usize, usize)> {
+fn repeated(sample: &Sample<'_>, column: &Column, failed: &Rows) -> Option<Repeats> {
     let mut positions = HashMap::<u64, Position>::new();
     let mut repeats = 0;
     for (other, value) in sample
@@ -74,11 +88,11 @@ fn repeated(sample: &Sample<'_>, column: &Column, failed: &Rows) -> Option<(Rows
         let first = positions.get(&column.values[*row].to_bits());
         first.is_some_and(|first| first.partition == partition && first.offset < offset)
     };
-    Some((
-        Rows::new(failed.capacity(), failed.iter().filter(is_repeat)),
-        repeats,
-        positions.len() + repeats,
-    ))
+    Some(Repeats {
+        rows: Rows::new(failed.capacity(), failed.iter().filter(is_repeat)),
+        others: repeats,
+        all_others: positions.len() + repeats,
+    })
 }
 
 fn is_named_id(path: &Path) -> bool {

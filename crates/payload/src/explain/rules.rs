@@ -306,10 +306,10 @@ impl<'a> RuleSearch<'a> {
         if rows.count_in(&nearest) * 2 >= nearest.count() {
             return false;
         }
-        let (failed, all_failed) = self.runs.count(&contrast.failed, &rows);
+        let observations = self.runs.count(&contrast.failed, &rows);
         let by_run = ContingencyTable {
-            failed,
-            all_failed,
+            failed: observations.matching,
+            all_failed: observations.all,
             ..counts
         };
         if by_run.failed >= MIN_SUPPORT && self.is_significant(by_run, &rule.0) {
@@ -319,8 +319,8 @@ impl<'a> RuleSearch<'a> {
         let tally = self.runs.tally(&contrast.failed, &rows);
         let in_same_runs = tally
             .iter()
-            .filter(|(matching, _)| *matching > 0)
-            .map(|(_, all)| all)
+            .filter(|run| run.matching > 0)
+            .map(|run| run.all)
             .sum();
         matches!(&rule.0[..], [condition] if condition.kind.is_structural())
             && counts.others == 0

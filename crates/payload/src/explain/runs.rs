@@ -29,6 +29,12 @@ pub struct Runs {
     positions: Vec<(Position, usize)>,
 }
 
+/// How many rows or observations match, out of how many.
+pub struct Tally {
+    pub matching: usize,
+    pub all: usize,
+}
+
 struct FailureRun {
     partition: usize,
     /// In the order of their offsets.
@@ -68,8 +74,9 @@ impl Runs {
     /// clock or a counter are.
     pub fn is_period(&self, rows: &Rows) -> bool {
         let changes = self.positions.windows(2).filter(|pair| {
-            pair[0].0.partition == pair[1].0.partition
-                && rows.contains(pair[0].1) != rows.contains(pair[1].1)
+            let ((before, before_row), (after, after_row)) = (pair[0], pair[1]);
+            before.partition == after.partition
+                && rows.contains(before_row) != rows.contains(after_row)
         });
         let changes = changes.count();
         changes > 0 && changes * MIN_PERIOD_ROWS <= rows.count().min(rows.capacity() - rows.count())
@@ -81,32 +88,30 @@ impl Runs {
 
     /// For each observation with rows in `failed`, returns how many of those are in `matching`, and
     /// how many there are.
-    pub fn tally(&self, failed: &Rows, matching: &Rows) -> Vec<(usize, usize)> {
+    pub fn tally(&self, failed: &Rows, matching: &Rows) -> Vec<Tally> {
         let tally = |rows: &Vec<usize>| {
             let rows = rows.iter().filter(|row| failed.contains(**row));
-            (
-                rows.clone().filter(|row| matching.contains(**row)).count(),
-                rows.count(),
-            )
+            Tally {
+                matching: rows.clone().filter(|row| matching.contains(**row)).count(),
+                all: rows.count(),
+            }
         };
         self.observations
             .iter()
             .map(tally)
-            .filter(|(_, count)| *count > 0)
+            .filter(|tally| tally.all > 0)
             .collect()
     }
 
     /// Returns how many observations with rows in `failed` are in `matching`, counting parts, and
     /// how many there are.
-    pub fn count(&self, failed: &Rows, matching: &Rows) -> (usize, usize) {
-        let tally = self.tally(failed, matching);
-        (
-            tally
-                .iter()
-                .map(|(matching, all)| share(*matching, *all))
-                .sum::<f64>() as usize,
-            tally.len(),
-        )
+    pub fn count(&self, failed: &Rows, matching: &Rows) -> Tally {
+        let tallies = self.tally(failed, matching);
+        let shares = tallies.iter().map(|tally| share(tally.matching, tally.all));
+        Tally {
+            matching: shares.sum::<f64>() as usize,
+            all: tallies.len(),
+        }
     }
 
     /// Returns the nearest other messages of these failed ones.

@@ -36,16 +36,18 @@ enum Problem {
 impl Comparisons {
     pub fn new(filters: &[Filter]) -> Self {
         let compared = filters.iter().flat_map(|filter| &filter.0.usage.compared);
-        let scalars = compared.filter(|(.., constant)| {
+        let scalars = compared.filter(|compared| {
             matches!(
-                constant,
+                compared.constant,
                 Value::Bool(_) | Value::Number(_) | Value::String(_)
             )
         });
         Self(
             scalars
                 .take(MAX_COMPARISONS)
-                .map(|(path, operator, constant)| Comparison::new(path, *operator, constant))
+                .map(|compared| {
+                    Comparison::new(&compared.path, compared.operator, &compared.constant)
+                })
                 .collect(),
         )
     }

@@ -8,6 +8,14 @@ use jaq_core::ops::Cmp;
 /// Bounds what lists on both sides of a pipe multiply to.
 const MAX_ALTERNATIVES: usize = 16;
 
+/// A comparison of a path with a constant.
+#[derive(Clone, PartialEq)]
+pub(crate) struct ComparedPath {
+    pub path: Path,
+    pub operator: Cmp,
+    pub constant: Value,
+}
+
 /// The paths that an expression reads and writes. Each list is in order and without duplicates. A
 /// path that an earlier change wrote is not the message's, so it is left out.
 #[derive(Clone, Default)]
@@ -19,7 +27,7 @@ pub(crate) struct Usage {
     pub copied: Vec<Path>,
     pub written: Vec<Path>,
     /// The paths that are compared with a constant.
-    pub compared: Vec<(Path, Cmp, Value)>,
+    pub compared: Vec<ComparedPath>,
     /// The paths of the variables of `as`, outermost first.
     locals: Vec<Vec<Path>>,
 }
@@ -155,9 +163,11 @@ impl Usage {
                     if let Some(Expr::Literal(constant)) = constants.first() {
                         add(
                             &mut self.compared,
-                            paths
-                                .into_iter()
-                                .map(|path| (path, *comparison, constant.clone())),
+                            paths.into_iter().map(|path| ComparedPath {
+                                path,
+                                operator: *comparison,
+                                constant: constant.clone(),
+                            }),
                         );
                     }
                 }

@@ -1,6 +1,7 @@
 //! Finds copies of a message's masked values in its other text.
 
 use std::cell::Cell;
+use std::ops::Range;
 
 use super::scrub::Span;
 
@@ -14,13 +15,19 @@ const BYTES_PER_STEP: usize = 64;
 
 #[derive(Default)]
 pub struct Secrets {
-    /// The normalized text of each masked value, and what is shown of it. It is sorted by
-    /// [`Self::finish`].
-    values: Vec<(Vec<u8>, String)>,
+    /// The masked values, which [`Self::finish`] sorts.
+    values: Vec<MaskedText>,
     /// A bit for a hash of the first bytes of each value, which spares the search at most
     /// positions.
     starts: [u64; 4],
     steps: Cell<usize>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct MaskedText {
+    normalized: Vec<u8>,
+    /// What is shown in place of the value.
+    shown: String,
 }
 
 impl Secrets {
@@ -31,13 +38,17 @@ impl Secrets {
             self.starts[bit / 64] |= 1 << (bit % 64);
         }
         if !normalized.is_empty() {
-            self.values.push((normalized, shown.to_owned()));
+            self.values.push(MaskedText {
+                normalized,
+                shown: shown.to_owned(),
+            });
         }
     }
 
     pub fn finish(&mut self) {
         self.values.sort_unstable();
-        self.values.dedup_by(|later, earlier| later.0 == earlier.0);
+        self.values
+            .dedup_by(|later, earlier| later.normalized == earlier.normalized);
     }
 
     pub fn is_empty(&self) -> bool {
@@ -49,9 +60,9 @@ impl Secrets {
         let normalized = || significant(text).map(|(_, byte)| byte);
         let index = self
             .values
-            .binary_search_by(|(value, _)| value.iter().copied().cmp(normalized()))
+            .binary_search_by(|value| value.normalized.iter().copied().cmp(normalized()))
             .ok()?;
-        Some(&self.values[index].1)
+        Some(&self.values[index].shown)
     }
 
     /// Returns the masked values that are part of the text. `placeholder` is shown for those that
@@ -62,7 +73,7 @@ impl Secrets {
         }
         buffer.clear();
         buffer.extend(significant(text).map(|(_, byte)| byte));
-        let mut found: Vec<(usize, usize, &str)> = Vec::new();
+        let mut found: Vec<(Range<usize>, &str)> = Vec::new();
         for (start, window) in buffer.windows(MIN_PART_BYTES).enumerate() {
             let bit = hash(window);
             if self.starts[bit / 64] & (1 << (bit % 64)) == 0 {
@@ -72,19 +83,20 @@ impl Secrets {
                 continue;
             };
             match found.last_mut() {
-                Some((_, end, _)) if start + length <= *end => {}
-                Some((_, end, last)) if start < *end => {
-                    (*end, *last) = (start + length, placeholder)
+                Some((last, _)) if start + length <= last.end => {}
+                Some((last, last_shown)) if start < last.end => {
+                    last.end = start + length;
+                    *last_shown = placeholder;
                 }
-                _ => found.push((start, start + length, shown)),
+                _ => found.push((start..start + length, shown)),
             }
         }
         if found.is_empty() {
             return Vec::new();
         }
         let positions: Vec<_> = significant(text).map(|(position, _)| position).collect();
-        let spans = found.into_iter().map(|(start, end, shown)| Span {
-            range: positions[start]..positions[end - 1] + 1,
+        let spans = found.into_iter().map(|(range, shown)| Span {
+            range: positions[range.start]..positions[range.end - 1] + 1,
             shown: shown.into(),
             mask: None,
         });
@@ -97,19 +109,19 @@ impl Secrets {
         let start = &text[..MIN_PART_BYTES];
         let first = self
             .values
-            .partition_point(|(value, _)| value.as_slice() < start);
+            .partition_point(|value| value.normalized.as_slice() < start);
         let mut longest = None;
-        for (value, shown) in self.values[first..]
+        for MaskedText { normalized, shown } in self.values[first..]
             .iter()
-            .take_while(|(value, _)| value.starts_with(start))
+            .take_while(|value| value.normalized.starts_with(start))
         {
             self.steps
-                .set(self.steps.get() + 1 + value.len().min(text.len()) / BYTES_PER_STEP);
+                .set(self.steps.get() + 1 + normalized.len().min(text.len()) / BYTES_PER_STEP);
             if self.steps.get() > MAX_STEPS {
                 return Some((text.len(), placeholder));
             }
-            if text.starts_with(value) {
-                longest = Some((value.len(), shown.as_str()));
+            if text.starts_with(normalized) {
+                longest = Some((normalized.len(), shown.as_str()));
             }
         }
         longest

@@ -148,15 +148,24 @@ impl Retrieve for References {
     }
 }
 
-/// Leaves out the position, which changes when an earlier item is removed. A container may change
-/// in other places.
-fn identity(error: &ValidationError<'_>) -> (String, String) {
+/// What makes two validation errors the same. The position is left out, because it changes when an
+/// earlier item is removed. So is the content of a container, which may change in other places.
+#[derive(PartialEq, Eq, Hash)]
+struct ErrorIdentity {
+    schema_path: String,
+    data: String,
+}
+
+fn identity(error: &ValidationError<'_>) -> ErrorIdentity {
     let data = if error.instance().is_object() || error.instance().is_array() {
         error.masked().to_string()
     } else {
         error.instance().to_string()
     };
-    (error.schema_path().to_string(), data)
+    ErrorIdentity {
+        schema_path: error.schema_path().to_string(),
+        data,
+    }
 }
 
 fn describe(error: &ValidationError<'_>) -> Failure {

@@ -277,8 +277,40 @@ mod tests {
     use bytes::{BufMut, Bytes};
     use proptest::prelude::*;
 
+    #[derive(Clone, Copy)]
+    struct PartitionRow {
+        index: i32,
+        start: i64,
+        lag: i64,
+        code: i16,
+    }
+
+    fn started(index: i32, start: i64, lag: i64) -> PartitionRow {
+        PartitionRow {
+            index,
+            start,
+            lag,
+            code: 0,
+        }
+    }
+
+    fn failed(index: i32, code: i16) -> PartitionRow {
+        PartitionRow {
+            index,
+            start: -1,
+            lag: -1,
+            code,
+        }
+    }
+
     /// Encodes one partition of a response, following Kafka 4.4's schema.
-    fn partition(out: &mut BytesMut, version: i16, index: i32, start: i64, lag: i64, code: i16) {
+    fn partition(out: &mut BytesMut, version: i16, row: PartitionRow) {
+        let PartitionRow {
+            index,
+            start,
+            lag,
+            code,
+        } = row;
         out.put_i32(index);
         out.put_i64(start);
         out.put_i32(0);
@@ -289,13 +321,13 @@ mod tests {
         out.put_slice(b"\0\0");
     }
 
-    fn response(version: i16, code: i16, partitions: &[(i32, i64, i64, i16)]) -> Vec<GroupOffsets> {
+    fn response(version: i16, code: i16, partitions: &[PartitionRow]) -> Vec<GroupOffsets> {
         let mut out = BytesMut::new();
         out.put_slice(b"\0\0\0\0\x02\x02g\x02\x02t");
         out.put_u128(7);
         out.put_u8(u8::try_from(partitions.len() + 1).unwrap());
-        for &(index, start, lag, code) in partitions {
-            partition(&mut out, version, index, start, lag, code);
+        for &row in partitions {
+            partition(&mut out, version, row);
         }
         out.put_u8(0);
         out.put_i16(code);
@@ -319,7 +351,7 @@ mod tests {
         let offsets = only(response(
             1,
             0,
-            &[(0, 5, 0, 0), (1, -1, -1, 0), (2, 9, 4, 0)],
+            &[started(0, 5, 0), started(1, -1, -1), started(2, 9, 4)],
         ))
         .unwrap();
         let at = |partition| offsets[&TopicPartition::new("t", partition)];
@@ -330,7 +362,7 @@ mod tests {
 
     #[test]
     fn version_0_has_no_lag() {
-        let offsets = only(response(0, 0, &[(0, 5, 4711, 0)])).unwrap();
+        let offsets = only(response(0, 0, &[started(0, 5, 4711)])).unwrap();
         assert_eq!(offsets[&TopicPartition::new("t", 0)], offset(Some(5), None));
     }
 
@@ -338,13 +370,13 @@ mod tests {
     fn omits_unknown_and_reports_denied() {
         assert!(only(response(1, 69, &[])).unwrap().is_empty());
         assert_eq!(
-            only(response(1, 0, &[(0, 5, 0, 0), (1, -1, -1, 3)]))
+            only(response(1, 0, &[started(0, 5, 0), failed(1, 3)]))
                 .unwrap()
                 .len(),
             1
         );
         assert!(
-            only(response(1, 0, &[(0, 5, 0, 0), (1, -1, -1, 29)]))
+            only(response(1, 0, &[started(0, 5, 0), failed(1, 29)]))
                 .is_err_and(|broker_error| broker_error.is_not_authorized())
         );
         assert!(only(response(1, 30, &[])).is_err_and(|broker_error| broker_error.message == "no"));
@@ -355,11 +387,11 @@ mod tests {
         const LEADER_NOT_AVAILABLE: i16 = 5;
         let topics = |partitions: &[_]| response(1, 0, partitions).remove(0).topics().1;
         assert_eq!(
-            topics(&[(0, -1, -1, LEADER_NOT_AVAILABLE)]).unwrap(),
+            topics(&[failed(0, LEADER_NOT_AVAILABLE)]).unwrap(),
             BTreeSet::from(["t".to_string()])
         );
         assert!(
-            topics(&[(0, -1, -1, 3)]).unwrap().is_empty(),
+            topics(&[failed(0, 3)]).unwrap().is_empty(),
             "an unknown partition does not count"
         );
     }

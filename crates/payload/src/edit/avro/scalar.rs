@@ -113,8 +113,10 @@ fn bytes(value: &Value, size: Option<u64>, meaning: BytesMeaning) -> Result<Vec<
 /// Like the other times, a date may be given as the number that is stored.
 fn date(value: &Value) -> Result<i32, Cause> {
     let expected = "a date such as 2026-01-31";
-    match value.as_str().and_then(convert::timestamp_nanos) {
-        Some((nanos, false)) if nanos % NANOS_PER_DAY == 0 => Ok((nanos / NANOS_PER_DAY) as i32),
+    match value.as_str().and_then(convert::parse_timestamp) {
+        Some(time) if !time.has_offset && time.nanos % NANOS_PER_DAY == 0 => {
+            Ok((time.nanos / NANOS_PER_DAY) as i32)
+        }
         _ => convert::integer(value, expected),
     }
 }
@@ -136,8 +138,8 @@ fn timestamp(value: &Value, unit: TimeUnit, is_utc: bool) -> Result<i64, Cause> 
     match value {
         Value::Number(_) => convert::integer(value, "a timestamp"),
         _ if is_utc => count(convert::utc_timestamp_nanos(value)?, unit),
-        _ => match value.as_str().and_then(convert::timestamp_nanos) {
-            Some((nanos, false)) => count(nanos, unit),
+        _ => match value.as_str().and_then(convert::parse_timestamp) {
+            Some(time) if !time.has_offset => count(time.nanos, unit),
             _ => Err(Cause::Expected(
                 "a local timestamp such as 2026-01-31T12:00:00",
             )),

@@ -10,25 +10,30 @@ const PROBES: usize = 20;
 /// A field with more values than this has no fixed vocabulary.
 const MAX_VOCABULARY: usize = 30;
 
-/// A way to misspell a value, the pattern that finds it, and a note.
-type Misspelling = (fn(&str) -> bool, &'static str, &'static str);
+/// A way to misspell a value.
+struct Misspelling {
+    is_misspelled: fn(&str) -> bool,
+    /// The regular expression that finds the misspelling.
+    pattern: &'static str,
+    note: &'static str,
+}
 
 const MISSPELLINGS: [Misspelling; 3] = [
-    (
-        |text| text.trim().len() < text.len(),
-        r"^\s|\s$",
-        "whitespace around the value",
-    ),
-    (
-        |text| text.bytes().any(|byte| byte.is_ascii_lowercase()),
-        "[a-z]",
-        "lowercase, unlike the others",
-    ),
-    (
-        |text| text.bytes().any(|byte| byte.is_ascii_uppercase()),
-        "[A-Z]",
-        "uppercase, unlike the others",
-    ),
+    Misspelling {
+        is_misspelled: |text| text.trim().len() < text.len(),
+        pattern: r"^\s|\s$",
+        note: "whitespace around the value",
+    },
+    Misspelling {
+        is_misspelled: |text| text.bytes().any(|byte| byte.is_ascii_lowercase()),
+        pattern: "[a-z]",
+        note: "lowercase, unlike the others",
+    },
+    Misspelling {
+        is_misspelled: |text| text.bytes().any(|byte| byte.is_ascii_uppercase()),
+        pattern: "[A-Z]",
+        note: "uppercase, unlike the others",
+    },
 ];
 
 impl<'a> Proposer<'_, 'a> {
@@ -59,7 +64,12 @@ impl<'a> Proposer<'_, 'a> {
                     .iter()
                     .any(|known| known.eq_ignore_ascii_case(text.trim()))
         });
-        for (is_misspelled, pattern, note) in MISSPELLINGS {
+        for Misspelling {
+            is_misspelled,
+            pattern,
+            note,
+        } in MISSPELLINGS
+        {
             let variants: Vec<_> = variants.iter().filter(|text| is_misspelled(text)).collect();
             if variants.is_empty() || vocabulary.iter().any(|known| is_misspelled(known)) {
                 continue;

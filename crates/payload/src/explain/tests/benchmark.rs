@@ -11,41 +11,51 @@ use std::time::Instant;
 const FAULTY: [usize; 2] = [8, 30];
 const QUIET_SEEDS: u64 = 20;
 
-/// A name, the paths at fault, and the change that makes a booking fail.
-type PlantedCause = (
-    &'static str,
-    &'static [&'static str],
-    fn(&mut Booking, &mut Random),
-);
+#[derive(Clone, Copy)]
+struct PlantedCause {
+    name: &'static str,
+    /// The paths at fault.
+    paths: &'static [&'static str],
+    /// The change that makes a booking fail.
+    spoil: fn(&mut Booking, &mut Random),
+}
+
+const fn cause(
+    name: &'static str,
+    paths: &'static [&'static str],
+    spoil: fn(&mut Booking, &mut Random),
+) -> PlantedCause {
+    PlantedCause { name, paths, spoil }
+}
 
 const CAUSES: [PlantedCause; 36] = [
-    ("null number", &[".stock"], |b, _| b.set("stock", "null")),
-    ("missing object", &[".address"], |b, _| b.remove("address")),
-    ("tombstone", &["."], |b, _| b.is_tombstone = true),
-    ("no key", &["$key"], |b, _| b.key = None),
-    ("broken JSON", &["$malformed"], |b, _| b.set("rate", "NaN")),
-    ("unknown schema", &["$schemaId"], |b, _| b.schema_id = 9),
-    (
+    cause("null number", &[".stock"], |b, _| b.set("stock", "null")),
+    cause("missing object", &[".address"], |b, _| b.remove("address")),
+    cause("tombstone", &["."], |b, _| b.is_tombstone = true),
+    cause("no key", &["$key"], |b, _| b.key = None),
+    cause("broken JSON", &["$malformed"], |b, _| b.set("rate", "NaN")),
+    cause("unknown schema", &["$schemaId"], |b, _| b.schema_id = 9),
+    cause(
         "wrong content type",
         &["$headers[\"content-type\"]"],
         |b, _| b.headers[1].1 = "text/plain".into(),
     ),
-    ("unknown field", &[".channel"], |b, r| {
+    cause("unknown field", &[".channel"], |b, r| {
         b.set_text("channel", r.pick(&["app", "web", "desk"]))
     }),
-    ("quoted number", &[".rate"], |b, _| {
+    cause("quoted number", &[".rate"], |b, _| {
         b.set_text("rate", b.json("rate"))
     }),
-    ("object for text", &[".name"], |b, _| {
+    cause("object for text", &[".name"], |b, _| {
         b.set("name", format!(r#"{{"full":{}}}"#, b.json("name")))
     }),
-    ("new event type with other fields", &[".type"], |b, r| {
+    cause("new event type with other fields", &[".type"], |b, r| {
         b.set_text("type", "merged");
         b.set("into", r.below(9000));
         b.remove("rate");
         b.remove("guests");
     }),
-    (
+    cause(
         "lowercase code from one merchant",
         &[".currency"],
         |b, _| {
@@ -53,30 +63,30 @@ const CAUSES: [PlantedCause; 36] = [
             b.set_text("currency", b.text("currency").to_lowercase());
         },
     ),
-    ("decimal comma from one merchant", &[".rate"], |b, _| {
+    cause("decimal comma from one merchant", &[".rate"], |b, _| {
         b.set_text("merchant", "m77");
         b.set_text("rate", b.json("rate").replace('.', ","));
     }),
-    ("padded code", &[".currency"], |b, _| {
+    cause("padded code", &[".currency"], |b, _| {
         b.set_text("currency", b.text("currency") + " ")
     }),
-    ("empty text", &[".email"], |b, _| b.set_text("email", "")),
-    ("NUL character", &[".name"], |b, _| {
+    cause("empty text", &[".email"], |b, _| b.set_text("email", "")),
+    cause("NUL character", &[".name"], |b, _| {
         b.set_text("name", b.text("name") + "\0")
     }),
-    ("emoji", &[".comment"], |b, r| {
+    cause("emoji", &[".comment"], |b, r| {
         b.set_text(
             "comment",
             format!("{} {}", b.text("name"), r.pick(&['🙂', '🎉'])),
         )
     }),
-    ("text too long", &[".comment"], |b, r| {
+    cause("text too long", &[".comment"], |b, r| {
         b.set_text("comment", "Late arrival.".repeat(20 + r.below(30)))
     }),
-    ("time without zone", &[".start"], |b, _| {
+    cause("time without zone", &[".start"], |b, _| {
         b.set_text("start", b.text("start").replace('Z', ""))
     }),
-    ("day that does not exist", &[".start"], |b, r| {
+    cause("day that does not exist", &[".start"], |b, r| {
         b.set_text(
             "start",
             format!(
@@ -86,55 +96,55 @@ const CAUSES: [PlantedCause; 36] = [
             ),
         );
     }),
-    ("too many decimals", &[".rate"], |b, r| {
+    cause("too many decimals", &[".rate"], |b, r| {
         b.set(
             "rate",
             format!("{}.{}7", 40 + r.below(300), 100 + r.below(900)),
         )
     }),
-    ("exponent", &[".payer"], |b, _| {
+    cause("exponent", &[".payer"], |b, _| {
         b.set("payer", format!("{:E}", b.integer("payer") as f64))
     }),
-    ("fraction for integer", &[".stock"], |b, _| {
+    cause("fraction for integer", &[".stock"], |b, _| {
         b.set("stock", b.json("stock") + ".5")
     }),
-    ("beyond 2^31", &[".payee"], |b, r| {
+    cause("beyond 2^31", &[".payee"], |b, r| {
         b.set("payee", (1 << 31) + r.below(1 << 30))
     }),
-    ("beyond 2^53", &[".payee"], |b, r| {
+    cause("beyond 2^53", &[".payee"], |b, r| {
         b.set("payee", (1 << 60) + r.below(1 << 50))
     }),
-    ("seconds for milliseconds", &[".created"], |b, _| {
+    cause("seconds for milliseconds", &[".created"], |b, _| {
         b.set("created", b.time / 1000)
     }),
-    ("nanoseconds for milliseconds", &[".created"], |b, _| {
+    cause("nanoseconds for milliseconds", &[".created"], |b, _| {
         b.set("created", b.time * 1_000_000)
     }),
-    ("negative or zero", &[".guests"], |b, r| {
+    cause("negative or zero", &[".guests"], |b, r| {
         b.set("guests", -(r.below(3) as i64))
     }),
-    ("empty array", &[".items"], |b, _| b.set("items", "[]")),
-    ("end before start", &[".start", ".end"], |b, r| {
+    cause("empty array", &[".items"], |b, _| b.set("items", "[]")),
+    cause("end before start", &[".start", ".end"], |b, r| {
         let start: jiff::Timestamp = b.text("start").parse().unwrap();
         b.set_text(
             "end",
             date(start.as_second() - 86_400 * (1 + r.below(5) as i64)),
         );
     }),
-    ("deposit above total", &[".deposit", ".total"], |b, r| {
+    cause("deposit above total", &[".deposit", ".total"], |b, r| {
         b.set("deposit", b.integer("total") + 1 + r.below(900) as i64);
     }),
-    ("pays itself", &[".payer", ".payee"], |b, _| {
+    cause("pays itself", &[".payer", ".payee"], |b, _| {
         b.set("payee", b.json("payer"))
     }),
-    (
+    cause(
         "total is not the sum",
         &[".total", ".items[].cents"],
         |b, r| {
             b.set("total", b.integer("total") + 1 + r.below(300) as i64);
         },
     ),
-    (
+    cause(
         "value that needs another field",
         &[".currency", ".comment"],
         |b, _| {
@@ -142,16 +152,16 @@ const CAUSES: [PlantedCause; 36] = [
             b.remove("comment");
         },
     ),
-    ("wrong check digit", &[".payer"], |b, r| {
+    cause("wrong check digit", &[".payer"], |b, r| {
         b.set("payer", b.integer("payer") + 1 + r.below(9) as i64)
     }),
-    ("duplicate ID", &[".id"], |_, _| {}),
+    cause("duplicate ID", &[".id"], |_, _| {}),
 ];
 
 /// Applies the cause to some bookings, and adds two failures without a cause. Returns which
 /// bookings are faulty.
 fn plant(
-    (name, _, spoil): PlantedCause,
+    PlantedCause { name, spoil, .. }: PlantedCause,
     count: usize,
     log: &mut [Booking],
     random: &mut Random,
@@ -195,7 +205,7 @@ enum TrialScore {
 /// faulty messages and hardly any other, and not by way of a side effect such as a length.
 fn judge(
     finding: &Finding,
-    (name, paths, _): PlantedCause,
+    PlantedCause { name, paths, .. }: PlantedCause,
     log: &[Booking],
     is_faulty: &[bool],
 ) -> TrialScore {
@@ -233,7 +243,7 @@ fn judge(
 
 fn judge_duplicates(
     found: &Duplicates,
-    (name, paths, _): PlantedCause,
+    PlantedCause { name, paths, .. }: PlantedCause,
     log: &[Booking],
     is_faulty: &[bool],
 ) -> TrialScore {
@@ -285,7 +295,7 @@ fn finds_90_percent_of_causes_and_never_misleads() {
             let verdict = judged.chain(duplicates).max().unwrap_or(TrialScore::Missed);
             println!(
                 "{verdict:?}: {count} × {}: {}",
-                cause.0,
+                cause.name,
                 claims(&explanation).join("; ")
             );
             verdicts.push(verdict);

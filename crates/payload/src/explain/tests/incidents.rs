@@ -67,13 +67,19 @@ fn record(orders: &[ConsumedOrder], index: usize, has_errors: bool) -> Record {
     }
 }
 
-/// Returns each cause with its state, and the errors of its members.
+struct JudgedCause {
+    cause: Cause,
+    state: RecoveryState,
+    /// The errors of the cause's members.
+    errors: Vec<usize>,
+}
+
 fn diagnose(
     orders: &[ConsumedOrder],
     now: i64,
     retry_delay: i64,
     has_errors: bool,
-) -> Vec<(Cause, RecoveryState, Vec<usize>)> {
+) -> Vec<JudgedCause> {
     let failures = Vec::from_iter(
         orders
             .iter()
@@ -118,7 +124,11 @@ fn diagnose(
                     .iter()
                     .filter_map(|row| orders[index_of(sample.failed[*row].position)].error)
                     .collect();
-                (cause, recovery.state, errors)
+                JudgedCause {
+                    cause,
+                    state: recovery.state,
+                    errors,
+                }
             });
         judged.collect()
     })
@@ -179,10 +189,10 @@ impl Trial {
         }
 
         let causes = diagnose(&orders, now, millis(self.retry_delay), self.has_errors);
-        let planted = causes.iter().find(|(.., errors)| {
+        let planted = causes.iter().find(|JudgedCause { errors, .. }| {
             errors.iter().filter(|error| **error == PLANTED).count() * 2 > errors.len()
         });
-        (planted.map(|(_, state, _)| *state), avoided)
+        (planted.map(|judged| judged.state), avoided)
     }
 }
 
@@ -259,17 +269,18 @@ fn two_causes(has_errors: bool, last_swiss: usize) -> Vec<(String, RecoveryState
     assert_eq!(
         causes
             .iter()
-            .map(|(cause, ..)| cause.members.len())
+            .map(|judged| judged.cause.members.len())
             .sum::<usize>(),
         failures
     );
 
-    let described = causes
-        .into_iter()
-        .map(|(cause, state, _)| match cause.pattern {
-            Pattern::Condition(finding) if finding.others == 0 => (finding.expression, state),
-            _ => panic!("a cause without an exact condition"),
-        });
+    let described =
+        causes
+            .into_iter()
+            .map(|JudgedCause { cause, state, .. }| match cause.pattern {
+                Pattern::Condition(finding) if finding.others == 0 => (finding.expression, state),
+                _ => panic!("a cause without an exact condition"),
+            });
     described.collect()
 }
 
@@ -311,7 +322,7 @@ fn state_after_a_quiet_time(
             },
         )
     }));
-    diagnose(&orders, millis(900), 0, true)[0].1
+    diagnose(&orders, millis(900), 0, true)[0].state
 }
 
 #[test]
@@ -362,8 +373,8 @@ fn error_without_a_condition_does_not_borrow_that_of_another() {
     let causes = diagnose(&orders, millis(1500), 0, true);
     let sizes = causes
         .iter()
-        .filter(|(cause, ..)| cause.error == Some(PLANTED))
-        .map(|(cause, ..)| cause.members.len());
+        .filter(|judged| judged.cause.error == Some(PLANTED))
+        .map(|judged| judged.cause.members.len());
     assert_eq!(
         Vec::from_iter(sizes),
         [orders
