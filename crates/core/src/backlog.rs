@@ -84,42 +84,52 @@ pub struct OpenMessages {
     pub first_unreadable: Option<String>,
 }
 
-/// The cluster ID, the dead-letter topic and the group. It includes the queue's namespace, because
-/// credentials differ by namespace. A new format, or a change in what automatic replay needs,
+/// Identifies the count of one queue. A new format, or a change in what automatic replay needs,
 /// starts a new count.
-type Key = (
-    String,
-    String,
-    String,
-    String,
-    Format,
-    Option<AutoReplaySelection>,
-    bool,
-);
-
-fn key(queue: &Queue) -> Key {
-    let namespace = queue.connector.namespace.clone();
-    (
-        namespace,
-        queue.cluster_id.clone(),
-        queue.dead_letter_topic.clone(),
-        queue.group.clone(),
-        queue.format.clone(),
-        queue.auto_replay_selection(),
-        queue.tracks_all_keys(),
-    )
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct CounterKey {
+    /// Queues in different namespaces never share a count, because their credentials differ.
+    namespace: String,
+    cluster_id: String,
+    dead_letter_topic: String,
+    group: String,
+    format: Format,
+    auto_replay_selection: Option<AutoReplaySelection>,
+    tracks_all_keys: bool,
 }
 
-/// The namespace, the dead-letter topic, the group and the format.
-type TopicKey = (String, TopicId, String, Format);
+impl CounterKey {
+    fn new(queue: &Queue) -> Self {
+        Self {
+            namespace: queue.connector.namespace.clone(),
+            cluster_id: queue.cluster_id.clone(),
+            dead_letter_topic: queue.dead_letter_topic.clone(),
+            group: queue.group.clone(),
+            format: queue.format.clone(),
+            auto_replay_selection: queue.auto_replay_selection(),
+            tracks_all_keys: queue.tracks_all_keys(),
+        }
+    }
+}
 
-fn topic_key(queue: &Queue, dlq_id: TopicId) -> TopicKey {
-    (
-        queue.connector.namespace.clone(),
-        dlq_id,
-        queue.group.clone(),
-        queue.format.clone(),
-    )
+/// Identifies what is cached about a group's dead letters in one topic.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct TopicKey {
+    namespace: String,
+    dlq_id: TopicId,
+    group: String,
+    format: Format,
+}
+
+impl TopicKey {
+    fn new(queue: &Queue, dlq_id: TopicId) -> Self {
+        Self {
+            namespace: queue.connector.namespace.clone(),
+            dlq_id,
+            group: queue.group.clone(),
+            format: queue.format.clone(),
+        }
+    }
 }
 
 #[derive(Default)]
@@ -131,16 +141,16 @@ struct Slot {
 
 /// Identifies what is kept in memory for counting one queue.
 #[derive(Clone, PartialEq, Eq)]
-pub struct BacklogKey(Key);
+pub struct BacklogKey(CounterKey);
 
 /// Clones share the counts.
 #[derive(Clone)]
 pub struct Backlogs {
     ledger_topic: Arc<str>,
-    counters: IdleCache<Key, Arc<Slot>>,
+    counters: IdleCache<CounterKey, Arc<Slot>>,
     trackers: IdleCache<TopicKey, Arc<RedeliveryTracker>>,
     originals: IdleCache<TopicKey, Arc<OriginalCache>>,
-    counters_without_ledger: IdleCache<Key, Arc<Slot>>,
+    counters_without_ledger: IdleCache<CounterKey, Arc<Slot>>,
 }
 
 impl Backlogs {
@@ -175,7 +185,9 @@ impl Backlogs {
 
     /// Like [`Self::count`], but it does not wait for a transaction that stays open in the ledger.
     pub async fn count_provisionally(&self, queue: &Queue) -> Result<Arc<OpenMessages>, ScanError> {
-        let slot = self.counters.get_or_insert_with(key(queue), Arc::default);
+        let slot = self
+            .counters
+            .get_or_insert_with(CounterKey::new(queue), Arc::default);
         let mut counter = slot.counter.lock().await;
         let open = Box::pin(counter.refresh(queue, Some(&self.ledger_topic), self)).await?;
         *slot.closed.lock() = counter.closed_index().into();
@@ -186,7 +198,7 @@ impl Backlogs {
     pub fn closed(&self, queue: &Queue, past: &Past) -> ClosedDeadLetters {
         let index = self
             .counters
-            .get(&key(queue))
+            .get(&CounterKey::new(queue))
             .map(|slot| slot.closed.lock().clone());
         index.unwrap_or_default().as_of(past, &queue.group)
     }
@@ -199,24 +211,24 @@ impl Backlogs {
     ) -> Result<Arc<OpenMessages>, ScanError> {
         let slot = self
             .counters_without_ledger
-            .get_or_insert_with(key(queue), Arc::default);
+            .get_or_insert_with(CounterKey::new(queue), Arc::default);
         let mut counter = slot.counter.lock().await;
         counter.refresh(queue, None, self).await
     }
 
     pub fn tracker(&self, queue: &Queue, dlq_id: TopicId) -> Arc<RedeliveryTracker> {
         self.trackers
-            .get_or_insert_with(topic_key(queue, dlq_id), Arc::default)
+            .get_or_insert_with(TopicKey::new(queue, dlq_id), Arc::default)
     }
 
     pub fn originals(&self, queue: &Queue, dlq_id: TopicId) -> Arc<OriginalCache> {
         self.originals
-            .get_or_insert_with(topic_key(queue, dlq_id), Arc::default)
+            .get_or_insert_with(TopicKey::new(queue, dlq_id), Arc::default)
     }
 
     /// Keeps what has been counted in memory, so that the next count does not start over.
     pub fn keep_alive(&self, queue: &Queue, dlq_id: TopicId) -> BacklogKey {
-        let key = key(queue);
+        let key = CounterKey::new(queue);
         self.tracker(queue, dlq_id);
         self.counters.get(&key);
         BacklogKey(key)

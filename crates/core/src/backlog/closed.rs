@@ -17,8 +17,15 @@ pub struct Closed {
     pub of_other_groups: OffsetSet,
     /// All other records: open dead letters, duplicates, and those that cannot be parsed.
     pub unclosed: OffsetSet,
-    /// The time of the latest action, and its first dead letter.
-    latest: Option<(Millis, i64)>,
+    latest: Option<LatestClosing>,
+}
+
+/// The latest action that closed a dead letter.
+#[derive(Clone, Copy, Debug)]
+struct LatestClosing {
+    at: Millis,
+    /// The first dead letter that the action closed.
+    offset: i64,
 }
 
 impl Closed {
@@ -29,8 +36,11 @@ impl Closed {
             &mut self.sent
         }
         .insert(offset);
-        if self.latest.is_none_or(|(at, _)| at < action.at) {
-            self.latest = Some((action.at, offset));
+        if self.latest.is_none_or(|latest| latest.at < action.at) {
+            self.latest = Some(LatestClosing {
+                at: action.at,
+                offset,
+            });
         }
     }
 
@@ -59,7 +69,7 @@ impl Closed {
         self.dismissed.union_with(&next.dismissed);
         self.of_other_groups.union_with(&next.of_other_groups);
         self.unclosed.union_with(&next.unclosed);
-        if next.latest.map(|(at, _)| at) > self.latest.map(|(at, _)| at) {
+        if next.latest.map(|latest| latest.at) > self.latest.map(|latest| latest.at) {
             self.latest = next.latest;
         }
     }
@@ -82,8 +92,10 @@ impl Closed {
         all.skippable
             .partition_mut(partition)
             .union_with(&skippable);
-        all.latest
-            .extend(self.latest.map(|(at, offset)| (at, partition, offset)));
+        all.latest.extend(
+            self.latest
+                .map(|latest| (latest.at, partition, latest.offset)),
+        );
     }
 
     /// Estimates the memory in bytes.

@@ -62,8 +62,15 @@ pub struct Counter {
 struct Basis {
     dlq_id: TopicId,
     ledger: Option<Generation>,
-    /// The recorded ID of each source topic, its current one, and whether it can be read.
-    sources: Vec<(String, Option<TopicId>, bool)>,
+    sources: Vec<SourceBasis>,
+}
+
+#[derive(PartialEq, Eq)]
+struct SourceBasis {
+    /// The ID of the source topic in the queue's status.
+    recorded_id: String,
+    current_id: Option<TopicId>,
+    is_readable: bool,
 }
 
 impl Counter {
@@ -487,17 +494,14 @@ fn stay_apart(chunks: [&Chunk; 2], is_recent: bool, max_attempts: u32) -> bool {
                 .any(|chunk| chunk.attempts.has_fewer_than(max_attempts)))
 }
 
-fn source_basis(
-    queue: &Queue,
-    topics: &BTreeMap<String, TopicInfo>,
-) -> Vec<(String, Option<TopicId>, bool)> {
+fn source_basis(queue: &Queue, topics: &BTreeMap<String, TopicInfo>) -> Vec<SourceBasis> {
     let basis = queue.sources.iter().map(|source| {
         let info = topics.get(&source.topic);
-        (
-            source.id.clone(),
-            info.and_then(TopicInfo::found).map(|topic| topic.id),
-            info.is_some_and(TopicInfo::is_readable),
-        )
+        SourceBasis {
+            recorded_id: source.id.clone(),
+            current_id: info.and_then(TopicInfo::found).map(|topic| topic.id),
+            is_readable: info.is_some_and(TopicInfo::is_readable),
+        }
     });
     basis.collect()
 }

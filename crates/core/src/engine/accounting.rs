@@ -1,7 +1,7 @@
 //! Tracks which messages of one replay are sent, uncertain or returned. Everything here comes from
 //! the ledger or a dead-letter topic, so a new owner reaches the same result.
 
-use super::canary::PriorProgress;
+use super::canary::{PriorProgress, StartedStep};
 use super::settle::checkpoint::{checkpointed_messages, recorded_settlement};
 use super::settle::returns::{OpenIn, Returned, SentIndex};
 use super::settle::unconfirmed::UnconfirmedMessages;
@@ -202,10 +202,10 @@ impl Account {
             sent: self.sent.count(),
             left_out: self.uncertain.count()
                 + self.skipped.count().saturating_sub(skipped_at_start),
-            last_step: history
-                .intent
-                .as_ref()
-                .map(|intent| (intent.step, intent.size)),
+            last_step: history.intent.as_ref().map(|intent| StartedStep {
+                number: intent.step,
+                size: intent.size,
+            }),
             sent_in_last_step,
         }
     }

@@ -175,8 +175,8 @@ pub struct Canary {
     step: Option<Step>,
     sent: u64,
     left_out: u64,
-    /// The number and size of a step that an earlier owner started without sending anything.
-    unsent_step: Option<(u32, u64)>,
+    /// A step that an earlier owner started without sending anything.
+    unsent_step: Option<StartedStep>,
     /// The messages of the latest consecutive steps that returned entirely. Small steps count
     /// together.
     returned_in_a_row: u64,
@@ -215,7 +215,7 @@ impl Canary {
         let mut canary = Self::new(policy, selected, has_settling_group);
         canary.sent = prior.sent;
         canary.left_out = prior.left_out;
-        let Some((number, size)) = prior.last_step else {
+        let Some(StartedStep { number, size }) = prior.last_step else {
             return canary;
         };
         if selected == 0 || number == 0 {
@@ -243,7 +243,7 @@ impl Canary {
                 last_observation: now,
             };
         } else {
-            canary.unsent_step = Some((number, size));
+            canary.unsent_step = Some(StartedStep { number, size });
         }
         canary
     }
@@ -390,9 +390,10 @@ impl Canary {
             return Action::Hold;
         }
         let number = self.step.as_ref().map_or(1, |step| step.number + 1);
-        let (number, size) = self
-            .unsent_step
-            .unwrap_or_else(|| (number, self.next_size()));
+        let StartedStep { number, size } = self.unsent_step.unwrap_or_else(|| StartedStep {
+            number,
+            size: self.next_size(),
+        });
         Action::BeginStep {
             number,
             size: size.min(self.remaining()).max(1),
@@ -563,7 +564,14 @@ pub struct PriorProgress {
     pub sent: u64,
     /// The messages that are uncertain or turned out to be unsendable during the replay.
     pub left_out: u64,
-    /// The number and size of the last step that has an intent.
-    pub last_step: Option<(u32, u64)>,
+    /// The last step that has an intent.
+    pub last_step: Option<StartedStep>,
     pub sent_in_last_step: u64,
+}
+
+/// A step as its intent records it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StartedStep {
+    pub number: u32,
+    pub size: u64,
 }

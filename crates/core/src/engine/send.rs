@@ -68,12 +68,12 @@ impl Run {
         if steps.intended == 0 {
             steps.skip_deleted_dead_letters(&self.job).await?;
             let seconds = steps.poll_interval().as_secs().max(INTENT_SECONDS);
-            let (intent, intended) = self
+            let built = self
                 .build_intent(0, at_most.min(requests.per_second * seconds))
                 .await?;
-            self.record(vec![LedgerEntry::Intent(intent)]).await?;
+            self.record(vec![LedgerEntry::Intent(built.intent)]).await?;
             if let Some(steps) = self.phase.steps_mut() {
-                steps.intended = intended;
+                steps.intended = built.messages;
             }
             return Ok(());
         }

@@ -16,12 +16,18 @@ const STATUS_PRECISION: Millis = 1000;
 pub struct Timeline {
     /// `None` if the topic was deleted or cannot be described.
     current: Option<TopicId>,
-    /// The first and the last time that each ID was seen.
-    periods: BTreeMap<TopicId, (Millis, Millis)>,
+    periods: BTreeMap<TopicId, SeenPeriod>,
     /// The last time that the name is known to have belonged to an earlier topic.
     earlier_until: Option<Millis>,
     /// The user vouches that the topic was not recreated.
     is_trusted: bool,
+}
+
+/// The first and the last time that a topic ID was seen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct SeenPeriod {
+    first: Millis,
+    last: Millis,
 }
 
 /// What the time of a dead letter alone says about its source topic.
@@ -85,9 +91,13 @@ impl Timeline {
     }
 
     fn record_id(&mut self, id: TopicId, at: Millis) {
-        let (first, last) = self.periods.entry(id).or_insert((at, at));
-        *first = at.min(*first);
-        *last = at.max(*last);
+        let period = self.periods.entry(id).or_insert(SeenPeriod {
+            first: at,
+            last: at,
+        });
+        period.first = at.min(period.first);
+        period.last = at.max(period.last);
+
         if self.current.is_some_and(|current| current != id) {
             self.extend_earlier(at);
         }
@@ -113,7 +123,7 @@ impl Timeline {
         let since = self
             .current
             .and_then(|id| self.periods.get(&id))
-            .map(|(first, _)| *first);
+            .map(|period| period.first);
         if self.is_trusted || since.is_some_and(|since| time >= since + MAX_CLOCK_SKEW) {
             return Age::Current;
         }
@@ -126,7 +136,7 @@ impl Timeline {
 
     /// Returns the ID of the earlier topic that certainly existed at this time, or nil.
     pub fn earlier_id_at(&self, time: Millis) -> TopicId {
-        let covers = |(first, last): (Millis, Millis)| {
+        let covers = |SeenPeriod { first, last }| {
             (first + MAX_CLOCK_SKEW..=last - MAX_CLOCK_SKEW).contains(&time)
         };
         let earlier = self
@@ -138,10 +148,10 @@ impl Timeline {
 
     /// Returns the newest ID if it had been seen by this time, or nil.
     pub fn latest_id_at(&self, time: Millis) -> TopicId {
-        let latest = self.periods.iter().max_by_key(|(_, (first, _))| *first);
+        let latest = self.periods.iter().max_by_key(|(_, period)| period.first);
         match latest {
-            Some((id, (first, _)))
-                if time >= *first && self.current.is_none_or(|current| current == *id) =>
+            Some((id, period))
+                if time >= period.first && self.current.is_none_or(|current| current == *id) =>
             {
                 *id
             }
@@ -154,8 +164,8 @@ impl Timeline {
     /// topic that was already gone then.
     pub fn may_have_had(&self, id: TopicId, handled_at: Millis, time: Millis) -> bool {
         let is_successor = |other: &TopicId, last: Millis| *other != id && last >= handled_at;
-        !self.periods.iter().any(|(other, (first, last))| {
-            is_successor(other, *last) && time > handled_at.max(*first)
+        !self.periods.iter().any(|(other, period)| {
+            is_successor(other, period.last) && time > handled_at.max(period.first)
         })
     }
 }

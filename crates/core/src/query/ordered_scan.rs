@@ -53,11 +53,17 @@ pub struct OrderedScan<'a> {
     timeout: Duration,
 }
 
-/// A merged run of offsets. Each step gives the offset's buffer and whether it has an entry in
-/// `candidates`.
+/// A merged run of offsets.
 struct Round {
-    steps: VecDeque<(usize, bool)>,
+    steps: VecDeque<MergedOffset>,
     candidates: CandidateBatch,
+}
+
+struct MergedOffset {
+    /// The index of the buffer that the offset came from.
+    buffer: usize,
+    /// Whether the offset has an entry in [`Round::candidates`].
+    has_candidate: bool,
 }
 
 /// The progress of a scan.
@@ -183,10 +189,10 @@ impl<'a> OrderedScan<'a> {
 
     fn next_in_round(&mut self) -> Option<Message> {
         let round = self.round.as_mut()?;
-        while let Some((index, has_candidate)) = round.steps.pop_front() {
-            self.cursor.advance(index);
+        while let Some(step) = round.steps.pop_front() {
+            self.cursor.advance(step.buffer);
             self.scanned += 1;
-            if has_candidate
+            if step.has_candidate
                 && let Some(message) = self.scanner.evaluate_next(&mut round.candidates)
             {
                 return Some(message);
@@ -204,7 +210,10 @@ impl<'a> OrderedScan<'a> {
         let merged = self.merge();
         let steps = merged
             .iter()
-            .map(|(index, slot)| (*index, slot.has_candidate()))
+            .map(|(index, slot)| MergedOffset {
+                buffer: *index,
+                has_candidate: slot.has_candidate(),
+            })
             .collect();
         let candidates = self
             .scanner

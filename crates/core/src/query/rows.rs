@@ -29,12 +29,18 @@ const MAX_ROW_BYTES: usize = 2 << 20;
 type Batch = Vec<Option<ResolvedMessage<Record>>>;
 
 pub struct Rows<T> {
-    /// Each row with the scan's position after it. A row is `None` if retention deleted its dead
-    /// letter after the scan, or if it turned out not to have returned.
-    rows: Vec<(Option<T>, Position)>,
+    rows: Vec<ScannedRow<T>>,
     /// The dead letter of each row.
     offsets: Vec<Coordinates>,
     end: Position,
+}
+
+struct ScannedRow<T> {
+    /// `None` if retention deleted the dead letter after the scan, or if the message turned out not
+    /// to have returned.
+    row: Option<T>,
+    /// The scan's position after the row.
+    position: Position,
 }
 
 impl<T: Serialize> Rows<T> {
@@ -91,7 +97,11 @@ impl<T: Serialize> Rows<T> {
             scan.position()
         };
         Ok(Self {
-            rows: rows.into_iter().zip(positions).collect(),
+            rows: rows
+                .into_iter()
+                .zip(positions)
+                .map(|(row, position)| ScannedRow { row, position })
+                .collect(),
             offsets,
             end,
         })
@@ -109,18 +119,18 @@ impl<T: Serialize> Rows<T> {
     {
         fit(Some(recipient), self.rows.len(), |count| {
             let position = if count < self.rows.len() {
-                &self.rows[count - 1].1
+                &self.rows[count - 1].position
             } else {
                 &self.end
             };
             let rows: Vec<_> = self.rows[..count]
                 .iter()
-                .filter_map(|(row, _)| row.clone())
+                .filter_map(|scanned| scanned.row.clone())
                 .collect();
             let shown = self.rows[..count]
                 .iter()
                 .zip(&self.offsets)
-                .filter(|((row, _), _)| row.is_some());
+                .filter(|(scanned, _)| scanned.row.is_some());
             Page {
                 contents: shown.map(|(_, at)| (at.partition, at.offset)).collect(),
                 ..position.page(answer(rows, position))

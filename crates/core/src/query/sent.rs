@@ -96,6 +96,13 @@ fn first_page(offsets: &PartitionSets, mut count: u64) -> (Vec<Span>, Option<Str
     (spans, None)
 }
 
+/// Dead letters and the records that they were sent as. The two sets pair up by rank.
+#[derive(Default)]
+struct AscendingRun {
+    offsets: OffsetSet,
+    targets: OffsetSet,
+}
+
 /// In an answer, dead letters and target offsets pair up by rank. A reordered move is split into
 /// ascending runs to allow that.
 fn sent_within(entry: &Move, span: &Span) -> Vec<SentMessages> {
@@ -104,21 +111,21 @@ fn sent_within(entry: &Move, span: &Span) -> Vec<SentMessages> {
     {
         return Vec::new();
     }
-    let mut runs: Vec<(OffsetSet, OffsetSet)> = Vec::new();
+    let mut runs: Vec<AscendingRun> = Vec::new();
     for (offset, target) in entry
         .pairs()
         .filter(|(offset, _)| (span.from..span.until).contains(offset))
     {
         // The runs' last offsets descend, so this finds the closest run that the dead letter can
         // extend.
-        let index = runs.partition_point(|(offsets, _)| offsets.last() > Some(offset));
+        let index = runs.partition_point(|run| run.offsets.last() > Some(offset));
         if index == runs.len() {
-            runs.push(Default::default());
+            runs.push(AscendingRun::default());
         }
-        runs[index].0.insert(offset);
-        runs[index].1.insert(target);
+        runs[index].offsets.insert(offset);
+        runs[index].targets.insert(target);
     }
-    let to_answer = |(offsets, targets): (OffsetSet, OffsetSet)| SentMessages {
+    let to_answer = |AscendingRun { offsets, targets }| SentMessages {
         partition: span.partition,
         ranges: offsets.to_ranges(),
         target_topic: entry.target.topic.clone(),

@@ -8,10 +8,23 @@ use std::sync::Arc;
 
 /// The latest correction for each group and topic. Clones share the data.
 #[derive(Clone, Default)]
-pub struct Corrections(Arc<Mutex<HashMap<Resource, Correction>>>);
+pub struct Corrections(Arc<Mutex<HashMap<CorrectedResource, Correction>>>);
 
-/// A Kafka cluster ID and the name of a group or topic.
-type Resource = (String, String);
+/// A group or a topic in one Kafka cluster.
+#[derive(PartialEq, Eq, Hash)]
+struct CorrectedResource {
+    cluster_id: String,
+    name: String,
+}
+
+impl CorrectedResource {
+    fn new(cluster_id: &str, name: &str) -> Self {
+        Self {
+            cluster_id: cluster_id.to_owned(),
+            name: name.to_owned(),
+        }
+    }
+}
 
 struct Correction {
     /// Milliseconds since the epoch.
@@ -24,7 +37,7 @@ impl Corrections {
     /// Records a correction. Call it before changing Kafka, so that anyone who sees the corrected
     /// config also sees the record.
     pub fn record(&self, cluster: &str, name: &str, description: String) {
-        let resource = (cluster.to_owned(), name.to_owned());
+        let resource = CorrectedResource::new(cluster, name);
         let at = jiff::Timestamp::now().as_millisecond();
         self.0
             .lock()
@@ -35,7 +48,7 @@ impl Corrections {
     /// epoch.
     pub fn since(&self, cluster: &str, name: &str, since: i64) -> Option<String> {
         let corrections = self.0.lock();
-        let correction = corrections.get(&(cluster.to_owned(), name.to_owned()));
+        let correction = corrections.get(&CorrectedResource::new(cluster, name));
         correction
             .filter(|correction| correction.at >= since)
             .map(|correction| correction.description.clone())

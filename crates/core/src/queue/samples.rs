@@ -71,8 +71,9 @@ impl Samples {
 
 #[derive(Clone)]
 struct Cached {
-    /// The generation of the spec, and the topic.
-    version: (Option<i64>, TopicId),
+    /// The generation of the queue's spec.
+    generation: Option<i64>,
+    topic: TopicId,
     spans: Vec<Span>,
     read_at: Instant,
     samples: Samples,
@@ -103,9 +104,10 @@ impl SampleCache {
         spans: &[Span],
     ) -> Result<Samples, ReadError> {
         let uid = object.metadata.uid.clone().unwrap_or_default();
-        let version = (object.metadata.generation, topic);
+        let generation = object.metadata.generation;
         if let Some(cached) = self.samples.get(&uid)
-            && cached.version == version
+            && cached.generation == generation
+            && cached.topic == topic
             && (cached.spans == spans || cached.is_trusted())
         {
             return Ok(cached.samples);
@@ -118,7 +120,8 @@ impl SampleCache {
         self.samples.insert(
             uid,
             Cached {
-                version,
+                generation,
+                topic,
                 spans: spans.to_vec(),
                 read_at: Instant::now(),
                 samples: samples.clone(),

@@ -55,6 +55,13 @@ enum Verdict {
     Failed(EditFailure),
 }
 
+/// The originals that the trial has kept of the current batch.
+#[derive(Default)]
+struct BatchOriginals {
+    records: Vec<Record>,
+    bytes: usize,
+}
+
 /// The index of an original record that the trial has kept.
 #[derive(Clone, Copy)]
 pub struct KeptOriginal(u32);
@@ -72,8 +79,7 @@ struct Selected {
 pub struct EditTrial {
     editor: Arc<Editor>,
     fetcher: Fetcher,
-    /// The originals of the current batch, and their size.
-    originals: Mutex<(Vec<Record>, usize)>,
+    originals: Mutex<BatchOriginals>,
     selected: Vec<Selected>,
     findings: SharedFindings,
     pub result: EditResult,
@@ -106,7 +112,7 @@ impl EditTrial {
 
     /// Keeps a copy of an original until [`Self::forget_originals`], if there is room.
     pub fn keep(&self, original: &Record) -> Option<KeptOriginal> {
-        let (records, bytes) = &mut *self.originals.lock();
+        let BatchOriginals { records, bytes } = &mut *self.originals.lock();
         let size = original.size();
         if *bytes + size > MAX_FETCH_BYTES {
             return None;
@@ -121,7 +127,7 @@ impl EditTrial {
     }
 
     pub fn forget_originals(&mut self) {
-        *self.originals.get_mut() = Default::default();
+        *self.originals.get_mut() = BatchOriginals::default();
     }
 
     /// Chooses the record that the engine would send. The scan reports the messages that have none.
@@ -133,7 +139,7 @@ impl EditTrial {
     ) {
         let record = match (message.resolution.payload, original, embedded) {
             (PayloadSource::Original, Some(KeptOriginal(index)), _) => {
-                Ok(self.originals.get_mut().0[index as usize].clone())
+                Ok(self.originals.get_mut().records[index as usize].clone())
             }
             (PayloadSource::Original, None, _) => {
                 Err(message.dead_letter.source.stored_at().clone())

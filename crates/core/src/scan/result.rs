@@ -126,8 +126,8 @@ pub struct ScanResult {
     /// The messages that `skipRepublished` left out, if it is set.
     pub republished: Option<Republished>,
     pub breakdown: Breakdown,
-    /// What reopening the messages would do. The scan counts it only if the selection takes only
-    /// dismissed messages.
+    /// The selected messages that would not be pending after a reopening. The scan counts them only
+    /// if the selection takes only dismissed messages.
     pub reopening: Reopening,
 }
 

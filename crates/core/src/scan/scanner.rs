@@ -435,7 +435,7 @@ impl<'a> Scanner<'a> {
         }: Batch,
         max_priority: usize,
     ) -> Result<(), ScanError> {
-        let mut limits = self.source_limits(("", ""));
+        let mut limits = self.source_limits("", "");
         for (message, content) in messages.iter().zip(contents) {
             let record = self.record_to_send(message, &content, &originals, options);
             if !self.matches(message, &content, record) {
@@ -467,12 +467,10 @@ impl<'a> Scanner<'a> {
                         self.classifier.scope.routing().fixed_target(),
                     );
                 }
-                let topics = (
-                    message.dead_letter.source.stored_at().topic.as_str(),
-                    message.main_topic(),
-                );
-                if !limits.are_for(topics) {
-                    limits = self.source_limits(topics);
+                let topic = message.dead_letter.source.stored_at().topic.as_str();
+                let main_topic = message.main_topic();
+                if !limits.are_for(topic, main_topic) {
+                    limits = self.source_limits(topic, main_topic);
                 }
                 let findings = self.examine(message, &content, record, &originals, &limits);
                 self.result.add(message, findings);

@@ -267,7 +267,10 @@ fn cancel_finishes_in_every_phase() {
 fn resume_continues_with_the_next_step() {
     let prior = PriorProgress {
         sent: 30,
-        last_step: Some((2, 20)),
+        last_step: Some(StartedStep {
+            number: 2,
+            size: 20,
+        }),
         sent_in_last_step: 20,
         ..PriorProgress::default()
     };
@@ -281,7 +284,10 @@ fn resume_continues_with_the_next_step() {
     );
     let started_only = PriorProgress {
         sent: 10,
-        last_step: Some((2, 20)),
+        last_step: Some(StartedStep {
+            number: 2,
+            size: 20,
+        }),
         ..PriorProgress::default()
     };
     let mut canary = Canary::resume(POLICY, 120, true, started_only, 0);
@@ -350,7 +356,10 @@ fn all_at_once_resumes_its_step() {
     let prior = PriorProgress {
         sent: 300,
         left_out: 5,
-        last_step: Some((1, 500)),
+        last_step: Some(StartedStep {
+            number: 1,
+            size: 500,
+        }),
         sent_in_last_step: 300,
     };
     let mut canary = Canary::resume(policy, 500, true, prior, 0);
@@ -774,8 +783,7 @@ struct Model {
     now: Millis,
     sent: u64,
     left_out: u64,
-    /// The number and size of the last step.
-    last_step: Option<(u32, u64)>,
+    last_step: Option<StartedStep>,
     sent_in_step: u64,
     settled_in_step: u64,
     settled_before: u64,
@@ -854,7 +862,7 @@ impl Model {
             Action::BeginStep { number, size } => {
                 self.settled_before += self.settled_in_step;
                 (self.sent_in_step, self.settled_in_step) = (0, 0);
-                self.last_step = Some((number, size));
+                self.last_step = Some(StartedStep { number, size });
                 self.canary.record_step_started(number, size, self.now);
             }
             Action::Send { at_most } => {

@@ -15,20 +15,27 @@ use std::collections::BTreeSet;
 /// to fit in memory.
 const MAX_INTENT_SIZE: u64 = 10_000;
 
+#[derive(Default)]
+pub(super) struct BuiltIntent {
+    pub intent: Intent,
+    /// The number of messages that the intent names.
+    pub messages: u64,
+}
+
 impl Run {
-    /// Builds the intent for up to `at_most` dead letters after the first `skip`, and returns it
-    /// with their count. The intent holds a lower bound on each target's end offset and must be
-    /// recorded before any of its messages is sent.
+    /// Builds the intent for up to `at_most` dead letters after the first `skip`. The intent holds
+    /// a lower bound on each target's end offset and must be recorded before any of its messages is
+    /// sent.
     pub(super) async fn build_intent(
         &mut self,
         skip: usize,
         at_most: u64,
-    ) -> Result<(Intent, u64), RunError> {
+    ) -> Result<BuiltIntent, RunError> {
         let _operation = self
             .progress
             .begin_operation("reading the dead letters and the target's offsets");
         let Some(steps) = self.phase.steps_mut() else {
-            return Ok((Intent::default(), 0));
+            return Ok(BuiltIntent::default());
         };
         let count = at_most.min(MAX_INTENT_SIZE) as usize;
         while steps.builder.read_step(skip + count).await? {
@@ -99,19 +106,21 @@ impl Run {
         );
         let targets = partitions.into_iter().map(target).collect();
         let (settled, invalidation) = steps.checkpoint();
-        Ok((
-            Intent {
-                uid,
-                step,
-                size,
-                dlq_offsets,
-                targets,
-                settled,
-                invalidation,
-                at: now(),
-            },
-            pending.len() as u64,
-        ))
+        let intent = Intent {
+            uid,
+            step,
+            size,
+            dlq_offsets,
+            targets,
+            settled,
+            invalidation,
+            at: now(),
+        };
+
+        Ok(BuiltIntent {
+            intent,
+            messages: pending.len() as u64,
+        })
     }
 
     /// If the current batch uses up the recorded intent, builds the next one to commit with it. At
@@ -121,7 +130,7 @@ impl Run {
         handled: usize,
         remaining: u64,
         requests: Requests,
-    ) -> Result<Option<(Intent, u64)>, RunError> {
+    ) -> Result<Option<BuiltIntent>, RunError> {
         let runs_out = self
             .phase
             .steps()

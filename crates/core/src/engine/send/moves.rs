@@ -16,15 +16,24 @@ pub struct MovesBuilder<'a> {
     closed: Vec<Move>,
 }
 
-/// The dead-letter partition, the source partition, the origin partition, the target partition and
-/// the attempt.
-type MoveKey = (
-    i32,
-    (usize, i32, TopicId),
-    (usize, i32, TopicId),
-    (usize, i32),
-    u32,
-);
+/// What the messages of one move have in common. The order of the fields decides that of the moves.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct MoveKey {
+    dlq_partition: i32,
+    source: InternedPartition,
+    source_id: TopicId,
+    origin: InternedPartition,
+    origin_id: TopicId,
+    target: InternedPartition,
+    attempt: u32,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct InternedPartition {
+    /// An index into [`MovesBuilder::topics`].
+    topic: usize,
+    partition: i32,
+}
 
 struct OpenMove {
     sent: Move,
@@ -83,13 +92,16 @@ impl<'a> MovesBuilder<'a> {
         } = dead_letter;
         let source = dead_letter.source.record();
         let origin = dead_letter.origin();
-        let key = (
-            dead_letter.partition,
-            (self.intern(&source.topic), source.partition, *source_id),
-            (self.intern(origin.topic), origin.partition, origin.id),
-            (self.intern(&target.topic), target.partition),
-            *attempt,
-        );
+        let key = MoveKey {
+            dlq_partition: dead_letter.partition,
+            source: self.intern(&source.topic, source.partition),
+            source_id: *source_id,
+            origin: self.intern(origin.topic, origin.partition),
+            origin_id: origin.id,
+            target: self.intern(&target.topic, target.partition),
+            attempt: *attempt,
+        };
+
         // Origins pair up by rank, so one that does not ascend needs a new move. Messages of two
         // deleted topics can cause that.
         if self
@@ -100,6 +112,7 @@ impl<'a> MovesBuilder<'a> {
             self.closed
                 .extend(self.open.remove(&key).map(OpenMove::close));
         }
+
         let open = self.open.entry(key).or_insert_with(|| OpenMove {
             dlq_offsets: Vec::new(),
             last_origin: origin.offset,
@@ -125,14 +138,13 @@ impl<'a> MovesBuilder<'a> {
         open.sent.target_offsets.insert(offset);
     }
 
-    fn intern(&mut self, topic: &'a str) -> usize {
-        self.topics
-            .iter()
-            .position(|interned| *interned == topic)
-            .unwrap_or_else(|| {
-                self.topics.push(topic);
-                self.topics.len() - 1
-            })
+    fn intern(&mut self, topic: &'a str, partition: i32) -> InternedPartition {
+        let known = self.topics.iter().position(|interned| *interned == topic);
+        let topic = known.unwrap_or_else(|| {
+            self.topics.push(topic);
+            self.topics.len() - 1
+        });
+        InternedPartition { topic, partition }
     }
 
     pub fn finish(mut self) -> Vec<Move> {

@@ -28,12 +28,20 @@ enum Pass {
     Informed,
 }
 
+/// The next dead letter of a lane. The oldest one sorts first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct LaneHead {
+    timestamp: i64,
+    partition: i32,
+    offset: i64,
+}
+
 pub struct Reorder {
     pass: Pass,
     /// By the topic name and partition of the origin.
     lanes: BTreeMap<String, BTreeMap<i32, Lane>>,
-    /// The lanes of the pass that has ended, by the time and position of their next dead letter.
-    ended: BTreeMap<(i64, i32, i64), (PendingDeadLetter, Lane)>,
+    /// The lanes of the pass that has ended, each with its next dead letter.
+    ended: BTreeMap<LaneHead, (PendingDeadLetter, Lane)>,
     waiting_bytes: usize,
     max_bytes: usize,
     next_pass: PartitionSets,
@@ -167,10 +175,12 @@ impl Reorder {
     /// The oldest dead letter at the front of any lane goes first.
     fn add_ended(&mut self, mut lane: Lane) {
         if let Some((pending, _)) = lane.pop_next() {
-            self.ended.insert(
-                (pending.timestamp, pending.partition, pending.offset),
-                (pending, lane),
-            );
+            let head = LaneHead {
+                timestamp: pending.timestamp,
+                partition: pending.partition,
+                offset: pending.offset,
+            };
+            self.ended.insert(head, (pending, lane));
         }
     }
 }

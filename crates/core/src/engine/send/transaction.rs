@@ -2,6 +2,7 @@
 //! messages are replayed.
 
 use super::batch::{self, Batch};
+use super::intent::BuiltIntent;
 use super::unsendable::{Unsendable, UnsendableReason};
 use super::{PIPELINE_RATE, rate, routing};
 use crate::api::text::counted;
@@ -31,7 +32,7 @@ impl Run {
         batch: Batch,
         replaced: Arc<Replaced>,
         remaining: u64,
-        intent: Option<(Intent, u64)>,
+        intent: Option<BuiltIntent>,
         requests: Requests,
     ) -> Result<(), RunError> {
         let handled = batch.len();
@@ -58,7 +59,8 @@ impl Run {
             skipped: skipped.clone(),
             ..Outcome::default()
         };
-        let (intent, intended) = intent.unzip();
+        let intended = intent.as_ref().map(|built| built.messages);
+        let intent = intent.map(|built| built.intent);
         let committed_moves = Arc::new(OnceLock::new());
         let entries = ledger_entries(
             outcome,

@@ -47,8 +47,14 @@ impl Hold {
 pub struct GracePeriod {
     length: Millis,
     elapsed: Commits,
-    /// When the running period ends, and the commits that it covers.
-    running: Option<(Millis, Commits)>,
+    running: Option<RunningPeriod>,
+}
+
+#[derive(Debug)]
+struct RunningPeriod {
+    ends_at: Millis,
+    /// The commits that the period covers.
+    commits: Commits,
 }
 
 impl GracePeriod {
@@ -65,8 +71,8 @@ impl GracePeriod {
         if self.length == 0 {
             return;
         }
-        if let Some((_, commits)) = self.running.take_if(|(ends_at, _)| now >= *ends_at) {
-            self.elapsed.extend(commits);
+        if let Some(ended) = self.running.take_if(|period| now >= period.ends_at) {
+            self.elapsed.extend(ended.commits);
         }
         let mut passed = watched.iter().flat_map(|watched| watched.passed(sample));
         if self.running.is_none()
@@ -77,7 +83,10 @@ impl GracePeriod {
                 .partitions
                 .iter()
                 .filter_map(|(partition, sampled)| Some((partition.clone(), sampled.start?)));
-            self.running = Some((now + self.length, commits.collect()));
+            self.running = Some(RunningPeriod {
+                ends_at: now + self.length,
+                commits: commits.collect(),
+            });
         }
     }
 

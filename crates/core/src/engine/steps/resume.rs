@@ -35,7 +35,10 @@ impl ActiveSteps {
                 .collect(),
         )
         .await?;
-        let (mut watched, mut earlier) = restore_watched(history, &current);
+        let RestoredMessages {
+            last_step: mut watched,
+            mut earlier,
+        } = restore_watched(history, &current);
         let skipped = job.start.skipped.count();
         let selected = account.selected.count() - skipped;
         let prior = account.prior_progress(history, skipped);
@@ -101,11 +104,13 @@ fn restore_invalidation(
     }
 }
 
-/// The messages that the ledger lists as sent: those of the last step, and those of earlier steps.
-fn restore_watched(
-    history: &ReplayHistory,
-    current: &Sample,
-) -> (WatchedMessages, WatchedMessages) {
+/// The messages that the ledger lists as sent.
+struct RestoredMessages {
+    last_step: WatchedMessages,
+    earlier: WatchedMessages,
+}
+
+fn restore_watched(history: &ReplayHistory, current: &Sample) -> RestoredMessages {
     let last = history.intent.as_ref().map(|intent| intent.step);
     let mut baseline = current.clone();
     // The group may have processed some messages already, so this lag cannot serve as proof that it
@@ -126,7 +131,8 @@ fn restore_watched(
         };
         watch_sent(watched, outcome, recorded_settlement(history));
     }
-    (last_step, earlier)
+
+    RestoredMessages { last_step, earlier }
 }
 
 /// A settled batch stays settled. Retention may have deleted its records since, and its offsets
@@ -251,7 +257,10 @@ mod tests {
             partitions,
             ..Sample::default()
         };
-        let (mut last, mut earlier) = restore_watched(&history, &now);
+        let RestoredMessages {
+            last_step: mut last,
+            mut earlier,
+        } = restore_watched(&history, &now);
         (last.judge(&now, &now), earlier.judge(&now, &now))
     }
 
@@ -269,7 +278,10 @@ mod tests {
                 ..Intent::default()
             });
             history.outcomes = vec![outcome(1, 0, 100), outcome(2, 1, 110)];
-            let (mut last, mut earlier) = restore_watched(&history, &Sample::default());
+            let RestoredMessages {
+                last_step: mut last,
+                mut earlier,
+            } = restore_watched(&history, &Sample::default());
             restore_invalidation(&history, &mut last, &mut earlier);
             assert_eq!(
                 (
@@ -297,7 +309,10 @@ mod tests {
             ..Intent::default()
         });
         history.outcomes = vec![outcome(1, 0, 100), outcome(2, 1, 110)];
-        let (last, earlier) = restore_watched(&history, &Sample::default());
+        let RestoredMessages {
+            last_step: last,
+            earlier,
+        } = restore_watched(&history, &Sample::default());
         assert_eq!(
             (last.settlement().settled, earlier.settlement().settled),
             (8, 9)

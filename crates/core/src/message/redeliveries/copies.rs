@@ -51,9 +51,16 @@ pub struct CopyLog {
 #[derive(Debug, Default)]
 pub struct Copies {
     list: Vec<Arc<FailedCopy>>,
-    /// The index of the latest copy in each record's family, by offset and key hash.
-    latest: PartitionMap<BTreeMap<(i64, Option<u64>), usize>>,
+    /// The index of the latest copy in each record's family.
+    latest: PartitionMap<BTreeMap<FamilyMember, usize>>,
     past_limit: PositionSet,
+}
+
+/// A record of a family, within its partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct FamilyMember {
+    offset: i64,
+    key_hash: Option<u64>,
 }
 
 impl CopyLog {
@@ -100,7 +107,10 @@ impl Copies {
             for record in copy.records() {
                 let members = latest.get_or_default(any_id(record).partition());
                 let mut member = *members
-                    .entry((record.offset, copy.key_hash))
+                    .entry(FamilyMember {
+                        offset: record.offset,
+                        key_hash: copy.key_hash,
+                    })
                     .or_insert(index);
                 while member != index {
                     member = std::mem::replace(&mut later[member], index);
@@ -165,7 +175,11 @@ impl Copies {
             id: TopicId::nil(),
             ..record
         };
-        let keys = (record.offset, None)..=(record.offset, Some(u64::MAX));
+        let with_key = |key_hash| FamilyMember {
+            offset: record.offset,
+            key_hash,
+        };
+        let keys = with_key(None)..=with_key(Some(u64::MAX));
         let families = self
             .latest
             .get(record.partition())
@@ -211,7 +225,7 @@ impl Copies {
                     .get(partition)
                     .and_then(|members| members.get(member));
                 if known.is_none_or(|known| other.list[*known].id != self.list[*index].id) {
-                    differing.insert(partition.at(member.0));
+                    differing.insert(partition.at(member.offset));
                 }
             }
         }
@@ -222,7 +236,10 @@ impl Copies {
         let index = self
             .latest
             .get(any_id(record).partition())?
-            .get(&(record.offset, key_hash))?;
+            .get(&FamilyMember {
+                offset: record.offset,
+                key_hash,
+            })?;
         Some(&self.list[*index])
     }
 }

@@ -30,9 +30,9 @@ pub async fn add(
     let readers = admin.readers(&backlogs.keys().cloned().collect()).await?;
     for group in groups {
         for topic in dead_letter_topics(group) {
-            let history = backlogs
-                .get(&topic)
-                .map(|(count, oldest)| topic_history(&topic, &group.id, *count, *oldest, &readers));
+            let history = backlogs.get(&topic).map(|backlog| {
+                topic_history(&topic, &group.id, backlog.records, backlog.oldest, &readers)
+            });
             group
                 .histories
                 .extend(history.filter(|history| may_have_been_handled(history, now())));
@@ -55,12 +55,16 @@ fn dead_letter_topics(group: &DiscoveredGroup) -> Vec<String> {
         .collect()
 }
 
-/// Returns the number of records and the oldest time of each topic that has any. Unavailable
-/// partitions do not count.
+struct TopicBacklog {
+    records: u64,
+    oldest: Millis,
+}
+
+/// Returns the backlog of each topic that has records. Unavailable partitions do not count.
 async fn backlogs(
     admin: &Admin,
     names: &BTreeSet<String>,
-) -> Result<BTreeMap<String, (u64, Millis)>, AdminError> {
+) -> Result<BTreeMap<String, TopicBacklog>, AdminError> {
     let mut partitions = BTreeSet::new();
     for topic in admin
         .topics(names)
@@ -84,9 +88,12 @@ async fn backlogs(
         if let (Ok(first), Some(Ok(end))) = (first, ends.get(&at))
             && first.offset >= 0
         {
-            let (count, oldest) = backlogs.entry(at.topic).or_insert((0, first.timestamp));
-            *count += end.offset.abs_diff(first.offset);
-            *oldest = first.timestamp.min(*oldest);
+            let backlog = backlogs.entry(at.topic).or_insert(TopicBacklog {
+                records: 0,
+                oldest: first.timestamp,
+            });
+            backlog.records += end.offset.abs_diff(first.offset);
+            backlog.oldest = first.timestamp.min(backlog.oldest);
         }
     }
     Ok(backlogs)

@@ -119,8 +119,14 @@ fn thin_out(mut messages: Vec<Message>) -> Vec<Message> {
         .collect()
 }
 
-/// The dead letters that the selection can match. `None` stands for the whole span.
-struct Candidates(Vec<(Span, Option<OffsetSet>)>);
+/// The dead letters that the selection can match.
+struct Candidates(Vec<CandidateSpan>);
+
+struct CandidateSpan {
+    span: Span,
+    /// The candidates within the span, or `None` if every offset is one.
+    offsets: Option<OffsetSet>,
+}
 
 impl Candidates {
     fn new(spans: Vec<Span>, open: &OpenMessages, selection: &Selection) -> Self {
@@ -135,13 +141,16 @@ impl Candidates {
                     .map(|open| open.within(span.from, span.until))
                     .unwrap_or_default()
             };
-            (span, (!selection.includes_closed()).then(offsets))
+            CandidateSpan {
+                span,
+                offsets: (!selection.includes_closed()).then(offsets),
+            }
         };
         Self(spans.into_iter().map(in_span).collect())
     }
 
     fn lengths(&self) -> impl Iterator<Item = u64> {
-        let length = |(span, offsets): &(Span, Option<OffsetSet>)| {
+        let length = |CandidateSpan { span, offsets }: &CandidateSpan| {
             offsets
                 .as_ref()
                 .map_or(span.until.abs_diff(span.from), OffsetSet::len)
@@ -155,7 +164,7 @@ impl Candidates {
 
     /// Returns a partition and an offset.
     fn nth(&self, mut rank: u64) -> Option<(i32, i64)> {
-        for ((span, offsets), length) in self.0.iter().zip(self.lengths()) {
+        for (CandidateSpan { span, offsets }, length) in self.0.iter().zip(self.lengths()) {
             if rank < length {
                 let offset = offsets
                     .as_ref()

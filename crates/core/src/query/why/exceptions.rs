@@ -21,19 +21,25 @@ const MAX_RARE_WORDINGS: usize = 3;
 pub struct Exceptions {
     /// The largest groups, each with the message of one exception.
     pub groups: Vec<ExceptionGroup>,
-    /// The index of each message's group, unless that says nothing about its cause, and its own
-    /// exception's message.
-    members: BTreeMap<DeadLetterId, (usize, Option<Content>)>,
+    /// A message has no entry if its group says nothing about its cause.
+    members: BTreeMap<DeadLetterId, ExceptionMember>,
+}
+
+struct ExceptionMember {
+    /// An index into [`Exceptions::groups`].
+    group: usize,
+    /// The message of this member's own exception.
+    text: Option<Content>,
 }
 
 impl Exceptions {
     pub fn group_of(&self, dead_letter: DeadLetterId) -> Option<usize> {
-        Some(self.members.get(&dead_letter)?.0)
+        Some(self.members.get(&dead_letter)?.group)
     }
 
     /// Returns the message's group, with that message as its example.
     pub fn example(&self, dead_letter: DeadLetterId) -> Option<ExceptionGroup> {
-        let (group, text) = self.members.get(&dead_letter)?;
+        let ExceptionMember { group, text } = self.members.get(&dead_letter)?;
         Some(ExceptionGroup {
             example: text.clone(),
             ..self.groups[*group].clone()
@@ -115,10 +121,11 @@ pub async fn group(snapshot: &Snapshot<'_>, messages: &[Message]) -> Result<Exce
         .filter(|(_, group)| keeps_rare || !is_rare(group))
     {
         members.extend(group.members.iter().map(|row| {
-            (
-                messages[*row].dead_letter.id(),
-                (index, errors[*row].text.clone()),
-            )
+            let member = ExceptionMember {
+                group: index,
+                text: errors[*row].text.clone(),
+            };
+            (messages[*row].dead_letter.id(), member)
         }));
     }
     Ok(Exceptions {

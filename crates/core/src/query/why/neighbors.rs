@@ -39,8 +39,12 @@ enum Attempt {
     Replay,
 }
 
-/// A partition, and whether its topic has been recreated since the message failed.
-type LogKey = (TopicPartition, bool);
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct LogKey {
+    partition: TopicPartition,
+    /// Whether the partition's topic has been recreated since the message failed.
+    is_replaced: bool,
+}
 
 struct SourceLog {
     partition: TopicPartition,
@@ -98,7 +102,8 @@ impl SourceLogs {
             .iter()
             .map(|message| attempt.key(message, &located))
             .collect();
-        let logs = keys.iter().map(|(partition, is_replaced)| {
+        let logs = keys.iter().map(|key| {
+            let partition = &key.partition;
             let mut log = SourceLog {
                 partition: partition.clone(),
                 failed: OffsetSet::new(),
@@ -107,7 +112,7 @@ impl SourceLogs {
                 processed: 0..0,
                 lag: 0,
             };
-            if !is_replaced {
+            if !key.is_replaced {
                 let TopicPartition {
                     topic,
                     partition: number,
@@ -270,10 +275,10 @@ impl Attempt {
     }
 
     fn key(self, message: &Message, located: &Located) -> LogKey {
-        (
-            self.record(message, located).topic_partition(),
-            message.resolution.replaced,
-        )
+        LogKey {
+            partition: self.record(message, located).topic_partition(),
+            is_replaced: message.resolution.replaced,
+        }
     }
 
     /// Returns the offsets of the other attempt that lie between those of this one.

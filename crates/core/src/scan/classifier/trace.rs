@@ -94,8 +94,10 @@ impl Tracer {
             let mut next = Vec::new();
             for ((index, link), at) in pending.into_iter().zip(&wanted) {
                 let previous = at.as_ref().and_then(|at| fetched.get(at)?.as_ref());
-                let previous = previous
-                    .map(|dead_letter| (dead_letter.source.record().offset, dead_letter.timestamp));
+                let previous = previous.map(|dead_letter| PreviousFailure {
+                    source_offset: dead_letter.source.record().offset,
+                    at: dead_letter.timestamp,
+                });
                 let Some(record) = traces[index].step(&link, previous, group) else {
                     continue;
                 };
@@ -137,18 +139,25 @@ impl Tracer {
     }
 }
 
+/// What the dead letter that was replayed says about its failure.
+#[derive(Clone, Copy)]
+struct PreviousFailure {
+    source_offset: i64,
+    at: Millis,
+}
+
 impl Trace {
     /// Goes back one replay, and returns the record that had failed before it, if that is known.
-    /// `previous` holds the source offset and the time of the dead letter that was replayed.
     fn step<'l>(
         &mut self,
         link: &'l Link,
-        previous: Option<(i64, Millis)>,
+        previous: Option<PreviousFailure>,
         group: &str,
     ) -> Option<Position<'l>> {
         if link.replay.group == group {
             // If the dead letter is gone, it had at least failed by the time of its replay.
-            self.first_failed_at = Some(previous.map_or(link.replay.started_at, |(_, time)| time));
+            self.first_failed_at =
+                Some(previous.map_or(link.replay.started_at, |failure| failure.at));
         }
         if !self.is_origin_recorded
             && let Some(origin) = link.origin()
@@ -163,10 +172,9 @@ impl Trace {
         } else {
             None
         };
-        let record = link
-            .sent()
-            .source_partition()
-            .at(previous.map(|(offset, _)| offset).or(only_source)?);
+        let record = link.sent().source_partition().at(previous
+            .map(|failure| failure.source_offset)
+            .or(only_source)?);
         if !self.is_origin_recorded {
             self.origin = record.into();
         }

@@ -19,8 +19,15 @@ pub struct BreakdownGroup {
 /// Counts the selected messages by source topic, cause and hour.
 #[derive(Clone, Debug, Default)]
 pub struct Breakdown {
-    groups: BTreeMap<String, BTreeMap<(Cause, i64), u64>>,
+    groups: BTreeMap<String, BTreeMap<CauseAndHour, u64>>,
     group_count: usize,
+}
+
+/// A [`BreakdownGroup`] within its topic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct CauseAndHour {
+    cause: Cause,
+    hour: i64,
 }
 
 impl Breakdown {
@@ -28,7 +35,7 @@ impl Breakdown {
     pub fn most_frequent(&self, max_rows: usize) -> Vec<(BreakdownGroup, u64)> {
         let mut groups = Vec::new();
         for (topic, counts) in &self.groups {
-            for (&(cause, hour), &count) in counts {
+            for (&CauseAndHour { cause, hour }, &count) in counts {
                 groups.push((
                     BreakdownGroup {
                         source_topic: topic.clone(),
@@ -46,7 +53,10 @@ impl Breakdown {
 
     pub(super) fn add(&mut self, dead_letter: &DeadLetter, topic: &str) {
         let hour = dead_letter.timestamp - dead_letter.timestamp.rem_euclid(HOUR);
-        let key = (dead_letter.cause, hour);
+        let key = CauseAndHour {
+            cause: dead_letter.cause,
+            hour,
+        };
         if let Some(count) = self
             .groups
             .get_mut(topic)

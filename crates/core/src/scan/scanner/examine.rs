@@ -21,8 +21,10 @@ use crate::time::Millis;
 /// What the messages of one source topic are checked against. Parsing topic configs for each
 /// message would be slow.
 pub(super) struct SourceLimits {
-    /// The topic of the records that failed, and that of their main source.
-    topics: (String, String),
+    /// The topic of the records that failed.
+    topic: String,
+    /// The topic of their main source.
+    main_topic: String,
     partitions: u32,
     retention: Option<Millis>,
     /// `None` if the scan is not for a replay, or if the target's configs are unknown.
@@ -30,8 +32,8 @@ pub(super) struct SourceLimits {
 }
 
 impl SourceLimits {
-    pub fn are_for(&self, (topic, main_topic): (&str, &str)) -> bool {
-        self.topics.0 == topic && self.topics.1 == main_topic
+    pub fn are_for(&self, topic: &str, main_topic: &str) -> bool {
+        self.topic == topic && self.main_topic == main_topic
     }
 
     /// Whether an original record is in the last tenth of its retention time.
@@ -51,7 +53,7 @@ impl SourceLimits {
 }
 
 impl Scanner<'_> {
-    pub(super) fn source_limits(&self, (topic, main_topic): (&str, &str)) -> SourceLimits {
+    pub(super) fn source_limits(&self, topic: &str, main_topic: &str) -> SourceLimits {
         let topics = &self.classifier.topics;
         let source = topics.get(topic);
         let target = self
@@ -60,7 +62,8 @@ impl Scanner<'_> {
             .send
             .and_then(|send| topics.get(&*send.routing.target_of(main_topic)));
         SourceLimits {
-            topics: (topic.to_owned(), main_topic.to_owned()),
+            topic: topic.to_owned(),
+            main_topic: main_topic.to_owned(),
             partitions: source.map_or(0, |source| source.log_ranges.len() as u32),
             retention: source.and_then(TopicInfo::retention),
             target: target.and_then(TopicInfo::target_limits),

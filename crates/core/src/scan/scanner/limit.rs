@@ -4,6 +4,7 @@
 
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::{Coordinates, TopicId};
+use crate::ledger::dead_letter::DeadLetterId;
 use crate::ledger::{Origin, Partition, PartitionMap, Position};
 use crate::message::Message;
 use crate::message::identity::MessageSet;
@@ -22,11 +23,17 @@ pub struct LimitPlanner {
 /// The dead letters that a planner would see, and the origins of their messages.
 #[derive(Default)]
 pub struct Survey {
-    /// The origin's partition is an index into `partitions`.
-    matches: Vec<((i32, i64), usize, i64)>,
+    matches: Vec<SurveyedMatch>,
     partitions: Vec<Origin>,
     indexes: PartitionMap<Option<usize>>,
     has_overflowed: bool,
+}
+
+struct SurveyedMatch {
+    dead_letter: DeadLetterId,
+    /// An index into [`Survey::partitions`].
+    origin_partition: usize,
+    origin_offset: i64,
 }
 
 impl Survey {
@@ -43,11 +50,11 @@ impl Survey {
                 self.partitions.push(origin.into());
                 self.partitions.len() - 1
             });
-        self.matches.push((
-            (message.dead_letter.partition, message.dead_letter.offset),
-            index,
-            origin.offset,
-        ));
+        self.matches.push(SurveyedMatch {
+            dead_letter: message.dead_letter.id(),
+            origin_partition: index,
+            origin_offset: origin.offset,
+        });
     }
 
     pub fn is_complete(&self) -> bool {
@@ -57,12 +64,13 @@ impl Survey {
     /// No message may have two dead letters.
     pub fn plan(self, limit: u64, excluded: &PartitionSets) -> LimitPlanner {
         let mut planner = LimitPlanner::new(limit);
-        for ((partition, offset), index, origin) in self.matches {
+        for found in self.matches {
+            let DeadLetterId { partition, offset } = found.dead_letter;
             if !excluded.contains(partition, offset) {
-                planner.add_origin(
-                    partition,
-                    self.partitions[index].position().partition().at(origin),
-                );
+                let origin = self.partitions[found.origin_partition]
+                    .position()
+                    .partition();
+                planner.add_origin(partition, origin.at(found.origin_offset));
             }
         }
         planner

@@ -24,8 +24,14 @@ pub struct Misses {
 struct FilterMisses {
     count: u64,
     examples: BTreeSet<String>,
-    /// The earliest and the latest timestamp.
-    period: Option<(i64, i64)>,
+    period: Option<MissedPeriod>,
+}
+
+/// The earliest and the latest timestamp of the dead letters that a filter rejected.
+#[derive(Clone, Copy, Debug, Default)]
+struct MissedPeriod {
+    first: i64,
+    last: i64,
 }
 
 impl Misses {
@@ -33,9 +39,13 @@ impl Misses {
         let missed = self.by_filter.entry(filter).or_default();
         let time = dead_letter.timestamp;
         missed.count += 1;
-        missed.period = Some(missed.period.map_or((time, time), |(first, last)| {
-            (first.min(time), last.max(time))
-        }));
+        let period = missed.period.get_or_insert(MissedPeriod {
+            first: time,
+            last: time,
+        });
+        period.first = period.first.min(time);
+        period.last = period.last.max(time);
+
         if missed.examples.len() < MAX_EXAMPLES {
             missed.examples.extend(example(filter, dead_letter));
         }
@@ -61,7 +71,7 @@ impl Misses {
             .cloned()
             .collect::<Vec<_>>()
             .join(", ");
-        let (first, last) = missed.period.unwrap_or_default();
+        let MissedPeriod { first, last } = missed.period.unwrap_or_default();
         let error = |case| {
             format!(
                 ": it searches the error text{case}, such as {examples}. To search the message, \

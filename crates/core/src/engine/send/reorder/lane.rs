@@ -23,13 +23,20 @@ const MAX_TEMPLATES: usize = 8;
 pub struct Lane {
     /// The origins that have not been released.
     pub expected: OffsetSet,
-    /// The dead letter's own position completes the key, because messages of two deleted topics can
-    /// share a number.
-    waiting: BTreeMap<(i64, i32, i64), Waiting>,
+    waiting: BTreeMap<WaitingKey, Waiting>,
     /// Everything from this origin on belongs to the next pass.
     pub put_off_from: Option<i64>,
     /// What the plain dead letters have in common. Causes and delivery counts make several.
     templates: Vec<ParsedDeadLetter>,
+}
+
+/// Sorts the waiting dead letters by their origin. The dead letter's own position completes the
+/// key, because messages of two deleted topics can share a sequence number.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct WaitingKey {
+    sequence: i64,
+    partition: i32,
+    offset: i64,
 }
 
 enum Waiting {
@@ -48,7 +55,11 @@ impl Lane {
 
     /// Returns the memory that the dead letter takes.
     pub fn add(&mut self, sequence: i64, pending: PendingDeadLetter) -> usize {
-        let key = (sequence, pending.partition, pending.offset);
+        let key = WaitingKey {
+            sequence,
+            partition: pending.partition,
+            offset: pending.offset,
+        };
         let waiting = match pending
             .parsed
             .as_ref()
@@ -90,18 +101,27 @@ impl Lane {
     /// Leaves the highest origin to the next pass. Returns its dead letter, and the memory that is
     /// freed.
     pub fn put_off_last(&mut self) -> Option<((i32, i64), usize)> {
-        let ((sequence, partition, offset), waiting) = self.waiting.pop_last()?;
-        self.put_off_from = Some(sequence);
-        Some(((partition, offset), waiting.size()))
+        let (key, waiting) = self.waiting.pop_last()?;
+        self.put_off_from = Some(key.sequence);
+        Some(((key.partition, key.offset), waiting.size()))
     }
 
     /// Returns the lowest dead letter unless a lower origin is expected, and the memory that is
     /// freed.
     pub fn pop_next(&mut self) -> Option<(PendingDeadLetter, usize)> {
-        if !self.is_next(self.waiting.first_key_value()?.0.0) {
+        let (
+            &WaitingKey {
+                sequence,
+                partition,
+                offset,
+            },
+            _,
+        ) = self.waiting.first_key_value()?;
+        if !self.is_next(sequence) {
             return None;
         }
-        let ((sequence, partition, offset), waiting) = self.waiting.pop_first()?;
+
+        let (_, waiting) = self.waiting.pop_first()?;
         self.expected.remove(sequence);
         let bytes = waiting.size();
         let pending = match waiting {
