@@ -21,6 +21,8 @@ use std::sync::Arc;
 /// The position of a block in its archive.
 pub type BlockId = u32;
 
+/// The finished replays of one dead-letter topic, in the order in which they were added.
+///
 /// Clones share the blocks, so a block that one of them loads is loaded for all.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Archive {
@@ -35,16 +37,17 @@ pub struct Archive {
 pub struct Checkpoint(Vec<u64>);
 
 impl Archive {
-    /// Returns the block that now holds the replay.
+    /// Adds a replay to the last block, or to a new one if that is full. Returns the block.
     pub fn add(&mut self, replay: &StartedReplay) -> BlockId {
         if self.blocks.last().is_none_or(|block| block.is_full()) {
             self.blocks.push(Arc::default());
         }
         let block = (self.blocks.len() - 1) as BlockId;
         self.block_mut(block).add(replay);
+
         let start = replay.start();
-        self.keys
-            .extend([&start.uid, &start.name].map(|key| (key_hash(key), block)));
+        self.keys.insert((key_hash(&start.uid), block));
+        self.keys.insert((key_hash(&start.name), block));
         block
     }
 
@@ -100,7 +103,7 @@ impl Archive {
     }
 }
 
-/// A collision only causes one more block to be read.
+/// Hashes a UID or a name. A collision only causes one more block to be read.
 fn key_hash(key: &str) -> u32 {
     hash(key) as u32
 }

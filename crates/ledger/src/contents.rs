@@ -11,12 +11,12 @@ use std::sync::Arc;
 /// one.
 const MAX_UNREADABLE: usize = 100;
 
-/// Clones share the histories.
+/// What a follower has read from one ledger. Clones share the histories.
 #[derive(Clone, Default)]
 pub struct Contents {
     connection: Option<Arc<Connection>>,
     pub generation: Option<Generation>,
-    /// By dead-letter topic.
+    /// The history of each dead-letter topic.
     pub histories: BTreeMap<TopicId, Arc<History>>,
     pub summary: LedgerSummary,
     /// The number of committed moves, by target topic, dead-letter topic and writer.
@@ -31,7 +31,7 @@ pub struct Contents {
     pub unrecorded_losses: BTreeSet<TopicId>,
     /// The ledger's end offsets at that time.
     ends_at_loss: BTreeMap<i32, i64>,
-    /// By dead-letter topic and key.
+    /// The entries that cannot be decoded, by dead-letter topic and key.
     unreadable: BTreeMap<TopicId, BTreeMap<Vec<u8>, UnreadableEntry>>,
 }
 
@@ -116,8 +116,8 @@ impl Contents {
             .collect();
     }
 
-    /// `at` is the partition and offset of the entry's record.
-    pub fn add(&mut self, dlq: TopicId, entry: LedgerEntry, (partition, offset): (i32, i64)) {
+    /// Adds the entry that is at this partition and offset of the ledger.
+    pub fn add(&mut self, dlq: TopicId, entry: LedgerEntry, partition: i32, offset: i64) {
         self.repair(dlq, &entry);
         self.summary.add(dlq, &entry, offset);
         match &entry {
@@ -233,9 +233,9 @@ mod tests {
             );
         }
 
-        (1..)
-            .zip(entries.take(MAX_UNREADABLE))
-            .for_each(|(offset, entry)| contents.add(dlq, entry, (0, offset)));
+        for (offset, entry) in (1..).zip(entries.take(MAX_UNREADABLE)) {
+            contents.add(dlq, entry, 0, offset);
+        }
         assert!(contents.unreadable(dlq).is_some());
         contents.add(
             dlq,
@@ -244,7 +244,8 @@ mod tests {
                 accept_with: None,
                 at: 0,
             }),
-            (0, 999),
+            0,
+            999,
         );
         assert!(contents.unreadable(dlq).is_none());
     }

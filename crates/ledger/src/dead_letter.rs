@@ -91,7 +91,7 @@ pub enum Source {
 impl Source {
     /// Returns the source topic of a dead letter that names no position in it.
     pub fn topic_alone(&self) -> Option<&str> {
-        self.topic().filter(|_| !self.is_known())
+        if self.is_known() { None } else { self.topic() }
     }
 
     /// The inverse of [`Self::record`].

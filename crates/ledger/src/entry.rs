@@ -361,7 +361,7 @@ pub struct Unconfirmed {
     /// consumer received them.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub skipped: PartitionSets,
-    /// Those of `skipped` that a new dead letter may or may not stand for.
+    /// The dead letters in `skipped` that a new dead letter may or may not stand for.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub ambiguous: PartitionSets,
     /// Dead letters whose messages failed again where no queue shows them. They stand for those
@@ -371,7 +371,8 @@ pub struct Unconfirmed {
     /// Dead letters whose messages settled or returned after the replay had stopped.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub resolved: PartitionSets,
-    /// Those of `resolved` that settled while every failure would have been seen.
+    /// The dead letters in `resolved` whose messages settled while every failure would have been
+    /// seen.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub processed: PartitionSets,
     pub at: i64,

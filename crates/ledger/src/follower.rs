@@ -39,11 +39,11 @@ const MAX_DELAY: Duration = Duration::from_millis(250);
 pub struct Follower {
     admin: Admin,
     settings: Settings,
-    state: Mutex<State>,
+    state: Mutex<FollowerState>,
 }
 
 #[derive(Default)]
-struct State {
+struct FollowerState {
     contents: Arc<Contents>,
     /// The range of each ledger partition that has been read.
     read: BTreeMap<i32, Span>,
@@ -115,7 +115,7 @@ impl Follower {
                     .is_some_and(|read| read.until == *end)
             };
             if state.is_of(ledger) && ends.iter().all(is_read) {
-                let State {
+                let FollowerState {
                     contents,
                     retention,
                     ..
@@ -153,32 +153,9 @@ impl Follower {
             spans = ledger.spans(&self.admin).await?;
         }
         if !state.is_prefix_of(ledger, &spans) {
-            let generation = Generation {
-                id: ledger.id,
-                deleted: spans.iter().map(|span| span.from).sum(),
-                restarts: state
-                    .contents
-                    .generation
-                    .map_or(0, |earlier| earlier.restarts + 1),
-            };
-            let connection = Connection {
-                ledger: ledger.clone(),
-                admin: self.admin.clone(),
-                settings: self.settings.clone(),
-            };
-            let mut contents = Contents::new(connection, generation);
-            if state.is_of(ledger) {
-                tracing::warn!(
-                    ledger.topic,
-                    "the ledger no longer holds all entries that were read from it"
-                );
-                contents.note_loss(&state.contents, &spans);
-            }
-            *state = State {
-                contents: contents.into(),
-                ..State::default()
-            };
+            *state = self.start_over(&state, ledger, &spans);
         }
+
         for span in &spans {
             state.read.entry(span.partition).or_insert(Span {
                 until: span.from,
@@ -188,6 +165,7 @@ impl Follower {
         if state.first_unread(&spans).is_some() {
             self.read_stable(&mut state, ledger, &spans).await?;
         }
+
         // The log may have been cut short since the caller asked for its end.
         let wanted: Vec<_> = wanted
             .iter()
@@ -206,9 +184,45 @@ impl Follower {
         })
     }
 
+    /// Returns an empty state for a ledger that is new to this follower, or has lost entries.
+    fn start_over(
+        &self,
+        earlier: &FollowerState,
+        ledger: &Ledger,
+        spans: &[Span],
+    ) -> FollowerState {
+        let generation = Generation {
+            id: ledger.id,
+            deleted: spans.iter().map(|span| span.from).sum(),
+            restarts: earlier
+                .contents
+                .generation
+                .map_or(0, |generation| generation.restarts + 1),
+        };
+        let connection = Connection {
+            ledger: ledger.clone(),
+            admin: self.admin.clone(),
+            settings: self.settings.clone(),
+        };
+
+        let mut contents = Contents::new(connection, generation);
+        if earlier.is_of(ledger) {
+            tracing::warn!(
+                ledger.topic,
+                "the ledger no longer holds all entries that were read from it"
+            );
+            contents.note_loss(&earlier.contents, spans);
+        }
+        FollowerState {
+            contents: contents.into(),
+            ..FollowerState::default()
+        }
+    }
+
+    /// Reads the unread parts of the spans, up to the first open transaction.
     async fn read_stable(
         &self,
-        state: &mut State,
+        state: &mut FollowerState,
         ledger: &Ledger,
         spans: &[Span],
     ) -> Result<(), LedgerError> {
@@ -219,12 +233,15 @@ impl Follower {
             let until = ends
                 .get(&span.partition)
                 .map_or(from, |end| span.until.min(*end));
-            unread.extend((from < until).then_some(Span {
-                from,
-                until,
-                ..*span
-            }));
+            if from < until {
+                unread.push(Span {
+                    from,
+                    until,
+                    ..*span
+                });
+            }
         }
+
         // Added partitions move a topic's entries to another one, so only their times give the
         // order.
         let reader = Reader::open(
@@ -249,6 +266,7 @@ impl Follower {
                 .await;
             tokio::task::yield_now().await;
         }
+
         for span in unread {
             state
                 .read
@@ -264,7 +282,7 @@ impl Follower {
     }
 }
 
-impl State {
+impl FollowerState {
     fn is_of(&self, ledger: &Ledger) -> bool {
         self.contents
             .generation
@@ -301,7 +319,7 @@ impl State {
     ) -> Result<(), LedgerError> {
         let key = record.key.as_deref().unwrap_or_default();
         let Some(dlq) = codec::topic_of(key) else {
-            // It cannot have replaced an entry, because every entry has another key.
+            // This record cannot have replaced an entry, because every entry has another key.
             tracing::warn!(
                 record.partition,
                 record.offset,
@@ -328,7 +346,7 @@ impl State {
             history.load_named(uid).await?;
         }
         self.retention.note(dlq, &entry, &mut self.contents);
-        Arc::make_mut(&mut self.contents).add(dlq, entry, (record.partition, record.offset));
+        Arc::make_mut(&mut self.contents).add(dlq, entry, record.partition, record.offset);
         Ok(())
     }
 }

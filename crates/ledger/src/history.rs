@@ -27,17 +27,17 @@ pub struct History {
     pub loss: Option<Loss>,
     /// The number of entries added, including superseded ones.
     pub entries: usize,
-    /// By group.
+    /// The rewinds of each group.
     pub rewinds: BTreeMap<String, Arc<RewindSet>>,
     pub copied: Arc<Copied>,
     /// The position of the latest claim among the entries. Its owner has recovered every send that
     /// began before it.
     claim_position: usize,
-    /// Keyed by the DLQReplay's UID. A new entry clones the history while a reader holds it, so
-    /// clones share the other replays.
+    /// The replays that are not archived, by UID. A new entry clones the history while a reader
+    /// holds it, so each replay is shared between clones.
     pub(super) recent: BTreeMap<String, Arc<ReplayHistory>>,
     pub(super) finished: Arc<FinishedReplays>,
-    /// The records that the replays in both have written.
+    /// The records that recent and finished replays have written.
     pub(super) targets: PartitionMap<Arc<BlockMap>>,
     /// The name of the dead-letter topic. Older versions did not record it.
     pub(super) topic: String,
@@ -63,6 +63,7 @@ impl History {
             return self.add_at(entry, partition, offset);
         };
         self.entries += 1;
+
         for sent in entry.moves() {
             Arc::make_mut(self.targets.get_or_default(sent.target_partition()))
                 .add_unarchived(&sent.target_offsets);
@@ -72,22 +73,27 @@ impl History {
         {
             self.topic.clone_from(&start.dead_letter_topic);
         }
+
         if let Some(uid) = entry.uid().map(str::to_owned) {
             let mut replay = self.take(&uid).unwrap_or_default();
             Arc::make_mut(&mut replay).add(entry, position);
             if !self.archive(&replay) {
                 self.recent.insert(uid, replay);
             }
-        } else if let LedgerEntry::Claim(claim) = entry {
-            self.claim_position = position;
-            self.claim = Some(winning_claim(self.claim.take(), claim));
-        } else if let LedgerEntry::Rewinds(entry) = entry {
-            self.add_rewinds(&entry.group, &entry.rewinds);
-        } else if let LedgerEntry::Evidence(evidence) = entry {
-            self.add_rewinds(&evidence.group, evidence.rewind.as_slice());
-            Arc::make_mut(&mut self.copied).add(&evidence.copied);
-        } else if let LedgerEntry::Loss(loss) = entry {
-            self.loss = Some(loss);
+            return;
+        }
+        match entry {
+            LedgerEntry::Claim(claim) => {
+                self.claim_position = position;
+                self.claim = Some(winning_claim(self.claim.take(), claim));
+            }
+            LedgerEntry::Rewinds(entry) => self.add_rewinds(&entry.group, &entry.rewinds),
+            LedgerEntry::Evidence(evidence) => {
+                self.add_rewinds(&evidence.group, evidence.rewind.as_slice());
+                Arc::make_mut(&mut self.copied).add(&evidence.copied);
+            }
+            LedgerEntry::Loss(loss) => self.loss = Some(loss),
+            _ => {}
         }
     }
 
@@ -97,6 +103,7 @@ impl History {
         }
     }
 
+    /// Removes a replay, recent or archived, so that an entry can be added to it.
     fn take(&mut self, uid: &str) -> Option<Arc<ReplayHistory>> {
         if let Some(replay) = self.recent.remove(uid) {
             return Some(replay);
@@ -109,15 +116,21 @@ impl History {
             .map(Arc::new)
     }
 
-    /// Returns whether the replay was archived. One with an interrupted batch is not, because the
-    /// state of its messages depends on earlier replays, and each block is indexed on its own.
-    /// Neither is one with unsettled messages.
+    /// Archives a replay that has ended with no unsettled message and no interrupted batch, and
+    /// returns whether it did.
+    ///
+    /// The state of an interrupted message depends on earlier replays, but each block is indexed on
+    /// its own.
     fn archive(&mut self, replay: &Arc<ReplayHistory>) -> bool {
         let is_final =
             replay.end.is_some() && replay.uncertain.is_empty() && replay.unsettled().is_empty();
-        let Some(replay) = StartedReplay::new(replay.clone()).filter(|_| is_final) else {
+        if !is_final {
+            return false;
+        }
+        let Some(replay) = StartedReplay::new(replay.clone()) else {
             return false;
         };
+
         let block = Arc::make_mut(&mut self.finished).add(&replay);
         for (sent, ..) in replay.sent_moves() {
             Arc::make_mut(self.targets.get_or_default(sent.target_partition()))
@@ -199,10 +212,10 @@ impl History {
         checkpoint: &Checkpoint,
     ) -> Option<impl Iterator<Item = StartedReplay> + use<'_>> {
         let blocks = self.finished.archive.blocks_since(checkpoint);
-        blocks
-            .iter()
-            .all(|block| self.finished.is_loaded(*block))
-            .then(|| self.recent_and(blocks.into_iter()))
+        if !blocks.iter().all(|block| self.finished.is_loaded(*block)) {
+            return None;
+        }
+        Some(self.recent_and(blocks.into_iter()))
     }
 
     /// Returns the replays without an end, by UID.
@@ -281,6 +294,7 @@ impl History {
             .filter(is_relevant)
             .collect();
         replays.sort_by_key(|replay| replay.start_position);
+
         let mut dismissals: Vec<(StartedReplay, PartitionSets)> = Vec::new();
         for replay in replays {
             // A reopening undoes only the latest dismissal of each dead letter.
@@ -335,8 +349,8 @@ impl History {
                 .map(|(topic, id)| (topic.as_str(), *id, start.at))
         });
         let finished = self.finished.topics.iter();
-        recent.chain(finished.flat_map(|((topic, id), (first, last))| {
-            [*first, *last].map(|at| (topic.as_str(), *id, at))
+        recent.chain(finished.flat_map(|((topic, id), starts)| {
+            [starts.first, starts.last].map(|at| (topic.as_str(), *id, at))
         }))
     }
 }

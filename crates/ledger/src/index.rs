@@ -45,11 +45,19 @@ pub struct Action {
     pub replay: Arc<ReplayRef>,
     /// When the replay last sent or dismissed anything, in milliseconds since the epoch.
     pub at: i64,
-    /// The replay's position in the ledger, then the action's position within the replay.
-    pub order: (usize, u8),
+    pub order: ActionOrder,
     /// The attempt that was taken back, was interrupted or expired. It is 0 for other actions, and
     /// if it is unknown.
     pub attempt: u32,
+}
+
+/// Sorts actions by when they happened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ActionOrder {
+    /// The position of the replay's start in the ledger.
+    pub replay: usize,
+    /// The action's place within its replay, which is the order of [`ActionKind`].
+    pub kind: u8,
 }
 
 /// What one group's replays dismissed, or sent to one target. Sending messages to another topic
@@ -73,11 +81,11 @@ pub struct MessageActions<'a>(&'a ReplayIndex);
 
 impl MessageActions<'_> {
     pub fn of_message(self, id: DeadLetterId, records: &[Position<'_>]) -> MessageStatus {
-        self.0.of_message((id.partition, id.offset), records)
+        self.0.of_message(id, records)
     }
 
     pub fn after_reopening(self, id: DeadLetterId, records: &[Position<'_>]) -> MessageStatus {
-        self.0.after_reopening((id.partition, id.offset), records)
+        self.0.after_reopening(id, records)
     }
 
     pub fn of_any_id(self, at: &Coordinates) -> Vec<(TopicId, Action)> {
@@ -105,8 +113,12 @@ impl ReplayIndex {
 
     /// Loads the evicted replays that may have handled the messages of these records.
     pub async fn load(&self, records: &[Position<'_>]) -> Result<MessageActions<'_>, LedgerError> {
+        if !self.finished.has_evicted {
+            return Ok(MessageActions(self));
+        }
+
         let mut blocks = BTreeSet::new();
-        for record in records.iter().filter(|_| self.finished.has_evicted) {
+        for record in records {
             blocks.extend(self.finished.blocks_at_message(
                 record.topic,
                 record.partition,
@@ -117,20 +129,22 @@ impl ReplayIndex {
         Ok(MessageActions(self))
     }
 
-    /// For the owner of the dead-letter topic, who knows that nothing is in flight.
+    /// Treats no dead letter as in doubt. Only the owner of the dead-letter topic may call this,
+    /// because it knows that nothing is in flight.
     pub fn clear_in_doubt(&mut self) {
         self.in_doubt = PartitionSets::new();
     }
 
     /// Returns the latest action on this exact dead letter.
     pub fn of_dead_letter(&self, partition: i32, offset: i64) -> Option<Action> {
-        self.of_message((partition, offset), &[]).action
+        self.of_message(DeadLetterId { partition, offset }, &[])
+            .action
     }
 
     /// Returns what is in effect for the message that has this dead letter and these records.
     pub(crate) fn of_message(
         &self,
-        dead_letter: (i32, i64),
+        dead_letter: DeadLetterId,
         records: &[Position<'_>],
     ) -> MessageStatus {
         let mut latest: Option<Action> = None;
@@ -161,7 +175,7 @@ impl ReplayIndex {
     /// Like [`Self::of_message`], as it would be after a reopening.
     pub(crate) fn after_reopening(
         &self,
-        dead_letter: (i32, i64),
+        dead_letter: DeadLetterId,
         records: &[Position<'_>],
     ) -> MessageStatus {
         let mut trail = self.trail(Some(dead_letter), records);
@@ -217,7 +231,7 @@ impl ReplayIndex {
     /// Returns whether the replay with this UID is the action's own replay or a later one.
     pub fn is_at_or_after(&self, uid: &str, action: &Action) -> bool {
         self.replay(uid)
-            .is_some_and(|replay| replay.start_position >= action.order.0)
+            .is_some_and(|replay| replay.start_position >= action.order.replay)
     }
 
     /// Returns whether the action's replay selected this dead letter.
@@ -255,7 +269,7 @@ impl ReplayIndex {
         actions
     }
 
-    fn trail(&self, dead_letter: Option<(i32, i64)>, records: &[Position<'_>]) -> Trail {
+    fn trail(&self, dead_letter: Option<DeadLetterId>, records: &[Position<'_>]) -> Trail {
         let mut actions = Vec::new();
         self.visit(dead_letter, records, usize::MAX, |action| {
             actions.push(action.clone())
@@ -267,12 +281,12 @@ impl ReplayIndex {
     /// of each record.
     fn visit(
         &self,
-        dead_letter: Option<(i32, i64)>,
+        dead_letter: Option<DeadLetterId>,
         records: &[Position<'_>],
         count: usize,
         mut visit: impl FnMut(&Action),
     ) {
-        if let Some((partition, offset)) = dead_letter {
+        if let Some(DeadLetterId { partition, offset }) = dead_letter {
             self.recent
                 .of_dead_letter(partition, offset)
                 .take(count)

@@ -61,7 +61,7 @@ pub use error::LedgerError;
 pub use evidence::{Copied, Evidence};
 pub use follower::{Follower, LedgerSnapshot};
 pub use history::History;
-pub use index::{Action, ActionKind, MessageActions, MessageStatus, ReplayIndex};
+pub use index::{Action, ActionKind, ActionOrder, MessageActions, MessageStatus, ReplayIndex};
 pub use lineage::{Delivery, Lineage, Link, Links, Recipient};
 pub use moves::{Move, Origins};
 pub use originals::{FoundOriginal, FoundOriginals};

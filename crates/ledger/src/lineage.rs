@@ -109,7 +109,8 @@ impl Links<'_> {
             && let Some(link) = self
                 .of_any_id(record)
                 .max_by_key(|link| link.replay.started_at)
-            && let Some(origin) = link.origin().filter(|_| link.replay.uses_replay_topic)
+            && link.replay.uses_replay_topic
+            && let Some(origin) = link.origin()
         {
             return origin.topic.to_owned().into();
         }
@@ -141,7 +142,7 @@ impl Lineage {
             .histories
             .get(&dlq)
             .map_or(0, |history| history.entries);
-        Arc::make_mut(&mut self.contents).add(dlq, entry.clone(), (0, offset as i64));
+        Arc::make_mut(&mut self.contents).add(dlq, entry.clone(), 0, offset as i64);
     }
 
     /// Returns a number that rises with every write.
@@ -151,8 +152,12 @@ impl Lineage {
 
     /// Loads the replays that may have written these records, in any topic that has had the name.
     pub async fn load(&self, records: &[Position<'_>]) -> Result<Links<'_>, LedgerError> {
+        if !self.has_evicted() {
+            return Ok(Links(self));
+        }
+
         let mut blocks = BTreeMap::<TopicId, BTreeSet<BlockId>>::new();
-        for record in records.iter().filter(|_| self.has_evicted()) {
+        for record in records {
             for (dlq, history) in self.writers_of(record.topic) {
                 let maps = history.targets.of_any_id(record.topic, record.partition);
                 blocks
@@ -181,6 +186,7 @@ impl Lineage {
             let Some(target) = target.filter(|target| target.may_contain(record.offset)) else {
                 continue;
             };
+            // The table of the recent replays has no block.
             let recent = (!history.recent.is_empty()).then_some(None);
             let links = target.blocks_at(record.offset).map(Some).chain(recent);
             let links = links.filter_map(|block| self.table(dlq, block).link(record));

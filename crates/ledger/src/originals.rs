@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// It is cheap to clone.
+/// The originals that a replay found by value, by dead letter. Clones share them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "Vec<Group>", into = "Vec<Group>")]
+#[serde(from = "Vec<StoredOriginals>", into = "Vec<StoredOriginals>")]
 pub struct FoundOriginals(Arc<BTreeMap<DeadLetterId, FoundOriginal>>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub struct FoundOriginal {
 
 /// The stored form, which names each partition once.
 #[derive(Serialize, Deserialize)]
-struct Group {
+struct StoredOriginals {
     source: TopicPartition,
     returns: u32,
     /// The dead letter's partition and offset, and the original's offset.
@@ -51,10 +51,10 @@ impl FoundOriginals {
     }
 }
 
-impl From<Vec<Group>> for FoundOriginals {
-    fn from(groups: Vec<Group>) -> Self {
+impl From<Vec<StoredOriginals>> for FoundOriginals {
+    fn from(groups: Vec<StoredOriginals>) -> Self {
         let mut originals = Self::default();
-        for Group {
+        for StoredOriginals {
             source,
             returns,
             letters,
@@ -72,7 +72,7 @@ impl From<Vec<Group>> for FoundOriginals {
     }
 }
 
-impl From<FoundOriginals> for Vec<Group> {
+impl From<FoundOriginals> for Vec<StoredOriginals> {
     fn from(originals: FoundOriginals) -> Self {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         for (id, FoundOriginal { at, returns }) in originals.iter() {
@@ -83,7 +83,7 @@ impl From<FoundOriginals> for Vec<Group> {
         }
         groups
             .into_iter()
-            .map(|((source, returns), letters)| Group {
+            .map(|((source, returns), letters)| StoredOriginals {
                 source,
                 returns,
                 letters,

@@ -20,21 +20,29 @@ pub struct Connection {
     pub settings: Settings,
 }
 
+/// Maps the entries of one dead-letter topic between positions and ledger offsets.
+///
 /// Positions start at 1 and rise in the order of reading, even if added partitions move a topic's
 /// entries to another one.
 #[derive(Clone, Default)]
 pub struct EntryLocator {
-    /// `None` for a history that was not read from Kafka, which is never evicted.
+    /// Where the entries can be read again. A history that was not read from Kafka has no
+    /// connection, and is never evicted.
     pub connection: Option<Arc<Connection>>,
-    /// The high bits of a position are an index into these.
+    /// The ledger partitions that have held the topic's entries, in order. The high bits of a
+    /// position are an index into this list.
     partitions: Vec<i32>,
 }
 
 impl EntryLocator {
-    /// Returns `None` unless this is the [current](Self::switch_to) partition.
+    /// Returns an entry's position, or `None` unless this is the [current](Self::switch_to)
+    /// partition.
     pub fn position(&self, partition: i32, offset: i64) -> Option<usize> {
         let (current, earlier) = self.partitions.split_last()?;
-        (*current == partition).then_some((earlier.len() << OFFSET_BITS) + offset as usize + 1)
+        if *current != partition {
+            return None;
+        }
+        Some((earlier.len() << OFFSET_BITS) + offset as usize + 1)
     }
 
     pub fn switch_to(&mut self, partition: i32) {
@@ -52,17 +60,16 @@ impl EntryLocator {
         else {
             return Ok(Vec::new());
         };
+
         let mut wanted = Vec::new();
         for position in positions.iter() {
             let partition = self.partitions[(position >> OFFSET_BITS) as usize];
-            wanted.push(Coordinates::new(
-                &ledger.topic,
-                partition,
-                position % (1 << OFFSET_BITS) - 1,
-            ));
+            let offset = position % (1 << OFFSET_BITS) - 1;
+            wanted.push(Coordinates::new(&ledger.topic, partition, offset));
         }
         let mut records = Fetcher::new(settings).fetch(&wanted).await?;
         ledger.check_not_recreated(admin).await?;
+
         let mut replays = BTreeMap::<String, ReplayHistory>::new();
         for (position, at) in positions.iter().zip(wanted) {
             let Some(record) = records.take(&at) else {

@@ -517,7 +517,7 @@ fn finished_replay_merges_its_outcomes() {
             1,
             vec![sent("4", "58", "107", 1), other_partition.clone()],
         )),
-        // It would not pair up by rank.
+        // Merged with the others, this move would not pair up by rank.
         LedgerEntry::Outcome(outcome("u", 2, 2, vec![sent("2", "59", "108", 1)])),
     ];
     let running = history(entries.clone());

@@ -313,9 +313,11 @@ fn config_problem(configs: &Configs) -> Option<String> {
     required.into_iter().find_map(|(name, value, risk)| {
         // Some services have no unclean elections, and do not report the config. A preview warns of
         // that.
-        let actual = configs
-            .value(name)
-            .or((name == config::CLEANUP).then_some(""))?;
+        let actual = match configs.value(name) {
+            Some(actual) => actual,
+            None if name == config::CLEANUP => "",
+            None => return None,
+        };
         (actual != value).then(|| {
             format!("its {name} is \"{actual}\" instead of \"{value}\", so {risk}. {CONFIG_REMEDY}")
         })

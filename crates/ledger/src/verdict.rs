@@ -5,21 +5,21 @@ use redrive_kafka::offset_set::PartitionSets;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It settled in the queue's own group while every failure would have been seen. The time is
-    /// when that was recorded.
+    /// The message settled in the queue's own group while every failure would have been seen. The
+    /// time is when that was recorded.
     Processed {
         at: i64,
     },
-    /// It settled, but a failure could have gone unnoticed.
+    /// The message settled, but a failure could have gone unnoticed.
     NoFailureSeen,
     Returned,
-    /// Its transaction was aborted.
+    /// The message's transaction was aborted.
     Interrupted,
     Unconfirmed,
-    /// It has neither settled nor returned yet.
+    /// The message has neither settled nor returned yet.
     Unsettled,
-    /// An older version sent it, it went to another group, or the ledger does not say whether it
-    /// settled or returned.
+    /// An older version sent the message, it went to another group, or the ledger does not say
+    /// whether it settled or returned.
     Unknown,
 }
 

@@ -14,15 +14,16 @@ const COMPRESSION_LEVEL: i32 = 1;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Block {
-    /// Unset while the block is evicted.
+    /// The replays. The cell is empty while the block is evicted.
     body: OnceLock<Body>,
     /// The bytes of JSON that were added.
     size: usize,
+    /// A hash of the additions and removals, which tells whether the block has changed.
     checksum: u64,
     /// The positions of the replays' entries in the ledger.
     pub entries: OffsetSet,
     /// The number of replays of each group.
-    groups: Vec<(String, usize)>,
+    replays_by_group: Vec<(String, usize)>,
     /// The times of the earliest and the latest start.
     pub first_start: i64,
     pub last_start: i64,
@@ -47,7 +48,7 @@ impl Default for Block {
             size: 0,
             checksum: 0,
             entries: OffsetSet::new(),
-            groups: Vec::new(),
+            replays_by_group: Vec::new(),
             first_start: i64::MAX,
             last_start: i64::MIN,
             dead_letter_ends: BTreeMap::new(),
@@ -58,9 +59,15 @@ impl Default for Block {
 
 impl Block {
     pub fn add(&mut self, replay: &StartedReplay) {
-        let added = to_json(replay);
+        self.append(to_json(replay));
+        self.summarize(replay);
+    }
+
+    /// Appends to the body, which stays plain text until the block is full.
+    fn append(&mut self, added: Vec<u8>) {
         self.size += added.len();
         self.checksum = hash((self.checksum, &added));
+
         let mut json = match self.body.take() {
             Some(Body::Plain(json)) => json,
             body => body
@@ -69,32 +76,37 @@ impl Block {
                 .into_owned(),
         };
         json.extend(added);
-        self.body = if self.is_full() {
+
+        let body = if self.is_full() {
             Body::compressed(&json)
         } else {
             Body::Plain(json)
-        }
-        .into();
+        };
+        self.body = body.into();
+    }
 
+    /// Updates what stays known about the block while it is evicted.
+    fn summarize(&mut self, replay: &StartedReplay) {
         let start = replay.start();
         self.entries.union_with(&replay.entries);
         match self
-            .groups
+            .replays_by_group
             .iter_mut()
             .find(|(group, _)| *group == start.group)
         {
             Some((_, count)) => *count += 1,
-            None => self.groups.push((start.group.clone(), 1)),
+            None => self.replays_by_group.push((start.group.clone(), 1)),
         }
         self.first_start = self.first_start.min(start.at);
         self.last_start = self.last_start.max(start.at);
-        let handled = [&start.selected, &start.redundant]
+
+        let handled = start
+            .selected
+            .spans()
             .into_iter()
-            .flat_map(|sets| sets.spans());
-        for (partition, end) in handled
-            .map(|span| (span.partition, span.until))
-            .chain(start.dead_letter_ends.clone())
-        {
+            .chain(start.redundant.spans());
+        let handled_ends = handled.map(|span| (span.partition, span.until));
+        for (partition, end) in handled_ends.chain(start.dead_letter_ends.clone()) {
             let highest = self.dead_letter_ends.entry(partition).or_default();
             *highest = end.max(*highest);
         }
@@ -106,15 +118,18 @@ impl Block {
             .iter()
             .position(|replay| replay.start.as_ref().is_some_and(|start| start.uid == uid))?;
         let replay = replays.remove(index);
+
         self.body = Body::of(&replays).into();
         self.checksum = hash((self.checksum, uid));
         self.entries.subtract(&replay.entries);
-        for (group, count) in &mut self.groups {
+        for (group, count) in &mut self.replays_by_group {
             *count -= usize::from(replay.is_for_group(group));
         }
         Some(replay)
     }
 
+    /// Decodes the replays.
+    ///
     /// # Panics
     ///
     /// If the block is evicted. Answering without it could send a message twice.
@@ -158,7 +173,7 @@ impl Block {
     }
 
     pub fn replays_of(&self, group: &str) -> usize {
-        self.groups
+        self.replays_by_group
             .iter()
             .find(|(name, _)| name == group)
             .map_or(0, |(_, count)| *count)

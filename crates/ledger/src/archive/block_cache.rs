@@ -1,8 +1,8 @@
 //! Keeps the decoded blocks that one scan is working with.
 //!
 //! A scan reads dead letters roughly in the order in which they were replayed, so it needs few
-//! blocks at a time. A block that it keeps returning to is no longer evicted, which bounds the time
-//! spent decoding whatever the order.
+//! blocks at a time. A block that it keeps returning to is pinned, which limits the time spent
+//! decoding in any order.
 
 use super::BlockId;
 use parking_lot::Mutex;
@@ -12,9 +12,10 @@ use std::hash::Hash;
 use std::sync::Arc;
 
 const CAPACITY: usize = 3;
+/// A block is pinned once it has been decoded this often.
 const MAX_DECODES: u8 = 8;
 
-/// A clone starts empty.
+/// A small LRU cache of what was built from each block. A clone starts empty.
 pub struct BlockCache<T, K = BlockId>(Mutex<Blocks<T, K>>);
 
 struct Blocks<T, K> {
@@ -30,6 +31,7 @@ impl<T, K: Copy + Eq + Hash> BlockCache<T, K> {
         if let Some(value) = blocks.find(block) {
             return value;
         }
+
         let value = Arc::new(decode());
         let decodes = blocks.decodes.entry(block).or_default();
         *decodes += 1;

@@ -8,34 +8,44 @@ use std::collections::BTreeSet;
 /// out at once.
 const GROUP_SIZE: usize = 32;
 
+/// An index from the offsets of one partition to blocks. A lookup may return blocks that do not
+/// mention the offset, but never misses one that does.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BlockMap {
-    /// Most lookups are for other offsets, and this set rules them out.
+    /// The offsets that were added, from `exact_from` on. Most lookups are for other offsets, and
+    /// end here.
     offsets: OffsetSet,
-    /// Below this offset, which only expired blocks raise, the set is incomplete.
+    /// The offset below which only the bounds are kept. It rises when blocks expire.
     exact_from: i64,
     blocks: Vec<(BlockId, Bounds)>,
+    /// The joint bounds of every [`GROUP_SIZE`] consecutive blocks.
     groups: Vec<Bounds>,
 }
 
-/// The lowest and the highest offset.
+/// The lowest and the highest of some offsets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Bounds(i64, i64);
+struct Bounds {
+    first: i64,
+    last: i64,
+}
 
 impl Bounds {
     fn join(self, other: Self) -> Self {
-        Self(self.0.min(other.0), self.1.max(other.1))
+        Self {
+            first: self.first.min(other.first),
+            last: self.last.max(other.last),
+        }
     }
 }
 
 impl BlockMap {
-    /// Blocks must be added in ascending order.
+    /// Adds offsets that a block mentions. Blocks must be added in ascending order.
     pub fn add(&mut self, block: BlockId, offsets: &OffsetSet) {
         let Some((first, last)) = offsets.first().zip(offsets.last()) else {
             return;
         };
         self.add_unarchived(offsets);
-        self.add_bounds(block, Bounds(first, last));
+        self.add_bounds(block, Bounds { first, last });
     }
 
     fn add_bounds(&mut self, block: BlockId, added: Bounds) {
@@ -54,20 +64,20 @@ impl BlockMap {
         self.offsets.union_with(offsets);
     }
 
-    /// Keeps only the bounds of these blocks.
+    /// Forgets the exact offsets of these blocks, and keeps their bounds.
     pub fn expire(&mut self, expired: &BTreeSet<BlockId>) {
         let ends = self
             .blocks
             .iter()
             .filter(|(block, _)| expired.contains(block))
-            .map(|(_, bounds)| bounds.1 + 1);
+            .map(|(_, bounds)| bounds.last + 1);
         if let Some(end) = ends.max().filter(|end| *end > self.exact_from) {
             self.exact_from = end;
             self.offsets = self.offsets.within(end, i64::MAX);
         }
     }
 
-    /// Lookups no longer find these blocks.
+    /// Forgets these blocks, so that lookups no longer find them.
     pub fn remove(&mut self, removed: &BTreeSet<BlockId>) {
         self.expire(removed);
         self.groups.clear();
@@ -78,7 +88,7 @@ impl BlockMap {
         }
     }
 
-    /// The offsets after those of the expired blocks.
+    /// Returns the offsets after those of the expired blocks.
     pub fn offsets(&self) -> &OffsetSet {
         &self.offsets
     }
@@ -89,7 +99,7 @@ impl BlockMap {
 
     /// Returns the blocks that may mention the offset.
     pub fn blocks_at(&self, offset: i64) -> impl Iterator<Item = BlockId> {
-        self.find(self.may_contain(offset), move |Bounds(first, last)| {
+        self.find(self.may_contain(offset), move |Bounds { first, last }| {
             (first..=last).contains(&offset)
         })
     }
@@ -98,14 +108,14 @@ impl BlockMap {
     pub fn blocks_at_any(&self, offsets: &OffsetSet) -> impl Iterator<Item = BlockId> {
         let may_overlap = offsets.first().is_some_and(|first| first < self.exact_from)
             || !self.offsets.is_disjoint(offsets);
-        self.find(may_overlap, |Bounds(first, last)| {
+        self.find(may_overlap, |Bounds { first, last }| {
             offsets.contains(last) || offsets.len_within(first, last) > 0
         })
     }
 
     /// Returns the blocks that mention this offset or a higher one.
     pub fn blocks_from(&self, offset: i64) -> impl Iterator<Item = BlockId> {
-        self.find(true, move |Bounds(_, last)| last >= offset)
+        self.find(true, move |bounds| bounds.last >= offset)
     }
 
     fn find(

@@ -11,11 +11,11 @@ use tokio::task::{JoinError, JoinHandle, spawn_blocking};
 const MIN_BYTES_FOR_THREAD: usize = 256 << 10;
 
 pub type Decoded = Result<LedgerEntry, DecodeError>;
-type Batch = Vec<(Record, Decoded)>;
+type DecodedBatch = Vec<(Record, Decoded)>;
 
 pub struct EntryReader {
     reader: Reader,
-    ahead: Option<JoinHandle<Batch>>,
+    ahead: Option<JoinHandle<DecodedBatch>>,
 }
 
 impl EntryReader {
@@ -27,7 +27,7 @@ impl EntryReader {
     }
 
     /// Returns the batches in the reader's order. This is not cancel safe.
-    pub async fn next_batch(&mut self) -> Result<Option<Batch>, ReadError> {
+    pub async fn next_batch(&mut self) -> Result<Option<DecodedBatch>, ReadError> {
         while let Some(records) = self.reader.next_batch().await.transpose()? {
             if self.ahead.is_none()
                 && records.iter().map(Record::size).sum::<usize>() < MIN_BYTES_FOR_THREAD
@@ -46,7 +46,7 @@ impl EntryReader {
     }
 }
 
-fn decode(records: Vec<Record>) -> Batch {
+fn decode(records: Vec<Record>) -> DecodedBatch {
     let mut batch = Vec::with_capacity(records.len());
     for record in records {
         let entry = codec::decode(
@@ -58,7 +58,7 @@ fn decode(records: Vec<Record>) -> Batch {
     batch
 }
 
-async fn join(decoding: JoinHandle<Batch>) -> Batch {
+async fn join(decoding: JoinHandle<DecodedBatch>) -> DecodedBatch {
     match decoding.await.map_err(JoinError::try_into_panic) {
         Ok(batch) => batch,
         Err(Ok(panic)) => std::panic::resume_unwind(panic),

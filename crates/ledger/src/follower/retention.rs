@@ -29,7 +29,7 @@ pub struct Retention {
 type LogStarts = Option<BTreeMap<i32, i64>>;
 
 impl Retention {
-    /// Call it before adding the entry.
+    /// Notes an entry that is about to be added, and that may finish a replay.
     pub fn note(&mut self, dlq: TopicId, entry: &LedgerEntry, contents: &mut Arc<Contents>) {
         if matches!(entry, LedgerEntry::End(_) | LedgerEntry::Unconfirmed(_)) {
             if self.uncompressed.len() >= MAX_UNCOMPRESSED {

@@ -5,7 +5,7 @@ use crate::{History, LedgerError, LedgerSummary, Lineage};
 use redrive_kafka::{Coordinates, TopicId, topic_id_text};
 use std::sync::Arc;
 
-/// The default is that of a cluster without a ledger.
+/// The contents of a ledger at one time. The default is that of a cluster without a ledger.
 #[derive(Default)]
 pub struct LedgerSnapshot {
     pub(super) contents: Arc<Contents>,
@@ -19,7 +19,7 @@ impl LedgerSnapshot {
         self.held_back_at.is_some()
     }
 
-    /// `None` without a ledger.
+    /// Returns the ledger's generation, or `None` without a ledger.
     pub fn generation(&self) -> Option<Generation> {
         self.contents.generation
     }

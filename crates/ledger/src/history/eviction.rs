@@ -23,14 +23,10 @@ impl History {
     /// not be seen.
     pub(crate) async fn load_unexpired(&self) -> Result<(), LedgerError> {
         let archive = &self.finished.archive;
-        self.finished
-            .load(
-                archive
-                    .blocks()
-                    .filter(|block| !archive.block(*block).is_expired)
-                    .collect(),
-            )
-            .await
+        let unexpired = archive
+            .blocks()
+            .filter(|block| !archive.block(*block).is_expired);
+        self.finished.load(unexpired.collect()).await
     }
 
     pub fn has_evicted(&self) -> bool {
@@ -39,15 +35,15 @@ impl History {
 
     /// Whether an entry of this replay can be added without loading its earlier ones.
     pub(crate) fn can_add(&self, uid: &str) -> bool {
-        !self.has_evicted()
-            || self
-                .finished
-                .archive
-                .blocks_with(uid)
-                .all(|block| self.finished.is_loaded(block))
+        if !self.has_evicted() {
+            return true;
+        }
+        let mut blocks = self.finished.archive.blocks_with(uid);
+        blocks.all(|block| self.finished.is_loaded(block))
     }
 
-    /// The blocks that an eviction could free. The last one still grows.
+    /// Returns the blocks that an eviction could free. The last block is never among them, because
+    /// it still grows.
     pub(crate) fn evictable(&self) -> impl Iterator<Item = BlockId> {
         self.finished
             .archive
@@ -57,7 +53,10 @@ impl History {
             .filter(|block| self.finished.is_loaded(*block))
     }
 
-    /// `log_starts` are those of the dead-letter topic, or `None` if it is gone or hidden.
+    /// Evicts the blocks whose dead letters Kafka has deleted, and marks them as expired.
+    ///
+    /// `log_starts` are those of the dead-letter topic, or `None` if it is gone or hidden. In that
+    /// case every block is evicted, but none expires.
     pub(crate) fn evict(&mut self, log_starts: Option<&BTreeMap<i32, i64>>) {
         let expired = log_starts
             .map(|log_starts| self.newly_expired(log_starts))
@@ -73,11 +72,13 @@ impl History {
         if evicted.is_empty() {
             return;
         }
+
         if let Some(log_starts) = log_starts {
-            self.rewinds
-                .values_mut()
-                .for_each(|rewinds| Arc::make_mut(rewinds).forget_below(log_starts));
+            for rewinds in self.rewinds.values_mut() {
+                Arc::make_mut(rewinds).forget_below(log_starts);
+            }
         }
+
         let finished = Arc::make_mut(&mut self.finished);
         finished.has_evicted = true;
         for id in evicted {
@@ -88,21 +89,23 @@ impl History {
                 block.dead_letter_ends.clear();
             }
         }
-        finished
-            .dead_letters
-            .values_mut()
-            .for_each(|map| map.remove(&expired));
-        finished
-            .messages
-            .values_mut()
-            .for_each(|map| map.expire(&expired));
-        self.targets
-            .values_mut()
-            .for_each(|map| Arc::make_mut(map).expire(&expired));
+
+        // A deleted dead letter is never looked up again, but its message can still fail.
+        for map in finished.dead_letters.values_mut() {
+            map.remove(&expired);
+        }
+        for map in finished.messages.values_mut() {
+            map.expire(&expired);
+        }
+        for map in self.targets.values_mut() {
+            Arc::make_mut(map).expire(&expired);
+        }
     }
 
-    /// A block expires only with the next one, by when Kafka has usually deleted the dead letters
-    /// that returned from it too.
+    /// Returns the blocks that expire now.
+    ///
+    /// A block expires once Kafka has deleted its dead letters and those of the next block. By
+    /// then, the dead letters that returned from its replays are usually gone too.
     fn newly_expired(&self, log_starts: &BTreeMap<i32, i64>) -> BTreeSet<BlockId> {
         let archive = &self.finished.archive;
         let is_deleted = |block: BlockId| {
@@ -115,6 +118,7 @@ impl History {
                 !archive.block(*block).is_expired && is_deleted(*block) && is_deleted(block + 1)
             })
             .collect();
+
         // The state of a replay that is not archived depends on others that handled its dead
         // letters.
         for start in self

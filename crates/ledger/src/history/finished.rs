@@ -13,21 +13,29 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FinishedReplays {
     pub archive: Archive,
-    /// It omits the expired blocks.
+    /// The blocks that mention each dead letter, by partition. Expired blocks are left out.
     pub dead_letters: BTreeMap<i32, BlockMap>,
     /// The source and origin positions of the messages that were sent or dismissed.
     pub messages: PartitionMap<BlockMap>,
-    /// The earliest and the latest start that recorded each topic with each ID.
-    pub topics: BTreeMap<(String, TopicId), (i64, i64)>,
+    /// When replays recorded each topic name with each ID.
+    pub topics: BTreeMap<(String, TopicId), StartTimes>,
     /// Whether any block was ever evicted. Until then, nothing needs to be loaded.
     pub has_evicted: bool,
     pub locator: EntryLocator,
+}
+
+/// The times at which the earliest and the latest of some replays started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StartTimes {
+    pub first: i64,
+    pub last: i64,
 }
 
 impl FinishedReplays {
     pub fn add(&mut self, replay: &StartedReplay) -> BlockId {
         let start = replay.start();
         let block = self.archive.add(replay);
+
         let dead_letters = [
             &start.selected,
             &start.redundant,
@@ -45,12 +53,15 @@ impl FinishedReplays {
             self.messages.get_or_default(partition).add(block, offsets);
         }
         for (topic, id) in &start.topics {
-            let (first, last) = self
+            let starts = self
                 .topics
                 .entry((topic.clone(), *id))
-                .or_insert((start.at, start.at));
-            *first = start.at.min(*first);
-            *last = start.at.max(*last);
+                .or_insert(StartTimes {
+                    first: start.at,
+                    last: start.at,
+                });
+            starts.first = starts.first.min(start.at);
+            starts.last = starts.last.max(start.at);
         }
         block
     }

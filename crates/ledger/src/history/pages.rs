@@ -23,6 +23,7 @@ impl History {
             total: 0,
         };
         page.add(self.recent_and(std::iter::empty()));
+
         let archive = &self.finished.archive;
         let mut blocks: Vec<_> = archive.blocks().map(|id| (id, archive.block(id))).collect();
         blocks.sort_by_key(|(_, block)| Reverse(block.last_start));
@@ -47,10 +48,17 @@ impl History {
 }
 
 /// Sorts the newest replay first.
-type SortKey = (Reverse<i64>, String);
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SortKey {
+    started_at: Reverse<i64>,
+    uid: String,
+}
 
 fn sort_key(replay: &StartedReplay) -> SortKey {
-    (Reverse(replay.start().at), replay.start().uid.clone())
+    SortKey {
+        started_at: Reverse(replay.start().at),
+        uid: replay.start().uid.clone(),
+    }
 }
 
 struct Page<'a> {

@@ -1,7 +1,7 @@
 //! Indexes the actions of some replays by dead letter and by message.
 
 use super::trail::Trail;
-use super::{Action, ActionKind};
+use super::{Action, ActionKind, ActionOrder};
 use crate::entry::Dismissed;
 use crate::moves::Move;
 use crate::position::{Partition, PartitionMap, Position};
@@ -17,7 +17,7 @@ use std::sync::Arc;
 pub struct Scope {
     pub dlq: TopicId,
     pub group: String,
-    /// `None` means the source topics.
+    /// The target topic, or `None` for the source topics.
     pub target: Option<String>,
 }
 
@@ -31,7 +31,7 @@ pub struct ActionTable {
     /// Holds each message under its origin, and under the record that failed, which is all that
     /// older versions recorded.
     by_position: PartitionMap<Actions>,
-    /// Keyed by UID.
+    /// The indexed replays, by UID.
     pub replays: HashMap<String, StartedReplay>,
     /// Dead letters that a replay found to be duplicates, or to name an offset without a record.
     pub redundant: PartitionSets,
@@ -40,7 +40,7 @@ pub struct ActionTable {
 /// The actions on one partition, oldest first.
 #[derive(Debug, Default)]
 struct Actions {
-    /// One lookup here rules out all actions.
+    /// The offsets of all actions, so that one lookup can rule them all out.
     all: OffsetSet,
     list: Vec<(OffsetSet, Action)>,
 }
@@ -101,7 +101,10 @@ impl ActionTable {
             kind,
             replay: replay_ref.clone(),
             at,
-            order: (replay.start_position, kind as u8),
+            order: ActionOrder {
+                replay: replay.start_position,
+                kind: kind as u8,
+            },
             attempt: 0,
         };
         let attempt = |sent: &Move, kind| Action {
@@ -122,10 +125,13 @@ impl ActionTable {
                 .filter(|sent| counts(sent))
         };
 
-        sent().for_each(|sent| self.add_move(sent, &action(ActionKind::Sent)));
+        for sent in sent() {
+            self.add_move(sent, &action(ActionKind::Sent));
+        }
         self.add_dismissals(&replay.dismissed, &action(ActionKind::Dismissed));
         self.add_dismissals(&replay.reopened, &action(ActionKind::Reopened));
-        // These are otherwise closed through their message.
+        // A duplicate is normally closed through its message, but the actions of another group
+        // apply only to dead letters.
         if start.group != scope.group && target.is_none() {
             let kind = if start.dismisses {
                 ActionKind::Dismissed
@@ -134,6 +140,7 @@ impl ActionTable {
             };
             self.add_dead_letters(&start.redundant, &action(kind));
         }
+
         let interrupted = self.without_sent(replay.uncertain_offsets(), replay, archived);
         for (aborted, ..) in replay
             .uncertain_moves()
@@ -151,20 +158,21 @@ impl ActionTable {
                 self.add_dead_letters(&unlocated, &action(ActionKind::Interrupted));
             }
         }
+
         if let Some(unconfirmed) = &replay.unconfirmed {
-            sent().for_each(|sent| {
+            for sent in sent() {
                 self.add_part(
                     sent,
                     &unconfirmed.expired,
                     &attempt(sent, ActionKind::Expired),
-                )
-            });
-            sent().for_each(|sent| {
-                self.add_part(sent, &unconfirmed.skipped, &action(ActionKind::Skipped))
-            });
-            sent().for_each(|sent| {
-                self.add_part(sent, &unconfirmed.ambiguous, &action(ActionKind::Ambiguous))
-            });
+                );
+            }
+            for sent in sent() {
+                self.add_part(sent, &unconfirmed.skipped, &action(ActionKind::Skipped));
+            }
+            for sent in sent() {
+                self.add_part(sent, &unconfirmed.ambiguous, &action(ActionKind::Ambiguous));
+            }
             for (sent, ..) in replay
                 .sent_moves()
                 .chain(replay.uncertain_moves())
@@ -179,7 +187,8 @@ impl ActionTable {
         }
     }
 
-    /// An interrupted attempt to send a message a second time leaves it closed.
+    /// Removes the dead letters that an earlier replay had sent. An interrupted attempt to send a
+    /// message a second time leaves it closed.
     fn without_sent(
         &self,
         mut dead_letters: PartitionSets,
@@ -189,7 +198,7 @@ impl ActionTable {
         for (partition, offsets) in &mut dead_letters {
             let is_sent = |offset| {
                 let mut actions = archived(*partition, offset);
-                actions.retain(|action| action.order.0 < replay.start_position);
+                actions.retain(|action| action.order.replay < replay.start_position);
                 actions.extend(self.of_dead_letter(*partition, offset).cloned());
                 Trail::new(actions)
                     .into_latest()
@@ -241,9 +250,9 @@ impl ActionTable {
     }
 
     fn add_dismissals(&mut self, entries: &[Dismissed], action: &Action) {
-        entries
-            .iter()
-            .for_each(|entry| self.add_dead_letters(&entry.dlq_offsets(), action));
+        for entry in entries {
+            self.add_dead_letters(&entry.dlq_offsets(), action);
+        }
         for dismissal in entries.iter().flat_map(|entry| &entry.dismissals) {
             self.add_positions(
                 dismissal.source_partition(),

@@ -1,4 +1,5 @@
 use super::*;
+use crate::dead_letter::DeadLetterId;
 use ActionKind::{Dismissed as WasDismissed, Sent, Skipped};
 
 /// What a replay does with dead letter 0, whose message is `at(10)`.
@@ -85,10 +86,14 @@ fn reopening_restores_what_was_in_effect_before_the_dismissal() {
             let of_any_id = index
                 .of_any_id(&redrive_kafka::Coordinates::new("orders", 3, 10))
                 .pop();
+            let duplicate = DeadLetterId {
+                partition: 0,
+                offset: 7,
+            };
             let lookups = [
                 index.of_dead_letter(0, 0),
                 index.of_record(at(10)),
-                index.of_message((0, 7), &[at(10)]).action,
+                index.of_message(duplicate, &[at(10)]).action,
                 of_any_id.map(|(_, action)| action),
             ];
             assert_eq!(

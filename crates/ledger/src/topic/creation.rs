@@ -144,9 +144,11 @@ fn fallbacks(
     ideal: &BTreeMap<String, String>,
     elects_unclean: bool,
 ) -> Vec<BTreeMap<String, String>> {
-    let election = [None]
-        .into_iter()
-        .chain((!elects_unclean).then_some(Some(UNCLEAN_ELECTION)));
+    let mut election = vec![None];
+    if !elects_unclean {
+        election.push(Some(UNCLEAN_ELECTION));
+    }
+
     let mut all = Vec::new();
     for dropped_election in election {
         for size in [Some(MAX_BATCH_BYTES), Some(HOSTED_MAX_BATCH_BYTES), None] {
