@@ -31,16 +31,17 @@ pub struct Recorded {
     pub dlq_id: TopicId,
     pub history: Arc<History>,
     pub lineage: Arc<Lineage>,
-    /// `None` without a ledger.
+    /// The ledger's generation, or `None` without a ledger.
     pub ledger: Option<Generation>,
     /// Whether an open transaction may hide ledger entries.
     pub is_provisional: bool,
     /// The actions of the scope's group on the scope's target.
     pub index: ReplayIndex,
-    /// By topic name.
+    /// The IDs that each topic has had, by topic name.
     pub timelines: BTreeMap<String, Timeline>,
 }
 
+/// What was [`Recorded`], together with the evidence that messages reached the group again.
 pub struct Past {
     recorded: Recorded,
     pub redeliveries: Arc<Redeliveries>,
@@ -98,13 +99,9 @@ impl Recorded {
             .map(|source| source.topic.clone())
             .chain(history.topics())
             .collect();
-        let mut recorded = Self::new(
-            scope,
-            dlq_id,
-            history,
-            ledger.lineage(),
-            &scope.admin.topic_ids(&names).await?,
-        );
+        let current_ids = scope.admin.topic_ids(&names).await?;
+
+        let mut recorded = Self::new(scope, dlq_id, history, ledger.lineage(), &current_ids);
         recorded.ledger = ledger.generation();
         recorded.is_provisional = ledger.is_provisional();
         recorded.add_unrecorded_recreations(scope).await?;
@@ -146,8 +143,10 @@ impl Recorded {
     /// looked up about it.
     pub fn closed_by(&self, partition: i32, offset: i64) -> Option<Action> {
         let action = self.index.of_dead_letter(partition, offset)?;
-        (!State::after(action.kind).is_open() && !self.index.is_in_doubt(partition, offset))
-            .then_some(action)
+        if State::after(action.kind).is_open() || self.index.is_in_doubt(partition, offset) {
+            return None;
+        }
+        Some(action)
     }
 
     /// Handles topics that were recreated after the queue's last reconcile. Dead letters up to that
@@ -158,12 +157,12 @@ impl Recorded {
             let Some(timeline) = self.timelines.get_mut(&source.topic) else {
                 continue;
             };
-            if timeline
-                .current()
-                .is_none_or(|current| Some(current) == parse_topic_id(&source.id))
-            {
+            let recorded_id = parse_topic_id(&source.id);
+            let is_recreated = timeline.current().is_some_and(|id| Some(id) != recorded_id);
+            if !is_recreated {
                 continue;
             }
+
             let offsets = scope.group_offsets().await?;
             let is_read = offsets
                 .keys()

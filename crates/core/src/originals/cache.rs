@@ -43,14 +43,14 @@ pub struct Request<'a> {
 
 #[derive(Default)]
 pub struct OriginalCache {
-    /// Held during an update.
-    turn: Arc<tokio::sync::Mutex<()>>,
-    state: Arc<Mutex<State>>,
+    /// Held during an update, so that only one search runs at a time.
+    updating: Arc<tokio::sync::Mutex<()>>,
+    state: Arc<Mutex<CachedLookups>>,
 }
 
 #[derive(Default)]
-struct State {
-    /// The sources for which the lookups hold.
+struct CachedLookups {
+    /// The source topics that were searched. All lookups are dropped when these change.
     topic_ids: BTreeMap<String, TopicId>,
     lookups: Arc<Lookups>,
     /// The offsets that have a lookup or need none.
@@ -71,7 +71,7 @@ impl OriginalCache {
     /// Looks up the dead letters that are new. If the call is canceled, its search goes on for the
     /// next caller.
     pub async fn update(&self, request: Request<'_>) -> Result<Arc<Lookups>, ScanError> {
-        let turn = self.turn.clone().lock_owned().await;
+        let updating = self.updating.clone().lock_owned().await;
         let sources = Sources::read(
             request.queue,
             request.past.dlq_id,
@@ -91,7 +91,7 @@ impl OriginalCache {
                 .look_up(&wanted)
                 .await
                 .map(|lookups| state.lock().add(lookups));
-            drop(turn);
+            drop(updating);
             if let Err(Err(error)) = sender.send(result) {
                 tracing::warn!(%error, sources.queue.group, "cannot search for originals");
             }
@@ -111,11 +111,12 @@ impl OriginalCache {
             matcher,
             ..
         } = *request;
-        let mut unread = offsets_of(&if matcher.reads_only_addressed() {
-            matcher.addressed(spans)
+
+        let mut unread = if matcher.reads_only_addressed() {
+            offsets_of(&matcher.addressed(spans))
         } else {
-            spans.to_vec()
-        });
+            offsets_of(spans)
+        };
         unread.subtract(&self.state.lock().done);
         if !request.takes_closed {
             unread.subtract(&past.closed.skippable);
@@ -132,17 +133,15 @@ impl OriginalCache {
                 Ok(dead_letter)
                     if dead_letter.group == queue.group && !dead_letter.source.is_known() =>
                 {
-                    let is_wanted =
-                        dead_letter.id().is_in(&unread) && request.may_select(&dead_letter);
-                    is_wanted
-                        .then(|| describe(queue, &dead_letter, &record))
-                        .map(|wanted| (dead_letter, wanted))
+                    if !dead_letter.id().is_in(&unread) || !request.may_select(&dead_letter) {
+                        return None;
+                    }
+                    let wanted = describe(queue, &dead_letter, &record);
+                    Some((dead_letter, wanted))
                 }
                 _ => {
-                    self.state
-                        .lock()
-                        .done
-                        .insert(record.partition, record.offset);
+                    let mut state = self.state.lock();
+                    state.done.insert(record.partition, record.offset);
                     None
                 }
             });
@@ -164,8 +163,9 @@ impl Request<'_> {
     }
 }
 
-impl State {
-    /// Drops the lookups that no longer hold, and makes room.
+impl CachedLookups {
+    /// Drops the lookups that are outdated or should be retried, and in a large cache also those of
+    /// closed dead letters.
     fn prepare(&mut self, sources: &Sources, request: &Request<'_>) {
         let topic_ids = sources
             .topics
@@ -184,9 +184,8 @@ impl State {
         for (&id, lookup) in &self.lookups.0 {
             let is_past_limit =
                 count >= MAX_DEAD_LETTERS || matches!(lookup.original, Err(Miss::PastLimit));
-            if (request.continues && is_past_limit)
-                || (count >= MAX_DEAD_LETTERS / 10 && request.skips_as_closed(id))
-            {
+            let makes_room = count >= MAX_DEAD_LETTERS / 10 && request.skips_as_closed(id);
+            if (request.continues && is_past_limit) || makes_room {
                 dropped.push(id);
             }
         }
@@ -197,7 +196,9 @@ impl State {
     }
 
     fn add(&mut self, lookups: Lookups) -> Arc<Lookups> {
-        lookups.0.keys().for_each(|id| id.add_to(&mut self.done));
+        for id in lookups.0.keys() {
+            id.add_to(&mut self.done);
+        }
         Arc::make_mut(&mut self.lookups).0.extend(lookups.0);
         self.lookups.clone()
     }

@@ -32,7 +32,8 @@ impl Wanted {
         record.precedes(self.time) && (!self.is_key_exact || self.key == record.key)
     }
 
-    /// Returns the candidates that may be its original.
+    /// Returns the candidates that may be the original. Those with the dead letter's key, if there
+    /// are any, rule out the others.
     pub fn possible<'c>(&self, candidates: &'c [Candidate]) -> Vec<&'c Candidate> {
         let mut possible = Vec::from_iter(
             candidates
@@ -45,8 +46,9 @@ impl Wanted {
         possible
     }
 
-    /// `retained_since` is the time from which every topic that it may come from has all its
-    /// records.
+    /// Returns the latest possible candidate, if all possible ones are the same record.
+    ///
+    /// `retained_since` is the time from which the topics that may hold the original are complete.
     pub fn choose(
         &self,
         candidates: &Candidates,
@@ -60,18 +62,23 @@ impl Wanted {
         // A deleted record could be the original, and the one that is left another message with the
         // same value.
         let window_start = self.time.saturating_sub(WINDOWS[0].time);
-        if retained_since > latest.map_or(window_start, |latest| latest.timestamp.min(window_start))
-        {
+        let needed_since = match latest {
+            Some(latest) => latest.timestamp.min(window_start),
+            None => window_start,
+        };
+        if retained_since > needed_since {
             return Err(Miss::Deleted);
         }
-        if candidates.has_overflowed
-            || possible
-                .windows(2)
-                .any(|pair| pair[0].digest != pair[1].digest)
-        {
+
+        let differ = possible
+            .windows(2)
+            .any(|pair| pair[0].digest != pair[1].digest);
+        if candidates.has_overflowed || differ {
             return Err(Miss::Ambiguous);
         }
         let latest = latest.ok_or(Miss::NoMatch)?;
+
+        // A record that seems to follow the failure may come from a producer with a fast clock.
         let with_wrong_clock = Self {
             time: self.time.saturating_add(MAX_CLOCK_ERROR),
             ..self.clone()
@@ -85,6 +92,7 @@ impl Wanted {
         {
             return Err(Miss::Ambiguous);
         }
+
         Ok(Original {
             at: latest.at.clone(),
             is_unique: possible.len() == 1,

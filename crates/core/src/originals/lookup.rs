@@ -1,7 +1,8 @@
 //! Looks up the originals of a set of dead letters in one search.
 //!
-//! A record that Redrive has sent is no candidate. It stands for the original that its replay
-//! recorded, and shows that a later dead letter with its value has returned.
+//! Only records that a producer wrote are candidates. A record that Redrive has sent stands for the
+//! original that its replay recorded, and shows that a later dead letter with its value has
+//! returned.
 
 use super::choice::Wanted;
 use super::retention::retained_since;
@@ -29,8 +30,18 @@ pub struct Sources {
     timelines: BTreeMap<String, Timeline>,
 }
 
-/// The records with a wanted value that the queue's replays have sent.
-type Sends = HashMap<ContentHash, Vec<(Candidate, Return)>>;
+/// A record with a wanted value that one of the queue's replays has sent.
+struct SentRecord {
+    record: Candidate,
+    /// The return that a dead letter of this record would be.
+    returned: Return,
+}
+
+type Sends = HashMap<ContentHash, Vec<SentRecord>>;
+
+/// The recorded originals of sent records, by topic, each with the value that it is a candidate
+/// for.
+type OriginalsByTopic = BTreeMap<String, Vec<(ContentHash, Coordinates)>>;
 
 impl Sources {
     pub async fn read(
@@ -39,6 +50,7 @@ impl Sources {
         timelines: BTreeMap<String, Timeline>,
     ) -> Result<Self, ScanError> {
         let Queue { admin, group, .. } = queue;
+
         // A consumer that commits only its successes has no offset on a topic whose messages all
         // fail.
         let (committed, assigned) = tokio::try_join!(
@@ -58,6 +70,7 @@ impl Sources {
         names.retain(|name| {
             *name != queue.dead_letter_topic && !queue.settlement.is_retry_topic(name)
         });
+
         Ok(Self {
             queue: queue.clone(),
             dlq_id,
@@ -67,6 +80,8 @@ impl Sources {
         })
     }
 
+    /// Searches the smallest window for every dead letter, and wider ones for those without a
+    /// match.
     pub async fn look_up(&self, wanted: &[Wanted]) -> Result<Lookups, ScanError> {
         let Queue {
             admin,
@@ -108,33 +123,29 @@ impl Sources {
             } else {
                 self.choose(wanted, &search, &retained)
             };
-            lookups.0.insert(
-                wanted.id,
-                Lookup {
-                    original,
-                    returned: last_send(wanted, &sends, search.candidates(wanted.content)),
-                },
-            );
+            let returned = last_send(wanted, &sends, search.candidates(wanted.content));
+            lookups.0.insert(wanted.id, Lookup { original, returned });
             tokio::task::coop::consume_budget().await;
         }
-        let (found, records) = (lookups.originals().count(), search.records_read());
+
         tracing::info!(
             group,
             dead_letters = wanted.len(),
-            found,
-            records,
+            found = lookups.originals().count(),
+            records = search.records_read(),
             "searched for originals"
         );
         Ok(lookups)
     }
 
+    /// Chooses the original, unless a topic that may hold it is unreadable or was recreated since.
     fn choose(
         &self,
         wanted: &Wanted,
         search: &Search<'_>,
         retained: &BTreeMap<String, Millis>,
     ) -> Result<Original, Miss> {
-        let mut since = None;
+        let mut complete_since = None;
         for (name, topic) in &self.topics {
             if !wanted.may_come_from(name) || self.queue.is_replay_topic(name) {
                 continue;
@@ -149,42 +160,39 @@ impl Sources {
             if matches!(age, Some(Age::Earlier | Age::DuringRecreation)) {
                 return Err(Miss::Deleted);
             }
-            since = since
+            complete_since = complete_since
                 .max(retained.get(name))
                 .max(search.compacted_until.get(name.as_str()));
         }
+
         wanted.choose(
             &search.by_content[&wanted.content],
-            since.copied().unwrap_or(Millis::MIN),
+            complete_since.copied().unwrap_or(Millis::MIN),
         )
     }
 
-    /// Replaces the candidates that replays wrote with their originals. The ledger decides, because
-    /// services forward headers. It is read after the sources, so that it knows every send in them.
+    /// Replaces the candidates that replays wrote with their originals.
+    ///
+    /// A header does not prove that a replay wrote a record, because services forward headers, so
+    /// the ledger decides. The ledger is read after the sources, so that it has every send that was
+    /// seen there.
     async fn replace_sends(
         &self,
         search: &mut Search<'_>,
         sends: &mut Sends,
     ) -> Result<(), ScanError> {
-        if !search
-            .by_content
-            .values()
-            .flat_map(|candidates| &candidates.list)
-            .any(|record| record.seems_replayed)
-        {
+        let mut records = search.by_content.values().flat_map(|found| &found.list);
+        if !records.any(|record| record.seems_replayed) {
             return Ok(());
         }
-        let queue = &self.queue;
-        let ledger = queue
-            .read_ledger(
-                Ledger::find(&queue.admin, &queue.services().ledger.topic)
-                    .await?
-                    .as_ref(),
-            )
-            .await?;
-        let (lineage, history) = (ledger.lineage(), ledger.history(self.dlq_id).await?);
 
-        let mut originals = BTreeMap::<String, Vec<(ContentHash, Coordinates)>>::new();
+        let queue = &self.queue;
+        let ledger = Ledger::find(&queue.admin, &queue.services().ledger.topic).await?;
+        let snapshot = queue.read_ledger(ledger.as_ref()).await?;
+        let lineage = snapshot.lineage();
+        let history = snapshot.history(self.dlq_id).await?;
+
+        let mut originals = OriginalsByTopic::new();
         for (content, candidates) in &mut search.by_content {
             let replayed = Vec::from_iter(
                 candidates
@@ -200,55 +208,63 @@ impl Sources {
                     });
                     continue;
                 };
-                if link.replay.group == queue.group && link.replay.dlq_id == self.dlq_id {
-                    history.load_named(&link.replay.uid).await?;
-                    if let Some(at) = self.recorded_original(&history, &link) {
-                        originals
-                            .entry(at.topic.clone())
-                            .or_default()
-                            .push((*content, at));
-                    }
-                    let returned = Return {
-                        replay: link.replay.clone(),
-                        record: record.at.clone(),
-                        count: link.sent().attempt,
-                    };
-                    sends.entry(*content).or_default().push((record, returned));
+                if link.replay.group != queue.group || link.replay.dlq_id != self.dlq_id {
+                    continue;
                 }
+
+                history.load_named(&link.replay.uid).await?;
+                if let Some(at) = self.recorded_original(&history, &link) {
+                    let of_topic = originals.entry(at.topic.clone()).or_default();
+                    of_topic.push((*content, at));
+                }
+                let returned = Return {
+                    replay: link.replay.clone(),
+                    record: record.at.clone(),
+                    count: link.sent().attempt,
+                };
+                let of_value = sends.entry(*content).or_default();
+                of_value.push(SentRecord { record, returned });
             }
         }
 
-        let fetcher = Fetcher::new(&queue.settings);
-        for (topic, originals) in &originals {
+        self.add_originals(search, &originals).await
+    }
+
+    /// Fetches recorded originals, which may be outside the windows, and makes them candidates.
+    async fn add_originals(
+        &self,
+        search: &mut Search<'_>,
+        originals: &OriginalsByTopic,
+    ) -> Result<(), ScanError> {
+        let fetcher = Fetcher::new(&self.queue.settings);
+        for (topic, originals) in originals {
             let positions = Vec::from_iter(originals.iter().map(|(_, at)| at));
             let fetched = fetcher
                 .fetch_as(positions, |record, _| Candidate::new(topic, &record))
                 .await?;
             for (content, at) in originals {
                 if let Some(original) = fetched.get(at) {
-                    search
-                        .by_content
-                        .entry(*content)
-                        .or_default()
-                        .add(original.clone());
+                    let candidates = search.by_content.entry(*content).or_default();
+                    candidates.add(original.clone());
                 }
             }
         }
         Ok(())
     }
 
+    /// Returns the original that a replay found for a record that it sent, unless that topic was
+    /// recreated since.
     fn recorded_original(&self, history: &History, link: &Link) -> Option<Coordinates> {
         let (partition, offset) = link.dead_letter()?;
         let replay = history.started(&link.replay.uid)?;
-        let at = &replay
-            .start()
-            .originals
-            .get(DeadLetterId { partition, offset })?
-            .at;
-        (*replay.start().topics.get(&at.topic)? == self.id_of(&at.topic)).then(|| at.clone())
+        let start = replay.start();
+        let at = &start.originals.get(DeadLetterId { partition, offset })?.at;
+
+        let is_same_topic = *start.topics.get(&at.topic)? == self.id_of(&at.topic);
+        is_same_topic.then(|| at.clone())
     }
 
-    /// Returns nil for a topic that cannot be read.
+    /// Returns the topic's ID, or nil if the topic cannot be read.
     pub fn id_of(&self, name: &str) -> TopicId {
         let topic = self
             .topics
@@ -263,22 +279,20 @@ impl Sources {
 /// explains it too.
 fn last_send(wanted: &Wanted, sends: &Sends, candidates: &[Candidate]) -> Option<Return> {
     let DeadLetterId { partition, offset } = wanted.id;
-    let earlier = sends
+    let started_before_failure = |sent: &SentRecord| {
+        let end = sent.returned.replay.dlq_ends.get(&partition);
+        end.is_some_and(|end| *end <= offset)
+    };
+    let last = sends
         .get(&wanted.content)?
         .iter()
-        .filter(|(record, returned)| {
-            wanted.may_copy(record)
-                && returned
-                    .replay
-                    .dlq_ends
-                    .get(&partition)
-                    .is_some_and(|end| *end <= offset)
-        });
-    let (_, last) =
-        earlier.max_by_key(|(_, returned)| (returned.replay.started_at, returned.count))?;
-    wanted
-        .possible(candidates)
-        .iter()
-        .all(|record| record.timestamp <= last.replay.started_at)
-        .then(|| last.clone())
+        .filter(|sent| wanted.may_copy(&sent.record) && started_before_failure(sent))
+        .map(|sent| &sent.returned)
+        .max_by_key(|returned| (returned.replay.started_at, returned.count))?;
+
+    let is_newer = |record: &Candidate| record.timestamp > last.replay.started_at;
+    if wanted.possible(candidates).into_iter().any(is_newer) {
+        return None;
+    }
+    Some(last.clone())
 }

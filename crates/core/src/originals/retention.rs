@@ -8,7 +8,8 @@ use crate::queue::topics::TopicInfo;
 use crate::time::{Millis, now};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Omits the topics that have deleted nothing.
+/// Returns the time since which each source has all its records. Topics that have deleted nothing
+/// are left out.
 pub async fn retained_since(
     admin: &Admin,
     sources: &BTreeMap<String, TopicInfo>,
@@ -28,14 +29,9 @@ pub async fn retained_since(
         .await?
     {
         match first {
-            Ok(first) => first_times.push((
-                partition.topic,
-                if first.offset >= 0 {
-                    first.timestamp
-                } else {
-                    now()
-                },
-            )),
+            Ok(first) if first.offset >= 0 => first_times.push((partition.topic, first.timestamp)),
+            // The partition is empty.
+            Ok(_) => first_times.push((partition.topic, now())),
             Err(error) => return Err(ScanError::ReadOffsets { partition, error }),
         }
     }
@@ -55,17 +51,18 @@ fn estimate(
         .map(|(_, time)| *time)
         .min()
         .unwrap_or(now);
+
     let mut by_topic = BTreeMap::new();
     for (name, first_time) in first_times {
         let topic = &sources[&name];
-        let retention = topic.retention().filter(|_| {
-            topic
-                .number("retention.bytes")
-                .is_none_or(|bytes| bytes < 0)
-        });
-        let since = retention.map_or(first_time, |retention| {
-            (now - retention).clamp(oldest, first_time)
-        });
+        let has_size_limit = topic
+            .number("retention.bytes")
+            .is_some_and(|bytes| bytes >= 0);
+        let since = match topic.retention() {
+            Some(retention) if !has_size_limit => (now - retention).clamp(oldest, first_time),
+            _ => first_time,
+        };
+
         let latest = by_topic.entry(name).or_insert(since);
         *latest = since.max(*latest);
     }

@@ -39,18 +39,20 @@ const MINUTE: Millis = 60_000;
 /// What is read for a failure.
 #[derive(Clone, Copy)]
 pub struct Window {
-    /// The time before it.
+    /// How long before the failure the window starts.
     pub time: Millis,
-    /// The offsets on each side of that, for all partitions together, because a producer can set
-    /// any timestamp.
+    /// How many more offsets are read on each side, for all partitions together. A producer can set
+    /// any timestamp, so times alone could miss the original.
     margin: i64,
 }
 
-/// It often holds the original, but is too short to show that no other record has its value.
+/// A short window that often holds the original. It is too short to show that no other record has
+/// its value.
 const GLANCE: Window = Window {
     time: 10_000,
     margin: 2000,
 };
+/// The windows that a lookup tries in turn.
 pub const WINDOWS: [Window; 5] = [
     Window {
         time: 15 * MINUTE,
@@ -82,7 +84,7 @@ pub struct Candidate {
     pub key: Option<KeyDigest>,
     /// A hash of the topic, key, headers and bytes.
     pub digest: u64,
-    /// Whether its headers say that a replay wrote it.
+    /// Whether the record's headers say that a replay wrote it.
     pub seems_replayed: bool,
 }
 
@@ -111,9 +113,11 @@ impl Candidate {
     }
 }
 
+/// The records that have one wanted value.
 #[derive(Default)]
 pub struct Candidates {
     pub list: Vec<Candidate>,
+    /// Whether more records have the value than there was room for.
     pub has_overflowed: bool,
 }
 
@@ -143,7 +147,7 @@ pub struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    /// Ignores the sources that cannot be read.
+    /// Prepares a search for `contents` in those of the sources that can be read.
     pub fn new(
         admin: &'a Admin,
         settings: &'a Settings,
@@ -180,8 +184,8 @@ impl<'a> Search<'a> {
         self.read.values().map(PartitionSets::count).sum()
     }
 
-    /// Reads until each failure has a candidate with one of its values, or the time is up. That
-    /// proves nothing.
+    /// Reads until each failure has a candidate with one of its values, or the time is up. The
+    /// candidates are only likely originals, because other records may have the same value.
     pub async fn find_likely(
         &mut self,
         failures: &[(Millis, Vec<ContentHash>)],
@@ -191,11 +195,10 @@ impl<'a> Search<'a> {
             for window in [GLANCE].into_iter().chain(WINDOWS) {
                 let mut times = BTreeSet::new();
                 for (time, contents) in failures {
-                    if contents
+                    let mut found = contents
                         .iter()
-                        .flat_map(|content| self.candidates(*content))
-                        .all(|found| found.seems_replayed)
-                    {
+                        .flat_map(|content| self.candidates(*content));
+                    if found.all(|record| record.seems_replayed) {
                         times.insert(*time);
                     }
                 }
@@ -214,32 +217,31 @@ impl<'a> Search<'a> {
         window: Window,
     ) -> Result<BTreeSet<Millis>, ScanError> {
         let mut unread = BTreeSet::new();
-        for (first, last) in periods(failures, window.time) {
-            let offsets = self.unread_offsets(first, last, window).await?;
-            let fits = self.records_read()
-                + offsets.values().map(PartitionSets::count).sum::<u64>()
-                <= MAX_RECORDS;
+        for period in periods(failures, window.time) {
+            let offsets = self.unread_offsets(period, window).await?;
+            let count: u64 = offsets.values().map(PartitionSets::count).sum();
+            let fits = self.records_read() + count <= MAX_RECORDS;
             if fits {
                 for (topic, offsets) in offsets {
                     self.read_topic(topic, &offsets).await?;
                 }
             }
             if !fits || self.bytes > MAX_BYTES {
-                unread.extend(failures.range(first..=last));
+                unread.extend(failures.range(period.first..=period.last));
             }
         }
         Ok(unread)
     }
 
+    /// Returns the offsets in the windows of a period that have not been read yet, by topic.
     async fn unread_offsets(
         &self,
-        first: Millis,
-        last: Millis,
+        period: Period,
         window: Window,
     ) -> Result<BTreeMap<&'a str, PartitionSets>, ScanError> {
         let (starts, ends) = tokio::try_join!(
-            self.offsets_at(first.saturating_sub(window.time)),
-            self.offsets_at(last.saturating_add(CLOCK_TOLERANCE + 1))
+            self.offsets_at(period.first.saturating_sub(window.time)),
+            self.offsets_at(period.last.saturating_add(CLOCK_TOLERANCE + 1))
         )?;
         let margin = window.margin / starts.len().max(1) as i64;
 
@@ -248,14 +250,13 @@ impl<'a> Search<'a> {
             let of_topic = unread.entry(name).or_default();
             for (&partition, log) in &topic.log_ranges {
                 let at = TopicPartition::new(name, partition);
+                let start = starts[&at];
+                let end = ends[&at].max(start);
+
                 let mut offsets = OffsetSet::new();
-                offsets.insert_range(
-                    (starts[&at] - margin).max(0)..=ends[&at].max(starts[&at]) + margin,
-                );
-                if let Some(&committed) = self
-                    .committed
-                    .get(&at)
-                    .filter(|committed| (0..starts[&at]).contains(committed))
+                offsets.insert_range((start - margin).max(0)..=end + margin);
+                if let Some(&committed) = self.committed.get(&at)
+                    && (0..start).contains(&committed)
                 {
                     offsets.insert_range((committed - margin).max(0)..=committed + margin);
                 }
@@ -272,32 +273,31 @@ impl<'a> Search<'a> {
     async fn offsets_at(&self, time: Millis) -> Result<BTreeMap<TopicPartition, i64>, ScanError> {
         let mut offsets = BTreeMap::new();
         for (&name, topic) in &self.sources {
-            offsets.extend(
-                topic
-                    .log_ranges
-                    .iter()
-                    .map(|(partition, log)| (TopicPartition::new(name, *partition), log.end)),
-            );
+            for (&partition, log) in &topic.log_ranges {
+                offsets.insert(TopicPartition::new(name, partition), log.end);
+            }
         }
+
         let partitions = offsets.keys().cloned().collect();
-        for (partition, offset) in self
+        let spec = OffsetSpec::AtTime(time.max(0));
+        let found = self
             .admin
-            .offsets(
-                &partitions,
-                OffsetSpec::AtTime(time.max(0)),
-                Isolation::ReadUncommitted,
-            )
-            .await?
-        {
+            .offsets(&partitions, spec, Isolation::ReadUncommitted)
+            .await?;
+        for (partition, offset) in found {
             match offset {
-                Ok(offset) => offsets.extend((offset >= 0).then_some((partition, offset))),
+                Ok(offset) if offset >= 0 => {
+                    offsets.insert(partition, offset);
+                }
+                Ok(_) => {}
                 Err(error) => return Err(ScanError::ReadOffsets { partition, error }),
             }
         }
         Ok(offsets)
     }
 
-    /// Includes uncommitted records, because a consumer may have failed on one.
+    /// Collects the candidates at these offsets. Uncommitted records count too, because a consumer
+    /// may have failed on one.
     async fn read_topic(
         &mut self,
         topic: &'a str,
@@ -315,21 +315,21 @@ impl<'a> Search<'a> {
             Isolation::ReadUncommitted,
             Order::ByPartition,
         );
+
         let is_compacted = self.sources[topic].is_compacted();
         let mut last_offsets = BTreeMap::new();
         while self.bytes <= MAX_BYTES
             && let Some(batch) = reader.next_batch().await
         {
             for record in batch? {
-                if is_compacted
-                    && last_offsets
-                        .insert(record.partition, record.offset)
-                        .unwrap_or(-1)
-                        != record.offset - 1
-                    && offsets.contains(record.partition, record.offset - 1)
-                {
-                    let until = self.compacted_until.entry(topic).or_default();
-                    *until = record.timestamp.max(*until);
+                if is_compacted {
+                    let previous = last_offsets.insert(record.partition, record.offset);
+                    let follows_gap = previous.unwrap_or(-1) != record.offset - 1
+                        && offsets.contains(record.partition, record.offset - 1);
+                    if follows_gap {
+                        let until = self.compacted_until.entry(topic).or_default();
+                        *until = record.timestamp.max(*until);
+                    }
                 }
                 self.visit(topic, &record);
             }
@@ -358,14 +358,24 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Returns the first and the last time of each period. A period is longer than `length` only if
+/// The times of the first and the last of some failures that are read together.
+#[derive(Clone, Copy)]
+struct Period {
+    first: Millis,
+    last: Millis,
+}
+
+/// Groups the times into periods. A period is longer than `length` only if
 /// there would be too many.
-fn periods(times: &BTreeSet<Millis>, length: Millis) -> Vec<(Millis, Millis)> {
-    let mut periods: Vec<(Millis, Millis)> = Vec::new();
+fn periods(times: &BTreeSet<Millis>, length: Millis) -> Vec<Period> {
+    let mut periods: Vec<Period> = Vec::new();
     for &time in times {
         match periods.last_mut() {
-            Some((first, last)) if time.saturating_sub(*first) <= length => *last = time,
-            _ => periods.push((time, time)),
+            Some(period) if time.saturating_sub(period.first) <= length => period.last = time,
+            _ => periods.push(Period {
+                first: time,
+                last: time,
+            }),
         }
     }
     if periods.len() > MAX_PERIODS {

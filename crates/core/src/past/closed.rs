@@ -8,7 +8,8 @@ use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::time::Millis;
 use std::ops::Range;
 
-/// A partition's shortest runs are read anyway, so that it has at most this many gaps.
+/// The most gaps that a scan skips in one partition. To stay below it, the scan reads short runs of
+/// closed dead letters too.
 const MAX_GAPS: i64 = 4096;
 
 #[derive(Clone, Debug, Default)]
@@ -16,7 +17,7 @@ pub struct ClosedDeadLetters {
     pub sent: PartitionSets,
     pub dismissed: PartitionSets,
     pub of_other_groups: PartitionSets,
-    /// All of those, and the offsets among them that hold no record.
+    /// The dead letters of all three sets, and the offsets between them that hold no record.
     pub skippable: PartitionSets,
     /// Some that were closed last, each with the time of that.
     pub latest: Vec<(Millis, i32, i64)>,

@@ -12,16 +12,17 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, Default)]
 pub struct GroupSample {
     pub at: Millis,
-    /// By topic ID and partition.
+    /// The group's state in each source partition, by topic ID and partition.
     pub partitions: BTreeMap<(TopicId, i32), PartitionSample>,
-    /// These are read after the group's offsets, so they include the failures below those.
+    /// The end offsets of the dead-letter topic. They are read after the group's offsets, so they
+    /// include every failure that the group had passed.
     pub dead_letter_ends: BTreeMap<i32, i64>,
     pub topic_names: BTreeMap<TopicId, String>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct PartitionSample {
-    /// `None` if the group has no offset.
+    /// How far the group has come, or `None` if it has no offset.
     pub progress: Option<Progress>,
     /// The IDs of the members that may read the partition.
     pub members: Vec<String>,
@@ -40,8 +41,10 @@ impl PartitionSample {
     }
 }
 
+/// The bounds of how far a group has come in a partition.
+///
 /// A share group's start offset trails, so its lag gives the bounds. For a consumer group, all
-/// three are the commit.
+/// three fields are the committed offset.
 #[derive(Clone, Copy, Debug)]
 pub struct Progress {
     pub start: i64,
@@ -63,8 +66,8 @@ impl Progress {
 pub struct RewindDetector {
     partitions: BTreeMap<(TopicId, i32), PartitionState>,
     dead_letter_ends: BTreeMap<i32, i64>,
-    /// Those of the sample before. The latest may include a failure that came after the group's
-    /// offsets were read.
+    /// The dead-letter ends of the sample before the latest. The latest ones may include a failure
+    /// that came after the group's offsets were read.
     earlier_ends: BTreeMap<i32, i64>,
 }
 
@@ -81,6 +84,7 @@ struct PartitionState {
 }
 
 impl RewindDetector {
+    /// Whether a whole sample was taken after these dead letters were written.
     pub fn has_seen(&self, dead_letters: &PartitionSets) -> bool {
         dead_letters
             .iter()
@@ -101,9 +105,8 @@ impl RewindDetector {
                     .or_else(|| state.restarted_below(&current, sample.at - interval))
                     .filter(|first| current.highest_failure >= Some(*first)),
                 // Kafka resets a share group only while it is empty.
-                None => state
-                    .moved_back(&current)
-                    .filter(|_| !state.has_kept_member(&current)),
+                None if state.has_kept_member(&current) => None,
+                None => state.moved_back(&current),
             };
             if let Some(first) = first {
                 rewind.insert(id, partition, first);
@@ -115,11 +118,10 @@ impl RewindDetector {
         // A rewind covers the failures before it. If the group has resumed, those since the
         // previous sample may have come after it.
         rewind.dead_letter_ends = if may_have_resumed {
-            &self.earlier_ends
+            self.earlier_ends.clone()
         } else {
-            &self.dead_letter_ends
-        }
-        .clone();
+            self.dead_letter_ends.clone()
+        };
         (!rewind.offsets.is_empty()).then_some(rewind)
     }
 }
@@ -136,30 +138,39 @@ impl PartitionState {
         !current.members.is_empty() && !self.has_kept_member(current)
     }
 
+    /// Returns the first offset that the group receives again, if its offset has moved back.
     fn moved_back(&self, current: &PartitionSample) -> Option<i64> {
         let progress = current.progress?;
-        // After its offsets were deleted, a consumer starts where a setting says that Kafka does
-        // not report.
+
+        // Without offsets, a consumer starts at its `auto.offset.reset`, which Kafka does not
+        // report.
         if self.was_deleted {
             return Some(0);
         }
+        if progress.at_most >= self.passed? {
+            return None;
+        }
+
         // A consumer that is already running again may have started anywhere below its current
         // offset.
-        (progress.at_most < self.passed?).then(|| {
-            if self.has_restarted(current) {
-                0
-            } else {
-                progress.start
-            }
-        })
+        if self.has_restarted(current) {
+            Some(0)
+        } else {
+            Some(progress.start)
+        }
     }
 
+    /// Returns the first offset that the group receives again, if a consumer restarted before it
+    /// had committed past a failure.
+    ///
     /// A commit that has lagged since `overdue` is not coming. A more recent one is made when the
     /// consumer stops gracefully.
     fn restarted_below(&self, current: &PartitionSample, overdue: Millis) -> Option<i64> {
-        let since = self
-            .behind_since
-            .filter(|_| self.has_restarted(current) && !self.was_deleted)?;
+        let since = self.behind_since?;
+        if !self.has_restarted(current) || self.was_deleted {
+            return None;
+        }
+
         let committed = if self.is_unassigned || since <= overdue {
             self.passed
         } else {
@@ -174,18 +185,22 @@ impl PartitionState {
             && current.progress.is_none()
             && self.passed.is_some()
             && (self.was_deleted || self.is_unassigned);
+
         let before = self.passed;
         if let Some(progress) = current.progress {
-            self.passed = before
-                .filter(|passed| *passed <= progress.at_most)
-                .max(Some(progress.at_least));
+            self.passed = match before {
+                Some(passed) if passed <= progress.at_most => Some(passed.max(progress.at_least)),
+                _ => Some(progress.at_least),
+            };
         }
+
         let is_behind = current.highest_failure >= Some(self.passed.unwrap_or(0));
-        self.behind_since = is_behind.then(|| {
-            self.behind_since
-                .filter(|_| self.passed == before)
-                .unwrap_or(at)
-        });
+        if !is_behind {
+            self.behind_since = None;
+        } else if self.behind_since.is_none() || self.passed != before {
+            self.behind_since = Some(at);
+        }
+
         // A member that gets a revoked partition back starts from the commit, like a new one.
         if !self.is_unassigned || current.is_revoked {
             self.members = current.members;

@@ -31,24 +31,26 @@ pub struct RedeliveryTracker {
     /// The lock is held during a sample, because samples that overtake each other would look like a
     /// rewind.
     detector: tokio::sync::Mutex<RewindDetector>,
-    state: Mutex<State>,
-    /// It uses the same samples.
+    state: Mutex<TrackerState>,
+    /// Measures the group's traffic from the samples that are taken for the detector.
     pub traffic: TrafficMeter,
 }
 
 #[derive(Default)]
-struct State {
+struct TrackerState {
     /// The result of the last complete read and the rewinds since, for callers that cannot wait for
     /// the index.
     latest: Arc<Redeliveries>,
-    unindexed: Found,
-    unrecorded: Found,
+    /// Evidence that is not in the index yet.
+    unindexed: NewEvidence,
+    /// Evidence that is not in the ledger yet.
+    unrecorded: NewEvidence,
     sources: BTreeSet<String>,
 }
 
 /// Evidence that this process has found.
 #[derive(Clone, Default, PartialEq)]
-struct Found {
+struct NewEvidence {
     rewinds: RewindSet,
     copied: Copied,
 }
@@ -106,7 +108,8 @@ impl RedeliveryTracker {
     pub async fn sample(&self, queue: &Queue) -> Result<ShareOffsets, AdminError> {
         let mut detector = self.detector.lock().await;
         let (sample, passed) = sample::read(queue, self.sources(queue), &self.latest()).await?;
-        if let Some(sample) = sample.as_ref().filter(|_| queue.auto_replay.is_some())
+        if queue.auto_replay.is_some()
+            && let Some(sample) = &sample
             && let Err(error) = self
                 .traffic
                 .add_sample(queue, &passed, sample.dead_letter_ends.clone())
@@ -157,7 +160,7 @@ impl RedeliveryTracker {
     /// Writes the new evidence to the ledger. Writing some of it twice does no harm.
     pub async fn record(&self, queue: &Queue, dlq_id: TopicId) -> Result<(), LedgerError> {
         let found = self.state.lock().unrecorded.clone();
-        if found == Found::default() {
+        if found == NewEvidence::default() {
             return Ok(());
         }
         let Some(ledger) = queue.intact_ledger().await? else {
@@ -166,23 +169,17 @@ impl RedeliveryTracker {
 
         let handle = queue.bind(ledger, dlq_id);
         for rewind in found.rewinds.missing_from(&RewindSet::default()) {
-            handle
-                .append(Evidence::of_rewind(&queue.group, rewind, now()))
-                .await?;
+            let evidence = Evidence::of_rewind(&queue.group, rewind, now());
+            handle.append(evidence).await?;
         }
         if !found.copied.is_empty() {
-            handle
-                .append(Evidence::of_copies(
-                    &queue.group,
-                    found.copied.clone(),
-                    now(),
-                ))
-                .await?;
+            let evidence = Evidence::of_copies(&queue.group, found.copied.clone(), now());
+            handle.append(evidence).await?;
         }
 
         let mut state = self.state.lock();
         if state.unrecorded == found {
-            state.unrecorded = Found::default();
+            state.unrecorded = NewEvidence::default();
         }
         Ok(())
     }
@@ -199,11 +196,8 @@ fn log_rewind(
     let mut found = RewindSet::default();
     found.add(rewind);
 
-    for (id, offsets) in found
-        .missing_from(known.rewinds())
-        .into_iter()
-        .flat_map(|new| new.offsets)
-    {
+    let new_rewinds = found.missing_from(known.rewinds());
+    for (id, offsets) in new_rewinds.into_iter().flat_map(|new| new.offsets) {
         let topic = topic_names.get(&id).map_or("", String::as_str);
         let failed_records: u64 = offsets
             .iter()

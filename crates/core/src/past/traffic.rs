@@ -3,7 +3,7 @@
 
 mod intervals;
 
-use self::intervals::{Count, Intervals, Sample};
+use self::intervals::{Count, Intervals, OffsetSample};
 use crate::api::CommitOrder;
 use crate::kafka::admin::share_groups::ShareOffsets;
 use crate::kafka::admin::{AdminError, OffsetSpec};
@@ -19,13 +19,14 @@ use tokio::time::Instant;
 /// Fewer records say too little about the consumer.
 const MIN_RECORDS: u64 = 10;
 const MIN_FAILURES: u64 = 5;
-/// This is below half because every other offset can be a transaction marker, which never fails.
+/// A group is failing above this share of its traffic. The share is below half because every other
+/// offset can be a transaction marker, which never fails.
 const FAILING_PERCENT: u64 = 45;
 const ELEVATED_PERCENT: u64 = 5;
 /// The bounds of the recent window, which is half of the policy's `delay`.
 const MIN_WINDOW: Duration = Duration::from_secs(10);
 const MAX_WINDOW: Duration = Duration::from_secs(120);
-/// Finding the retry topics lists all groups.
+/// How long the retry topics are cached, because finding them lists all groups.
 const RETRY_TOPICS_MAX_AGE: Duration = Duration::from_secs(300);
 
 /// The live records that a group has passed in some time.
@@ -55,12 +56,13 @@ impl Traffic {
         self.recent.records >= MIN_RECORDS && self.recent.exceeds(FAILING_PERCENT)
     }
 
-    /// Whether it processes most. With too little traffic, it does neither.
+    /// Whether the group processes most of its traffic. With too little traffic, a group is neither
+    /// healthy nor failing.
     pub fn is_healthy(&self) -> bool {
         self.recent.records >= MIN_RECORDS && !self.is_failing()
     }
 
-    /// Whether more fails than on an ordinary day.
+    /// Whether more of the traffic fails than on an ordinary day.
     pub fn is_elevated(&self) -> bool {
         self.sustained.exceeds(ELEVATED_PERCENT)
     }
@@ -98,7 +100,8 @@ impl TrafficMeter {
             .measure(recent, 10 * delay, Instant::now())
     }
 
-    /// `failed` must hold the source record of every dead letter in `log`.
+    /// Adds a count of the dead letters. `failed` must hold the source record of every dead letter
+    /// in `log`.
     pub fn add_count(
         &self,
         log: &BTreeMap<i32, LogRange>,
@@ -125,7 +128,8 @@ impl TrafficMeter {
         });
     }
 
-    /// The `dead_letter_ends` must have been read after the offsets that the group has `passed`.
+    /// Adds a sample of the group's offsets. The `dead_letter_ends` must have been read after the
+    /// offsets that the group has `passed`.
     pub(super) async fn add_sample(
         &self,
         queue: &Queue,
@@ -148,7 +152,7 @@ impl TrafficMeter {
             .settlement
             .commits()
             .map_or(0, |rule| rule.grace_period.unsigned_abs());
-        self.intervals.lock().add_sample(Sample {
+        self.intervals.lock().add_sample(OffsetSample {
             at: Instant::now(),
             grace_period: Duration::from_millis(grace_period),
             passed: live

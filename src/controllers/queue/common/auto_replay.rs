@@ -63,11 +63,12 @@ pub async fn reconcile(
     let api = context.namespaced::<DLQReplay>(object.queue_namespace());
     let kind = object.queue_kind();
     let has_work = decision::has_work(object, count);
-    let replays = match if has_work {
+    let replays = if has_work {
         read_replays(context, &api, object).await
     } else {
         Ok(Vec::new())
-    } {
+    };
+    let replays = match replays {
         Ok(replays) => replays,
         Err(error) => {
             log_error(context, kind, "read the last automatic replay", &error);
@@ -79,6 +80,7 @@ pub async fn reconcile(
     } else {
         None
     };
+
     let decision = decision::decide(&Inputs {
         object,
         count,
@@ -90,14 +92,12 @@ pub async fn reconcile(
     if !context.leadership.is_held() {
         return (StatusUpdate::Keep, None);
     }
-    let status = apply(context, kind, &api, decision).await;
-    let requeue = status.as_ref().and_then(requeue_delay);
-    (
-        status.map_or(StatusUpdate::Clear, |status| {
-            StatusUpdate::Set(Box::new(status))
-        }),
-        requeue,
-    )
+
+    let Some(status) = apply(context, kind, &api, decision).await else {
+        return (StatusUpdate::Clear, None);
+    };
+    let requeue = requeue_delay(&status);
+    (StatusUpdate::Set(Box::new(status)), requeue)
 }
 
 fn previous_status(object: &dyn QueueResource) -> Option<&AutoReplayStatus> {
@@ -127,7 +127,7 @@ async fn read_replays(
     Ok(replays)
 }
 
-/// Returns `None` if the group cannot be described.
+/// Returns whether the group has members, or `None` if it cannot be described.
 async fn has_consumer(context: &Context, object: &dyn QueueResource) -> Option<bool> {
     let settings = context
         .connections
@@ -155,7 +155,8 @@ async fn has_members(admin: &Admin, kind: QueueKind, id: &str) -> Result<bool, A
     Ok(admin.group_size(id, group_kind).await? != Some(0))
 }
 
-/// Returns the status to report. The next reconcile retries whatever fails.
+/// Cancels, deletes and creates replays as decided, and returns the status to report. The next
+/// reconcile retries whatever fails.
 async fn apply(
     context: &Context,
     kind: QueueKind,
@@ -177,6 +178,7 @@ async fn apply(
             log_unless_gone(context, kind, "delete an old automatic replay", &error);
         }
     }
+
     let status = decision.status?;
     let Some(replay) = decision.create else {
         return Some(status);
@@ -187,8 +189,8 @@ async fn apply(
     };
     match api.create(&params, &replay).await {
         Ok(_) => Some(decision::after_creation(status, &replay, now())),
-        // An earlier reconcile created it. The numbered name keeps a stale cache from starting two
-        // runs.
+        // An earlier reconcile created this run. The numbered name keeps a stale cache from
+        // starting two runs.
         Err(kube::Error::Api(response)) if response.code == 409 => {
             Some(decision::after_creation(status, &replay, now()))
         }

@@ -24,10 +24,11 @@ pub struct Index {
     pub redeliveries: Arc<Redeliveries>,
     copies: CopyLog,
     /// The ledger's evidence, as of the last time that it was added.
-    recorded: (Arc<RewindSet>, Arc<Copied>),
-    /// The number of deliveries in the ledger and the lowest failures, as of the last time that
-    /// those were matched.
-    matched: (u64, Vec<Option<i64>>),
+    recorded: LedgerEvidence,
+    /// What the deliveries were last loaded for.
+    matched: DeliveryInputs,
+    /// Whether dead letters can hold evidence. Until then, the index takes the failures from a
+    /// count.
     reads_dead_letters: bool,
     /// The range that has been read, by dead-letter topic and partition.
     read: BTreeMap<TopicId, BTreeMap<i32, Span>>,
@@ -35,7 +36,23 @@ pub struct Index {
     deleted: i64,
 }
 
+#[derive(Default, PartialEq)]
+struct LedgerEvidence {
+    rewinds: Arc<RewindSet>,
+    copied: Arc<Copied>,
+}
+
+/// The deliveries that concern a queue change only if one of these values does.
+#[derive(Default, PartialEq)]
+struct DeliveryInputs {
+    /// The number of deliveries to the group in the ledger.
+    count: u64,
+    /// The lowest failed offset of each source partition, or nothing if there is no delivery.
+    lowest_failures: Vec<Option<i64>>,
+}
+
 impl Index {
+    /// Reads what is new in the ledger and in the dead-letter topic, up to the end of `log`.
     pub async fn update(
         &mut self,
         queue: &Queue,
@@ -43,29 +60,22 @@ impl Index {
         recorded: &Recorded,
         log: &BTreeMap<i32, LogRange>,
     ) -> Result<(), ScanError> {
-        if self.deleted
-            > MAX_DELETED
-                + log
-                    .values()
-                    .map(|range| range.end - range.start)
-                    .sum::<i64>()
-        {
+        let retained: i64 = log.values().map(|range| range.end - range.start).sum();
+        if self.deleted > MAX_DELETED + retained {
             *self = Self {
                 redeliveries: self.redeliveries.without_failures().into(),
                 ..Self::default()
             };
         }
+
         let history = &recorded.history;
-        let evidence = (
-            history
-                .rewinds
-                .get(&queue.group)
-                .cloned()
-                .unwrap_or_default(),
-            history.copied.clone(),
-        );
+        let rewinds = history.rewinds.get(&queue.group);
+        let evidence = LedgerEvidence {
+            rewinds: rewinds.cloned().unwrap_or_default(),
+            copied: history.copied.clone(),
+        };
         if evidence != self.recorded {
-            self.add_evidence(recorded.dlq_id, &evidence.0, &evidence.1);
+            self.add_evidence(recorded.dlq_id, &evidence.rewinds, &evidence.copied);
         }
         self.recorded = evidence;
 
@@ -82,12 +92,8 @@ impl Index {
         self.reads_dead_letters |=
             is_application || !self.redeliveries.rewinds().is_empty() || delivery_count > 0;
         if self.reads_dead_letters {
-            self.catch_up(
-                queue,
-                recorded,
-                &GroupTopic::own(queue, recorded.dlq_id, log.clone()),
-            )
-            .await?;
+            let topic = GroupTopic::own(queue, recorded.dlq_id, log.clone());
+            self.catch_up(queue, recorded, &topic).await?;
         }
         if is_application {
             self.read_other_queues(queue, recorded).await?;
@@ -110,9 +116,10 @@ impl Index {
     pub fn add_evidence(&mut self, dlq_id: TopicId, rewinds: &RewindSet, copied: &Copied) {
         for rewind in rewinds.missing_from(self.redeliveries.rewinds()) {
             for (partition, read) in self.read.entry(dlq_id).or_default() {
-                read.until = read
-                    .until
-                    .min(rewind.dead_letter_ends.get(partition).copied().unwrap_or(0));
+                // The dead letters after a rewind are read again, because they may show its
+                // outcome.
+                let end = rewind.dead_letter_ends.get(partition).copied().unwrap_or(0);
+                read.until = read.until.min(end);
             }
             Arc::make_mut(&mut self.redeliveries).add_rewind(&rewind);
         }
@@ -147,14 +154,14 @@ impl Index {
         count: u64,
     ) -> Result<(), ScanError> {
         let failed = &self.redeliveries.failed;
-        let current = (
+        let mut current = DeliveryInputs {
             count,
-            failed
-                .iter()
-                .filter(|_| count > 0)
-                .map(|(_, offsets)| offsets.first())
-                .collect(),
-        );
+            lowest_failures: Vec::new(),
+        };
+        if count > 0 {
+            current.lowest_failures = failed.iter().map(|(_, offsets)| offsets.first()).collect();
+        }
+
         if current != self.matched {
             let deliveries = lineage.load_deliveries(recipient, failed).await?;
             Arc::make_mut(&mut self.redeliveries).set_deliveries(deliveries);
@@ -191,10 +198,8 @@ impl Index {
         let mut stream = DeadLetterStream::new(&scope, spans.clone(), Order::ByPartition);
         // The open count reports the records that are not dead letters.
         let own = |record, parsed: Parsed| {
-            Some((
-                parsed.ok().filter(|parsed| parsed.group == queue.group)?,
-                record,
-            ))
+            let dead_letter = parsed.ok().filter(|parsed| parsed.group == queue.group)?;
+            Some((dead_letter, record))
         };
 
         while let Some(batch) = stream.next_batch(own).await? {
@@ -203,19 +208,20 @@ impl Index {
                     Arc::make_mut(&mut self.redeliveries).add_failure(&dead_letter);
                 }
                 if topic.format.has_repeated_headers(&record) {
-                    self.copies
-                        .add(read_copy(&recorded.lineage, topic, &dead_letter, &record).await?);
+                    let copy = read_copy(&recorded.lineage, topic, &dead_letter, &record).await?;
+                    self.copies.add(copy);
                 }
                 self.mark_read(topic.id, record.partition, record.offset + 1);
             }
         }
-        spans
-            .iter()
-            .for_each(|span| self.mark_read(topic.id, span.partition, span.until));
+
+        for span in spans {
+            self.mark_read(topic.id, span.partition, span.until);
+        }
         Ok(())
     }
 
-    /// Also forgets what Kafka has deleted.
+    /// Returns the spans that have not been read, and forgets the copies that Kafka has deleted.
     fn unread(&mut self, topic: &GroupTopic) -> Vec<Span> {
         let mut spans = Vec::new();
         for (&partition, range) in &topic.log {
@@ -233,23 +239,21 @@ impl Index {
             if read.from < range.start {
                 self.deleted += range.start - read.from;
                 read.from = range.start;
-                self.copies.forget(
-                    |CopyId {
-                         dlq_id,
-                         dead_letter,
-                     }| {
-                        dlq_id == topic.id
-                            && dead_letter.partition == partition
-                            && dead_letter.offset < range.start
-                    },
-                );
+                self.copies.forget(|copy| {
+                    copy.dlq_id == topic.id
+                        && copy.dead_letter.partition == partition
+                        && copy.dead_letter.offset < range.start
+                });
             }
+
             let from = read.until.max(read.from);
-            spans.extend((from < range.end).then_some(Span {
-                partition,
-                from,
-                until: range.end,
-            }));
+            if from < range.end {
+                spans.push(Span {
+                    partition,
+                    from,
+                    until: range.end,
+                });
+            }
         }
         spans
     }
@@ -263,7 +267,8 @@ impl Index {
     }
 }
 
-/// A copy of a replayed record is a copy of its origin too.
+/// Describes a dead letter whose headers name earlier failures, which makes it a copy of those
+/// records. A copy of a replayed record is a copy of its origin too.
 async fn read_copy(
     lineage: &Lineage,
     topic: &GroupTopic,
@@ -278,20 +283,13 @@ async fn read_copy(
 
     let mut replayed_at = None;
     if let Some(first) = named.last().filter(|first| *first != source).cloned() {
-        for link in lineage
-            .load(&[Position::new(&first, TopicId::nil())])
-            .await?
-            .of_any_id(&first)
-        {
+        let position = Position::new(&first, TopicId::nil());
+        for link in lineage.load(&[position]).await?.of_any_id(&first) {
             // After a migration, a replayed record can land on a position that older headers name.
-            let end = link
-                .replay
-                .dlq_ends
-                .get(&dead_letter.partition)
-                .filter(|_| link.replay.dlq_id == topic.id);
-            if link.replay.group == dead_letter.group
-                && end.is_none_or(|end| *end <= dead_letter.offset)
-            {
+            let end = link.replay.dlq_ends.get(&dead_letter.partition);
+            let failed_before_replay =
+                link.replay.dlq_id == topic.id && end.is_some_and(|end| dead_letter.offset < *end);
+            if link.replay.group == dead_letter.group && !failed_before_replay {
                 named.extend(link.origin().map(|origin| Origin::from(origin).at));
                 replayed_at = replayed_at.max(Some(link.replay.started_at));
             }

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 type Samples = BTreeMap<TopicPartition, PartitionSample>;
 
-/// Also returns the offsets that the group has certainly passed. There is no sample while the
-/// dead-letter topic is unavailable.
+/// Returns a sample, and the offsets that the group has certainly passed. There is no sample while
+/// the dead-letter topic is unavailable.
 pub async fn read(
     queue: &Queue,
     mut names: BTreeSet<String>,
@@ -36,6 +36,7 @@ pub async fn read(
         Some(_) => consumer_group(queue, &sources).await?,
         None => share_group(queue, &sources).await?,
     };
+
     // A position from before a migration can lie beyond the log's end, where it would look like a
     // failure that is never committed.
     let behind = samples.iter().filter(|(at, sample)| {
@@ -84,10 +85,9 @@ pub async fn read(
                 .insert((topic.id, at.partition), partition);
         }
     }
-    Ok((
-        (!dlq.is_empty() && dlq_ends.len() == dlq.len()).then_some(sample),
-        passed,
-    ))
+
+    let is_complete = !dlq.is_empty() && dlq_ends.len() == dlq.len();
+    Ok((is_complete.then_some(sample), passed))
 }
 
 async fn consumer_group(
@@ -146,21 +146,23 @@ async fn share_group(
         // offset within the log.
         let is_in_log =
             matches!(log_starts.get(&at), Some(Ok(log_start)) if start >= Some(*log_start));
-        let progress = start.map(|start| Progress {
-            start,
-            at_least: before
-                .get(&at)
-                .filter(|_| lag == Some(0))
-                .map_or(start, |end| *end),
-            at_most: if is_in_log {
-                after
-                    .get(&at)
-                    .zip(lag)
-                    .map_or(start, |(end, lag)| start.max(end - lag))
-            } else {
-                i64::MAX
-            },
+        let progress = start.map(|start| {
+            let at_least = match (before.get(&at), lag) {
+                (Some(end), Some(0)) => *end,
+                _ => start,
+            };
+            let at_most = match (after.get(&at), lag) {
+                _ if !is_in_log => i64::MAX,
+                (Some(end), Some(lag)) => start.max(end - lag),
+                _ => start,
+            };
+            Progress {
+                start,
+                at_least,
+                at_most,
+            }
         });
+
         // Without the log end, a trailing start offset cannot be told from a reset.
         if after.contains_key(&at) {
             samples.insert(
@@ -176,7 +178,7 @@ async fn share_group(
     Ok(samples)
 }
 
-/// Omits the partitions that are unavailable.
+/// Returns the end offsets of the partitions that are available.
 async fn ends(
     admin: &Admin,
     partitions: &BTreeSet<TopicPartition>,

@@ -20,7 +20,9 @@ const KEPT_FOR: Duration = Duration::from_secs(600);
 /// This many records measure a rate of a few percent well enough.
 const SUSTAINED_RECORDS: u64 = 1000;
 
-pub struct Sample {
+/// The offsets that a group had passed at one time, and the ends of the topics that its failures go
+/// to.
+pub struct OffsetSample {
     pub at: Instant,
     /// How long the dead letter of a passed record may take to appear.
     pub grace_period: Duration,
@@ -29,6 +31,7 @@ pub struct Sample {
     pub dead_letter_ends: BTreeMap<i32, i64>,
 }
 
+/// What a count of the dead letters has found, up to `dead_letter_ends`.
 #[derive(Default)]
 pub struct Count {
     pub dead_letter_ends: BTreeMap<i32, i64>,
@@ -44,15 +47,15 @@ struct Interval {
 
 #[derive(Default)]
 pub struct Intervals {
-    /// Oldest first, and without gaps.
+    /// The measured intervals, oldest first and without gaps.
     measured: VecDeque<Interval>,
-    /// The first is the end of the last measured interval.
-    samples: VecDeque<Sample>,
+    /// The samples that await a count. The first is the end of the last measured interval.
+    samples: VecDeque<OffsetSample>,
     count: Count,
 }
 
 impl Intervals {
-    pub fn add_sample(&mut self, sample: Sample) {
+    pub fn add_sample(&mut self, sample: OffsetSample) {
         match self.samples.back().map(|last| sample.at - last.at) {
             Some(gap) if gap < MIN_SAMPLE_INTERVAL => return,
             Some(gap) if gap > MAX_SAMPLE_AGE || self.samples.len() == MAX_SAMPLES => {
@@ -78,13 +81,11 @@ impl Intervals {
             .into_iter()
             .flat_map(|last| last.passed.keys());
         partitions.filter_map(|at| {
-            Some((
-                at,
-                *self
-                    .samples
-                    .iter()
-                    .find_map(|sample| sample.passed.get(at))?,
-            ))
+            let first = self
+                .samples
+                .iter()
+                .find_map(|sample| sample.passed.get(at))?;
+            Some((at, *first))
         })
     }
 
@@ -94,13 +95,15 @@ impl Intervals {
         if now - end > MAX_SAMPLE_AGE || end - self.measured.front()?.from < recent {
             return None;
         }
+
         let mut traffic = Traffic::default();
         for Interval { until, rate, .. } in self.measured.iter().rev() {
             let age = end - *until;
-            if age >= recent && (age >= sustained || traffic.sustained.records >= SUSTAINED_RECORDS)
-            {
+            let has_enough = age >= sustained || traffic.sustained.records >= SUSTAINED_RECORDS;
+            if age >= recent && has_enough {
                 break;
             }
+
             traffic.sustained.records += rate.records;
             traffic.sustained.failed += rate.failed;
             if age < recent {
@@ -110,6 +113,7 @@ impl Intervals {
         Some(traffic)
     }
 
+    /// Measures the intervals whose dead letters the count has all read.
     fn measure_counted(&mut self) {
         let Some(counted_at) = self
             .samples
@@ -135,14 +139,14 @@ impl Intervals {
 }
 
 impl Count {
-    fn covers(&self, sample: &Sample) -> bool {
+    fn covers(&self, sample: &OffsetSample) -> bool {
         sample
             .dead_letter_ends
             .iter()
             .all(|(partition, end)| self.dead_letter_ends.get(partition) >= Some(end))
     }
 
-    fn rate(&self, from: &Sample, until: &Sample) -> Rate {
+    fn rate(&self, from: &OffsetSample, until: &OffsetSample) -> Rate {
         let mut rate = Rate::default();
         let mut replays = 0;
         let none = OffsetSet::new();
@@ -166,16 +170,17 @@ impl Count {
             rate.failed += failed.within(start, end).len_without(replayed);
             replays += replayed.len_within(start, end);
         }
-        rate.failed = rate
-            .failed
-            .max(retried(from, until).saturating_sub(replays))
-            .min(rate.records);
+
+        // A record in a retry topic has failed, although it has no dead letter yet.
+        let live_retries = retried(from, until).saturating_sub(replays);
+        rate.failed = rate.failed.max(live_retries).min(rate.records);
         rate
     }
 }
 
-/// A failing record passes through every retry topic, so only the one that grew most counts.
-fn retried(from: &Sample, until: &Sample) -> u64 {
+/// Returns how many records entered the retry topics. A failing record passes through all of them,
+/// so only the one that grew most counts.
+fn retried(from: &OffsetSample, until: &OffsetSample) -> u64 {
     let mut by_topic = BTreeMap::<&str, i64>::new();
     for (at, end) in &until.retry_ends {
         *by_topic.entry(&at.topic).or_default() += end - from.retry_ends.get(at).unwrap_or(end);
@@ -204,7 +209,7 @@ mod tests {
         for (at, passed, retried, dead_letters) in
             [(start, 0, 0, 0), (start + WINDOW, 100, retried, 20)]
         {
-            intervals.add_sample(Sample {
+            intervals.add_sample(OffsetSample {
                 at,
                 grace_period: Duration::ZERO,
                 passed: [(source.clone(), passed)].into(),
@@ -245,7 +250,7 @@ mod tests {
         });
         for second in 0..=MAX_SAMPLES + 1 {
             let at = start + Duration::from_secs(second as u64);
-            intervals.add_sample(Sample {
+            intervals.add_sample(OffsetSample {
                 at,
                 grace_period: Duration::ZERO,
                 passed: BTreeMap::new(),

@@ -36,6 +36,7 @@ pub fn set(
     status.oldest_manual_time = split.oldest_manual.and_then(to_time);
 }
 
+/// Counts the messages that wait behind an earlier one of their key that has returned.
 fn behind_returned<'a>(waiting: impl Iterator<Item = WaitingMessage<'a>>) -> i64 {
     let (mut count, mut has_first_returned) = (0, false);
     for message in waiting {

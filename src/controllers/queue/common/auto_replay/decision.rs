@@ -1,6 +1,6 @@
 //! Decides what automatic replay does in one reconcile, and what it reports. Pure.
 
-use super::manifest::{self, Run};
+use super::manifest::{self, PlannedRun};
 use super::pace::Pace;
 use super::runs::{self, ReplaySummary};
 use super::schedule::{Health, NextRun, Schedule};
@@ -16,12 +16,12 @@ use redrive_core::time::Millis;
 
 pub struct Inputs<'a> {
     pub object: &'a dyn QueueResource,
-    /// `None` if Kafka or the ledger could not be read.
+    /// The open count, or `None` if Kafka or the ledger could not be read.
     pub count: Option<&'a OpenCount>,
     /// The queue's replays and dismissals, sorted by run. They are read only if [`has_work`].
     pub replays: &'a [ReplaySummary],
     pub is_ready: bool,
-    /// `None` if it is unknown.
+    /// Whether the group has members, or `None` if that is unknown.
     pub has_consumer: Option<bool>,
     pub now: Millis,
 }
@@ -40,19 +40,19 @@ pub struct Decision {
 /// Whether a message is waiting or a run has yet to be recorded. An idle queue needs no further
 /// requests.
 pub fn has_work(object: &dyn QueueResource, count: Option<&OpenCount>) -> bool {
-    let has_waiting = match (&object.auto_replay(), count) {
-        (Some(policy), Some(OpenCount::Counted { summary, .. })) => {
-            let holds =
-                previous_status(object).map(|status| counts::open_holds(status, policy, summary));
-            summary
-                .attempts
-                .split(policy, holds.unwrap_or_default().dead_letters())
-                .waiting
-                > 0
-        }
-        _ => false,
+    let status = previous_status(object);
+    if status.and_then(runs::unfinished).is_some() {
+        return true;
+    }
+    let (Some(policy), Some(OpenCount::Counted { summary, .. })) = (&object.auto_replay(), count)
+    else {
+        return false;
     };
-    has_waiting || previous_status(object).and_then(runs::unfinished).is_some()
+
+    let holds = status
+        .map(|status| counts::open_holds(status, policy, summary))
+        .unwrap_or_default();
+    summary.attempts.split(policy, holds.dead_letters()).waiting > 0
 }
 
 pub fn decide(inputs: &Inputs<'_>) -> Decision {
@@ -63,11 +63,9 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
         ..
     } = *inputs;
     let mut status = carried_over(object);
-    runs::record(
-        &mut status,
-        replays,
-        &to_time(now).unwrap_or(Time(jiff::Timestamp::UNIX_EPOCH)),
-    );
+    let time = to_time(now).unwrap_or(Time(jiff::Timestamp::UNIX_EPOCH));
+    runs::record(&mut status, replays, &time);
+
     let mut decision = Decision {
         cancel: to_cancel(object, replays),
         delete: runs::outdated(replays),
@@ -86,6 +84,7 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
         }
         return decision;
     };
+
     match inputs.count {
         Some(OpenCount::Counted {
             summary,
@@ -143,7 +142,7 @@ fn plan_run(
         status.next_run_time = to_time(next.at);
         return None;
     }
-    let run = Run {
+    let run = PlannedRun {
         number: status.last_run.as_ref().map_or(1, |last| last.number + 1),
         dead_letters: schedule.select(pace.probe_size),
         held,
@@ -189,8 +188,9 @@ pub fn after_failed_creation(status: AutoReplayStatus, error: &str) -> AutoRepla
     }
 }
 
-/// A new spec may be the fix for whatever stopped the last runs, so it is tried without their
-/// backoff.
+/// Returns the previous status without its plan for the next run.
+///
+/// A new spec may be the fix for whatever stopped the last runs, so it resets their backoff.
 fn carried_over(object: &dyn QueueResource) -> AutoReplayStatus {
     let previous = previous_status(object).cloned().unwrap_or_default();
     let mut status = AutoReplayStatus {
@@ -198,11 +198,11 @@ fn carried_over(object: &dyn QueueResource) -> AutoReplayStatus {
         next_attempt: None,
         ..previous
     };
-    if object
+
+    let observed = object
         .queue_status()
-        .and_then(|status| status.observed_generation)
-        != object.object_meta().generation
-    {
+        .and_then(|status| status.observed_generation);
+    if observed != object.object_meta().generation {
         reset_backoff(&mut status);
     }
     status
@@ -213,6 +213,8 @@ fn reset_backoff(status: &mut AutoReplayStatus) {
     status.blocked_by = None;
 }
 
+/// Returns the names of the automatic replays to cancel.
+///
 /// An automatic replay yields to a user's, which would otherwise wait for it and then find its
 /// messages already sent.
 fn to_cancel(object: &dyn QueueResource, replays: &[ReplaySummary]) -> Vec<String> {
@@ -221,6 +223,7 @@ fn to_cancel(object: &dyn QueueResource, replays: &[ReplaySummary]) -> Vec<Strin
         .any(|replay| replay.run.is_none() && replay.is_active());
     let stops_all = object.auto_replay().is_none() || object.is_suspended() || has_user_replay;
     let requested = runs::awaiting_approval(replays);
+
     let running = replays
         .iter()
         .filter(|replay| replay.run.is_some() && replay.is_active() && !replay.is_canceled);
@@ -229,6 +232,8 @@ fn to_cancel(object: &dyn QueueResource, replays: &[ReplaySummary]) -> Vec<Strin
     in_the_way.map(|replay| replay.name.clone()).collect()
 }
 
+/// Returns when automatic replay counts as overdue, which is `maxDelay` after it began to wait.
+///
 /// A wait for the consumer counts from when it was first seen, because a user's replay may have
 /// begun it.
 fn overdue_time(
@@ -261,6 +266,7 @@ fn state(
     if inputs.object.is_suspended() {
         return (State::Suspended, None);
     }
+
     let active = inputs.replays.iter().filter(|replay| replay.is_active());
     if let Some(replay) = active.min_by_key(|replay| (replay.run.is_none(), !replay.has_started))
         && (replay.run.is_some() || next.is_some())
@@ -272,6 +278,7 @@ fn state(
         };
         return (state, Some(replay.name.clone()));
     }
+
     let is_provisional = match inputs.count {
         Some(OpenCount::Counted { summary, .. })
             if inputs.is_ready && summary.unsettled > 0 && inputs.has_consumer != Some(false) =>
@@ -287,13 +294,13 @@ fn state(
     if status.waiting == 0 {
         return (State::Idle, None);
     }
-    if let Some(request) = inputs
-        .replays
-        .iter()
-        .find(|replay| replay.awaits_approval && next.is_none())
+
+    if next.is_none()
+        && let Some(request) = inputs.replays.iter().find(|replay| replay.awaits_approval)
     {
         return (State::WaitingForReplay, Some(request.name.clone()));
     }
+
     let state = match (inputs.has_consumer, health) {
         (None, _) => State::QueueNotReady,
         (Some(false), _) => State::NoConsumer,

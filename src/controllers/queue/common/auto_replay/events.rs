@@ -34,6 +34,7 @@ pub fn publish(
             format!("created DLQReplay {}", run.name),
         );
     }
+
     if after.state != before.state {
         match after.state {
             State::Blocked | State::NoConsumer | State::ReplayPaused => {
@@ -64,6 +65,7 @@ pub fn publish(
             _ => {}
         }
     }
+
     if after.held > before.held {
         let count = after.held;
         let problems = after
@@ -78,6 +80,7 @@ pub fn publish(
         );
         warn("MessagesParked", &pluralize(count, &note));
     }
+
     let count = after.parked - after.held;
     if count > before.parked - before.held {
         let note = format!(

@@ -24,8 +24,15 @@ enum CheckError {
     Ledger(#[from] LedgerError),
 }
 
-/// The queue's UID, its dead-letter topic, the ledger, and the annotation that accepts a ledger.
-type Key = (Option<String>, TopicId, Option<TopicId>, Option<String>);
+/// A queue is checked again when any of these values changes.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct LossCheckKey {
+    queue_uid: Option<String>,
+    dlq: TopicId,
+    ledger: Option<TopicId>,
+    /// The value of the annotation that accepts a ledger.
+    accepted: Option<String>,
+}
 
 #[derive(Clone)]
 enum Check {
@@ -36,7 +43,7 @@ enum Check {
 
 /// Checks each queue once for each ledger. Clones share their state.
 #[derive(Clone, Default)]
-pub struct LedgerLosses(IdleCache<Key, Check>);
+pub struct LedgerLosses(IdleCache<LossCheckKey, Check>);
 
 impl LedgerLosses {
     /// Returns false if automatic replay has to wait, because a loss may be unrecorded. An empty
@@ -58,13 +65,13 @@ impl LedgerLosses {
         {
             return true;
         }
-        let accepted = object.annotation(ACCEPT_LEDGER).map(str::to_owned);
-        let key = (
-            object.object_meta().uid.clone(),
-            topic.id,
-            kafka.ledger,
-            accepted,
-        );
+
+        let key = LossCheckKey {
+            queue_uid: object.object_meta().uid.clone(),
+            dlq: topic.id,
+            ledger: kafka.ledger,
+            accepted: object.annotation(ACCEPT_LEDGER).map(str::to_owned),
+        };
         let ends = stats.spans.iter().map(|span| (span.partition, span.until));
         let ends = match self
             .0
@@ -80,6 +87,7 @@ impl LedgerLosses {
         if stats.messages == 0 {
             return true;
         }
+
         if let Err(error) =
             Box::pin(record_if_lost(context, object, settings, topic.id, ends)).await
         {
@@ -105,20 +113,15 @@ async fn record_if_lost(
     if !has_unrecorded_loss(context, object, &admin, settings, dlq).await? {
         return Ok(());
     }
+
     let ledger = Ledger::ensure(&admin, &context.config.ledger()).await?;
     let at = now();
-    ledger
-        .append(
-            &admin,
-            dlq,
-            &LedgerEntry::Loss(Loss {
-                ends,
-                accept_with: None,
-                at,
-            }),
-            at,
-        )
-        .await?;
+    let entry = LedgerEntry::Loss(Loss {
+        ends,
+        accept_with: None,
+        at,
+    });
+    ledger.append(&admin, dlq, &entry, at).await?;
     tracing::warn!(
         queue = object.queue_name(),
         "an earlier ledger was lost, so older messages may have been handled"
@@ -147,6 +150,7 @@ async fn has_unrecorded_loss(
     if !is_accepted && last.is_none() {
         return Ok(false);
     }
+
     let recorded = object
         .queue_status()
         .and_then(|status| status.broker.as_ref()?.ledger_topic_id.as_ref());
@@ -155,6 +159,7 @@ async fn has_unrecorded_loss(
     let Some(ledger) = Ledger::find(admin, topic).await? else {
         return Ok(!needs_acceptance);
     };
+
     // Any transaction proves that a missing ledger existed, but one that did not commit may have
     // been the first claim.
     if last == Some(LastTransaction::Uncommitted) {
@@ -163,6 +168,7 @@ async fn has_unrecorded_loss(
     if needs_acceptance && ledger.completeness(admin).await? != Completeness::Complete {
         return Ok(false);
     }
+
     let snapshot = context.follower(settings).read(&ledger).await?;
     let history = snapshot.history(dlq).await?;
     // A loss that the follower saw gets an entry that waits for its own acceptance.

@@ -19,14 +19,15 @@ const MAX_RANGES_BYTES: usize = 60_000;
 /// The API's limit for a step timeout.
 const MAX_TIMEOUT_SECONDS: i64 = 86_400;
 
-pub struct Run<'a> {
+pub struct PlannedRun<'a> {
     pub number: u32,
     pub dead_letters: PartitionSets,
-    /// They wait for a user, and so do not hold their keys.
+    /// Dead letters that wait for a user. The run excludes them, so they do not hold their keys.
     pub held: &'a PartitionSets,
     pub pace: Pace,
 }
 
+/// Whether a DLQReplay's selection has room for all of these dead letters.
 pub fn can_list(dead_letters: &PartitionSets) -> bool {
     let listed = ranges_within(dead_letters, MAX_RANGES_BYTES)
         .into_iter()
@@ -34,9 +35,9 @@ pub fn can_list(dead_letters: &PartitionSets) -> bool {
     listed.eq(dead_letters.values().map(|offsets| offsets.to_ranges()))
 }
 
-/// The replay checks each dead letter against the ledger, so a stale count cannot have one sent
-/// twice.
-pub fn build(queue: &dyn QueueResource, policy: &AutoReplay, run: &Run<'_>) -> DLQReplay {
+/// Builds the DLQReplay. It checks each dead letter against the ledger, so a stale count cannot
+/// cause a second send.
+pub fn build(queue: &dyn QueueResource, policy: &AutoReplay, run: &PlannedRun<'_>) -> DLQReplay {
     let selection = Selection {
         offsets: ranges_within(&run.dead_letters, MAX_RANGES_BYTES),
         exclude_offsets: ranges_within(run.held, MAX_RANGES_BYTES),
@@ -58,6 +59,7 @@ pub fn build(queue: &dyn QueueResource, policy: &AutoReplay, run: &Run<'_>) -> D
         on_interruption: OnInterruption::Resume,
         ..DLQReplaySpec::preview_of(queue.dlq_ref())
     };
+
     let mut replay = DLQReplay::new(&name(queue, run.number), spec);
     replay
         .labels_mut()
@@ -71,7 +73,8 @@ pub fn build(queue: &dyn QueueResource, policy: &AutoReplay, run: &Run<'_>) -> D
     replay
 }
 
-/// A slow group gets twice the time that it last needed, up to `maxDelay`.
+/// Returns the policy's canary with a step timeout that fits the group. A slow group gets twice the
+/// time that it last needed, up to `maxDelay`.
 fn canary(policy: &AutoReplay, settling_time: Millis) -> Canary {
     let seconds = ((2 * settling_time).min(policy.max_delay.as_millis()) / 1000)
         .clamp(0, MAX_TIMEOUT_SECONDS);
@@ -81,7 +84,8 @@ fn canary(policy: &AutoReplay, settling_time: Millis) -> Canary {
     }
 }
 
-/// Queues of both kinds may have the same name.
+/// Returns the run's name. It includes the queue's kind, because queues of both kinds may have the
+/// same name.
 fn name(queue: &dyn QueueResource, number: u32) -> String {
     let prefix: String = queue
         .queue_name()

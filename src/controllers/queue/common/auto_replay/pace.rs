@@ -15,9 +15,10 @@ const MIN_PROBE_SIZE: usize = 10;
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
     pub health: Health,
+    /// The earliest start of the next run.
     pub not_before: Millis,
-    /// It doubles while most of the probes succeed, because traffic can fail for a cause that a
-    /// retry overcomes.
+    /// The most messages that a probe sends. The size doubles while most of the probes succeed,
+    /// because traffic can fail for a cause that a retry overcomes.
     pub probe_size: usize,
     /// How long the last run took to settle.
     pub settling_time: Millis,
@@ -51,11 +52,12 @@ impl Pace {
         let successes = end
             .filter(|end| end.settled > end.returned)
             .map_or(0, |end| end.settled as usize);
+        let stopped_run = if status.stopped_runs > 0 { end } else { None };
+        let pause_end = ended_at.map(|at| at + pause(policy, status));
+
         Self {
-            health: health(traffic, end.filter(|_| status.stopped_runs > 0)),
-            not_before: next_start
-                .max(ended_at.map(|at| at + pause(policy, status)))
-                .unwrap_or(0),
+            health: health(traffic, stopped_run),
+            not_before: next_start.max(pause_end).unwrap_or(0),
             probe_size: MIN_PROBE_SIZE.max(successes.saturating_mul(2)),
             settling_time: started_at
                 .zip(settled_at)

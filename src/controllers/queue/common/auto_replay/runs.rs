@@ -38,15 +38,16 @@ pub struct End {
     pub reason: Reason,
     pub settled: i64,
     pub returned: i64,
-    /// Whether it stopped waiting for its last step, which may have settled since.
+    /// Whether the replay stopped waiting for its last step, which may have settled since.
     pub has_timed_out: bool,
-    /// The first problem that blocked it.
+    /// The first problem that blocked the replay.
     pub problem: Option<String>,
     pub holds: Vec<Hold>,
 }
 
 impl ReplaySummary {
-    /// Returns `None` for a preview, and for a replay that is being deleted.
+    /// Summarizes a replay or dismissal. Returns `None` for a preview, and for a replay that is
+    /// being deleted.
     pub fn new(replay: &DLQReplay, approval: Option<Approval>) -> Option<Self> {
         if replay.spec.action == Action::Preview || replay.metadata.deletion_timestamp.is_some() {
             return None;
@@ -56,7 +57,11 @@ impl ReplaySummary {
             !status.in_doubt.is_empty() || status.watch.as_ref().is_some_and(|watch| watch.active)
         };
         let end = status.and_then(End::new);
-        let awaiting = unapproved_preview(replay, approval).filter(|_| end.is_none());
+        let awaiting = if end.is_none() {
+            unapproved_preview(replay, approval)
+        } else {
+            None
+        };
         let dead_letters = match (awaiting, &replay.spec.selection) {
             (Some(preview), _) => requested(preview),
             (None, Some(selection)) if replay.auto_replay_run().is_some() && end.is_none() => {
@@ -87,8 +92,10 @@ impl ReplaySummary {
     }
 }
 
-/// This does not wait for the reason `AwaitingApproval`, because a new request would cancel a run
-/// in the meantime.
+/// Returns the preview of a replay that needs an approval and has none yet.
+///
+/// The reason `AwaitingApproval` is set too late to rely on: until then, a new request would count
+/// as active and cancel a run.
 fn unapproved_preview(replay: &DLQReplay, approval: Option<Approval>) -> Option<&Preview> {
     let status = replay.status.as_ref()?;
     let is_required = approval?.covers(replay.spec.action, replay.spec.edit.is_some())
@@ -98,10 +105,15 @@ fn unapproved_preview(replay: &DLQReplay, approval: Option<Approval>) -> Option<
             .approval
             .as_ref()
             .is_some_and(|approval| approval.approved_by.is_some());
-    status.preview.as_ref().filter(|_| is_required && !may_run)
+
+    if !is_required || may_run {
+        return None;
+    }
+    status.preview.as_ref()
 }
 
-/// A preview that does not list its dead letters may have selected any within its bounds.
+/// Returns the dead letters that a preview selected. A preview that does not list its dead letters
+/// may have selected any within its bounds.
 fn requested(preview: &Preview) -> PartitionSets {
     let mut dead_letters = parse_offsets(&preview.selected_offsets);
     if dead_letters.is_empty() {
@@ -162,6 +174,9 @@ impl End {
     }
 }
 
+/// Returns the messages that later runs must leave out: those that the preview held, and those that
+/// a broker rejected.
+///
 /// A preview cannot foresee every rejection. Each one aborts a batch, so repeating it would leave
 /// other messages unconfirmed.
 fn holds(status: &DLQReplayStatus) -> Vec<Hold> {
@@ -191,6 +206,7 @@ pub fn unfinished(status: &AutoReplayStatus) -> Option<&AutoReplayRun> {
 /// run.
 pub fn record(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now: &Time) {
     record_last_run(status, replays, now);
+
     // A run is missing from the status if the status write after its creation failed.
     for replay in replays {
         if let Some(number) = replay.run
@@ -208,6 +224,7 @@ pub fn record(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now: &Ti
             record_last_run(status, replays, now);
         }
     }
+
     let Some(run) = &mut status.last_run else {
         return;
     };
@@ -224,6 +241,7 @@ pub fn record(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now: &Ti
     }
 }
 
+/// Records the end of the status's last run, once it has ended. A deleted run counts as canceled.
 fn record_last_run(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now: &Time) {
     let Some(run) = status
         .last_run
@@ -254,8 +272,10 @@ fn record_last_run(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now
             return;
         }
     };
+
     run.end_time = Some(end.at.clone());
     status.holds.extend(end.holds.iter().cloned());
+
     // A run that only parked messages has done its work, unless the status has no room to remember
     // them.
     if end.reason == Reason::NothingSelected
@@ -265,6 +285,7 @@ fn record_last_run(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now
         status.blocked_by = None;
         return;
     }
+
     if end.reason.stage() != Stage::Succeeded || end.reason == Reason::NothingSelected {
         status.stopped_runs += 1;
     } else if end.settled > 0 {

@@ -28,9 +28,11 @@ pub enum Health {
 pub struct Schedule<'a> {
     pub policy: &'a AutoReplay,
     pub attempts: &'a Attempts,
+    /// Dead letters that are not safe to send unattended, and wait for a user.
     pub held: &'a PartitionSets,
-    /// They wait for an approval, or behind a message that does. They still become overdue, so a
-    /// forgotten request raises an alert.
+    /// Dead letters that no run may send, because a replay of them, or of an earlier message with
+    /// their key, awaits approval. They still become overdue, so a forgotten request raises an
+    /// alert.
     pub reserved: &'a PartitionSets,
     pub health: Health,
     pub now: Millis,
@@ -44,16 +46,14 @@ pub struct NextRun {
 }
 
 impl Schedule<'_> {
-    /// Returns `None` if no message can be sent with this health.
+    /// Returns the next run, or `None` if no message can be sent with this health.
     pub fn next_run(&self, not_before: Millis) -> Option<NextRun> {
         let firsts = self
             .waiting()
             .filter(|message| message.place == 0 && self.may_send(&message.failure));
         let starts = firsts.map(|first| {
-            (
-                self.due_at(&first.failure).max(not_before).max(self.now),
-                first.failure.attempts,
-            )
+            let at = self.due_at(&first.failure).max(not_before).max(self.now);
+            (at, first.failure.attempts)
         });
         starts.min().map(|(at, attempts)| NextRun { at, attempts })
     }
@@ -89,6 +89,8 @@ impl Schedule<'_> {
             .min()
     }
 
+    /// Returns the messages that a run may send now.
+    ///
     /// A message goes with the earlier ones of its key, unless one of those has failed more often.
     /// That one is likely to return again, and would be overtaken within the step.
     fn due(&self) -> impl Iterator<Item = WaitingMessage<'_>> {
@@ -108,7 +110,8 @@ impl Schedule<'_> {
         self.attempts.waiting(self.policy, self.held)
     }
 
-    /// An outage parks nothing, however long it lasts.
+    /// Whether a run may send the message once it is due. No last attempt is sent while the group
+    /// is failing, so that an outage parks nothing, however long it lasts.
     fn may_send(&self, failure: &Failure) -> bool {
         (self.health != Health::Failing || !self.is_last_attempt(failure))
             && !self.reserved.contains(failure.partition, failure.offset)
@@ -118,7 +121,8 @@ impl Schedule<'_> {
         failure.attempts + 1 >= self.policy.max_attempts
     }
 
-    /// Returns a whole second, because a status holds nothing finer.
+    /// Returns when the message's backoff ends. The time is a whole second, because a status holds
+    /// nothing finer.
     fn due_at(&self, failure: &Failure) -> Millis {
         if failure.failed_at > self.now + Failure::MAX_CLOCK_SKEW {
             return self.now - self.now.rem_euclid(1000);
@@ -128,7 +132,8 @@ impl Schedule<'_> {
         } else {
             self.policy.delay_after(failure.attempts)
         };
-        // The other half of the time that is left is for the run, and for the one before it.
+        // A message waits for at most half of the time until it expires. The other half is for the
+        // run, and for the one before it.
         let until_deadline = failure
             .expires_at
             .map_or(Millis::MAX, |at| at.saturating_sub(failure.failed_at) / 2);

@@ -16,7 +16,7 @@ use serde_json::json;
 const MINUTE: Millis = 60_000;
 
 /// A healthy queue with the default policy, whose messages failed at time 0.
-struct Case {
+struct ReconcileCase {
     object: ShareGroupDLQ,
     summary: OpenSummary,
     is_provisional: bool,
@@ -28,7 +28,7 @@ struct Case {
     now: Millis,
 }
 
-impl Case {
+impl ReconcileCase {
     /// `groups` holds attempts and numbers of messages.
     fn new(groups: &[(u32, u64)]) -> Self {
         let object = json!({
@@ -171,7 +171,7 @@ fn user_replay() -> ReplaySummary {
 
 #[test]
 fn run_names_the_due_messages() {
-    let mut case = Case::new(&[(2, 7), (3, 1), (5, 1)]);
+    let mut case = ReconcileCase::new(&[(2, 7), (3, 1), (5, 1)]);
     let replay = case.reconcile().1.create.expect("a run");
     let expected = json!({
         "causes": ["DeliveryLimit"], "maxAttempts": 5, "offsets": ranges("0-7"), "includeReplayed": false,
@@ -197,7 +197,7 @@ fn run_names_the_due_messages() {
 
 #[test]
 fn each_obstacle_prevents_a_run() {
-    type Obstacle = fn(&mut Case);
+    type Obstacle = fn(&mut ReconcileCase);
     let obstacles: [(Obstacle, State); 9] = [
         (|case| case.summary.unsettled = 1, State::WaitingForConsumer),
         (|case| case.object.spec.suspend = true, State::Suspended),
@@ -222,7 +222,7 @@ fn each_obstacle_prevents_a_run() {
         ),
     ];
     for (add, expected) in obstacles {
-        let mut case = Case::new(&[(0, 10)]);
+        let mut case = ReconcileCase::new(&[(0, 10)]);
         add(&mut case);
         let (status, decision) = case.reconcile();
         assert_eq!((status.state, decision.create), (expected, None));
@@ -231,7 +231,7 @@ fn each_obstacle_prevents_a_run() {
 
 #[test]
 fn open_messages_are_split_by_who_must_act() {
-    let mut case = Case::new(&[(1, 10), (5, 2), (7, 1)]);
+    let mut case = ReconcileCase::new(&[(1, 10), (5, 2), (7, 1)]);
     case.summary = OpenSummary {
         count: 20,
         pending: 17,
@@ -245,9 +245,15 @@ fn open_messages_are_split_by_who_must_act() {
         (10, 3, 4)
     );
     assert_eq!(status.oldest_manual_time, to_time(0));
-    assert_eq!(Case::new(&[(1, 10)]).reconcile().0.oldest_manual_time, None);
+    assert_eq!(
+        ReconcileCase::new(&[(1, 10)])
+            .reconcile()
+            .0
+            .oldest_manual_time,
+        None
+    );
 
-    let mut parked = Case::new(&[(5, 2)]);
+    let mut parked = ReconcileCase::new(&[(5, 2)]);
     assert!(!has_work(&parked.object, Some(&parked.count())));
     assert_eq!(parked.reconcile().0.state, State::Idle);
 }
@@ -265,7 +271,7 @@ fn traffic_decides_between_a_probe_and_a_full_run() {
         (None, Reason::MessagesReturned, State::BackingOff, "0-9"),
         (None, Reason::AllSettled, State::Scheduled, "0-99"),
     ] {
-        let mut case = Case::new(&[(0, 100)]);
+        let mut case = ReconcileCase::new(&[(0, 100)]);
         case.summary.traffic = traffic;
         for _ in 0..7 {
             let status = case.run(reason, 1);
@@ -286,7 +292,7 @@ fn traffic_decides_between_a_probe_and_a_full_run() {
 
 #[test]
 fn run_that_settles_late_has_succeeded_and_the_next_waits_longer() {
-    let mut case = Case::new(&[(0, 100)]);
+    let mut case = ReconcileCase::new(&[(0, 100)]);
     assert_eq!(case.run(Reason::SettledLate, 1).stopped_runs, 0);
     assert_eq!(case.next_spec(5 * MINUTE).canary.step_timeout_seconds, 600);
 }
@@ -294,7 +300,7 @@ fn run_that_settles_late_has_succeeded_and_the_next_waits_longer() {
 #[test]
 fn unconfirmed_message_is_retried_only_on_request_and_within_its_attempts() {
     for (retry_unconfirmed, attempts, expected) in [(false, 0, 0), (true, 0, 1), (true, 5, 0)] {
-        let mut case = Case::new(&[]);
+        let mut case = ReconcileCase::new(&[]);
         case.object
             .spec
             .auto_replay
@@ -320,7 +326,7 @@ fn unconfirmed_message_is_retried_only_on_request_and_within_its_attempts() {
 
 #[test]
 fn block_outlasts_a_retry_and_a_new_spec_clears_it() {
-    let mut case = Case::new(&[(0, 10)]);
+    let mut case = ReconcileCase::new(&[(0, 10)]);
     let status = case.run(Reason::Blocked, 0);
     assert_eq!(
         (status.state, status.blocked_by.as_deref()),
@@ -338,13 +344,13 @@ fn block_outlasts_a_retry_and_a_new_spec_clears_it() {
 
 #[test]
 fn running_replay_yields() {
-    let changes: [fn(&mut Case); 3] = [
+    let changes: [fn(&mut ReconcileCase); 3] = [
         |case| case.object.spec.suspend = true,
         |case| case.object.spec.auto_replay = None,
         |case| case.replays.insert(0, user_replay()),
     ];
     for change in changes {
-        let mut case = Case::new(&[(0, 10)]);
+        let mut case = ReconcileCase::new(&[(0, 10)]);
         case.reconcile();
         assert!(case.reconcile().1.cancel.is_empty());
         change(&mut case);
@@ -354,7 +360,7 @@ fn running_replay_yields() {
 
 #[test]
 fn deleted_run_has_ended_and_unrecorded_run_is_adopted() {
-    let mut case = Case::new(&[(0, 10)]);
+    let mut case = ReconcileCase::new(&[(0, 10)]);
     case.reconcile();
     case.object.status.get_or_insert_default().auto_replay = None;
     let (status, decision) = case.reconcile();
@@ -368,7 +374,7 @@ fn deleted_run_has_ended_and_unrecorded_run_is_adopted() {
 
 #[test]
 fn old_runs_are_deleted_unless_watched() {
-    let mut case = Case::new(&[(0, 10)]);
+    let mut case = ReconcileCase::new(&[(0, 10)]);
     for _ in 0..6 {
         case.run(Reason::AllSettled, 1);
     }
@@ -381,7 +387,7 @@ fn old_runs_are_deleted_unless_watched() {
 
 #[test]
 fn held_messages_are_parked_and_excluded_until_they_are_closed() {
-    let mut case = Case::new(&[(0, 3)]);
+    let mut case = ReconcileCase::new(&[(0, 3)]);
     case.holds = vec![Hold {
         problem: "TooLarge".into(),
         messages: 2,
@@ -421,10 +427,10 @@ fn held_messages_are_parked_and_excluded_until_they_are_closed() {
 #[test]
 fn any_wait_becomes_overdue_after_max_delay() {
     assert_eq!(
-        Case::new(&[(0, 1)]).reconcile().0.overdue_time,
+        ReconcileCase::new(&[(0, 1)]).reconcile().0.overdue_time,
         to_time(61 * MINUTE + 1000)
     );
-    let mut case = Case::new(&[(5, 1)]);
+    let mut case = ReconcileCase::new(&[(5, 1)]);
     assert_eq!(case.reconcile().0.overdue_time, None);
     case.summary.unsettled = 1;
     case.reconcile();
@@ -434,7 +440,7 @@ fn any_wait_becomes_overdue_after_max_delay() {
 
 #[test]
 fn blocked_messages_do_not_starve_those_with_more_attempts() {
-    let mut case = Case::new(&[(0, 1), (1, 10)]);
+    let mut case = ReconcileCase::new(&[(0, 1), (1, 10)]);
     case.run(Reason::Blocked, 0);
     assert_eq!(
         case.next_spec(MINUTE)
@@ -469,7 +475,7 @@ fn request_for(offset: i64) -> ReplaySummary {
 fn request_for_approval_keeps_only_its_messages_and_their_successors() {
     // A parked message otherwise lets its successors go.
     for attempts in [0, 5] {
-        let mut case = Case::new(&[(0, 4)]);
+        let mut case = ReconcileCase::new(&[(0, 4)]);
         let of_key = |offset| Failure {
             key: 9,
             sequence: offset,
@@ -498,7 +504,7 @@ fn request_for_approval_keeps_only_its_messages_and_their_successors() {
 
 #[test]
 fn forgotten_request_is_named_and_becomes_overdue() {
-    let mut case = Case::new(&[(0, 1)]);
+    let mut case = ReconcileCase::new(&[(0, 1)]);
     case.replays.push(request_for(0));
     let status = case.reconcile().0;
     assert_eq!(
