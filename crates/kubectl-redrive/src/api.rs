@@ -1,11 +1,12 @@
-//! All calls to Kubernetes, shared by the commands and the dashboard. Nothing here prints or
-//! renders.
+//! All calls to Kubernetes, shared by the commands and the dashboard. Nothing here renders, and
+//! nothing prints except to pass on the prompts and errors of kubectl.
 
 mod addresses;
 mod approval;
 pub mod causes;
 mod check;
 mod cluster;
+pub mod columns;
 pub mod connect;
 mod create;
 pub mod credentials;
@@ -27,10 +28,12 @@ mod replay;
 mod report;
 mod returns;
 pub mod status;
+mod text;
 mod unmask;
 mod watch;
 
-pub use approval::SharedDiff;
+pub use approval::{SharedDiff, names_warning};
+pub use check::verdicts::{CheckResult, VERSION, Verdict};
 pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call, object_json, qualified_name};
 pub use edit::{Checked, MAX_DOCUMENT_BYTES, MessageToEdit};
 pub use find::{Coverage, Search, SearchPage};
@@ -44,3 +47,4 @@ pub use redrive_api::successor::{Successor, successor};
 pub use remainder::narrow_remainder;
 pub use replay::Control;
 pub use returns::{FailedAgain, Returns};
+pub use text::{error_text, sanitize};

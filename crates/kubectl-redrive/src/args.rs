@@ -30,6 +30,7 @@ pub use replay::{Overrides, StepFlags, TargetFlags};
 pub use values::distinct;
 pub use why::{TypedFilters, WhyArgs, flag_with_value};
 
+use crate::failure::Failure;
 use clap::{
     Arg, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum, value_parser,
 };
@@ -124,6 +125,51 @@ impl Cli {
             levels.find_map(|level| level.try_get_one(BEARER_TOKEN).ok()?.cloned());
         cli.unmask = unmask::from_matches(&matches)?;
         Ok(cli)
+    }
+
+    /// Fails if the command does not support one of the global flags.
+    pub fn validate_global_flags(&self) -> Result<(), Failure> {
+        use Command::*;
+        let Self {
+            all_namespaces,
+            output,
+            no_headers,
+            ..
+        } = *self;
+        let command = self.command.as_ref().unwrap_or(&Queues);
+
+        if no_headers && !matches!(command, Queues | Messages(_) | Find(_) | Log { .. }) {
+            return Err(Failure::new(
+                "Only the commands queues, messages, find and log support --no-headers.",
+            ));
+        }
+        if all_namespaces
+            && !matches!(
+                command,
+                Queues | Find(_) | Log { queue: None, .. } | Report { .. } | Dashboard(_)
+            )
+        {
+            return Err(Failure::new(
+                "This command does not support -A. Specify the namespace with -n.",
+            ));
+        }
+        if output == Some(Output::Name)
+            && matches!(command, Why(_) | Find(_) | Check { .. } | Version { .. })
+        {
+            return Err(Failure::new(
+                "This command does not support -o name. Use -o json or -o yaml.",
+            ));
+        }
+        match (command, output) {
+            (Export(_), Some(Output::Yaml | Output::Wide | Output::Name)) => Err(Failure::new(
+                "An export is JSON Lines or CSV. Use -o jsonl or -o csv.",
+            )),
+            (Export(_), _) => Ok(()),
+            (_, Some(Output::Jsonl | Output::Csv)) => Err(Failure::new(
+                "Only the export command supports -o jsonl and -o csv. Use it, or -o json.",
+            )),
+            _ => Ok(()),
+        }
     }
 }
 

@@ -170,3 +170,15 @@ pub fn unless_forbidden<T>(result: Result<T, Failure>) -> Result<Option<T>, Fail
         other => other.map(Some),
     }
 }
+
+/// Capitalizes an operator message, unless it starts with a field or object name.
+pub fn sentence(message: &str) -> String {
+    let is_word = message
+        .split([' ', ':', ','])
+        .next()
+        .is_some_and(|word| word.chars().all(char::is_lowercase));
+    match message.split_at_checked(1) {
+        Some((first, rest)) if is_word => first.to_uppercase() + rest,
+        _ => message.into(),
+    }
+}

@@ -13,6 +13,9 @@
 //!
 //! So `kubectl redrive why orders` and the findings on the page of `orders` are one `WhyReport`,
 //! and cannot disagree.
+//!
+//! Each module uses only those of earlier steps, and `terminal` and `dashboard` do not use each
+//! other. Any module may use `failure` and `signals`, which use no other module.
 
 mod api;
 mod args;
@@ -22,7 +25,7 @@ mod signals;
 mod terminal;
 mod views;
 
-use args::Cli;
+use args::{Cli, Command};
 use failure::Failure;
 use std::process::ExitCode;
 use terminal::{Exit, Page, Stream};
@@ -32,7 +35,7 @@ pub async fn run() -> ExitCode {
     let exit = match terminal::complete::requested_words() {
         Some(words) => terminal::complete::complete(&words).await,
         None => match Cli::from_command_line() {
-            Ok(cli) => terminal::run(cli).await,
+            Ok(cli) => dispatch(cli).await,
             Err(error) => report_usage(&error),
         },
     };
@@ -42,6 +45,16 @@ pub async fn run() -> ExitCode {
         Exit::Error
     });
     ExitCode::from(exit as u8)
+}
+
+async fn dispatch(cli: Cli) -> Result<Exit, Failure> {
+    cli.validate_global_flags()?;
+
+    if let Some(Command::Dashboard(options)) = cli.command {
+        dashboard::run(&cli.connection, options).await?;
+        return Ok(Exit::Success);
+    }
+    terminal::run(cli).await
 }
 
 /// clap exits with 2 on a usage error, but here 2 means that messages returned.

@@ -42,10 +42,9 @@ use stream::{ask, can_prompt, confirm, is_yes};
 use table::{Column, Table};
 
 use crate::api::{Cluster, Control, Liveness, QueueView, Scope, connect, status};
-use crate::args::{Address, Cli, Command, ConnectionFlags, Output};
-use crate::dashboard;
-use crate::failure::Failure;
-use crate::views::text::{number, sentence};
+use crate::args::{Address, Cli, Command, ConnectionFlags};
+use crate::failure::{Failure, sentence};
+use crate::views::text::number;
 use output::Printer;
 use redrive_api::dlq_query::{QueryPager, Question, Unmask};
 use redrive_api::outcome::{Reason, Stage};
@@ -97,6 +96,7 @@ struct Session {
     last_liveness: Cell<Option<(Instant, Liveness)>>,
 }
 
+/// Runs any command other than `dashboard`.
 pub async fn run(cli: Cli) -> Result<Exit, Failure> {
     let Cli {
         connection,
@@ -108,7 +108,6 @@ pub async fn run(cli: Cli) -> Result<Exit, Failure> {
     } = cli;
     let command = command.unwrap_or(Command::Queues);
     let printer = Printer { output, no_headers };
-    validate_global_flags(&command, all_namespaces, printer)?;
     let scope = if all_namespaces {
         Scope::AllNamespaces
     } else {
@@ -153,50 +152,7 @@ pub async fn run(cli: Cli) -> Result<Exit, Failure> {
             check::version(printer, (!client).then_some(&connection)).await
         }
         Command::Completion => complete::script(),
-        Command::Dashboard(options) => dashboard::run(&connection, options)
-            .await
-            .map(|()| Exit::Success),
-    }
-}
-
-fn validate_global_flags(
-    command: &Command,
-    all_namespaces: bool,
-    printer: Printer,
-) -> Result<(), Failure> {
-    use Command::*;
-    let Printer { output, no_headers } = printer;
-    if no_headers && !matches!(command, Queues | Messages(_) | Find(_) | Log { .. }) {
-        return Err(Failure::new(
-            "Only the commands queues, messages, find and log support --no-headers.",
-        ));
-    }
-    if all_namespaces
-        && !matches!(
-            command,
-            Queues | Find(_) | Log { queue: None, .. } | Report { .. } | Dashboard(_)
-        )
-    {
-        return Err(Failure::new(
-            "This command does not support -A. Specify the namespace with -n.",
-        ));
-    }
-    if output == Some(Output::Name)
-        && matches!(command, Why(_) | Find(_) | Check { .. } | Version { .. })
-    {
-        return Err(Failure::new(
-            "This command does not support -o name. Use -o json or -o yaml.",
-        ));
-    }
-    match (command, output) {
-        (Export(_), Some(Output::Yaml | Output::Wide | Output::Name)) => Err(Failure::new(
-            "An export is JSON Lines or CSV. Use -o jsonl or -o csv.",
-        )),
-        (Export(_), _) => Ok(()),
-        (_, Some(Output::Jsonl | Output::Csv)) => Err(Failure::new(
-            "Only the export command supports -o jsonl and -o csv. Use it, or -o json.",
-        )),
-        _ => Ok(()),
+        Command::Dashboard(_) => unreachable!("the dashboard is not a terminal command"),
     }
 }
 

@@ -7,8 +7,6 @@ pub mod approval;
 pub mod auto_replay;
 pub mod cause_entry;
 pub mod causes;
-pub mod check;
-pub mod columns;
 pub mod edit;
 pub mod find;
 pub mod history;

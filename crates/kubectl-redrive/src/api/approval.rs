@@ -1,13 +1,12 @@
 //! Shows a second person all that a waiting replay would change, and records their answer.
 
 use super::cluster::FIELD_MANAGER;
-use super::{Cluster, Permission, call, status};
+use super::{Cluster, Permission, call, sanitize, status};
 use crate::failure::{Failure, unless_forbidden};
-use crate::views::approval;
-use crate::views::text::number;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use redrive_api::dlq_query::{Change, EditDiff, MessageState, MessagesQuestion, Order};
+use redrive_api::text::with_separators;
 use redrive_api::{
     APPROVAL_ID, APPROVED_BY, Action, DECLINE_REASON, DECLINED_BY, DLQReplay, DLQReplaySpec,
     MAX_DECLINE_REASON_CHARS, Operation, Selection,
@@ -18,6 +17,9 @@ use std::collections::BTreeMap;
 const PAGE_SIZE: i32 = 1000;
 /// A larger diff is too long to review. The limit also bounds the memory.
 const MAX_DIFF_BYTES: usize = 8 << 20;
+/// The session names that AWS's tools choose. They change with each login, or are the same for
+/// everyone.
+const IMPERSONAL_NAMES: [&str; 3] = ["botocore-session-", "aws-go-sdk-", "EKSGetTokenAuth"];
 
 /// The messages in which an edit makes the same changes.
 pub struct SharedDiff {
@@ -47,7 +49,7 @@ impl Cluster {
         if user.is_some()
             && [status::requested_by(replay), status::edited_by(replay)].contains(&user)
         {
-            let warning = approval::names_warning(replay, user)
+            let warning = names_warning(replay, user)
                 .map(|warning| format!(" {warning}"))
                 .unwrap_or_default();
             return Ok(Some(format!(
@@ -227,8 +229,8 @@ impl Diffs {
         if found != changed {
             return Err(unreviewable(&format!(
                 "only {} of its {} changed messages can still be read",
-                number(found),
-                number(changed)
+                with_separators(found),
+                with_separators(changed)
             )));
         }
         diffs.sort_by_key(|diff| (std::cmp::Reverse(diff.positions.len()), diff.positions[0]));
@@ -241,4 +243,31 @@ fn unreviewable(cause: &str) -> Failure {
         "This replay cannot be reviewed, because {cause}. Decline it, or ask its author to cancel \
          it and start a new one."
     ))
+}
+
+/// Warns if the names of those involved cannot show that the approver is a second person.
+pub fn names_warning(replay: &DLQReplay, approver: Option<&str>) -> Option<String> {
+    let mut names = [
+        status::requested_by(replay),
+        status::edited_by(replay),
+        approver,
+    ]
+    .into_iter()
+    .flatten();
+    names
+        .find_map(name_warning)
+        .map(|warning| format!("Warning: {warning}."))
+}
+
+pub(super) fn name_warning(user: &str) -> Option<String> {
+    IMPERSONAL_NAMES
+        .iter()
+        .any(|name| user.contains(name))
+        .then(|| {
+            format!(
+                "{} does not name one person, so an approval cannot show that a second one \
+                 agreed. Give each user a personal session name",
+                sanitize(user)
+            )
+        })
 }

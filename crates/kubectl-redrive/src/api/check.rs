@@ -1,15 +1,17 @@
 //! Checks the installation, the component versions and the user's permissions.
 
+pub mod verdicts;
+
+use super::approval::name_warning;
 use super::{Cluster, Permission, QueueView, Scope, call};
 use crate::args::{QUEUE_KINDS, TypedName};
 use crate::failure::{Failure, FailureKind};
-use crate::views::approval;
-use crate::views::check::{self, CheckResult, QUERY_CHECK, VERSION, Verdict};
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::Api;
 use kube::api::{ListParams, PostParams};
 use redrive_api::{DlqRef, POLICIES_MISSING, QueueKind, is_probe_denial, policy_probe};
 use serde_json::{Value, json};
+use verdicts::{CheckResult, QUERY_CHECK, VERSION, Verdict};
 
 pub(super) const OPERATOR_SELECTOR: &str = "app.kubernetes.io/name=redrive";
 
@@ -34,9 +36,9 @@ impl Cluster {
             None => (None, self.queues(Scope::Namespace).await),
         };
         results.push(self.check_query(named.as_ref()).await);
-        results.extend(check::schemas(&queues));
+        results.extend(verdicts::schemas(&queues));
         let queues = queues.unwrap_or_default();
-        results.extend(check::replayable(&queues));
+        results.extend(verdicts::replayable(&queues));
         let masking = queues.iter().find(|queue| queue.has_masks());
         let approving = queues.iter().find(|queue| queue.approval().is_some());
         if let Some(queue) = masking.or(approving) {
@@ -48,7 +50,7 @@ impl Cluster {
             format!("{} in namespace {}", self.whoami().await?, self.namespace),
         ));
         if approving.is_some()
-            && let Some(warning) = self.known_user().await?.and_then(approval::name_warning)
+            && let Some(warning) = self.known_user().await?.and_then(name_warning)
         {
             results.push(Verdict::Unknown.of("identity", warning));
         }
@@ -114,7 +116,7 @@ impl Cluster {
                 denied.push(queue.kind);
             }
         }
-        Ok(check::permission(permission, &denied, queues.len()))
+        Ok(verdicts::permission(permission, &denied, queues.len()))
     }
 
     /// Checks the CRDs through the OpenAPI document, which every user can read. Only administrators
@@ -167,7 +169,7 @@ impl Cluster {
         let params = ListParams::default().labels(OPERATOR_SELECTOR);
         let reason = match call("list Deployments", api.list(&params)).await {
             Ok(deployments) if !deployments.items.is_empty() => {
-                return deployments.iter().map(check::operator).collect();
+                return deployments.iter().map(verdicts::operator).collect();
             }
             Ok(_) => format!("no Deployment has the label {OPERATOR_SELECTOR}"),
             Err(failure) if failure.kind == FailureKind::Forbidden => {

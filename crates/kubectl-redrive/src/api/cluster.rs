@@ -1,10 +1,10 @@
 //! A Kubernetes client bound to one namespace.
 
 use super::lookup::AmbiguousNames;
-use super::{connect, status};
+use super::text::closest_match;
+use super::{connect, sanitize, status};
 use crate::args::ConnectionFlags;
 use crate::failure::{Failure, FailureKind};
-use crate::views::text::{closest_match, sanitize, shell_quote};
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::{ListParams, PostParams, WatchEvent, WatchParams};
@@ -12,6 +12,7 @@ use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource, ResourceExt};
 use redrive_api::DLQReplay;
 use redrive_api::dlq_query::Unmask;
+use redrive_api::text::shell_quote;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use std::cmp::Reverse;

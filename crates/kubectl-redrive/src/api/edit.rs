@@ -1,14 +1,10 @@
 //! Reads a message for editing, encrypts its new value, and asks the operator what an edit changes.
 
-use super::{Cluster, Permission, status};
+use super::{Cluster, Permission, sanitize, status};
 use crate::args::{OffsetRange, by_partition};
 use crate::failure::Failure;
-use crate::views::payload::{Part, position};
-use crate::views::text::{ago, sanitize};
-use jiff::Timestamp;
 use redrive_api::dlq_query::{
-    Content, Decoded, Draft, Message, MessageAnswer, MessageQuestion, MessageState,
-    MessagesQuestion, NewValue, Order,
+    Content, Draft, Message, MessageAnswer, MessageQuestion, MessagesQuestion, NewValue, Order,
 };
 use redrive_api::{
     DLQReplay, DLQReplaySpec, DlqRef, Edit, MAX_SEALED_VALUE_BYTES, PartitionRanges, Selection,
@@ -45,64 +41,10 @@ impl MessageToEdit {
         self.answer.message.unconfirmed.is_some()
     }
 
-    /// Fails if the message is closed or being sent, because its original and its edit would then
-    /// both be sent.
-    pub fn ensure_open(&self) -> Result<(), Failure> {
-        let message = &self.answer.message;
-        let (action, remedy) = match message.state {
-            MessageState::Open => return Ok(()),
-            MessageState::Uncertain if self.is_unconfirmed() => return Ok(()),
-            MessageState::Uncertain => ("is being sent", " Wait for that replay to end."),
-            MessageState::Replayed => (
-                "was already sent",
-                " If it failed again, edit its newer dead letter.",
-            ),
-            MessageState::Dismissed => ("was dismissed", ""),
-        };
-        let last = self
-            .answer
-            .attempts
-            .last()
-            .filter(|attempt| !attempt.came_back)
-            .map(|attempt| {
-                let edit = if attempt.edited { " with an edit" } else { "" };
-                let by = attempt
-                    .by
-                    .as_ref()
-                    .map(|by| format!(" by {by}"))
-                    .unwrap_or_default();
-                format!(
-                    "{edit}{by} {} ({})",
-                    ago(attempt.at.0, Timestamp::now()),
-                    attempt.replay
-                )
-            });
-        let cause = format!("{} {action}{}", position(message), last.unwrap_or_default());
-        Err(Failure::new(sanitize(&format!(
-            "{cause}, so it cannot be edited.{remedy}"
-        ))))
-    }
-
     /// Whether the text is the document, apart from what editors add unasked.
     pub fn is_unchanged(&self, text: &str) -> bool {
         self.document()
             .is_ok_and(|original| is_same_text(original, text))
-    }
-
-    /// What the user should know before editing.
-    pub fn warnings(&self) -> Vec<String> {
-        let value = Part::value(&self.answer.message);
-        let mut warnings = value.warnings();
-        let is_partial = |decoded: &Decoded| {
-            decoded.error.is_some() && ["Avro", "Protobuf"].contains(&&*decoded.format)
-        };
-        if value.decoded.is_some_and(is_partial) {
-            warnings.push(
-                "The fields from the defect on are empty or missing. Fill in every one of them."
-                    .into(),
-            );
-        }
-        warnings
     }
 
     fn offsets(&self) -> Vec<PartitionRanges> {

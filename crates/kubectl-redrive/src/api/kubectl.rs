@@ -6,11 +6,11 @@ mod platform;
 
 use crate::args::ConnectionFlags;
 use crate::failure::Failure;
-use crate::terminal::Stream;
 use kube::Client;
 use serde_json::Value;
 use std::env;
 use std::ffi::OsString;
+use std::io::Write;
 use std::io::{self, ErrorKind};
 use std::process::Stdio;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
@@ -110,7 +110,7 @@ async fn forward_messages(mut stderr: ChildStderr) {
             .filter(|line| !is_log_line(line))
         {
             // If stderr cannot be written, there is nowhere left to report that.
-            drop(Stream::Err.write(line));
+            drop(io::stderr().write_all(line));
         }
     }
 }

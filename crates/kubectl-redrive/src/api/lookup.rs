@@ -2,10 +2,10 @@
 //! hides the other one.
 
 use super::queue::QueueObject;
+use super::text::closest_match;
 use super::{Cluster, QueueId, QueueView, Scope};
 use crate::args::{TypedName, short_name};
 use crate::failure::{Failure, FailureKind, unless_forbidden};
-use crate::views::text::closest_match;
 use kube::ResourceExt;
 use redrive_api::QueueKind::{self, ConsumerGroupDLQ, ShareGroupDLQ};
 use redrive_api::{CONSUMER_GROUP_FIRST_STEP, DLQReplay, DLQReplaySpec, DlqRef};

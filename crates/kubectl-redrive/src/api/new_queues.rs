@@ -10,10 +10,10 @@ mod tests;
 
 use super::QueueView;
 use crate::args::{CreateArgs, Retention};
-use crate::views::text::is_unsafe_char;
 pub use detected::Detected;
 use names::Names;
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup, TopicHistory};
+use redrive_api::text::is_unsafe_char;
 use redrive_api::{Approval, DeadLetterFormat, Kafka, PayloadSpec, Provisioner, QueueKind};
 use serde_json::{Value, json};
 

@@ -2,10 +2,9 @@
 //! that they share with others.
 
 use super::causes::dead_letters;
-use super::{Cluster, status};
+use super::{Cluster, columns, error_text, status};
 use crate::args::{OffsetRange, by_partition, offset_ranges};
 use crate::failure::Failure;
-use crate::views::{application, columns};
 use futures::future::try_join;
 use redrive_api::dlq_query::{FailureCause, MAX_LIMIT, Message, MessagesQuestion, WhyAnswer};
 use redrive_api::{DLQReplay, DlqRef, PartitionRanges, Selection};
@@ -168,7 +167,7 @@ fn as_column(cause: &FailureCause) -> Option<Column> {
 
 fn has_cause(message: &Message, tests: &[String], cause: &FailureCause) -> bool {
     let has_error = cause.exception.as_ref().map(|exception| {
-        let text = application::text(message.error_message.as_ref());
+        let text = error_text(message.error_message.as_ref());
         exception.class == message.error
             && exception
                 .wording

@@ -1,10 +1,10 @@
 //! Reads the status of a DLQReplay. No I/O.
 
 use crate::failure::Failure;
-use crate::views::text::shell_quote;
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::Reason;
+use redrive_api::text::shell_quote;
 use redrive_api::{
     APPROVAL_ID, APPROVED_BY, DECLINED_BY, EDITED_BY, REPLAY_REQUESTED_BY, SettlementStrength,
     conditions,

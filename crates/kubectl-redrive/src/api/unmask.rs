@@ -3,8 +3,8 @@
 use super::Cluster;
 use crate::args::{by_partition, offset_ranges};
 use crate::failure::Failure;
-use crate::views::text::{number, shell_quote};
 use redrive_api::dlq_query::{MessagesQuestion, Order};
+use redrive_api::text::{shell_quote, with_separators};
 use redrive_api::{DlqRef, Selection};
 
 /// The offsets of this many messages fit in a selection, even if no two are adjacent.
@@ -58,7 +58,7 @@ impl Cluster {
             return Err(Failure::new(format!(
                 "An unmasked filter can select at most {} messages. Add --limit {MAX_RESOLVED} \
                  and repeat the command, or filter without --unmask.",
-                number(MAX_RESOLVED.into())
+                with_separators(MAX_RESOLVED.into())
             )));
         }
         let offsets = offset_ranges(

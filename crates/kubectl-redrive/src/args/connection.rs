@@ -1,10 +1,10 @@
 //! Connection flags and kubeconfig loading, following kubectl's rules.
 
 use crate::failure::Failure;
-use crate::views::text::shell_quote;
 use clap::Args;
 use kube::Config;
 use kube::config::{KubeConfigOptions, Kubeconfig};
+use redrive_api::text::shell_quote;
 use std::env;
 use std::fmt::Display;
 use std::path::PathBuf;

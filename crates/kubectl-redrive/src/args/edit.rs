@@ -1,8 +1,7 @@
 //! Flags that build `spec.edit`, and the arguments of the `edit` command.
 
 use super::{Address, Overrides, QueueArg, ScriptFlags, distinct};
-use crate::failure::Failure;
-use crate::views::text::sentence;
+use crate::failure::{Failure, sentence};
 use clap::Args;
 use redrive_api::{Edit, MAX_EDIT_ITEMS, NewHeader};
 use redrive_payload::FilterError;

@@ -122,7 +122,7 @@ pub struct Filters {
 
 impl Filters {
     /// Returns `None` if no filter is set, which selects every open message. Pass the result
-    /// through [`crate::api::QueueView::resolve`], because only the queue knows the name of its
+    /// through `QueueView::resolve`, because only the queue knows the name of its
     /// dead-letter topic.
     pub fn selection(&self, now: Timestamp) -> Result<Option<Selection>, Failure> {
         let selection = Selection {

@@ -1,9 +1,9 @@
 //! Points to the right command after mistakes that come from kubectl's habits. No I/O.
 
 use super::Cli;
-use crate::views::text::shell_quote;
 use clap::CommandFactory;
 use clap::error::{ContextKind, ErrorKind};
+use redrive_api::text::shell_quote;
 
 /// Returns a better message than clap's, if there is one. `words` are the arguments.
 pub fn explain(error: &clap::Error, words: &[String]) -> Option<String> {

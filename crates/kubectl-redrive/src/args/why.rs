@@ -1,9 +1,9 @@
 //! The arguments of `why`.
 
 use super::{Filters, QueueArg};
-use crate::views::text::shell_quote;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
+use redrive_api::text::shell_quote;
 
 #[derive(Args)]
 pub struct WhyArgs {

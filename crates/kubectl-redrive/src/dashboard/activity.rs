@@ -9,8 +9,10 @@ use super::view::{self, Pager};
 use crate::api::{Cluster, QueueId, status};
 use crate::args::TypedName;
 use crate::failure::Failure;
-use crate::views::activity::{self, ActivityRow};
-use crate::views::summary;
+use crate::views::{
+    activity::{self, ActivityRow},
+    summary,
+};
 use askama::Template;
 use futures::{StreamExt, stream};
 use redrive_api::dlq_query::{ActivityQuestion, MAX_LIMIT};

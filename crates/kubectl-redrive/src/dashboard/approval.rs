@@ -6,8 +6,8 @@ use super::page::{Fragment, render};
 use super::params::Params;
 use super::unmask::UnmaskForm;
 use super::{actions, messages, view};
-use crate::api::{SharedDiff, status};
-use crate::failure::{Failure, unless_forbidden};
+use crate::api::{SharedDiff, names_warning, status};
+use crate::failure::{Failure, sentence, unless_forbidden};
 use crate::views::{approval, problems};
 use askama::Template;
 use axum::response::Response;
@@ -53,7 +53,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         .filter(|_| diffs.is_empty());
     let problems =
         problems::of_preview(preview).filter(|_| replay.spec.action == redrive_api::Action::Replay);
-    let mut warnings = Vec::from_iter(problems.map(|problem| view::sentence(&problem.text)));
+    let mut warnings = Vec::from_iter(problems.map(|problem| sentence(&problem.text)));
     if diffs.iter().any(|diff| diff.is_masked) {
         warnings.push(format!(
             "{} To compare them, unmask them below.",
@@ -61,10 +61,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         ));
     }
     if denial.is_none() {
-        warnings.extend(approval::names_warning(
-            &replay,
-            cluster.known_user().await?,
-        ));
+        warnings.extend(names_warning(&replay, cluster.known_user().await?));
     }
 
     render(&Review {

@@ -2,9 +2,8 @@
 
 use super::context::RequestContext;
 use super::page::{Fragment, Page, render};
-use crate::api::Scope;
+use crate::api::{CheckResult, Scope, Verdict};
 use crate::failure::Failure;
-use crate::views::check::{CheckResult, Verdict};
 use askama::Template;
 use axum::response::{IntoResponse, Response};
 

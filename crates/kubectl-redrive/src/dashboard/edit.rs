@@ -9,9 +9,11 @@ use super::{flags, replace};
 use crate::api::{Permission, status};
 use crate::args::EditFlags;
 use crate::failure::Failure;
-use crate::views::edit::{EditSamples, outcomes};
-use crate::views::messages::MessageLabel;
-use crate::views::text::number;
+use crate::views::{
+    edit::{EditSamples, outcomes},
+    messages::MessageLabel,
+    text::number,
+};
 use askama::Template;
 use redrive_api::{DLQReplay, DLQReplaySpec, Edit, EditPreview, Preview};
 

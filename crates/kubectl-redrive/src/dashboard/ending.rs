@@ -10,10 +10,13 @@ use super::{queue, view};
 use crate::api::{
     Permission, QueueId, QueueView, Returns, Scope, Successor, is_countable, status, successor,
 };
-use crate::failure::{Failure, FailureKind, unless_forbidden};
-use crate::views::open::OpenSummary;
-use crate::views::returns::ReturnEvidence;
-use crate::views::{application, open, summary, text};
+use crate::failure::{Failure, FailureKind, sentence, unless_forbidden};
+use crate::views::{
+    application,
+    open::{self, OpenSummary},
+    returns::ReturnEvidence,
+    summary, text,
+};
 use askama::Template;
 use kube::ResourceExt;
 use redrive_api::{Action, Advice, DLQReplay, Leftovers, NextStepType};
@@ -223,11 +226,7 @@ async fn next_steps(
                 .map(|failed| application::exception_line(&failed.message)),
         ),
         evidence: evidence.sentences,
-        notes: advice
-            .notes
-            .iter()
-            .map(|note| text::sentence(note))
-            .collect(),
+        notes: advice.notes.iter().map(|note| sentence(note)).collect(),
         commands: advice
             .suggested()
             .map(|step| context.cluster.command(&step.command))

@@ -9,6 +9,7 @@ use super::params::Params;
 use super::syntax::Code;
 use super::{messages, view};
 use crate::args::Filters;
+use crate::failure::sentence;
 use askama::Template;
 use jiff::Timestamp;
 use redrive_payload::Filter;
@@ -97,7 +98,7 @@ fn add_input(input: &str, params: &Params) -> Result<Params, String> {
         "contains"
     };
     if name == "where" {
-        Filter::parse(input).map_err(|error| view::sentence(&error.to_string()))?;
+        Filter::parse(input).map_err(|error| sentence(&error.to_string()))?;
     }
     flags::selection(&Params::default().with(name, input)).map_err(|failure| failure.message)?;
     Ok(params.and(name, input))

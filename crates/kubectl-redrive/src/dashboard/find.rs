@@ -8,9 +8,11 @@ use super::{flags, view};
 use crate::api::{QueueView, Search, SearchPage};
 use crate::args::Filters;
 use crate::failure::Failure;
-use crate::views::Words;
-use crate::views::find::{self, FoundMessage};
-use crate::views::text::{counted, number};
+use crate::views::{
+    Words,
+    find::{self, FoundMessage},
+    text::{counted, number},
+};
 use askama::Template;
 use futures::StreamExt;
 use jiff::Timestamp;

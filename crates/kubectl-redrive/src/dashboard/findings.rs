@@ -5,12 +5,13 @@ use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
 use super::syntax::Code;
-use crate::api::Permission;
-use crate::api::causes::CauseSelection;
+use crate::api::{Permission, causes::CauseSelection};
 use crate::failure::FailureKind;
-use crate::views::cause_entry::{self, CauseEntry};
-use crate::views::text::number;
-use crate::views::why::WhyReport;
+use crate::views::{
+    cause_entry::{self, CauseEntry},
+    text::number,
+    why::WhyReport,
+};
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::dlq_query::WhyAnswer;

@@ -2,9 +2,8 @@
 //! command.
 
 use super::params::Params;
-use super::view;
 use crate::args::{EditFlags, Filters, Overrides, StepFlags, TargetFlags, comma_separated, time};
-use crate::failure::Failure;
+use crate::failure::{Failure, sentence};
 use crate::views::text::shell_quote;
 use clap::{Arg, Args, Command};
 use jiff::{Timestamp, civil};
@@ -120,7 +119,7 @@ pub fn parse<T: Args>(params: &Params) -> Result<T, Failure> {
                 .split("\n\n")
                 .next()
                 .unwrap_or_default();
-            Failure::new(view::sentence(&with_field_labels(summary)))
+            Failure::new(sentence(&with_field_labels(summary)))
         })
 }
 

@@ -9,10 +9,12 @@ use super::timeline::{Series, Timeline, Window};
 use super::{export, flags, view};
 use crate::api::{Permission, QueueView, Scope, status};
 use crate::failure::{Failure, unless_forbidden};
-use crate::views::causes::{self, CauseRow, CauseTable, MAX_CAUSES};
-use crate::views::open::OpenSummary;
-use crate::views::queue::QueueSummary;
-use crate::views::{summary, text, uncertain};
+use crate::views::{
+    causes::{self, CauseRow, CauseTable, MAX_CAUSES},
+    open::OpenSummary,
+    queue::QueueSummary,
+    summary, text, uncertain,
+};
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Bucket, GroupsAnswer, GroupsQuestion};

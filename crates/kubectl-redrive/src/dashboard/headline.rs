@@ -2,8 +2,11 @@
 
 use super::view::{self, Tone};
 use crate::api::status;
-use crate::views::text::{duration, number};
-use crate::views::{settlement, summary};
+use crate::failure::sentence;
+use crate::views::{
+    settlement, summary,
+    text::{duration, number},
+};
 use jiff::Timestamp;
 use redrive_api::outcome::Reason;
 use redrive_api::{Action, DLQReplay, Progress, Step};
@@ -166,7 +169,7 @@ fn unconfirmed_cause(replay: &DLQReplay) -> String {
         .and_then(|status| status.watch.as_ref()?.doubt.as_ref())
         .or(ambiguity.as_ref())
     {
-        Some(doubt) => format!("{}.", view::sentence(doubt.trim_end_matches('.'))),
+        Some(doubt) => format!("{}.", sentence(doubt.trim_end_matches('.'))),
         None => "Nothing shows that a consumer received them, as after an offset reset or a \
                  recreated topic."
             .into(),

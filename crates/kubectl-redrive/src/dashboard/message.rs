@@ -7,13 +7,14 @@ use super::syntax::Code;
 use super::unmask::UnmaskForm;
 use super::value::{self, Highlights, ValueView, View};
 use super::{replace, view};
-use crate::api::Permission;
+use crate::api::{Permission, columns};
 use crate::args::{Address, OffsetRange};
 use crate::failure::{Failure, FailureKind};
-use crate::views::columns;
-use crate::views::message::{MessageDetails, origin};
-use crate::views::payload::{self, Part};
-use crate::views::text::{capitalize, number};
+use crate::views::{
+    message::{MessageDetails, origin},
+    payload::{self, Part},
+    text::{capitalize, number},
+};
 use askama::Template;
 use axum::response::{IntoResponse, Response};
 use redrive_api::dlq_query::{

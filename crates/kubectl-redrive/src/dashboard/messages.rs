@@ -5,11 +5,13 @@ use super::page::{Fragment, render};
 use super::params::Params;
 use super::syntax::Code;
 use super::{flags, view};
-use crate::api::{Permission, names_topics};
+use crate::api::{Permission, columns, names_topics};
 use crate::args::Filters;
-use crate::failure::Failure;
-use crate::views::messages::{MessageList, MessageRow};
-use crate::views::{columns, payload, text};
+use crate::failure::{Failure, sentence};
+use crate::views::{
+    messages::{MessageList, MessageRow},
+    payload, text,
+};
 use askama::Template;
 use redrive_api::dlq_query::{Content, MessagesQuestion, Order};
 use redrive_api::{ClosedState, Selection};
@@ -151,7 +153,7 @@ pub fn chosen_columns(params: &Params) -> Result<Vec<Column>, Failure> {
         let invalid = |error| {
             Failure::new(format!(
                 "Invalid columns. {}",
-                view::sentence(&format!("{error}"))
+                sentence(&format!("{error}"))
             ))
         };
         columns.extend(Column::parse_list(&list).map_err(invalid)?);

@@ -1,6 +1,7 @@
 //! Renders the remedies of a preview's problems as checkboxes and buttons. No I/O.
 
 use super::view;
+use crate::failure::sentence;
 use crate::views::problems::{self, ProblemView};
 use redrive_api::{
     DLQReplaySpec, KeyHash, Preview, Problem, ProblemType, Remedy, Setting, SpecField,
@@ -64,7 +65,7 @@ impl ProblemPanel {
         let problem = view.problem;
         let mut panel = Self {
             title: title(problem),
-            message: view::sentence(&view.text),
+            message: sentence(&view.text),
             commands: Vec::new(),
             blocks: problem.blocking,
             acknowledgments: Vec::new(),

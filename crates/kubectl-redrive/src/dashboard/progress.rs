@@ -3,8 +3,10 @@
 use super::charts::Bar;
 use super::view::Tone;
 use crate::api::status;
-use crate::views::progress::{ReplaySteps, StepProgress};
-use crate::views::text::{capitalize, number};
+use crate::views::{
+    progress::{ReplaySteps, StepProgress},
+    text::{capitalize, number},
+};
 use redrive_api::DLQReplay;
 
 pub use crate::views::progress::counts;

@@ -8,11 +8,13 @@ use super::{events, flags, view};
 use crate::api::{Permission, QueueView, Scope, status};
 use crate::args::Filters;
 use crate::failure::{Failure, unless_forbidden};
-use crate::views::activity::ActivityRow;
-use crate::views::auto_replay::ParkedMessages;
-use crate::views::open::{self, OpenPart};
-use crate::views::queue::{Notice, QueueSummary, notices, subtitle};
-use crate::views::text::shell_quote;
+use crate::views::{
+    activity::ActivityRow,
+    auto_replay::ParkedMessages,
+    open::{self, OpenPart},
+    queue::{Notice, QueueSummary, notices, subtitle},
+    text::shell_quote,
+};
 use askama::Template;
 use axum::response::{IntoResponse, Redirect, Response};
 use jiff::Timestamp;

@@ -8,9 +8,11 @@ use super::view::{self, Pager, Tone};
 use super::{events, queue};
 use crate::api::{Cluster, QueueView, status};
 use crate::failure::Failure;
-use crate::views::queue_list::{self, QueueRow};
-use crate::views::uncovered::Uncovered;
-use crate::views::yaml;
+use crate::views::{
+    queue_list::{self, QueueRow},
+    uncovered::Uncovered,
+    yaml,
+};
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::clip;

@@ -6,9 +6,12 @@ use super::params::Params;
 use super::{actions, message};
 use crate::api::{Checked, MessageToEdit};
 use crate::failure::Failure;
-use crate::views::messages::MessageLabel;
-use crate::views::payload::{Part, position};
-use crate::views::text::is_unsafe_char;
+use crate::views::{
+    edit,
+    messages::MessageLabel,
+    payload::{Part, position},
+    text::is_unsafe_char,
+};
 use askama::Template;
 use axum::response::Response;
 use redrive_api::{Edit, Operation};
@@ -46,7 +49,7 @@ async fn open_message(context: &RequestContext) -> Result<MessageToEdit, Failure
         .cluster
         .message_to_edit(&context.queue, message::locate(context).await?)
         .await?;
-    message.ensure_open()?;
+    edit::ensure_open(&message)?;
     Ok(message)
 }
 
@@ -83,7 +86,7 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
         key: Part::key(row).line(),
         source: MessageLabel::new(row).source,
         format: Part::value(row).format().unwrap_or_default(),
-        warnings: message.warnings(),
+        warnings: edit::warnings(&message),
         is_unconfirmed: message.is_unconfirmed(),
         document,
         url: url_with(&queue_path, &position(row), &context.params),

@@ -9,10 +9,12 @@ use super::progress::{self, StepRow};
 use super::view::{self, Tone};
 use super::{actions, choices, events, messages, preview};
 use crate::api::{OPERATOR_TIMEOUT, Permission, Scope, status};
-use crate::failure::{Failure, unless_forbidden};
-use crate::views::problems::ProblemView;
-use crate::views::text::{duration, number};
-use crate::views::{settlement, summary};
+use crate::failure::{Failure, sentence, unless_forbidden};
+use crate::views::{
+    problems::ProblemView,
+    settlement, summary,
+    text::{duration, number},
+};
 use askama::Template;
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -187,9 +189,9 @@ fn message(context: &RequestContext, replay: &DLQReplay, now: Timestamp) -> Opti
     if !status::is_observed(replay) || headline::explains_ending(replay) {
         return None;
     }
-    let mut lines = vec![view::sentence(status::cause(replay))];
+    let mut lines = vec![sentence(status::cause(replay))];
     for problem in replay.status.iter().flat_map(|status| &status.problems) {
-        lines.push(view::sentence(&ProblemView::new(problem).text));
+        lines.push(sentence(&ProblemView::new(problem).text));
     }
     let lines: Vec<_> = lines
         .iter()

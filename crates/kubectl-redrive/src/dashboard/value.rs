@@ -2,8 +2,10 @@
 
 use super::params::Params;
 use super::syntax::{self, Code, Line};
-use crate::views::payload::{self, Part};
-use crate::views::text;
+use crate::views::{
+    payload::{self, Part},
+    text,
+};
 use askama::Template;
 use redrive_api::dlq_query::Content;
 use redrive_payload::filter::{Path, Root, Step};

@@ -2,6 +2,7 @@
 
 use super::params::Params;
 use crate::api::{QueueId, status};
+use crate::failure::sentence;
 use crate::views::{edit, text};
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -12,7 +13,7 @@ pub use crate::views::Tone;
 pub use crate::views::activity::{targets, to_topics};
 pub use crate::views::causes::label as cause;
 pub use crate::views::messages::filter_notes;
-pub use crate::views::text::{capitalize, sentence};
+pub use crate::views::text::capitalize;
 
 /// Rows per page of a list.
 const PAGE_SIZE: usize = 50;

@@ -1,13 +1,12 @@
 //! The `approve` command, which shows a second person all that a replay would do before it asks.
 
 use super::{Exit, Session, control, diffs, launch, preview, sample};
-use crate::api::{OPERATOR_TIMEOUT, status};
+use crate::api::{OPERATOR_TIMEOUT, names_warning, sanitize, status};
 use crate::args::{ApproveArgs, ScriptFlags};
 use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
 use crate::terminal::{self, Page, Tone};
-use crate::views::text::sanitize;
-use crate::views::{approval, problems, summary};
+use crate::views::{approval, problems, sanitize, summary};
 use kube::ResourceExt;
 use redrive_api::DLQReplay;
 use std::time::Instant;
@@ -126,7 +125,7 @@ async fn review(
     }
     page.colored(
         Tone::Warning,
-        approval::names_warning(waiting, cluster.known_user().await?).unwrap_or_default(),
+        names_warning(waiting, cluster.known_user().await?).unwrap_or_default(),
     );
     Ok(page)
 }

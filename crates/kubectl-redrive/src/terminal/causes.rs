@@ -1,8 +1,7 @@
 //! Lists the causes of a preview's messages, and asks which to send.
 
 use super::why;
-use crate::api::Cluster;
-use crate::api::causes::CauseSelection;
+use crate::api::{Cluster, causes::CauseSelection};
 use crate::failure::Failure;
 use crate::terminal::{self, LiveView, Page, Stream, Tone, confirm, is_yes};
 use crate::views::cause_entry::{CauseEntry, left_out};

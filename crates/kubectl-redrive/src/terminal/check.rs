@@ -1,11 +1,10 @@
 //! The `check`, `version` and `report` commands.
 
 use super::{Exit, Printer, Session};
-use crate::api::Cluster;
+use crate::api::{CheckResult, Cluster, VERSION, Verdict};
 use crate::args::{ConnectionFlags, TypedName};
 use crate::failure::Failure;
 use crate::terminal::{Page, Tone};
-use crate::views::check::{CheckResult, VERSION, Verdict};
 use jiff::Timestamp;
 use serde_json::json;
 use std::{fs::File, io::Write, path::PathBuf};

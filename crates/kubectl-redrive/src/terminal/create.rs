@@ -6,14 +6,15 @@ mod page;
 
 use super::output::Printer;
 use super::{Exit, Session};
-use crate::api::new_queues::{NewQueue, Plan, Planner, Template};
-use crate::api::{Cluster, QueueView, Scope};
+use crate::api::{
+    Cluster, QueueView, Scope,
+    new_queues::{NewQueue, Plan, Planner, Template},
+};
 use crate::args::{CreateArgs, Output};
 use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
 use crate::terminal::{self, Page, Stream, Tone};
-use crate::views::text::counted;
-use crate::views::{queue, yaml};
+use crate::views::{queue, text::counted, yaml};
 use futures::{StreamExt, stream};
 use redrive_api::dlq_query::{
     DiscoverAnswer, DiscoverQuestion, DiscoveredGroup, DiscoveredTopic, TopicContent,

@@ -1,11 +1,13 @@
 //! Shows a preview's edit, and what it changes in a few messages.
 
 use super::hints;
-use crate::api::{Cluster, SharedDiff};
+use crate::api::{Cluster, SharedDiff, sanitize};
 use crate::terminal::{Page, Tone};
-use crate::views::approval;
-use crate::views::edit::{self, ChangedMessage, EditSamples};
-use crate::views::text::{counted, number, sanitize};
+use crate::views::{
+    approval,
+    edit::{self, ChangedMessage, EditSamples},
+    text::{counted, number},
+};
 use redrive_api::dlq_query::{Change, Message};
 use redrive_api::{DLQReplaySpec, Preview};
 use redrive_payload::Column;

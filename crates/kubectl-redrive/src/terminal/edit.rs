@@ -9,9 +9,7 @@ use crate::api::{Checked, MessageToEdit, QueueId, status};
 use crate::args::{EditArgs, ScriptFlags};
 use crate::failure::{Failure, FailureKind};
 use crate::terminal::{self, Page, Stream, Tone};
-use crate::views::payload::position;
-use crate::views::text::shell_quote;
-use crate::views::{edit, uncertain};
+use crate::views::{edit, payload::position, text::shell_quote, uncertain};
 use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay, DLQReplaySpec, Edit, Operation, Target};
 
@@ -66,7 +64,7 @@ impl EditSession<'_> {
             .cluster
             .message_to_edit(self.queue, self.at)
             .await?;
-        message.ensure_open()?;
+        edit::ensure_open(&message)?;
         if message.is_unconfirmed() && !self.args.unconfirmed {
             let row = &message.answer.message;
             let cause = uncertain::cause(row, self.queue.kind);
@@ -101,7 +99,7 @@ impl EditSession<'_> {
             position(row),
             file.path().display()
         ));
-        for warning in message.warnings() {
+        for warning in edit::warnings(&message) {
             page.colored(Tone::Warning, warning);
         }
         Stream::Err.show(&page)?;

@@ -2,12 +2,15 @@
 
 use super::{Exit, hints, preview, returns};
 use crate::api::{Cluster, Returns, Scope, Successor, status, successor};
+use crate::failure::sentence;
 use crate::terminal::{Page, Tone};
-use crate::views::messages::MessageLabel;
-use crate::views::open::{Freshness, OpenSummary};
-use crate::views::problems::ProblemView;
-use crate::views::text::{self, counted, number};
-use crate::views::{open, settlement, summary};
+use crate::views::{
+    messages::MessageLabel,
+    open::{self, Freshness, OpenSummary},
+    problems::ProblemView,
+    settlement, summary,
+    text::{self, counted, number},
+};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
@@ -162,7 +165,7 @@ pub fn result(cluster: &Cluster, aftermath: &Aftermath) -> Page {
         );
     }
     for note in aftermath.advice(cluster).notes {
-        page.text(format!("{}.", text::sentence(&note)));
+        page.text(format!("{}.", sentence(&note)));
     }
     page
 }
@@ -359,7 +362,7 @@ fn operator_headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
     } else {
         ""
     };
-    let mut headline = text::sentence(&format!(
+    let mut headline = sentence(&format!(
         "{label}{}",
         cluster.with_connection_flags(status::cause(replay))
     ));
@@ -370,10 +373,7 @@ fn operator_headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
         .and_then(|status| status.watch.as_ref()?.doubt.as_ref())
         && reason != Some(Reason::Unconfirmed)
     {
-        headline += &format!(
-            "\n{}",
-            text::sentence(&cluster.with_connection_flags(doubt))
-        );
+        headline += &format!("\n{}", sentence(&cluster.with_connection_flags(doubt)));
     }
     (
         if Exit::for_replay(replay) == Exit::Success {

@@ -9,11 +9,13 @@ use crate::api::QueueView;
 use crate::args::{ExportArgs, Filters, Output};
 use crate::failure::{Failure, FailureKind};
 use crate::terminal::{Page, Stream, Tone};
-use crate::views::json_lines;
-use crate::views::messages::{self, EmptyColumns};
-use crate::views::open::STATES_UNKNOWN;
-use crate::views::payload::{self, Part, position};
-use crate::views::text::{counted, number};
+use crate::views::{
+    json_lines,
+    messages::{self, EmptyColumns},
+    open::STATES_UNKNOWN,
+    payload::{self, Part, position},
+    text::{counted, number},
+};
 use jiff::Timestamp;
 use progress::Progress;
 use redrive_api::dlq_query::{

@@ -1,11 +1,13 @@
 //! The `find` command, which prints each match as soon as its queue reports it.
 
 use super::{Exit, LiveView, Page, Session, Stream, Tone};
-use crate::api::{QueueList, QueueView, Scope, Search, SearchPage};
+use crate::api::{QueueList, QueueView, Scope, Search, SearchPage, sanitize};
 use crate::args::FindArgs;
 use crate::failure::Failure;
-use crate::views::find::{self, FoundMessage};
-use crate::views::text::{counted, number, sanitize, without_unknown_times};
+use crate::views::{
+    find::{self, FoundMessage},
+    text::{counted, number, without_unknown_times},
+};
 use futures::StreamExt;
 use jiff::Timestamp;
 use redrive_api::dlq_query::Message;

@@ -5,14 +5,18 @@ use super::ending::{self, Aftermath};
 use super::launch::warn_about_delay;
 use super::previewing::{await_preview, discard};
 use super::{Exit, Session, follow, preview};
-use crate::api::status::{self, ReturnedFilter};
-use crate::api::{Cluster, narrow_remainder};
+use crate::api::{
+    Cluster, narrow_remainder,
+    status::{self, ReturnedFilter},
+};
 use crate::args::{Filters, Overrides};
 use crate::failure::Failure;
 use crate::signals::Interrupt;
 use crate::terminal::{Page, Stream, Tone, confirm};
-use crate::views::approval;
-use crate::views::text::{number, pluralize, tolerance_minimum};
+use crate::views::{
+    approval,
+    text::{number, pluralize, tolerance_minimum},
+};
 use jiff::Timestamp;
 use redrive_api::{DLQReplay, Operation, Tolerance};
 use std::time::Duration;

@@ -2,13 +2,15 @@
 
 use super::output::Printer;
 use super::{Exit, Session, or_dash};
-use crate::api::{Cluster, QueueId, QueueView, Scope};
+use crate::api::{Cluster, QueueId, QueueView, Scope, sanitize};
 use crate::args::TypedName;
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Stream, Table};
-use crate::views::activity::{self, ActivityRow};
-use crate::views::summary;
-use crate::views::text::{ago, sanitize, short_user};
+use crate::views::{
+    activity::{self, ActivityRow},
+    summary,
+    text::{ago, short_user},
+};
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Activity, ActivityQuestion};

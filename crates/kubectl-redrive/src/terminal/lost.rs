@@ -4,9 +4,7 @@ use super::hints::{self, Hint};
 use crate::api::Cluster;
 use crate::args::offset_ranges;
 use crate::terminal::{Page, Tone};
-use crate::views::messages::addresses;
-use crate::views::queue::QueueSummary;
-use crate::views::text::number;
+use crate::views::{messages::addresses, queue::QueueSummary, text::number};
 use redrive_api::dlq_query::{MessagesQuestion, Order, Origin};
 
 /// Retention takes the oldest originals first, so the lost messages are usually among this many.

@@ -1,13 +1,15 @@
 //! The `message` command, which shows one message in full.
 
 use super::{Exit, Session};
-use crate::api::QueueView;
+use crate::api::{QueueView, sanitize};
 use crate::args::MessageArgs;
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Stream, Table, Tone};
-use crate::views::message::MessageDetails;
-use crate::views::payload::{self, Part, content_line, position};
-use crate::views::text::{ago, exact_time, sanitize, without_unknown_times};
+use crate::views::{
+    message::MessageDetails,
+    payload::{self, Part, content_line, position},
+    text::{ago, exact_time, without_unknown_times},
+};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Message, MessageAnswer, MessageQuestion, Origin};
 use serde_json::json;

@@ -2,14 +2,17 @@
 
 use super::output::Printer;
 use super::{Exit, Session, filter_notes, hints};
-use crate::api::{Cluster, QueueView};
+use crate::api::{Cluster, QueueView, columns};
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Table, Tone};
-use crate::views::messages::{self, MessageList};
-use crate::views::payload::{self, position};
-use crate::views::text::{age, number, shell_quote, without_unknown_times};
-use crate::views::{application, columns, history, uncertain};
+use crate::views::{
+    application, history,
+    messages::{self, MessageList},
+    payload::{self, position},
+    text::{age, number, shell_quote, without_unknown_times},
+    uncertain,
+};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{GroupsQuestion, MessagesAnswer, MessagesQuestion, QueryPager};
 use redrive_api::{DlqRef, Selection};

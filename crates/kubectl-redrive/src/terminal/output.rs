@@ -4,8 +4,7 @@ use crate::api::{Object, object_json, qualified_name};
 use crate::args::Output;
 use crate::failure::Failure;
 use crate::terminal::{Page, Stream};
-use crate::views::text::escape_json;
-use crate::views::{Words, yaml};
+use crate::views::{Words, text::escape_json, yaml};
 use serde_json::Value;
 
 #[derive(Clone, Copy)]

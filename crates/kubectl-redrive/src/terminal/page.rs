@@ -1,7 +1,7 @@
 //! A command's output, before it is wrapped to the terminal width. No I/O.
 
 use super::Table;
-use crate::views::text::sanitize;
+use crate::api::sanitize;
 use unicode_width::UnicodeWidthStr;
 
 /// The values are ANSI color codes. Color never carries information that the text lacks.

@@ -2,10 +2,14 @@
 
 use super::{diffs, filter_notes, hints, sample};
 use crate::api::{Cluster, QueueId, status};
+use crate::failure::sentence;
 use crate::terminal::{Page, Tone};
-use crate::views::problems::{self, ProblemView};
-use crate::views::text::{ago, counted, number, sentence, tolerance_minimum};
-use crate::views::{open, settlement};
+use crate::views::{
+    open,
+    problems::{self, ProblemView},
+    settlement,
+    text::{ago, counted, number, tolerance_minimum},
+};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::dlq_query::Message;

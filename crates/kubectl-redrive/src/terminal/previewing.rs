@@ -1,10 +1,9 @@
 //! Waits for a preview, and deletes one that is not started.
 
 use crate::api::{Cluster, OPERATOR_TIMEOUT, status};
-use crate::failure::{Failure, FailureKind};
+use crate::failure::{Failure, FailureKind, sentence};
 use crate::signals::Interrupt;
 use crate::terminal::{LiveView, Page, Stream};
-use crate::views::text::sentence;
 use redrive_api::outcome::Reason;
 use redrive_api::{DLQReplay, DlqRef};
 use std::time::{Duration, Instant};

@@ -2,11 +2,14 @@
 
 use super::ending::{self, Aftermath};
 use super::{Exit, Session, preview};
-use crate::api::{Cluster, status};
+use crate::api::{Cluster, sanitize, status};
+use crate::failure::sentence;
 use crate::terminal::{Page, Tone};
-use crate::views::progress::{ReplaySteps, StepProgress};
-use crate::views::summary;
-use crate::views::text::{self, ago, duration, number, sanitize};
+use crate::views::{
+    progress::{ReplaySteps, StepProgress},
+    summary,
+    text::{ago, duration, number},
+};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
@@ -183,7 +186,7 @@ fn status_note(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
             _,
         )
         | (_, "") => None,
-        (_, message) => Some(text::sentence(&cluster.with_connection_flags(message))),
+        (_, message) => Some(sentence(&cluster.with_connection_flags(message))),
     }
 }
 

@@ -1,13 +1,16 @@
 //! The `queues` command, which lists all queues, most urgent first.
 
 use super::{Exit, Session, or_dash, stale};
-use crate::api::{Cluster, Liveness, QueueList, QueueView, Scope, object_json, status};
+use crate::api::{Cluster, Liveness, QueueList, QueueView, Scope, object_json, sanitize, status};
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Table, Tone};
-use crate::views::queue_list::{self, QueueRow};
-use crate::views::text::{self, age, ago};
-use crate::views::uncovered::Uncovered;
-use crate::views::{Words, causes, summary};
+use crate::views::{
+    Words, causes,
+    queue_list::{self, QueueRow},
+    summary,
+    text::{age, ago},
+    uncovered::Uncovered,
+};
 use futures::future::join_all;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Group, GroupsQuestion, OpenCount};
@@ -174,7 +177,7 @@ fn page(session: &Session, rows: &[QueriedRow<'_>], uncovered: &[Uncovered<'_>])
         let warning = format!(
             "{}, so failed messages are lost: {}.",
             groups.headline(),
-            text::sanitize(&groups.list())
+            sanitize(&groups.list())
         );
         let command = session
             .cluster

@@ -12,8 +12,7 @@ use crate::args::{
 use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
 use crate::terminal::{Page, Stream, Tone};
-use crate::views::approval;
-use crate::views::text::counted;
+use crate::views::{approval, text::counted};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::{Action, ClosedState, DLQReplay, DLQReplaySpec, Operation};

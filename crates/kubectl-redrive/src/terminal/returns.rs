@@ -3,10 +3,9 @@
 use super::hints::Hint;
 use crate::api::{QueueId, Returns, status};
 use crate::terminal::{Page, Stream};
-use crate::views::messages::MessageLabel;
-use crate::views::returns::ReturnEvidence;
-use crate::views::text::number;
-use crate::views::{application, causes};
+use crate::views::{
+    application, causes, messages::MessageLabel, returns::ReturnEvidence, text::number,
+};
 use kube::ResourceExt;
 use redrive_api::{DLQReplay, Setting, clip};
 

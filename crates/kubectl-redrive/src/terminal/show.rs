@@ -4,16 +4,17 @@ use super::{Exit, Session, hints, lost, or_dash, why};
 use crate::api::{Cluster, QueueId, QueueView, Scope, object_json, status};
 use crate::args::TypedName;
 use crate::failure::{Failure, FailureKind};
-use crate::terminal::Column::*;
-use crate::terminal::{LiveView, Page, Stream, Table, Tone};
-use crate::views::activity::ActivityRow;
-use crate::views::application;
-use crate::views::auto_replay::AutoReplaySummary;
-use crate::views::causes::{CauseTable, MAX_CAUSES};
-use crate::views::open::{OpenSummary, STATES_UNKNOWN};
-use crate::views::queue::{QueueSummary, notices, other_readers, replay_topics};
-use crate::views::text::{ago, number, shell_quote, short_user};
-use crate::views::why::WhyReport;
+use crate::terminal::{Column::*, LiveView, Page, Stream, Table, Tone};
+use crate::views::{
+    activity::ActivityRow,
+    application,
+    auto_replay::AutoReplaySummary,
+    causes::{CauseTable, MAX_CAUSES},
+    open::{OpenSummary, STATES_UNKNOWN},
+    queue::{QueueSummary, notices, other_readers, replay_topics},
+    text::{ago, number, shell_quote, short_user},
+    why::WhyReport,
+};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::dlq_query::{Group, GroupsQuestion, WhyAnswer};

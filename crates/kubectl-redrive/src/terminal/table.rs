@@ -1,6 +1,6 @@
 //! Tables that adapt to the terminal width. No I/O.
 
-use crate::views::text::sanitize;
+use crate::api::sanitize;
 use unicode_width::UnicodeWidthStr;
 
 const GAP: &str = "   ";

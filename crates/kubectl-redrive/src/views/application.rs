@@ -1,7 +1,7 @@
 //! Words for the dead letters that an application writes. They name no flags, so the commands and
 //! the dashboard share them.
 
-use super::text::sanitize;
+use crate::api::{error_text, sanitize};
 use redrive_api::CopyFidelity;
 use redrive_api::dlq_query::{Content, Message};
 
@@ -28,15 +28,6 @@ pub fn search_term(class: &str) -> &str {
     class.trim_end_matches('…')
 }
 
-/// Returns an exception's message or stack trace. It may hold payload data and control characters.
-pub fn text(content: Option<&Content>) -> String {
-    let Some(content) = content else {
-        return String::new();
-    };
-    let ellipsis = if content.is_truncated() { "…" } else { "" };
-    format!("{}{ellipsis}", String::from_utf8_lossy(&content.bytes))
-}
-
 pub fn has_exception(message: &Message) -> bool {
     !message.error.is_empty() || message.error_message.is_some()
 }
@@ -47,7 +38,7 @@ pub fn exception_line(message: &Message) -> String {
 }
 
 pub fn error_line(class: &str, message: Option<&Content>) -> String {
-    let text = text(message);
+    let text = error_text(message);
     sanitize(&match (class.is_empty(), text.is_empty()) {
         (_, true) => short_class(class).into(),
         (true, false) => text,

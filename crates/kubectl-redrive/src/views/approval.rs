@@ -1,7 +1,7 @@
 //! What a second person sees before they approve.
 
 use super::messages::addresses;
-use super::text::{counted, sanitize};
+use super::text::counted;
 use crate::api::{SharedDiff, status};
 use crate::args::offset_ranges;
 use redrive_api::{DLQReplay, OnUnsendable};
@@ -10,9 +10,6 @@ pub const REQUIRED: &str =
     "This queue requires an approval: nothing changes until a second person has given it.";
 pub const CANNOT_COMPARE: &str = "This review cannot compare the old and the new value, because \
                                   masks hide some of what changes.";
-/// The session names that AWS's tools choose. They change with each login, or are the same for
-/// everyone.
-const IMPERSONAL_NAMES: [&str; 3] = ["botocore-session-", "aws-go-sdk-", "EKSGetTokenAuth"];
 const MAX_NAMED_RANGES: usize = 5;
 
 /// Returns who asks, why, and which safety checks they override. A fact that does not apply is
@@ -63,33 +60,6 @@ pub fn request(replay: &DLQReplay) -> Vec<(&'static str, String)> {
             Vec::from_iter(readers.chain(sources).chain(switches)).join("; "),
         ),
     ]
-}
-
-/// Warns if the names of those involved cannot show that the approver is a second person.
-pub fn names_warning(replay: &DLQReplay, approver: Option<&str>) -> Option<String> {
-    let mut names = [
-        status::requested_by(replay),
-        status::edited_by(replay),
-        approver,
-    ]
-    .into_iter()
-    .flatten();
-    names
-        .find_map(name_warning)
-        .map(|warning| format!("Warning: {warning}."))
-}
-
-pub fn name_warning(user: &str) -> Option<String> {
-    IMPERSONAL_NAMES
-        .iter()
-        .any(|name| user.contains(name))
-        .then(|| {
-            format!(
-                "{} does not name one person, so an approval cannot show that a second one \
-                 agreed. Give each user a personal session name",
-                sanitize(user)
-            )
-        })
 }
 
 /// Formats `3 messages: 0@1-2,1@7`.

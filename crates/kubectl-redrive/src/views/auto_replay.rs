@@ -1,8 +1,9 @@
 //! A queue's automatic replay.
 
 use super::Tone;
-use super::text::{self, counted, duration, number, pluralize, sanitize};
-use crate::api::QueueView;
+use super::text::{self, counted, duration, number, pluralize};
+use crate::api::{QueueView, sanitize};
+use crate::failure::sentence;
 use jiff::Timestamp;
 use redrive_api::{
     AutoReplay, AutoReplayState as State, AutoReplayStatus, Hold, ProblemType, addresses,
@@ -213,7 +214,7 @@ fn blocked(status: &AutoReplayStatus) -> Option<String> {
         (State::ReplayPaused, _) => {
             format!("The replay {replay} is paused, and no other can start. Resume or cancel it.")
         }
-        (State::Blocked, _) if status.replay.is_none() => text::sentence(&status.message),
+        (State::Blocked, _) if status.replay.is_none() => sentence(&status.message),
         (_, Some(cause)) if *cause == ProblemType::OtherReaders.to_string() => {
             "Other groups would receive the messages again. The blocked replay names them, and \
              shows how a replay topic avoids that. If duplicates are safe, add them to the queue's \

@@ -1,8 +1,8 @@
 //! One cause of a queue's failures: its error, its condition, its time, and whether it is fixed.
 
-use super::text::{ago, clock, counted, exact_time, number, pluralize, sanitize, valid_time};
+use super::text::{ago, clock, counted, exact_time, number, pluralize, valid_time};
 use super::{Tone, application};
-use crate::api::causes::CauseSelection;
+use crate::api::{causes::CauseSelection, sanitize};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{FailureCause, Outage, Recovery, RecoveryState, WhyAnswer};
 use redrive_api::{Selection, addresses, clip};

@@ -1,9 +1,13 @@
-//! An edit, and what it changes in a preview's messages.
+//! An edit, whether a message can have one, and what it changes in a preview's messages.
 
 use super::Tone;
 use super::messages::MessageLabel;
-use super::text::{number, shell_quote};
-use redrive_api::dlq_query::{ActivityEdit, EditDiff, Message};
+use super::payload::{Part, position};
+use super::text::{ago, number, shell_quote};
+use crate::api::{MessageToEdit, sanitize};
+use crate::failure::Failure;
+use jiff::Timestamp;
+use redrive_api::dlq_query::{ActivityEdit, Decoded, EditDiff, Message, MessageState};
 use redrive_api::{Edit, EditPreview};
 
 /// How many changed messages are shown at first.
@@ -147,4 +151,57 @@ pub fn flags(edit: &Edit) -> String {
         .iter()
         .map(|name| flag("remove-header", name));
     rules.chain(set).chain(remove).collect()
+}
+
+/// Fails if the message is closed or being sent, because its original and its edit would then
+/// both be sent.
+pub fn ensure_open(to_edit: &MessageToEdit) -> Result<(), Failure> {
+    let message = &to_edit.answer.message;
+    let (action, remedy) = match message.state {
+        MessageState::Open => return Ok(()),
+        MessageState::Uncertain if to_edit.is_unconfirmed() => return Ok(()),
+        MessageState::Uncertain => ("is being sent", " Wait for that replay to end."),
+        MessageState::Replayed => (
+            "was already sent",
+            " If it failed again, edit its newer dead letter.",
+        ),
+        MessageState::Dismissed => ("was dismissed", ""),
+    };
+    let last = to_edit
+        .answer
+        .attempts
+        .last()
+        .filter(|attempt| !attempt.came_back)
+        .map(|attempt| {
+            let edit = if attempt.edited { " with an edit" } else { "" };
+            let by = attempt
+                .by
+                .as_ref()
+                .map(|by| format!(" by {by}"))
+                .unwrap_or_default();
+            format!(
+                "{edit}{by} {} ({})",
+                ago(attempt.at.0, Timestamp::now()),
+                attempt.replay
+            )
+        });
+    let cause = format!("{} {action}{}", position(message), last.unwrap_or_default());
+    Err(Failure::new(sanitize(&format!(
+        "{cause}, so it cannot be edited.{remedy}"
+    ))))
+}
+
+/// Returns what the user should know before editing.
+pub fn warnings(to_edit: &MessageToEdit) -> Vec<String> {
+    let value = Part::value(&to_edit.answer.message);
+    let mut warnings = value.warnings();
+    let is_partial = |decoded: &Decoded| {
+        decoded.error.is_some() && ["Avro", "Protobuf"].contains(&&*decoded.format)
+    };
+    if value.decoded.is_some_and(is_partial) {
+        warnings.push(
+            "The fields from the defect on are empty or missing. Fill in every one of them.".into(),
+        );
+    }
+    warnings
 }

@@ -1,9 +1,9 @@
 //! Formats a message as one line of JSON. Decoded values are copied as text, because parsing them
 //! would round numbers.
 
-use super::application;
 use super::payload::{Part, position};
 use super::text::{escape_json, valid_time};
+use crate::api::error_text;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use redrive_api::QueueKind;
 use redrive_api::dlq_query::{Content, Message, MessageAnswer, MessageHeader};
@@ -70,7 +70,7 @@ fn failure(message: &Message, kind: QueueKind) -> Value {
         }),
         QueueKind::ConsumerGroupDLQ => json!({
             "error": message.error,
-            "errorMessage": message.error_message.as_ref().map(|text| application::text(Some(text))),
+            "errorMessage": message.error_message.as_ref().map(|text| error_text(Some(text))),
             "returns": message.returns,
             "deadLetteredAt": (!message.original_timestamp).then_some(&message.dead_lettered_at),
         }),

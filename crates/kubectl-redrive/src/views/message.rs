@@ -4,7 +4,7 @@ use super::history::{self, HistoryEvent};
 use super::messages::MessageLabel;
 use super::open::STATES_UNKNOWN;
 use super::{application, causes, uncertain};
-use crate::api::QueueView;
+use crate::api::{QueueView, error_text};
 use redrive_api::dlq_query::{Message, MessageAnswer, MessageState, Origin};
 use redrive_api::{Cause, CopyFidelity, QueueKind};
 
@@ -53,8 +53,8 @@ impl MessageDetails {
                 .as_ref()
                 .map(|_| message.source.to_string()),
             cause: cause(message, has_exception),
-            exception: has_exception.then(|| application::text(message.error_message.as_ref())),
-            trace: root_cause_first(&application::text(answer.trace.as_ref())),
+            exception: has_exception.then(|| error_text(message.error_message.as_ref())),
+            trace: root_cause_first(&error_text(answer.trace.as_ref())),
             notes: notes(answer, has_exception, is_source_known),
             unconfirmed: (message.state == MessageState::Uncertain)
                 .then(|| uncertain::cause(message, kind)),

@@ -1,11 +1,12 @@
 //! A list of messages, and how every list names a message.
 
-use super::columns::CONNECT_PAYLOAD;
 use super::open::STATES_UNKNOWN;
 use super::payload::{self, Part, position};
-use super::text::{self, counted, number, sentence};
+use super::text::{self, counted, number};
 use super::{Words, application};
+use crate::api::columns::CONNECT_PAYLOAD;
 use crate::args::OffsetRange;
+use crate::failure::sentence;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Content, Decoded, Message, MessageState, MessagesAnswer, Origin};
 use redrive_api::{FilterReport, QueueKind};

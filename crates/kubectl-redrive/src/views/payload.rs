@@ -1,6 +1,8 @@
 //! Formats keys, values and headers for display.
 
-use super::text::{counted, sanitize, sentence};
+use super::text::counted;
+use crate::api::sanitize;
+use crate::failure::sentence;
 use redrive_api::dlq_query::{Content, Decoded, Message, Origin};
 use redrive_payload::visible;
 

@@ -1,6 +1,7 @@
 //! The problems of a preview with their remedies.
 
-use super::text::{ago, sentence};
+use super::text::ago;
+use crate::failure::sentence;
 use redrive_api::{Operation, Preview, Problem, ProblemType, RECEIVED_SINCE, Remedy, SpecField};
 
 pub struct ProblemView<'a> {

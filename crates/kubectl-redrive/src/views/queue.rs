@@ -3,8 +3,9 @@
 
 use super::auto_replay::AutoReplaySummary;
 use super::open::{self, OpenPart, OpenSummary};
-use super::text::{self, sentence};
-use crate::api::{QueueView, status};
+use super::text;
+use crate::api::{QueueView, sanitize, status};
+use crate::failure::sentence;
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::{DLQReplay, DlqReason, conditions};
@@ -233,7 +234,7 @@ pub fn notices(queue: &QueueView, shows_lost: bool) -> Vec<Notice> {
 /// Warns, before an incident, that these groups will block a replay.
 pub fn other_readers(queue: &QueueView, groups: &[String]) -> Option<String> {
     (!groups.is_empty()).then(|| {
-        let (name, groups) = (queue.id().label(), text::sanitize(&groups.join(", ")));
+        let (name, groups) = (queue.id().label(), sanitize(&groups.join(", ")));
         format!(
             "A replay of {name} would also reach {groups}, so it will be blocked. Give the queue \
              a replay topic, or add --allow-reader to the replay."

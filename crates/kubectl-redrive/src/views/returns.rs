@@ -2,8 +2,8 @@
 //! fault.
 
 use super::application;
-use super::text::{counted, pluralize, sanitize};
-use crate::api::{FailedAgain, Returns};
+use super::text::{counted, pluralize};
+use crate::api::{FailedAgain, Returns, sanitize};
 use crate::args::distinct;
 use redrive_api::dlq_query::{FailureCause, Message, MessageState};
 use redrive_payload::Filter;

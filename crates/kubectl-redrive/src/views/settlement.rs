@@ -1,8 +1,8 @@
 //! Says how much a replay to a consumer group knows about its messages.
 
 use super::Words;
-use super::text::sentence;
 use crate::api::status;
+use crate::failure::sentence;
 use redrive_api::DLQReplay;
 use redrive_api::SettlementStrength::{self, Confirmed, NoFailureSeen};
 

@@ -120,34 +120,6 @@ pub fn capitalize(text: &str) -> String {
         .collect()
 }
 
-/// Capitalizes an operator message, unless it starts with a field or object name.
-pub fn sentence(message: &str) -> String {
-    let is_word = message
-        .split([' ', ':', ','])
-        .next()
-        .is_some_and(|word| word.chars().all(char::is_lowercase));
-    match message.split_at_checked(1) {
-        Some((first, rest)) if is_word => first.to_uppercase() + rest,
-        _ => message.into(),
-    }
-}
-
-/// Puts untrusted text on one line and replaces characters that could control a terminal.
-pub fn sanitize(text: &str) -> String {
-    text.replace(['\n', '\r', '\t'], " ")
-        .replace(is_unsafe_char, "·")
-}
-
-/// Returns the candidate most similar to a mistyped name, if any is close enough.
-pub fn closest_match(name: &str, candidates: impl Iterator<Item = String>) -> Option<String> {
-    let similar = candidates
-        .map(|candidate| (strsim::jaro_winkler(name, &candidate), candidate))
-        .filter(|(similarity, _)| *similarity > 0.8);
-    similar
-        .max_by(|(a, _), (b, _)| a.total_cmp(b))
-        .map(|(_, candidate)| candidate)
-}
-
 pub fn needs_escape(c: char) -> bool {
     is_unsafe_char(c) && c != '\n'
 }
@@ -203,14 +175,6 @@ mod tests {
         );
         let texts = [0, 1].map(|count| pluralize(count, "message<|s> <is|are> in <topic>"));
         assert_eq!(texts, ["messages are in <topic>", "message is in <topic>"]);
-    }
-
-    #[test]
-    fn sanitize_replaces_control_characters() {
-        assert_eq!(
-            sanitize("fixed\x1b[2J in\n2.4 \u{202e}gpj\u{9b} Müller 你好"),
-            "fixed·[2J in 2.4 ·gpj· Müller 你好"
-        );
     }
 
     #[test]

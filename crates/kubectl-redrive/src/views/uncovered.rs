@@ -1,8 +1,10 @@
 //! The share groups that have no queue, from the statuses of the queues that exist.
 
 use super::text::{counted, number, pluralize};
-use crate::api::QueueView;
-use crate::api::new_queues::{NewQueue, Planner};
+use crate::api::{
+    QueueView,
+    new_queues::{NewQueue, Planner},
+};
 use crate::args::CreateArgs;
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup};
 use redrive_api::{BrokerStatus, QueueKind};

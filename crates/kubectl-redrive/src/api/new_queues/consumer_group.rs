@@ -5,8 +5,8 @@ use super::{
     new_group_warning,
 };
 use crate::api::QueueView;
-use crate::views::text::shell_quote;
 use redrive_api::dlq_query::{DiscoveredGroup, DiscoveredTopic, Inference, TopicContent};
+use redrive_api::text::shell_quote;
 use redrive_api::{DeadLetterFormat, FORMAT_PENDING, QueueKind};
 use serde_json::json;
 

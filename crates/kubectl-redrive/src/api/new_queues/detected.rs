@@ -1,8 +1,8 @@
 //! The part of a consumer group's queue that follows from its dead letters.
 
 use crate::api::QueueView;
-use crate::views::text::shell_quote;
 use redrive_api::dlq_query::{DiscoveredTopic, Inference, InferredMapping, TopicContent};
+use redrive_api::text::shell_quote;
 use redrive_api::{DeadLetterFormat, FIELD_MANAGER_FLAG, FORMAT_PENDING, RetryTopic};
 use serde_json::{Value, json};
 

@@ -1,8 +1,7 @@
 //! Shows an inferred mapping, and what a replay would send with it. No I/O.
 
 use crate::api::new_queues::Detected;
-use crate::terminal::Column::*;
-use crate::terminal::{Page, Table, Tone};
+use crate::terminal::{Column::*, Page, Table, Tone};
 use redrive_api::dlq_query::InferredMapping;
 use redrive_api::{
     CopyFidelity, DeadLetterFormat, EnvelopeField, FieldEncoding, HeaderMapping, NumberEncoding,

@@ -1,13 +1,16 @@
 //! What `create` prints before and after it creates queues. No I/O.
 
 use super::mapping;
-use crate::api::new_queues::{Isolation, NewQueue, Plan, Settings};
-use crate::api::{Cluster, QueueView};
+use crate::api::{
+    Cluster, QueueView,
+    new_queues::{Isolation, NewQueue, Plan, Settings},
+};
 use crate::args::{CreateArgs, distinct};
-use crate::terminal::Column::*;
-use crate::terminal::{Page, Table, Tone, hints};
-use crate::views::queue::notices;
-use crate::views::text::{ago, counted, number};
+use crate::terminal::{Column::*, Page, Table, Tone, hints};
+use crate::views::{
+    queue::notices,
+    text::{ago, counted, number},
+};
 use jiff::Timestamp;
 
 /// Limits each list of groups and of problems.

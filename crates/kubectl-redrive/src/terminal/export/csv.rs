@@ -1,9 +1,11 @@
 //! Formats messages as CSV that a spreadsheet can open safely.
 
-use crate::api::QueueView;
+use crate::api::{QueueView, error_text};
 use crate::failure::Failure;
-use crate::views::payload::{self, Part};
-use crate::views::{application, text};
+use crate::views::{
+    payload::{self, Part},
+    text,
+};
 use redrive_api::dlq_query::{Content, Message};
 use redrive_payload::to_hex;
 
@@ -72,7 +74,7 @@ pub fn row(message: &Message, layout: Layout, columns: &[String]) -> Result<Stri
         Layout::Broker => fixed.push(text::cause(message.cause).into()),
         _ => fixed.extend([
             message.error.clone(),
-            application::text(message.error_message.as_ref()),
+            error_text(message.error_message.as_ref()),
         ]),
     }
     fixed.push(part_cell(Part::key(message)));

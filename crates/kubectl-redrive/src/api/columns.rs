@@ -1,6 +1,6 @@
-//! Which payload fields a message list shows.
+//! Chooses the payload fields that a query asks for as columns, and reads their results.
 
-use crate::api::QueueView;
+use super::QueueView;
 use redrive_api::DeadLetterFormat;
 use redrive_api::dlq_query::{Content, Finding};
 use redrive_payload::{Column, Filter};

@@ -1,10 +1,10 @@
 //! The results of checking the installation and the user's permissions.
 
-use super::text::counted;
 use crate::api::{Permission, QueueView};
 use crate::failure::Failure;
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::ResourceExt;
+use redrive_api::text::counted;
 use redrive_api::{QueueKind, conditions};
 use serde::Serialize;
 
