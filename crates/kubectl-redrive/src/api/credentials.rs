@@ -54,9 +54,11 @@ pub async fn client(mut config: Config) -> Result<Client, Failure> {
         || auth.token_file.is_some()
         || auth.password.is_some()
         || auth.auth_provider.is_some();
-    let Some(exec) = auth.exec.take().filter(|_| !has_other_login) else {
-        return plain_client(config);
+    let exec = match auth.exec.take() {
+        Some(exec) if !has_other_login => exec,
+        _ => return plain_client(config),
     };
+
     let namespace = config.default_namespace.clone();
     let current = Arc::new(Mutex::new(Authenticated::new(config, exec).await?));
     let send = move |request: http::Request<Body>| {

@@ -79,6 +79,13 @@ impl MessageToEdit {
     }
 }
 
+fn too_large() -> Checked {
+    let limits = "The limits are 4 MiB of text, and 768 KiB once it is compressed";
+    Checked::Invalid(format!(
+        "The new value is too large. {limits}. Shorten it, or use a rule."
+    ))
+}
+
 /// Browsers and some editors end every line with CRLF.
 fn with_line_endings_of(original: &str, edited: &str) -> String {
     if original.contains('\r') {
@@ -132,15 +139,14 @@ impl Cluster {
         headers: &Edit,
     ) -> Result<Checked, Failure> {
         let document = with_line_endings_of(message.document().unwrap_or_default(), document);
-        let sealed = (document.len() <= MAX_DOCUMENT_BYTES)
-            .then(|| message.seal(document))
-            .transpose()?;
-        let Some(sealed) = sealed.filter(|sealed| sealed.len() <= MAX_SEALED_VALUE_BYTES) else {
-            let limits = "The limits are 4 MiB of text, and 768 KiB once it is compressed";
-            return Ok(Checked::Invalid(format!(
-                "The new value is too large. {limits}. Shorten it, or use a rule."
-            )));
-        };
+        if document.len() > MAX_DOCUMENT_BYTES {
+            return Ok(too_large());
+        }
+        let sealed = message.seal(document)?;
+        if sealed.len() > MAX_SEALED_VALUE_BYTES {
+            return Ok(too_large());
+        }
+
         let edit = Edit {
             sealed_value: Some(sealed),
             ..headers.clone()
@@ -150,6 +156,7 @@ impl Cluster {
             .into_iter()
             .find_map(|row| row.edit)
             .ok_or_else(Failure::cannot_edit)?;
+
         if let Some(error) = diff.error {
             let lead = if diff.read_only {
                 "The value cannot be replaced"
@@ -164,6 +171,7 @@ impl Cluster {
                     .into(),
             ));
         }
+
         let selection = Selection {
             offsets: message.offsets(),
             unconfirmed: message.is_unconfirmed(),

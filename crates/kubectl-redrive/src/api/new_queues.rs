@@ -215,20 +215,22 @@ impl Planner<'_> {
         if let Some(approval) = approval {
             spec["approval"] = json!(approval);
         }
+
         // A message can move between a group's queues, so a further one sends where the others do.
         let mut siblings = self
             .existing
             .iter()
             .filter(|queue| queue.group_id() == group.id && self.is_same_cluster(queue));
-        let requested = self
-            .args
-            .replay_topic
-            .as_ref()
-            .filter(|_| self.is_named(group));
+        let requested = if self.is_named(group) {
+            self.args.replay_topic.as_ref()
+        } else {
+            None
+        };
         if let Some(replay_topic) = requested.or_else(|| siblings.find_map(QueueView::replay_topic))
         {
             spec["replayTopic"] = json!(replay_topic);
         }
+
         let history = group
             .histories
             .iter()

@@ -71,6 +71,7 @@ impl Cluster {
         let Some(mut query) = pager.next_query() else {
             return Ok(false);
         };
+
         // An older API server cannot record the name itself, but it verifies this one.
         if let Some(user) = self.known_user().await? {
             query
@@ -81,7 +82,12 @@ impl Cluster {
             query.spec.query_type(),
             "messages" | "message" | "export" | "groups" | "why"
         );
-        query.spec.unmask = self.unmask.clone().filter(|_| has_contents);
+        query.spec.unmask = if has_contents {
+            self.unmask.clone()
+        } else {
+            None
+        };
+
         let queue = query.spec.dlq_ref.clone();
         let requested = optional_fields(&query);
         reject_share_group_filters(&queue, selection(&query))?;
@@ -98,6 +104,7 @@ impl Cluster {
         }
         let created = created?;
         let name = created.name_any();
+
         // The API server drops fields that the CRD lacks, and a dropped filter or kind would match
         // other messages.
         let result = if optional_fields(&created) == requested {
@@ -105,6 +112,7 @@ impl Cluster {
         } else {
             Err(Failure::outdated_crds())
         };
+
         // Deleting early only saves space in etcd. If it fails, the operator deletes the query
         // later.
         drop(
@@ -200,12 +208,13 @@ fn reject_share_group_filters(
     queue: &DlqRef,
     selection: Option<&Selection>,
 ) -> Result<(), Failure> {
-    let Some(selection) = selection.filter(|_| queue.kind == QueueKind::ConsumerGroupDLQ) else {
-        return Ok(());
-    };
-    if selection.causes.is_empty() && selection.min_deliveries.is_none() {
+    let has_share_group_filters = selection.is_some_and(|selection| {
+        !selection.causes.is_empty() || selection.min_deliveries.is_some()
+    });
+    if queue.kind != QueueKind::ConsumerGroupDLQ || !has_share_group_filters {
         return Ok(());
     }
+
     Err(FailureKind::Rejected.with_message(format!(
         "--cause and --min-deliveries apply only to share groups, and {} belongs to a consumer \
          group. Use --error-contains to select by exception.",

@@ -38,6 +38,7 @@ impl Cluster {
                  unknown.",
             ));
         }
+
         let previewed = self.previewed_spec(earlier).await?;
         let selection = if self.is_in_ledger(earlier).await? {
             remainder_selection(earlier, &previewed)
@@ -48,6 +49,7 @@ impl Cluster {
         let is_bounded = selection.remainder_of.is_some()
             || !selection.offsets.is_empty()
             || !selection.source_offsets.is_empty();
+
         // A new value belongs to the old dead letter. If its message has returned, the new dead
         // letter holds that value.
         let has_returned = status::progress(earlier).returned > 0;
@@ -59,6 +61,13 @@ impl Cluster {
         let mut canary = earlier.spec.canary.clone();
         canary.step_timeout_seconds =
             status::longer_step_timeout(earlier).unwrap_or(canary.step_timeout_seconds);
+        let is_automatic = earlier.auto_replay_run().is_some();
+        let reason = if is_automatic {
+            None
+        } else {
+            earlier.spec.reason.clone()
+        };
+
         Ok(is_bounded.then(|| DLQReplaySpec {
             edit,
             canary,
@@ -66,11 +75,7 @@ impl Cluster {
             target: previewed.target,
             action: Action::Preview,
             preview_token: None,
-            reason: earlier
-                .spec
-                .reason
-                .clone()
-                .filter(|_| earlier.auto_replay_run().is_none()),
+            reason,
             suspend: false,
             cancel: false,
             ..earlier.spec.clone()

@@ -102,15 +102,16 @@ fn redact(mut replay: DLQReplay) -> DLQReplay {
             .chain(headers)
             .chain(texts)
             .chain(&mut selection.r#where);
+        values.for_each(|value| *value = REDACTED.into());
+
         // An application's exception can quote the payload.
-        let exception = selection
-            .error_contains
-            .as_mut()
-            .filter(|_| replay.spec.dlq_ref.kind == QueueKind::ConsumerGroupDLQ);
-        values
-            .chain(exception)
-            .for_each(|value| *value = REDACTED.into());
+        if replay.spec.dlq_ref.kind == QueueKind::ConsumerGroupDLQ
+            && let Some(exception) = &mut selection.error_contains
+        {
+            *exception = REDACTED.into();
+        }
     }
+
     if let Some(edit) = &mut replay.spec.edit {
         let headers = edit.set_headers.iter_mut().map(|header| &mut header.value);
         edit.rules

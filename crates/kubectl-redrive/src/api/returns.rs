@@ -54,14 +54,11 @@ impl Cluster {
                 ]
             }));
         }
-        let Some(queue) = replays
-            .first()
-            .map(|replay| &replay.spec.dlq_ref)
-            .filter(|_| !attempts.is_empty())
-        else {
+        if attempts.is_empty() {
             return Returns::default();
-        };
+        }
 
+        let queue = &replays[0].spec.dlq_ref;
         let cluster = self.masked();
         let mut returns = Returns::default();
         let own = Selection {

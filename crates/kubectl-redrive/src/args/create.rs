@@ -117,6 +117,11 @@ impl KafkaFlags {
         let needs_tls = sasl
             .as_ref()
             .is_some_and(|sasl| sasl.mechanism == SaslMechanism::AwsMskIam);
+        let tls = match self.tls() {
+            None if needs_tls => Some(Tls::default()),
+            requested => requested,
+        };
+
         let kafka = Kafka {
             bootstrap_servers: self
                 .bootstrap_server
@@ -130,9 +135,10 @@ impl KafkaFlags {
                 .binding_secret
                 .clone()
                 .map(|name| BindingSecret { name }),
-            tls: self.tls().or(needs_tls.then(Tls::default)),
+            tls,
             sasl,
         };
+
         let has_address = kafka.bootstrap_servers.is_some() || kafka.strimzi_cluster.is_some();
         if !has_address && (kafka.tls.is_some() || kafka.sasl.is_some()) {
             return Err("The TLS and SASL flags need --bootstrap-server or --strimzi-cluster.");

@@ -181,9 +181,12 @@ fn replay_row(cluster: &Cluster, replay: &DLQReplay) -> ActivityRow {
         replay,
         format!("{namespace}/{}", cluster.queue_of(replay).label()),
     );
+
     // A running replay is shown without counts. Each change of the outcome text makes the page
     // reread the ledger.
-    if let Some(reason) = status::reason(replay).filter(|_| status::is_running(replay)) {
+    if status::is_running(replay)
+        && let Some(reason) = status::reason(replay)
+    {
         row.outcome = summary::reason_label(reason).into();
     }
     row

@@ -39,6 +39,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     else {
         return Ok(String::new().into());
     };
+
     let id_of_queue = &replay.spec.dlq_ref;
     let (diffs, denial, queue) = tokio::try_join!(
         cluster.whole_diff(&replay),
@@ -46,14 +47,17 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         async { unless_forbidden(cluster.queue(id_of_queue).await) }
     )?;
     let has_masked_diff = !diffs.is_empty() && queue.is_some_and(|queue| queue.has_masks());
-    let first = preview
-        .sample
-        .iter()
-        .map(|entry| (entry.partition, entry.offset))
-        .filter(|_| diffs.is_empty());
-    let problems =
-        problems::of_preview(preview).filter(|_| replay.spec.action == redrive_api::Action::Replay);
-    let mut warnings = Vec::from_iter(problems.map(|problem| sentence(&problem.text)));
+    let sampled = if diffs.is_empty() {
+        preview.sample.as_slice()
+    } else {
+        &[]
+    };
+    let first = sampled.iter().map(|entry| (entry.partition, entry.offset));
+
+    let mut warnings = Vec::new();
+    if replay.spec.action == redrive_api::Action::Replay {
+        warnings.extend(problems::of_preview(preview).map(|problem| sentence(&problem.text)));
+    }
     if diffs.iter().any(|diff| diff.is_masked) {
         warnings.push(format!(
             "{} To compare them, unmask them below.",

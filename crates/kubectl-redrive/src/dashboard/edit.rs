@@ -53,14 +53,17 @@ impl EditPanel {
             context.missing_permission(Permission::Preview, queue),
             context.missing_permission(Permission::ReadMessages, queue)
         )?;
+
         let edit = replay.spec.edit.clone().unwrap_or_default();
         let queue_path = context.queue_path_of(replay);
-        let replaced = preview
-            .sample
-            .first()
-            .filter(|_| edit.sealed_value.is_some());
+        let replaced = if edit.sealed_value.is_some() {
+            preview.sample.first()
+        } else {
+            None
+        };
         let has_diffs = preview.edit.is_some() && read_denial.is_none();
         let changes = format!("{}/changes", view::replay_path(replay));
+
         Ok(Self {
             url,
             is_open: replay.spec.edit.is_some() || context.params.has("editing"),

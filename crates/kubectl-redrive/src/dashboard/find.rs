@@ -82,10 +82,12 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         .collect()
         .await;
     pages.sort_by_cached_key(queue_label);
+
     let whole = pages.iter().flat_map(|page| rows(page, &page.messages));
     let rows: Vec<_> = whole
         .chain(pages.iter().flat_map(|page| rows(page, &page.partial)))
         .collect();
+
     let mut gaps = Vec::new();
     for page in &pages {
         gaps.extend(
@@ -94,12 +96,15 @@ pub async fn fragment(context: RequestContext) -> Fragment {
                 .map(|gap| (queue_label(page), gap)),
         );
     }
-    if let Some(kind) = visible.forbidden.filter(|_| from == 0) {
+    if from == 0
+        && let Some(kind) = visible.forbidden
+    {
         gaps.push((
             format!("{kind}s"),
             "You are not allowed to list all of them, so some may not have been searched.".into(),
         ));
     }
+
     let has_matches = params.has("found") || !rows.is_empty();
     let has_gaps = params.has("gaps") || !gaps.is_empty();
     let next = (searched < queues.len()).then(|| {
@@ -113,6 +118,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         .as_ref()
         .map(|names| format!(" in {}", names.join(", ")))
         .unwrap_or_default();
+
     render(&Results {
         rows,
         gaps,

@@ -147,16 +147,20 @@ impl<'a> Findings<'a> {
         for (name, value) in report.causes.iter().flat_map(|cause| &cause.filters) {
             unfiltered = unfiltered.without_value(name, value);
         }
+
         let rows = report.causes.iter().enumerate().map(|(index, cause)| {
             let is_applied = params.includes(&cause.filters);
             let mut target = unfiltered.clone();
-            for (name, value) in cause.filters.iter().filter(|_| !is_applied) {
-                target = if *name == "where" {
-                    target.and(name, value)
-                } else {
-                    target.with(name, value)
-                };
+            if !is_applied {
+                for (name, value) in &cause.filters {
+                    target = if *name == "where" {
+                        target.and(name, value)
+                    } else {
+                        target.with(name, value)
+                    };
+                }
             }
+
             let link = (!cause.filters.is_empty()).then(|| FilterLink {
                 url: target.url(path),
                 is_applied,

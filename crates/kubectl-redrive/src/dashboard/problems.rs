@@ -165,14 +165,14 @@ impl Fix {
 /// Turns `NoLiveConsumers` into "No live consumers", so the user can find the problem type in the
 /// docs.
 fn title(problem: &Problem) -> String {
-    let name = problem.name();
-    let spaced = name.chars().flat_map(|c| {
-        c.is_uppercase()
-            .then_some(' ')
-            .into_iter()
-            .chain(c.to_lowercase())
-    });
-    view::capitalize(spaced.collect::<String>().trim())
+    let mut spaced = String::new();
+    for c in problem.name().chars() {
+        if c.is_uppercase() {
+            spaced.push(' ');
+        }
+        spaced.extend(c.to_lowercase());
+    }
+    view::capitalize(spaced.trim())
 }
 
 /// Formats the acknowledgments as plugin flags, each with a leading space.

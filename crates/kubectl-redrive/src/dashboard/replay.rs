@@ -94,6 +94,7 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         context.missing_permission(Permission::ReadMessages, queue),
         ending::from_objects(context, replay)
     )?;
+
     let is_taken_over = ending.as_ref().is_some_and(|ending| ending.is_taken_over);
     let headline = if is_taken_over {
         Headline::taken_over()
@@ -104,6 +105,14 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
     let awaited = status::awaited_approval(replay);
     let controls = controls(replay);
     let undo = undo_url(replay, &context.queue_path_of(replay));
+    let denial = match denial {
+        _ if controls.is_none() && undo.is_none() => None,
+        Some(_) if awaited.is_some() => {
+            Some("To turn it down, ask a user who may replay to cancel it.".into())
+        }
+        denial => denial,
+    };
+
     let page = ReplayPage {
         context,
         replay,
@@ -147,12 +156,7 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
             );
             [filter.url(&format!("{path}/sample")), filter.url(&path)]
         }),
-        denial: denial.filter(|_| controls.is_some() || undo.is_some()).map(
-            |denial| match awaited {
-                Some(_) => "To turn it down, ask a user who may replay to cancel it.".into(),
-                None => denial,
-            },
-        ),
+        denial,
         undo,
         controls,
     };

@@ -127,7 +127,11 @@ fn is_decodable(part: Part<'_>) -> bool {
 
 /// Returns the lines to show, and a sentence if they are not the whole value.
 fn lines(view: View, part: Part<'_>, raw: &Content) -> (Vec<Line>, Option<String>) {
-    let decoded = part.json().filter(|_| view == View::Decoded);
+    let decoded = if view == View::Decoded {
+        part.json()
+    } else {
+        None
+    };
     let string = decoded.zip(part.string()).map(|(json, string)| {
         // The length of truncated text is unknown, but it is close to the number of its bytes.
         let size = if json.is_truncated() {
@@ -140,6 +144,7 @@ fn lines(view: View, part: Part<'_>, raw: &Content) -> (Vec<Line>, Option<String
             size,
         }
     });
+
     let whole = string.as_ref().or(decoded).unwrap_or(raw);
     let start = Content::excerpt(&whole.bytes, MAX_BYTES).bytes;
     let is_cut = start.len() < whole.size;
@@ -154,6 +159,7 @@ fn lines(view: View, part: Part<'_>, raw: &Content) -> (Vec<Line>, Option<String
         View::Raw => text_lines(&start, defect),
         View::Hex => hex_lines(&start, defect),
     };
+
     let [max_lines, shown, size] =
         [MAX_LINES, start.len(), whole.size].map(|count| text::number(count as i64));
     if lines.len() > MAX_LINES {
@@ -236,6 +242,7 @@ fn highlight(lines: &mut [Line], highlights: &Highlights) {
         .map(|text| squeeze(text))
         .filter(|text| !text.is_empty())
         .collect();
+
     for line in lines {
         let named = highlights
             .paths
@@ -243,10 +250,11 @@ fn highlight(lines: &mut [Line], highlights: &Highlights) {
             .find(|(path, _)| line.is_at(path))
             .map(|(_, reason)| *reason);
         let own_text = squeeze(&line.code.text());
-        line.highlight = named.or(texts
-            .iter()
-            .any(|text| own_text.contains(text))
-            .then_some("Matches the search"));
+        let is_match = texts.iter().any(|text| own_text.contains(text));
+        line.highlight = match named {
+            None if is_match => Some("Matches the search"),
+            reason => reason,
+        };
     }
 }
 

@@ -218,12 +218,13 @@ async fn query_groups(
 /// Describes the named group as far as the flags do. It may be live, so it is not taken for a new
 /// one.
 fn without_kafka(args: &CreateArgs) -> Result<DiscoverAnswer, Failure> {
-    let Some(id) = args.group.clone().filter(|_| !args.all) else {
+    let (Some(id), false) = (args.group.clone(), args.all) else {
         return Err(Failure::new(
             "A dry run can list groups only through an existing queue. Create the first queue for \
              a named group, then run this again.",
         ));
     };
+
     let cause = "a dry run needs an existing queue to reach Kafka";
     let topic = |name: &String| DiscoveredTopic {
         name: name.clone(),
@@ -237,6 +238,7 @@ fn without_kafka(args: &CreateArgs) -> Result<DiscoverAnswer, Failure> {
     } else {
         QueueKind::ConsumerGroupDLQ
     };
+
     Stream::Err.show(Page::new().colored(
         Tone::Warning,
         format!("Group {id} and its topic were not checked: {cause}."),

@@ -177,11 +177,9 @@ pub fn advice(cluster: &Cluster, aftermath: &Aftermath) -> Page {
     // The operator's message for a success already says what it proves.
     let has_strength = headline(replay, &aftermath.progress()).is_none()
         && status::reason(replay) == Some(Reason::AllSettled);
-    page.text(
-        settlement::in_result(replay)
-            .filter(|_| !has_strength)
-            .unwrap_or_default(),
-    );
+    if !has_strength {
+        page.text(settlement::in_result(replay).unwrap_or_default());
+    }
 
     let later = successor(replay, &aftermath.replays);
     if let Some(later) = later {
@@ -197,28 +195,30 @@ pub fn advice(cluster: &Cluster, aftermath: &Aftermath) -> Page {
     } = aftermath.progress();
     let is_done =
         settled > 0 && left.unsent + left.unconfirmed == 0 && replay.auto_replay_run().is_none();
-    match returns::closing_hints(
+    let closing_hints = returns::closing_hints(
         &cluster.queue_of(replay),
         &aftermath.chain,
         &aftermath.returns,
         returned,
-    )
-    .filter(|_| is_done)
-    {
-        Some(hints) => hints::add(
+    );
+    match closing_hints {
+        Some(hints) if is_done => hints::add(
             page.text("What failed again stays open, so you can replay it after a fix."),
             cluster,
             &hints,
         ),
         // The last replay's steps would leave out what failed in the earlier ones.
-        None if is_done && aftermath.chain.len() > 1 => {}
-        None if replay.declined().is_some() => {}
-        None => {
+        _ if is_done && aftermath.chain.len() > 1 => {}
+        _ if replay.declined().is_some() => {}
+        _ => {
             hints::add_steps(&mut page, cluster, aftermath.advice(cluster).suggested());
             add_earlier_returns(&mut page, cluster, &aftermath.chain);
         }
     }
-    if let Some(later) = later.filter(|_| page.suggestions == 0) {
+
+    if page.suggestions == 0
+        && let Some(later) = later
+    {
         hints::add(
             &mut page,
             cluster,

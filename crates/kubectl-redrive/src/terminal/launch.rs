@@ -145,14 +145,13 @@ impl<'a> Launch<'a> {
         let is_older = status::is_previewed(&object);
         let stop_if_blocked = !is_older && self.operation == Operation::Replay;
         let mut ready = await_preview(cluster, object).await?;
-        if let Some(preview) = ready
-            .status
-            .as_mut()
-            .and_then(|status| status.preview.as_mut())
-            .filter(|_| is_older)
+        if is_older
+            && let Some(status) = &mut ready.status
+            && let Some(preview) = &mut status.preview
         {
             problems::forget_momentary(preview);
         }
+
         if self.owns_preview {
             // The user cannot remove the entries that `rest` inherits.
             let inherited = self
@@ -217,12 +216,14 @@ impl<'a> Launch<'a> {
         if cluster.needs_approval(&ready.spec, self.operation).await? {
             page.text(approval::REQUIRED);
         }
+
         let stream = prompt_stream(self.session, self.script);
         stream.show(&page)?;
         let token = self.token.unwrap_or(&shown.token).to_owned();
         cluster
             .dry_run_start(&ready, &token, self.operation, &self.overrides)
             .await?;
+
         let question = preview::confirmation_prompt(&ready.spec, shown, self.operation);
         if !self.script.yes {
             match causes::ask(stream, &question, &ready, causes.as_ref()).await? {

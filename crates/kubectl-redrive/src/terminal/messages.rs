@@ -39,6 +39,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     session
         .warn_about_addresses(&view, &args.filters.message)
         .await?;
+
     // Scripts get the same columns whatever the queue holds.
     let is_for_person = session.printer.is_text() && !session.printer.no_headers;
     let (requested, columns_problem) = if columns.is_empty() && is_for_person {
@@ -59,6 +60,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
             "The installed Redrive is too old for --columns. Upgrade the operator and its CRDs.",
         ));
     }
+
     let shown = answer.messages.len() as u64;
     let is_complete = before.is_none() && args.before.is_none();
     let matching = if is_complete {
@@ -71,6 +73,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     } else {
         before
     };
+
     // The operator may spell the chosen columns differently.
     let list = MessageList::new(
         &answer,
@@ -96,14 +99,16 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
             session.printer,
         )),
     };
+
     let is_judged = is_complete
         && answer
             .filters
             .as_ref()
             .is_none_or(|report| report.hidden.is_none());
-    if let Some(selection) = selection
-        .as_ref()
-        .filter(|_| shown == 0 && is_judged && session.printer.is_text())
+    if shown == 0
+        && is_judged
+        && session.printer.is_text()
+        && let Some(selection) = &selection
     {
         page.colored(
             Tone::Warning,
@@ -134,6 +139,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     if args.filters.unconfirmed && shown > 0 {
         hints::add_unconfirmed_choice(&mut page, &session.cluster, queue, args);
     }
+
     let data = json!({
         "items": without_unknown_times(json!(answer.messages)),
         "columns": answer.columns,
@@ -349,6 +355,7 @@ async fn header_hint(cluster: &Cluster, queue: &DlqRef, selection: &Selection) -
     let objects =
         cells.filter_map(|cell| serde_json::from_slice::<Map<String, Value>>(&cell.bytes).ok());
     let names: BTreeSet<_> = objects.flatten().map(|(name, _)| name).collect();
+
     let misspelled = selection
         .headers
         .iter()
@@ -366,13 +373,17 @@ async fn header_hint(cluster: &Cluster, queue: &DlqRef, selection: &Selection) -
                 header.name
             ))
         });
+    if misspelled.is_some() {
+        return misspelled;
+    }
+
     let has_all = selection
         .headers
         .iter()
         .all(|header| names.contains(&header.name));
-    misspelled.or(has_all.then(|| {
+    has_all.then(|| {
         "Messages have the header with a different value. --header is case-sensitive.".into()
-    }))
+    })
 }
 
 #[cfg(test)]

@@ -16,9 +16,13 @@ const MAX_ADDRESSES: usize = 20;
 
 /// `count` is the number that failed again in all `replays`.
 pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64) {
-    let Some(replay) = replays.first().filter(|_| count > 0) else {
+    let Some(replay) = replays.first() else {
         return;
     };
+    if count <= 0 {
+        return;
+    }
+
     // Payload data stays out of the logs of unattended runs.
     let shows_payloads = Stream::Out.is_terminal();
     let has_exceptions = !replay.spec.dlq_ref.kind.is_default();

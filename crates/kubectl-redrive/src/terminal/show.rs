@@ -34,6 +34,7 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     let queue = cluster.find_queue(typed).await?;
     let name = queue.id();
     let all = cluster.replays(Scope::Namespace).await?;
+
     // Print the problems first, because counting can take a while.
     if session.printer.is_text() {
         Stream::Out.show(&problems(cluster, &queue))?;
@@ -53,6 +54,7 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
         Ok(None)
     };
     live.clear()?;
+
     let answer = explanation.as_ref().ok().and_then(Option::as_ref);
     let causes = answer
         .map(|answer| WhyReport::new(answer, &queue, false, now).causes)
@@ -72,6 +74,7 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
         .is_ok_and(|(answer, _)| answer.states_unknown);
     let groups = result.map(|(answer, _)| answer.groups);
     let replays = queue.replays(&all);
+
     let mut page = headline(&queue, &summary, are_states_unknown, now);
     page.colored(
         Tone::Warning,
@@ -103,6 +106,7 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     if let Err(failure) = &explanation {
         page.text(format!("Could not compare the messages. {failure}"));
     }
+
     if !replays.is_empty() {
         page.blank_line()
             .table(history(name, &replays, now, is_wide));
@@ -121,7 +125,9 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
         );
     }
     add_auto_replay(&mut page, cluster, name, &summary.auto_replay);
-    if let Some(open) = summary.open.as_ref().filter(|_| session.printer.is_text()) {
+    if session.printer.is_text()
+        && let Some(open) = &summary.open
+    {
         hints::add_unconfirmed(&mut page, cluster, name, open.unconfirmed);
         lost::add(&mut page, cluster, &summary, groups.is_ok()).await;
     }
@@ -132,6 +138,7 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
         ];
         hints::add(page.blank_line(), cluster, &hints);
     }
+
     let data = json!({
     "otherReaders": readers,
         "queue": queue.to_json(),

@@ -92,17 +92,15 @@ fn page(report: &WhyReport<'_>, suggestions: &Suggestions<'_>, is_wide: bool) ->
     page.blank_line();
     for (cause, label) in report.causes.iter().zip(labels(&report.causes)) {
         let mut lines = lines(cause);
-        lines.extend(
-            suggestions
-                .filters_of(cause)
-                .filter(|_| is_wide)
-                .map(|flags| format!("Filters:{flags}")),
-        );
+        if is_wide && let Some(flags) = suggestions.filters_of(cause) {
+            lines.push(format!("Filters:{flags}"));
+        }
         page.verbatim(format!(
             "{label}{}",
             lines.join(&format!("\n{}", " ".repeat(label.len())))
         ));
     }
+
     if let Some(verdict) = &report.verdict {
         page.text(format!("{} {}", verdict.headline, verdict.detail).trim_end());
     }
@@ -133,9 +131,12 @@ fn lines(cause: &CauseEntry) -> Vec<String> {
     } else {
         ", "
     };
+
     let mut lines = vec![error.clone(), format!("{pattern}{separator}{period}")];
     lines.extend_from_slice(&cause.notes);
-    lines.extend((!state.is_empty()).then(|| format!("{state}: {evidence}")));
+    if !state.is_empty() {
+        lines.push(format!("{state}: {evidence}"));
+    }
     lines.retain(|line| !line.is_empty());
     lines
 }

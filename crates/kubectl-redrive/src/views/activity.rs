@@ -73,6 +73,12 @@ impl ActivityRow {
             .iter()
             .find(|replay| replay.metadata.uid.as_ref() == Some(&entry.uid));
         let recorded_reason = entry.end.as_ref().and_then(|end| end.reason.parse().ok());
+        let applied_edit = if entry.declined.is_none() {
+            entry.edit.as_ref()
+        } else {
+            None
+        };
+
         Self {
             uid: entry.uid.clone(),
             namespace: entry.namespace.clone(),
@@ -93,11 +99,7 @@ impl ActivityRow {
             outcome: outcome(entry, replay, Words::Screen),
             outcome_for_scripts: outcome(entry, replay, Words::Script),
             tone: Tone::for_reason(replay.map_or(recorded_reason, status::reason)),
-            edit: entry
-                .edit
-                .as_ref()
-                .filter(|_| entry.declined.is_none())
-                .map(edit::recorded),
+            edit: applied_edit.map(edit::recorded),
             rules: entry
                 .edit
                 .as_ref()

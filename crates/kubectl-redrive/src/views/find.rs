@@ -34,11 +34,14 @@ impl FoundMessage {
                 .as_ref()
                 .unwrap_or(&message.dead_lettered_at),
         );
+        let failed = match failed {
+            Some(time) if !message.original_timestamp => ago(time, now),
+            _ => "unknown".into(),
+        };
+
         Self {
             label: MessageLabel::new(message),
-            failed: failed
-                .filter(|_| !message.original_timestamp)
-                .map_or("unknown".into(), |time| ago(time, now)),
+            failed,
             now: if states_unknown {
                 "unknown".into()
             } else {

@@ -27,9 +27,8 @@ pub fn events(
     };
     let mut events = Vec::new();
     // A replayed record has the time of its replay, which the sends show.
-    if let Some(time) = produced
-        .filter(|_| message.first_source.is_none())
-        .map(valid_time)
+    if message.first_source.is_none()
+        && let Some(time) = produced.map(valid_time)
     {
         let topic = topic
             .map(|topic| format!(" to {topic}"))
@@ -44,6 +43,7 @@ pub fn events(
             text: format!("Produced{topic}.{caveat}"),
         });
     }
+
     let entries = if answer.history.is_empty() {
         from_attempts(answer)
     } else {
@@ -58,6 +58,7 @@ pub fn events(
     } else {
         "Failed"
     };
+
     // The first dead letter may have expired.
     let has_first_failure = matches!(&entries[0], HistoryEntry::Failed(first) if !is_shown(first, message) || message.first_source.is_none());
     if message.returns > 0 && !has_first_failure {
@@ -72,6 +73,7 @@ pub fn events(
         }));
         verb = "Failed again";
     }
+
     for entry in &entries {
         events.push(match entry {
             HistoryEntry::Failed(failed) => failure(failed, verb, message, kind),
@@ -165,7 +167,12 @@ fn failure(failed: &Failed, verb: &str, shown: &Message, kind: QueueKind) -> His
     } else {
         format!(" (dead letter {}@{})", failed.partition, failed.offset)
     };
-    let time = valid_time(&failed.dead_lettered_at).filter(|_| !shown.original_timestamp);
+    let time = if shown.original_timestamp {
+        None
+    } else {
+        valid_time(&failed.dead_lettered_at)
+    };
+
     HistoryEvent {
         time,
         text: format!("{verb}{detail}{address}."),

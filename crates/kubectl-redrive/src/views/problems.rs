@@ -69,10 +69,11 @@ pub fn of_preview(preview: &Preview) -> impl Iterator<Item = ProblemView<'_>> {
 /// Says how recently the selected messages failed, if that was just before the preview. Nothing
 /// shows whether that has been fixed since.
 pub fn recent_failure(preview: &Preview, operation: Operation) -> Option<String> {
-    let last = preview
-        .last_failure_time
-        .as_ref()
-        .filter(|_| preview.is_failing_now() && preview.edit.is_none())?;
+    let last = preview.last_failure_time.as_ref()?;
+    if !preview.is_failing_now() || preview.edit.is_some() {
+        return None;
+    }
+
     // The warning about returned messages has the same advice.
     let has_returned = preview
         .problems

@@ -164,8 +164,10 @@ impl<'a> QueueRow<'a> {
 
     /// Returns the replay if it is what the row is about.
     pub fn running_replay(&self) -> Option<&'a DLQReplay> {
-        self.replay
-            .filter(|_| matches!(self.health, Health::Replaying | Health::ReplayStalled))
+        match self.health {
+            Health::Replaying | Health::ReplayStalled => self.replay,
+            _ => None,
+        }
     }
 
     /// Says how fast messages are failing, if that is news.

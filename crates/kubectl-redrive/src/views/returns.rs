@@ -129,7 +129,11 @@ fn error_change(messages: &[FailedAgain]) -> Option<&'static str> {
 fn error_words(message: &Message) -> Option<Vec<String>> {
     let is_known =
         message.cause == redrive_api::Cause::Other && application::has_exception(message);
-    let line = is_known.then(|| application::exception_line(message))?;
+    if !is_known {
+        return None;
+    }
+
+    let line = application::exception_line(message);
     Some(
         line.split_whitespace()
             .filter(|word| !word.contains(|c: char| c.is_ascii_digit()))

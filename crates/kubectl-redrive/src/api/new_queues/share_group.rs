@@ -15,11 +15,11 @@ impl Planner<'_> {
         names: &mut Names,
         plan: &mut Plan,
     ) -> Result<(), String> {
-        let named_topic = self
-            .args
-            .dead_letter_topic
-            .as_ref()
-            .filter(|_| self.is_named(group));
+        let named_topic = if self.is_named(group) {
+            self.args.dead_letter_topic.as_ref()
+        } else {
+            None
+        };
         if let Some(queue) = self.existing_queue(&group.id, QueueKind::ShareGroupDLQ, None) {
             if named_topic
                 .is_some_and(|topic| queue.topic().or(queue.declared_topic()) != Some(topic))
@@ -33,6 +33,7 @@ impl Planner<'_> {
             plan.covered.push((group.id.clone(), full_name(queue)));
             return Ok(());
         }
+
         self.check_share_group(group)?;
         let prefix = &self.discovered.topic_name_prefix;
         let default_topic = format!("{prefix}{}", group.id);
@@ -47,16 +48,17 @@ impl Planner<'_> {
             _ if group.read_committed => Isolation::AlreadyReadCommitted,
             _ => Isolation::Kept,
         };
+
         let mut spec = json!({"topic": {"create": "Always"}, "copyRecords": copy_records});
         // The default could be shorter than the retention of a topic that already holds dead
         // letters.
         let may_exist = group.configured_topic.is_some()
             || named_topic.is_some()
             || !group.histories.is_empty();
-        let retention = self
-            .args
-            .retention
-            .or((!may_exist).then_some(Retention::DEFAULT));
+        let retention = match self.args.retention {
+            None if !may_exist => Some(Retention::DEFAULT),
+            requested => requested,
+        };
         if let Some(retention) = retention {
             spec["topic"]["config"] = json!({"retention.ms": retention.config()});
         }
@@ -69,6 +71,7 @@ impl Planner<'_> {
         if isolation == Isolation::Set {
             spec["groupConfig"] = json!({"share.isolation.level": "read_committed"});
         }
+
         plan.warnings
             .extend(new_group_warning(group, "share group"));
         let name = self.queue_name(group, &group.id, names)?;

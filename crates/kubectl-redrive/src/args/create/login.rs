@@ -123,25 +123,31 @@ fn region(text: &str) -> Result<String, &'static str> {
         .trim()
         .bytes()
         .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
-    is_region
-        .then(|| text.into())
-        .ok_or("expected a region such as eu-west-1")
+    if is_region {
+        Ok(text.into())
+    } else {
+        Err("expected a region such as eu-west-1")
+    }
 }
 
 fn role(text: &str) -> Result<String, &'static str> {
     let is_role = text.trim().starts_with("arn:aws") && text.contains(":role/");
-    is_role
-        .then(|| text.into())
-        .ok_or("expected an ARN such as arn:aws:iam::123456789012:role/redrive")
+    if is_role {
+        Ok(text.into())
+    } else {
+        Err("expected an ARN such as arn:aws:iam::123456789012:role/redrive")
+    }
 }
 
 fn url(text: &str) -> Result<String, &'static str> {
     let has_scheme = ["https://", "http://"]
         .iter()
         .any(|scheme| text.trim().starts_with(scheme));
-    has_scheme
-        .then(|| text.into())
-        .ok_or("expected a URL that starts with https://")
+    if has_scheme {
+        Ok(text.into())
+    } else {
+        Err("expected a URL that starts with https://")
+    }
 }
 
 fn mechanism(text: &str) -> Result<SaslMechanism, &'static str> {

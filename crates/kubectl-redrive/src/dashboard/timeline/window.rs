@@ -101,16 +101,17 @@ impl Window {
         let is_useful = |(name, _, length): &(&str, &str, i64)| {
             *length <= week || self.max_age > week || *name == self.range
         };
-        let ranges = RANGES
-            .into_iter()
-            .filter(is_useful)
-            .map(|(name, label, _)| (name, label));
-        period
-            .map(|_| SELECTION)
-            .into_iter()
-            .chain(ranges)
-            .chain((self.max_age > month).then_some(ALL))
-            .collect()
+
+        let mut ranges = Vec::new();
+        if period.is_some() {
+            ranges.push(SELECTION);
+        }
+        let useful = RANGES.into_iter().filter(is_useful);
+        ranges.extend(useful.map(|(name, label, _)| (name, label)));
+        if self.max_age > month {
+            ranges.push(ALL);
+        }
+        ranges
     }
 
     /// Returns the bucket size to query for. Every column consists of whole buckets.

@@ -44,12 +44,16 @@ fn add_mapping(page: &mut Page, detected: &Detected, inferred: &InferredMapping)
         detected.topic
     ));
     page.table(Table::new([Name("WHAT"), Text("WHERE")], rows, false));
+
     let (tone, effect) = effect(inferred, detected.finds_originals);
     match tone {
         Some(tone) => page.colored(tone, effect),
         None => page.text(effect),
     };
-    if let Some(position) = inferred.unmatched.as_ref().filter(|_| inferred.found > 0) {
+
+    if inferred.found > 0
+        && let Some(position) = &inferred.unmatched
+    {
         let causes = "They may have expired, have another format, or be another application's";
         page.colored(
             Tone::Warning,
@@ -93,7 +97,12 @@ fn rows(mapping: &HeaderMapping) -> [(&'static str, Option<String>); 11] {
         .default
         .map(|name| format!(", or else {name}"))
         .unwrap_or_default();
-    let is_bare = mapping.envelope.is_none();
+    let value = if mapping.envelope.is_some() {
+        envelope.value.as_ref().map(field)
+    } else {
+        Some("the dead letter's own".into())
+    };
+
     [
         (
             "topic",
@@ -111,14 +120,7 @@ fn rows(mapping: &HeaderMapping) -> [(&'static str, Option<String>); 11] {
             ),
         ),
         ("key", envelope.key.as_ref().map(field)),
-        (
-            "value",
-            envelope
-                .value
-                .as_ref()
-                .map(field)
-                .or(is_bare.then(|| "the dead letter's own".into())),
-        ),
+        ("value", value),
         ("headers", place(envelope.headers, None)),
         (
             "exception",

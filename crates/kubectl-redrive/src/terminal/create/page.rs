@@ -128,13 +128,20 @@ fn settings(queue: &NewQueue) -> String {
                 }
                 .into(),
             );
-            settings.extend((isolation == Isolation::Set).then(|| "read_committed".into()));
+            if isolation == Isolation::Set {
+                settings.push("read_committed".into());
+            }
             settings.extend(retention.map(|retention| format!("retention {retention}")));
         }
     }
+
     let spec = &queue.manifest["spec"];
-    settings.extend(spec["payload"]["mask"].is_array().then(|| "masks".into()));
-    settings.extend(spec["approval"].is_object().then(|| "approval".into()));
+    if spec["payload"]["mask"].is_array() {
+        settings.push("masks".into());
+    }
+    if spec["approval"].is_object() {
+        settings.push("approval".into());
+    }
     settings.join(", ")
 }
 
