@@ -125,7 +125,7 @@ function showPosition() {
   if (!place) return;
   const isPaged = all("#older, #newest").length > 0;
   place.textContent = index < 0 ? "" : `${index + 1} of ${rows.length}${isPaged ? " on this page" : ""}`;
-  // These stay focusable, so that reaching the end does not lose the keyboard's place.
+  // The previous and next buttons stay focusable, so that reaching the end does not lose the keyboard's place.
   all("#previous")[0].ariaDisabled = String(index < 0 || (index === 0 && !adjacentPage(-1)));
   all("#next-message")[0].ariaDisabled = String(index === rows.length - 1 && !adjacentPage(1));
 }

@@ -303,7 +303,7 @@ pub struct MessagesArgs {
     pub before: Option<String>,
     #[command(flatten)]
     pub columns: ColumnsFlag,
-    // This comes before `filters`, which removes the values that it parses.
+    // `typed` must come before `filters`, which removes the values that it parses.
     #[command(flatten)]
     pub typed: TypedFilters,
     #[command(flatten)]

@@ -31,7 +31,8 @@ pub struct SharedDiff {
 }
 
 impl Cluster {
-    /// A user who may not see the queue finds out when they start.
+    /// Returns whether the queue requires an approval for the operation. The answer is `false` for
+    /// a user who may not see the queue, who finds out when they start.
     pub async fn needs_approval(
         &self,
         spec: &DLQReplaySpec,
@@ -119,8 +120,8 @@ impl Cluster {
         }
     }
 
-    /// `id` comes from the status that the user has reviewed, so that a later change voids the
-    /// approval.
+    /// Records the approval. `id` comes from the status that the user has reviewed, so that a later
+    /// change voids the approval.
     pub async fn approve(&self, replay: &DLQReplay, id: &str) -> Result<DLQReplay, Failure> {
         self.answer(
             replay,

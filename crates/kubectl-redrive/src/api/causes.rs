@@ -13,7 +13,7 @@ const MALFORMED: &str = "$malformed";
 pub struct CauseSelection {
     /// The filters to add to those of the answer.
     pub filters: Selection,
-    /// These two counts are estimates if the answer is sampled.
+    /// `messages` and `left_out` are estimates if the answer is sampled.
     pub messages: u64,
     pub left_out: u64,
     /// The indexes of the causes for which messages are left out.

@@ -20,7 +20,7 @@ const MAX_PARTIAL: usize = 2000;
 #[derive(Clone)]
 pub struct Search {
     selection: Option<Selection>,
-    /// For each queue.
+    /// The maximum number of matches in each queue.
     limit: i32,
     texts: Vec<redrive_payload::Search>,
     /// After this time, the rest of a queue is left unsearched.
@@ -33,8 +33,8 @@ pub struct SearchPage {
     pub queue: QueueId,
     /// The new matches, newest first.
     pub messages: Vec<Message>,
-    /// Those that have the text only as a part of a longer word or number. They fill what is left
-    /// of the limit, on the last page.
+    /// The messages that have the text only as a part of a longer word or number. They fill what is
+    /// left of the limit, on the last page.
     pub partial: Vec<Message>,
     pub scanned: i64,
     pub states_unknown: bool,

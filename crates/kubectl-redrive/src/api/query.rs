@@ -203,7 +203,8 @@ impl Cluster {
     }
 }
 
-/// They would match nothing, which looks as if nothing were open.
+/// Fails if a consumer group's queue is given filters that only share groups support. Such filters
+/// would match nothing, which looks as if nothing were open.
 fn reject_share_group_filters(
     queue: &DlqRef,
     selection: Option<&Selection>,

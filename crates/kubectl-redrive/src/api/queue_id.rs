@@ -5,7 +5,8 @@ use redrive_api::{DlqRef, QueueKind};
 use std::fmt;
 use std::ops::Deref;
 
-/// It displays as the argument of a command.
+/// Identifies a queue within its namespace, and displays as the argument that names the queue in a
+/// command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QueueId {
     pub dlq_ref: DlqRef,

@@ -16,7 +16,8 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 
 #[derive(Default)]
 pub struct Returns {
-    /// Those that the statuses list, and whose new dead letters are in this queue.
+    /// The returned messages that the replays' statuses list, and whose new dead letters are in
+    /// this queue.
     pub messages: Vec<FailedAgain>,
     /// The causes of the queue's open messages.
     pub causes: Vec<FailureCause>,
@@ -40,8 +41,8 @@ pub struct FailedAgain {
 }
 
 impl Cluster {
-    /// The replays must be of one queue. A replay's result does not depend on this, so a failure is
-    /// part of the answer.
+    /// Reads the messages that failed again after these replays, which must be of one queue. A
+    /// replay's result does not depend on the answer, so a failure is reported as a part of it.
     pub async fn returns(&self, replays: &[DLQReplay]) -> Returns {
         let mut attempts = Vec::new();
         for replay in replays {

@@ -13,7 +13,7 @@ pub struct TypedName {
 }
 
 impl TypedName {
-    /// Also accepts the `KIND.GROUP/NAME` form that `-o name` prints.
+    /// Parses `NAME` or `KIND/NAME`, and also the `KIND.GROUP/NAME` form that `-o name` prints.
     pub fn parse(text: &str) -> Result<Self, String> {
         let Some((prefix, rest)) = text.split_once('/') else {
             return if text.is_empty() {

@@ -9,7 +9,7 @@ use redrive_api::text::shell_quote;
 pub struct WhyArgs {
     #[command(flatten)]
     pub queue: QueueArg,
-    // This comes before `filters`, which removes the values that it parses.
+    // `typed` must come before `filters`, which removes the values that it parses.
     #[command(flatten)]
     pub typed: TypedFilters,
     #[command(flatten)]
@@ -73,7 +73,7 @@ impl FromArgMatches for TypedFilters {
     }
 }
 
-/// It adds no flags of its own.
+/// `TypedFilters` reads the flags that [`Filters`] declares, and adds none of its own.
 impl Args for TypedFilters {
     fn augment_args(command: Command) -> Command {
         command

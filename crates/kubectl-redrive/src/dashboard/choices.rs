@@ -194,7 +194,7 @@ pub fn returned_filters(replay: &DLQReplay) -> Params {
         .as_ref()
         .and_then(|status| status.returned.first())
     {
-        // They returned to another queue, so this one has only their earlier dead letters.
+        // The messages returned to another queue, so this one has only their earlier dead letters.
         Some(first) if addresses.is_empty() => {
             all.with("open", format!("{}@{}", first.partition, first.offset))
         }

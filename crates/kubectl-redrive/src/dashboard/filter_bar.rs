@@ -104,8 +104,8 @@ fn add_input(input: &str, params: &Params) -> Result<Params, String> {
     Ok(params.and(name, input))
 }
 
-/// A comparison without its leading dot counts too. As a text search, it would find nothing and not
-/// say why.
+/// Returns whether the input looks like a filter expression. A comparison without its leading dot
+/// counts too. As a text search, it would find nothing and not say why.
 fn is_expression(input: &str) -> bool {
     input.starts_with(['.', '$', '('])
         || input.starts_with("has(")

@@ -20,7 +20,7 @@ use redrive_api::dlq_query::Message;
 use std::time::Duration;
 
 const QUEUES_PER_FRAGMENT: usize = 12;
-/// For each queue. The plugin's command has no such limit.
+/// How long the search of one queue may take. The plugin's command has no such limit.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Template)]

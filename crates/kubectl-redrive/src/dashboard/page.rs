@@ -147,7 +147,8 @@ struct ErrorPage<'a> {
     title: &'a str,
     message: &'a str,
     is_login: bool,
-    /// The same URL for each kind of queue, if it was ambiguous.
+    /// The request's URL for each kind of queue. The list is empty unless the queue's name was
+    /// ambiguous.
     choices: Vec<(QueueKind, String)>,
     layout: &'a Layout,
 }

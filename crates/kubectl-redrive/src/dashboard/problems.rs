@@ -81,7 +81,8 @@ impl ProblemPanel {
                 continue;
             }
             match remedy.settings.as_slice() {
-                // These two do not change what the preview shows, so they can be set at the start.
+                // Allowing readers and skipping unsendable messages do not change what the preview
+                // shows, so they can be set at the start.
                 [setting] if setting.field == SpecField::AllowOtherReaders => {
                     for entry in setting
                         .values
@@ -101,7 +102,7 @@ impl ProblemPanel {
                     );
                     panel.acknowledge(Some(setting.clone()), label);
                 }
-                // That checkbox leaves out the same messages.
+                // The checkbox that skips unsendable messages leaves out the same messages.
                 [setting] if can_skip && setting.field == SpecField::ExcludeOffsets => {}
                 _ => panel.fixes.push(Fix::new(remedy)),
             }

@@ -31,8 +31,8 @@ struct QueuePage<'a> {
     /// The group and the dead-letter topic.
     subtitle: String,
     open: OpenHeadline,
-    /// Its times are ages, so they belong to the page, which refreshes even when no message
-    /// changes.
+    /// The queue's summary. Its times are ages, so they belong to the page, which refreshes even
+    /// when no message changes.
     summary: &'a QueueSummary<'a>,
     last_failure_label: &'static str,
     /// Set on the view that lists the parked messages.

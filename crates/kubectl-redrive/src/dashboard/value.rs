@@ -17,7 +17,7 @@ const HEX_BYTES_PER_LINE: usize = 16;
 /// The width of the offset at the start of a hex line, with the gap after it.
 const HEX_OFFSET_WIDTH: usize = 10;
 
-/// It displays as the value of the `as` parameter.
+/// A way to show a value. It displays as the value of the `as` parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
 #[strum(ascii_case_insensitive)]
 pub enum View {
@@ -120,7 +120,8 @@ impl ValueView {
     }
 }
 
-/// An operator that is too old to decode reports no error either.
+/// Returns whether the operator reported no decoding error. An operator that is too old to decode
+/// reports none either.
 fn is_decodable(part: Part<'_>) -> bool {
     part.decoded.is_none_or(|decoded| decoded.error.is_none())
 }

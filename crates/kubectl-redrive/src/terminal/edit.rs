@@ -212,8 +212,8 @@ impl EditSession<'_> {
             {
                 return Ok(Ok(exit));
             }
-            // This fails unless the ledger shows that the message was neither sent nor left
-            // uncertain.
+            // Reading the message again fails unless the ledger shows that the message was neither
+            // sent nor left uncertain.
             let current = self.read_open_message().await?;
             let has_new_leader = current.draft.key != message.draft.key;
             if started.is_none() || !has_new_leader || current.is_unconfirmed() {
@@ -242,7 +242,7 @@ impl EditSession<'_> {
         })
     }
 
-    /// Also returns the replay, unless it was never started.
+    /// Sends the new value. Returns the exit code, and the replay unless it was never started.
     async fn submit(
         &self,
         mut spec: DLQReplaySpec,

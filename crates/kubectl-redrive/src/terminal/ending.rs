@@ -155,7 +155,7 @@ pub fn result(cluster: &Cluster, aftermath: &Aftermath) -> Page {
     for problem in replay.status.iter().flat_map(|status| &status.problems) {
         preview::add_problem(&mut page, cluster, &ProblemView::new(problem));
     }
-    // Those of the earlier replays were listed with the question.
+    // The returned messages of the earlier replays were listed with the question.
     if status::progress(replay).returned > 0 {
         returns::add(
             &mut page,
@@ -310,7 +310,7 @@ fn add_still_open(page: &mut Page, replay: &DLQReplay) {
     });
 }
 
-/// Returns `None` if only the operator knows the cause.
+/// Returns the headline of a result, or `None` if only the operator knows the cause.
 fn headline(replay: &DLQReplay, progress: &Progress) -> Option<(Tone, String)> {
     let watch = replay
         .status

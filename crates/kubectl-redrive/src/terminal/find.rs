@@ -57,7 +57,7 @@ struct Results<'a> {
     scanned: i64,
     /// The command that shows the first match.
     first: Option<String>,
-    /// It is filled only for structured output.
+    /// The matches as data, which are collected only for structured output.
     items: Vec<Value>,
     /// What could not be searched, as data and as sentences.
     gaps: Vec<Value>,

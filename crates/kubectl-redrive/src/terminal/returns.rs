@@ -27,7 +27,7 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
     let shows_payloads = Stream::Out.is_terminal();
     let has_exceptions = !replay.spec.dlq_ref.kind.is_default();
     let evidence = ReturnEvidence::new(returns, shows_payloads);
-    // Those that the commands will name come first, so that a long list does not hide them.
+    // The messages that the commands will name come first, so that a long list does not hide them.
     let mut messages = Vec::from_iter(returns.messages.iter().map(|failed| &failed.message));
     messages.sort_by_key(|message| !evidence.suspects.contains(message));
 
@@ -67,7 +67,8 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
     page.verbatim(evidence.sentences.join("\n"));
 }
 
-/// A status has neither the origins nor the exceptions.
+/// Returns a row for each returned message that the replay's status lists. A status has neither the
+/// origins nor the exceptions.
 fn rows_from_status(replay: &DLQReplay) -> impl Iterator<Item = (String, String)> {
     replay
         .status
@@ -103,7 +104,7 @@ pub fn closing_hints(
         return None;
     }
     let replay = replays.last()?;
-    // This links the dismissal with the replay, whose status then stops giving advice.
+    // `--remainder-of` links the dismissal with the replay, whose status then stops giving advice.
     let remainder = if replays.len() == 1 {
         format!(" --remainder-of {}", replay.name_any())
     } else {

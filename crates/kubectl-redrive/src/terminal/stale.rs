@@ -7,7 +7,8 @@ use redrive_api::DLQReplay;
 use redrive_api::outcome::Reason;
 use std::time::Duration;
 
-/// This is longer than the default step timeout.
+/// How long a replay may go without an update before the operator is checked. The time must be
+/// longer than the default step timeout.
 const QUIET_AFTER: Duration = Duration::from_secs(90);
 /// By default, a step waits this many step timeouts for a consumer to join.
 const CONSUMER_WAIT_FACTOR: i32 = 5;

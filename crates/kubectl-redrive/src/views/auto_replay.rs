@@ -293,7 +293,8 @@ fn held(hold: &Hold) -> ParkedMessages {
     }
 }
 
-/// Only a share group's dead letters differ in their cause.
+/// Returns the filters that select the parked messages. Only a share group's dead letters differ in
+/// their cause.
 fn parked_filters(policy: &AutoReplay, has_causes: bool) -> Vec<(&'static str, String)> {
     let selection = policy.parked();
     let mut filters = Vec::new();

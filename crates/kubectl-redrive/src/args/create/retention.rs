@@ -21,7 +21,7 @@ impl Retention {
         let duration = text
             .parse::<Span>()
             .and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
-        // This also refuses 6m, which is six minutes and not six months.
+        // The minimum also refuses 6m, which is six minutes and not six months.
         let duration = duration
             .ok()
             .filter(|duration| *duration >= SignedDuration::from_hours(1));
