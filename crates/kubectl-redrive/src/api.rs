@@ -33,10 +33,10 @@ mod unmask;
 mod watch;
 
 pub use approval::{SharedDiff, names_warning};
-pub use check::verdicts::{CheckResult, VERSION, Verdict};
+pub use check::verdicts::{CheckResult, CheckVerdict, VERSION};
 pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call, object_json, qualified_name};
 pub use edit::{Checked, MAX_DOCUMENT_BYTES, MessageToEdit};
-pub use find::{Coverage, Search, SearchPage};
+pub use find::{Coverage, MessageSearch, SearchPage};
 pub use leftovers::is_countable;
 pub use live::{Liveness, ping_queues};
 pub use lookup::QueueList;

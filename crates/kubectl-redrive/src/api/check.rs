@@ -11,14 +11,17 @@ use kube::Api;
 use kube::api::{ListParams, PostParams};
 use redrive_api::{DlqRef, POLICIES_MISSING, QueueKind, is_probe_denial, policy_probe};
 use serde_json::{Value, json};
-use verdicts::{CheckResult, QUERY_CHECK, VERSION, Verdict};
+use verdicts::{CheckResult, CheckVerdict, QUERY_CHECK, VERSION};
 
 pub(super) const OPERATOR_SELECTOR: &str = "app.kubernetes.io/name=redrive";
 
 impl Cluster {
     /// Checks the versions of the plugin, the CRDs and the operator.
     pub async fn versions(&self) -> Result<Vec<CheckResult>, Failure> {
-        let mut results = vec![Verdict::Ok.of("plugin", VERSION), self.check_crds().await?];
+        let mut results = vec![
+            CheckVerdict::Ok.of("plugin", VERSION),
+            self.check_crds().await?,
+        ];
         results.extend(self.check_operators().await);
         Ok(results)
     }
@@ -45,14 +48,14 @@ impl Cluster {
             results.push(self.check_policies(queue.id()).await);
         }
         let subjects = named.map_or_else(|| kinds_in_use(&queues), |queue| vec![queue]);
-        results.push(Verdict::Ok.of(
+        results.push(CheckVerdict::Ok.of(
             "login",
             format!("{} in namespace {}", self.whoami().await?, self.namespace),
         ));
         if approving.is_some()
             && let Some(warning) = self.known_user().await?.and_then(name_warning)
         {
-            results.push(Verdict::Unknown.of("identity", warning));
+            results.push(CheckVerdict::Unknown.of("identity", warning));
         }
         let always = [
             Permission::View,
@@ -92,16 +95,16 @@ impl Cluster {
             }
         };
         match call("test the policies", probe).await {
-            Ok(true) => Verdict::Ok.of("policies", "verify who unmasks and approves"),
-            Ok(false) => Verdict::Failed.of(
+            Ok(true) => CheckVerdict::Ok.of("policies", "verify who unmasks and approves"),
+            Ok(false) => CheckVerdict::Failed.of(
                 "policies",
                 format!("nothing can be unmasked or approved, because {POLICIES_MISSING}"),
             ),
-            Err(failure) if failure.kind == FailureKind::Forbidden => Verdict::Unknown.of(
+            Err(failure) if failure.kind == FailureKind::Forbidden => CheckVerdict::Unknown.of(
                 "policies",
                 "testing them requires the role redrive-previewer",
             ),
-            Err(failure) => Verdict::Unknown.of("policies", failure.message),
+            Err(failure) => CheckVerdict::Unknown.of("policies", failure.message),
         }
     }
 
@@ -131,7 +134,9 @@ impl Cluster {
                     FailureKind::NotFound | FailureKind::NotInstalled | FailureKind::Rejected
                 ) =>
             {
-                return Ok(Verdict::Failed.of("CRDs", "Redrive is not installed in this cluster"));
+                return Ok(
+                    CheckVerdict::Failed.of("CRDs", "Redrive is not installed in this cluster")
+                );
             }
             served => served?,
         };
@@ -152,15 +157,15 @@ impl Cluster {
             )
         });
         Ok(match missing_field {
-            Some(field) => Verdict::Failed.of(
+            Some(field) => CheckVerdict::Failed.of(
                 "CRDs",
                 format!("older than the plugin: {field} is missing. Upgrade Redrive"),
             ),
-            None if lacks_optional => Verdict::Ok.of(
+            None if lacks_optional => CheckVerdict::Ok.of(
                 "CRDs",
                 format!("serve share groups only: {optional} is not installed"),
             ),
-            None => Verdict::Ok.of("CRDs", "have every field that the plugin uses"),
+            None => CheckVerdict::Ok.of("CRDs", "have every field that the plugin uses"),
         })
     }
 
@@ -177,7 +182,7 @@ impl Cluster {
             }
             Err(failure) => failure.message,
         };
-        vec![Verdict::Unknown.of("operator", reason)]
+        vec![CheckVerdict::Unknown.of("operator", reason)]
     }
 
     async fn check_query(&self, queue: Option<&DlqRef>) -> CheckResult {
@@ -187,11 +192,11 @@ impl Cluster {
         };
         let (verdict, message) = match result {
             Err(failure) if failure.kind == FailureKind::Forbidden => (
-                Verdict::Unknown,
+                CheckVerdict::Unknown,
                 "you are not allowed to run queries".into(),
             ),
-            Err(failure) => (Verdict::Failed, failure.message),
-            Ok(()) => (Verdict::Ok, "the operator responds".into()),
+            Err(failure) => (CheckVerdict::Failed, failure.message),
+            Ok(()) => (CheckVerdict::Ok, "the operator responds".into()),
         };
         verdict.of(QUERY_CHECK, message)
     }

@@ -18,7 +18,7 @@ const DEFAULT_LIMIT: i32 = 20;
 const MAX_PARTIAL: usize = 2000;
 
 #[derive(Clone)]
-pub struct Search {
+pub struct MessageSearch {
     selection: Option<Selection>,
     /// The maximum number of matches in each queue.
     limit: i32,
@@ -54,7 +54,7 @@ pub struct Coverage {
     pub filters: Option<FilterReport>,
 }
 
-impl Search {
+impl MessageSearch {
     /// Takes messages in every state, unless the filters choose one.
     pub fn new(text: Option<&str>, filters: &Filters) -> Result<Self, Failure> {
         let mut filters = filters.clone();
@@ -98,7 +98,11 @@ impl Search {
 impl Cluster {
     /// Pages of different queues arrive in any order. A queue that fails does not affect the
     /// others.
-    pub fn find(&self, queues: &[QueueView], search: &Search) -> BoxStream<'static, SearchPage> {
+    pub fn find(
+        &self,
+        queues: &[QueueView],
+        search: &MessageSearch,
+    ) -> BoxStream<'static, SearchPage> {
         let searches: Vec<_> = queues
             .iter()
             .map(|queue| self.find_in(queue, search))
@@ -108,7 +112,7 @@ impl Cluster {
             .boxed()
     }
 
-    fn find_in(&self, queue: &QueueView, search: &Search) -> BoxStream<'static, SearchPage> {
+    fn find_in(&self, queue: &QueueView, search: &MessageSearch) -> BoxStream<'static, SearchPage> {
         let question = queue
             .resolve(search.selection.clone())
             .map(|selection| MessagesQuestion {
@@ -135,7 +139,7 @@ impl Cluster {
 struct QueueSearch {
     cluster: Cluster,
     queue: QueueId,
-    search: Search,
+    search: MessageSearch,
     /// Asks for the next page.
     question: Result<MessagesQuestion, Failure>,
     started: Option<Instant>,

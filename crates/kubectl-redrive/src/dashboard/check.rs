@@ -2,7 +2,7 @@
 
 use super::context::RequestContext;
 use super::page::{Fragment, Page, render};
-use crate::api::{CheckResult, Scope, Verdict};
+use crate::api::{CheckResult, CheckVerdict, Scope};
 use crate::failure::Failure;
 use askama::Template;
 use axum::response::{IntoResponse, Response};

@@ -29,13 +29,13 @@ pub struct EditPanel {
     skip_unchanged: bool,
     /// If the edit replaces a whole value, the URL of the page that changes it.
     replace_url: Option<String>,
-    counts: Option<Counts>,
+    counts: Option<EditOutcomeCounts>,
     /// The URL of the fragment with the diffs. `None` if the user may not read messages.
     changes_url: Option<String>,
     preview_denial: Option<String>,
 }
 
-struct Counts {
+struct EditOutcomeCounts {
     /// The tone, label, count and consequence of each outcome.
     outcomes: Vec<(Tone, &'static str, String, &'static str)>,
     bar: Bar,
@@ -77,7 +77,7 @@ impl EditPanel {
             counts: preview
                 .edit
                 .as_ref()
-                .map(|counts| Counts::new(counts, edit.skip_unchanged)),
+                .map(|counts| EditOutcomeCounts::new(counts, edit.skip_unchanged)),
             changes_url: has_diffs.then(|| context.params.only(&["more"]).url(&changes)),
             fields: fields(edit),
             preview_denial,
@@ -112,7 +112,7 @@ fn fields(edit: Edit) -> [(&'static str, &'static str, &'static str, Vec<String>
     fields
 }
 
-impl Counts {
+impl EditOutcomeCounts {
     fn new(edit: &EditPreview, skip_unchanged: bool) -> Self {
         let outcomes = outcomes(edit, skip_unchanged);
         Self {

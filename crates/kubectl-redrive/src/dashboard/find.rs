@@ -5,7 +5,7 @@ use super::context::RequestContext;
 use super::page::{Fragment, Page, render};
 use super::params::Params;
 use super::{flags, view};
-use crate::api::{QueueView, Search, SearchPage};
+use crate::api::{MessageSearch, QueueView, SearchPage};
 use crate::args::Filters;
 use crate::failure::Failure;
 use crate::views::{
@@ -69,7 +69,8 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
 /// had any.
 pub async fn fragment(context: RequestContext) -> Fragment {
     let params = &context.params;
-    let mut search = Search::new(None, &flags::parse(params)?).map_err(flags::in_form_terms)?;
+    let mut search =
+        MessageSearch::new(None, &flags::parse(params)?).map_err(flags::in_form_terms)?;
     search.timeout = Some(TIMEOUT);
     let mut visible = context.visible().await?;
     visible.queues.sort_by_cached_key(sort_key);

@@ -63,7 +63,7 @@ struct BulkActions {
     export_obstacle: Option<String>,
 }
 
-struct Counts {
+struct MatchCounts {
     answer: GroupsAnswer,
     /// How many records were left when counting stopped. `None` if it finished.
     uncounted: Option<i64>,
@@ -162,14 +162,14 @@ async fn count(
     context: &RequestContext,
     selection: &Selection,
     window: &Window,
-) -> Result<Counts, Failure> {
+) -> Result<MatchCounts, Failure> {
     let question = GroupsQuestion {
         selection: is_filtered(selection).then(|| selection.clone()),
         bucket_seconds: Some(window.bucket_seconds()),
         ..GroupsQuestion::default()
     };
     let search = context.cluster.search(&context.queue, question).await?;
-    Ok(Counts {
+    Ok(MatchCounts {
         uncounted: search.cursor.map(|_| search.remaining),
         answer: search.answer.unwrap_or_default(),
     })
@@ -180,7 +180,7 @@ async fn count_with_background(
     queue: &QueueView,
     selection: &Selection,
     window: &Window,
-) -> Result<(Counts, Background), Failure> {
+) -> Result<(MatchCounts, Background), Failure> {
     let total = queue.backlog().map_or(0, |backlog| backlog.messages);
     let is_affordable = total <= MAX_BACKGROUND_MESSAGES;
     let needs_open = is_affordable && is_filtered(selection) && !selection.may_resend();
@@ -311,7 +311,7 @@ fn unconfirmed_warning(
     }
 }
 
-impl Counts {
+impl MatchCounts {
     fn label(&self) -> String {
         text::number(self.answer.messages.cast_signed())
             + if self.uncounted.is_some() {
@@ -322,7 +322,7 @@ impl Counts {
     }
 }
 
-fn matching(selection: &Selection, counts: &Counts, open: Option<&OpenSummary>) -> String {
+fn matching(selection: &Selection, counts: &MatchCounts, open: Option<&OpenSummary>) -> String {
     match open {
         _ if !is_filtered(selection) => String::new(),
         Some(open)
@@ -335,7 +335,7 @@ fn matching(selection: &Selection, counts: &Counts, open: Option<&OpenSummary>) 
     }
 }
 
-fn bulk_actions(counts: &Counts, params: &Params, path: &str) -> BulkActions {
+fn bulk_actions(counts: &MatchCounts, params: &Params, path: &str) -> BulkActions {
     let filters = params.without(&["range", "columns"]);
     BulkActions {
         count: counts.label(),
@@ -347,7 +347,7 @@ fn bulk_actions(counts: &Counts, params: &Params, path: &str) -> BulkActions {
     }
 }
 
-fn notes(table: &CauseTable<'_>, counts: &Counts, is_open_unknown: bool) -> Vec<String> {
+fn notes(table: &CauseTable<'_>, counts: &MatchCounts, is_open_unknown: bool) -> Vec<String> {
     let mut notes = Vec::from_iter(table.truncation.clone());
     if let Some(left) = counts.uncounted {
         let left = view::messages(left);

@@ -50,7 +50,7 @@ struct PreviewPage<'a> {
     needs_approval: bool,
     /// How many open messages are not selected, and the URL of the queue.
     others: Option<(String, String)>,
-    sample: Sample<'a>,
+    sample: SampleSection<'a>,
     /// The version of the fragment that counts newer messages. `None` if there cannot be any.
     newer_version: Option<String>,
     start_url: String,
@@ -58,7 +58,7 @@ struct PreviewPage<'a> {
     commands: [String; 1],
 }
 
-struct Sample<'a> {
+struct SampleSection<'a> {
     heading: &'static str,
     /// The sources of the listed messages, which need no permission to read messages.
     sources: Vec<&'a str>,
@@ -238,14 +238,14 @@ fn sample<'a>(
     spec: &DLQReplaySpec,
     preview: &'a Preview,
     can_read: bool,
-) -> Sample<'a> {
+) -> SampleSection<'a> {
     let is_complete = preview.messages <= MAX_LISTED.min(preview.sample.len()) as i64;
     let entries = preview
         .sample
         .iter()
         .take(if is_complete { MAX_LISTED } else { SAMPLE_SIZE });
     let dead_letters = entries.clone().map(|entry| (entry.partition, entry.offset));
-    Sample {
+    SampleSection {
         heading: if is_complete {
             "Selected messages"
         } else {

@@ -1,7 +1,7 @@
 //! The `check`, `version` and `report` commands.
 
 use super::{Exit, Printer, Session};
-use crate::api::{CheckResult, Cluster, VERSION, Verdict};
+use crate::api::{CheckResult, CheckVerdict, Cluster, VERSION};
 use crate::args::{ConnectionFlags, TypedName};
 use crate::failure::Failure;
 use crate::terminal::{Page, Tone};
@@ -18,15 +18,16 @@ pub async fn version(
     printer: Printer,
     connection: Option<&ConnectionFlags>,
 ) -> Result<Exit, Failure> {
-    let plugin = Verdict::Ok.of("plugin", VERSION);
+    let plugin = CheckVerdict::Ok.of("plugin", VERSION);
     let Some(connection) = connection else {
         return print(printer, &[plugin]);
     };
     let all = async { Cluster::connect(connection).await?.versions().await };
     print(
         printer,
-        &all.await
-            .unwrap_or_else(|failure| vec![plugin, Verdict::Failed.of("cluster", failure.message)]),
+        &all.await.unwrap_or_else(|failure| {
+            vec![plugin, CheckVerdict::Failed.of("cluster", failure.message)]
+        }),
     )
 }
 
@@ -39,10 +40,10 @@ fn print(printer: Printer, results: &[CheckResult]) -> Result<Exit, Failure> {
         .unwrap_or(0);
     for result in results {
         let (tone, verdict) = match result.verdict {
-            Verdict::Ok => (Tone::Plain, "ok"),
-            Verdict::Denied => (Tone::Warning, "no"),
-            Verdict::Unknown => (Tone::Warning, "?"),
-            Verdict::Failed => (Tone::Bad, "FAIL"),
+            CheckVerdict::Ok => (Tone::Plain, "ok"),
+            CheckVerdict::Denied => (Tone::Warning, "no"),
+            CheckVerdict::Unknown => (Tone::Warning, "?"),
+            CheckVerdict::Failed => (Tone::Bad, "FAIL"),
         };
         page.colored(
             tone,
@@ -58,7 +59,7 @@ fn print(printer: Printer, results: &[CheckResult]) -> Result<Exit, Failure> {
     Ok(
         if results
             .iter()
-            .any(|result| result.verdict == Verdict::Failed)
+            .any(|result| result.verdict == CheckVerdict::Failed)
         {
             Exit::Error
         } else {

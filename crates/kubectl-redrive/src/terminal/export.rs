@@ -36,12 +36,12 @@ struct Export<'a> {
     is_csv: bool,
     csv_layout: csv::Layout,
     progress: Progress,
-    counts: Counts,
+    counts: ExportCounts,
 }
 
 /// What the user should know besides the number of messages.
 #[derive(Default)]
-struct Counts {
+struct ExportCounts {
     undecodable: i64,
     without_payload: i64,
     unsearchable: u64,
@@ -78,7 +78,7 @@ pub async fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failur
         is_csv,
         csv_layout: csv::Layout::of(&queue),
         progress,
-        counts: Counts::default(),
+        counts: ExportCounts::default(),
     };
     let result = export.run(selection).await;
     export.progress.clear();
@@ -258,7 +258,7 @@ impl Export<'_> {
     }
 
     fn summary(&self) -> Page {
-        let Counts {
+        let ExportCounts {
             undecodable,
             without_payload,
             unsearchable,

@@ -1,7 +1,7 @@
 //! The `find` command, which prints each match as soon as its queue reports it.
 
 use super::{Exit, LiveView, Page, Session, Stream, Tone};
-use crate::api::{QueueList, QueueView, Scope, Search, SearchPage, sanitize};
+use crate::api::{MessageSearch, QueueList, QueueView, Scope, SearchPage, sanitize};
 use crate::args::FindArgs;
 use crate::failure::Failure;
 use crate::views::{
@@ -18,7 +18,7 @@ const MESSAGE_WIDTH: usize = 24;
 const FAILED_WIDTH: usize = 11;
 
 pub async fn find(session: &Session, args: &FindArgs) -> Result<Exit, Failure> {
-    let search = Search::new(args.text.as_deref(), &args.filters)?;
+    let search = MessageSearch::new(args.text.as_deref(), &args.filters)?;
     let QueueList { queues, forbidden } = session.cluster.queue_list(session.scope).await?;
     if queues.is_empty() && session.scope == Scope::Namespace {
         session.cluster.ensure_namespace_exists().await?;

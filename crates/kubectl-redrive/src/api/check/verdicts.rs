@@ -16,7 +16,7 @@ pub const QUERY_CHECK: &str = "question";
 pub struct CheckResult {
     #[serde(rename = "what")]
     pub name: String,
-    pub verdict: Verdict,
+    pub verdict: CheckVerdict,
     pub message: String,
 }
 
@@ -32,7 +32,7 @@ impl CheckResult {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Verdict {
+pub enum CheckVerdict {
     Ok,
     /// The user lacks a permission. The installation itself is fine.
     Denied,
@@ -40,7 +40,7 @@ pub enum Verdict {
     Failed,
 }
 
-impl Verdict {
+impl CheckVerdict {
     pub fn of(self, name: &str, message: impl Into<String>) -> CheckResult {
         CheckResult {
             name: name.into(),
@@ -55,9 +55,9 @@ impl Verdict {
 pub fn permission(permission: Permission<'_>, denied: &[QueueKind], kinds: usize) -> CheckResult {
     let remedy = format!("requires the role {}", permission.role());
     let (verdict, message) = match denied {
-        [] => (Verdict::Ok, String::new()),
-        [kind] if kinds > 1 => (Verdict::Denied, format!("for a {kind}, this {remedy}")),
-        _ => (Verdict::Denied, remedy),
+        [] => (CheckVerdict::Ok, String::new()),
+        [kind] if kinds > 1 => (CheckVerdict::Denied, format!("for a {kind}, this {remedy}")),
+        _ => (CheckVerdict::Denied, remedy),
     };
     verdict.of(&permission.operation(), message)
 }
@@ -68,7 +68,7 @@ pub fn schemas(queues: &Result<Vec<QueueView>, Failure>) -> Vec<CheckResult> {
         Ok(queues) => queues.iter().filter_map(schemas_result).collect(),
         // Other checks report a missing CRD, queue or permission.
         Err(failure) if failure.is_invisible() => vec![],
-        Err(failure) => vec![Verdict::Unknown.of("schemas", &failure.message)],
+        Err(failure) => vec![CheckVerdict::Unknown.of("schemas", &failure.message)],
     }
 }
 
@@ -86,9 +86,9 @@ pub fn replayable(queues: &[QueueView]) -> Vec<CheckResult> {
             continue;
         }
         let verdict = if condition.status == "False" {
-            Verdict::Failed
+            CheckVerdict::Failed
         } else {
-            Verdict::Unknown
+            CheckVerdict::Unknown
         };
         results.push(verdict.of(
             "replayable",
@@ -100,7 +100,7 @@ pub fn replayable(queues: &[QueueView]) -> Vec<CheckResult> {
         ));
     }
     if passed > 0 {
-        results.push(Verdict::Ok.of(
+        results.push(CheckVerdict::Ok.of(
             "replayable",
             format!("Kafka permits replays for {}", counted(passed, "queue")),
         ));
@@ -111,9 +111,9 @@ pub fn replayable(queues: &[QueueView]) -> Vec<CheckResult> {
 fn schemas_result(queue: &QueueView) -> Option<CheckResult> {
     let condition = queue.condition(conditions::SCHEMAS_READY)?;
     let verdict = match condition.status.as_str() {
-        "True" => Verdict::Ok,
-        "False" => Verdict::Failed,
-        _ => Verdict::Unknown,
+        "True" => CheckVerdict::Ok,
+        "False" => CheckVerdict::Failed,
+        _ => CheckVerdict::Unknown,
     };
     Some(verdict.of(
         "schemas",
@@ -167,7 +167,7 @@ pub fn operator(deployment: &Deployment) -> CheckResult {
             .eq(VERSION.split('.').take(2))
     });
     if !is_same_minor {
-        return Verdict::Unknown.of(
+        return CheckVerdict::Unknown.of(
             "operator",
             format!("{description}; differs from the plugin version"),
         );
@@ -175,9 +175,9 @@ pub fn operator(deployment: &Deployment) -> CheckResult {
     // An unready Deployment may belong to another team. The test query shows whether this namespace
     // is served.
     let verdict = if ready > 0 {
-        Verdict::Ok
+        CheckVerdict::Ok
     } else {
-        Verdict::Unknown
+        CheckVerdict::Unknown
     };
     verdict.of("operator", description)
 }
