@@ -46,5 +46,6 @@ pub use queue_id::QueueId;
 pub use redrive_api::successor::{Successor, successor};
 pub use remainder::narrow_remainder;
 pub use replay::Control;
+pub use report::BugReport;
 pub use returns::{FailedAgain, Returns};
 pub use text::{error_text, sanitize};

@@ -15,11 +15,20 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// The namespaces and names that queues of both kinds had when they were last looked up. Commands
 /// and links for a ShareGroupDLQ name its kind only then.
 #[derive(Clone, Default)]
-pub(super) struct AmbiguousNames(Arc<Mutex<BTreeSet<(String, String)>>>);
+pub(super) struct AmbiguousNames(Arc<Mutex<BTreeSet<NamespacedQueue>>>);
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct NamespacedQueue {
+    namespace: String,
+    name: String,
+}
 
 impl AmbiguousNames {
     fn record(&self, namespace: &str, name: &str, is_ambiguous: bool) {
-        let key = (namespace.into(), name.into());
+        let key = NamespacedQueue {
+            namespace: namespace.into(),
+            name: name.into(),
+        };
         if is_ambiguous {
             self.lock().insert(key);
         } else {
@@ -28,15 +37,17 @@ impl AmbiguousNames {
     }
 
     fn id(&self, namespace: &str, dlq_ref: DlqRef) -> QueueId {
+        let key = NamespacedQueue {
+            namespace: namespace.into(),
+            name: dlq_ref.name.clone(),
+        };
         QueueId {
-            is_ambiguous: self
-                .lock()
-                .contains(&(namespace.into(), dlq_ref.name.clone())),
+            is_ambiguous: self.lock().contains(&key),
             dlq_ref,
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeSet<(String, String)>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<NamespacedQueue>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -62,10 +62,10 @@ pub struct Plan {
     pub queues: Vec<NewQueue>,
     /// What the user should know about the named group before confirming.
     pub warnings: Vec<String>,
-    /// The groups that need a queue and get none, each with the cause and the remedy.
-    pub skipped: Vec<(String, String)>,
-    /// The groups that already have a queue, each with its namespace and name.
-    pub covered: Vec<(String, String)>,
+    /// The groups that need a queue and get none.
+    pub skipped: Vec<SkippedGroup>,
+    /// The groups that already have a queue.
+    pub covered: Vec<CoveredGroup>,
     /// The consumer groups for which no dead-letter topic was found. Most applications have none.
     pub without_topic: Vec<String>,
     /// The commands that give the named group's existing queues the requested replay topic.
@@ -73,6 +73,18 @@ pub struct Plan {
     /// The formats of existing queues that were created for an empty topic, each with the command
     /// that sets it.
     pub late_formats: Vec<(Detected, String)>,
+}
+
+pub struct SkippedGroup {
+    pub group: String,
+    /// Why the group gets no queue, and the remedy.
+    pub cause: String,
+}
+
+pub struct CoveredGroup {
+    pub group: String,
+    /// The namespace and name of the group's queue.
+    pub queue: String,
 }
 
 impl NewQueue {
@@ -114,8 +126,10 @@ impl Planner<'_> {
                 None if names_topic => self.add_consumer_group(group, &mut names, &mut plan),
                 _ => self.add_share_group(group, &mut names, &mut plan),
             };
-            plan.skipped
-                .extend(result.err().map(|cause| (group.id.clone(), cause)));
+            plan.skipped.extend(result.err().map(|cause| SkippedGroup {
+                group: group.id.clone(),
+                cause,
+            }));
         }
         if self.args.retention.is_some()
             && plan

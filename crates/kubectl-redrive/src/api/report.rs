@@ -15,38 +15,57 @@ use zip::{ZipWriter, result::ZipResult, write::SimpleFileOptions};
 const LOG_LINES: i64 = 5000;
 const REDACTED: &str = "(hidden)";
 
-/// A file name with its contents, or with the error that prevented reading them.
-type ReportFile = (String, Result<String, Failure>);
+pub struct BugReport {
+    pub zip: Vec<u8>,
+    /// What could not be included, and why.
+    pub omissions: Vec<String>,
+}
+
+struct ReportFile {
+    name: String,
+    /// The contents, or the error that prevented reading them.
+    text: Result<String, Failure>,
+}
 
 impl Cluster {
-    /// Returns the zip file and a list of what could not be included.
-    pub async fn report(&self, scope: Scope) -> Result<(Vec<u8>, Vec<String>), Failure> {
+    pub async fn report(&self, scope: Scope) -> Result<BugReport, Failure> {
         let replays = self
             .replays(scope)
             .await
             .map(|all| all.into_iter().map(redact).collect());
         let mut files = vec![
-            (
-                "check.json".into(),
-                Ok(format!("{:#}", json!(self.check(None).await?))),
-            ),
-            (
-                "queues.json".into(),
-                self.queues(scope)
+            ReportFile {
+                name: "check.json".into(),
+                text: Ok(format!("{:#}", json!(self.check(None).await?))),
+            },
+            ReportFile {
+                name: "queues.json".into(),
+                text: self
+                    .queues(scope)
                     .await
                     .map(|all| to_json(all.iter().map(QueueView::to_json).collect())),
-            ),
-            ("replays.json".into(), replays.map(to_json)),
-            ("events.json".into(), self.events(scope).await.map(to_json)),
+            },
+            ReportFile {
+                name: "replays.json".into(),
+                text: replays.map(to_json),
+            },
+            ReportFile {
+                name: "events.json".into(),
+                text: self.events(scope).await.map(to_json),
+            },
         ];
         files.extend(self.logs().await);
-        let omission =
-            |(name, text): &ReportFile| Some(format!("{name}: {}", text.as_ref().err()?));
+        let omission = |ReportFile { name, text }: &ReportFile| {
+            Some(format!("{name}: {}", text.as_ref().err()?))
+        };
         let omissions: Vec<_> = files.iter().filter_map(omission).collect();
-        files.push(("missing.txt".into(), Ok(omissions.join("\n"))));
+        files.push(ReportFile {
+            name: "missing.txt".into(),
+            text: Ok(omissions.join("\n")),
+        });
         let zip = zip_files(files)
             .map_err(|error| Failure::new(format!("Could not create the report: {error}")))?;
-        Ok((zip, omissions))
+        Ok(BugReport { zip, omissions })
     }
 
     async fn events(&self, scope: Scope) -> Result<Vec<Event>, Failure> {
@@ -66,7 +85,10 @@ impl Cluster {
             Ok(pods) => {
                 futures::future::join_all(pods.items.into_iter().map(|pod| self.log(pod))).await
             }
-            Err(failure) => vec![("logs".into(), Err(failure))],
+            Err(failure) => vec![ReportFile {
+                name: "logs".into(),
+                text: Err(failure),
+            }],
         }
     }
 
@@ -84,7 +106,10 @@ impl Cluster {
         let cluster = self.in_namespace(&pod.namespace().unwrap_or_default());
         let name = pod.name_any();
         let log = call("read the log", cluster.api::<Pod>().logs(&name, &params)).await;
-        (format!("logs/{}/{name}.log", cluster.namespace), log)
+        ReportFile {
+            name: format!("logs/{}/{name}.log", cluster.namespace),
+            text: log,
+        }
     }
 }
 
@@ -144,7 +169,7 @@ fn to_json<K: Serialize>(objects: Vec<K>) -> String {
 
 fn zip_files(files: Vec<ReportFile>) -> ZipResult<Vec<u8>> {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
-    for (name, text) in files {
+    for ReportFile { name, text } in files {
         if let Ok(text) = text {
             zip.start_file(name, SimpleFileOptions::default())?;
             zip.write_all(text.as_bytes())?;

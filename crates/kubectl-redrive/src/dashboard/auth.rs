@@ -58,9 +58,14 @@ pub struct Auth {
 pub struct Login {
     pub cluster: Cluster,
     pub user: String,
-    /// Cached permission checks: when each was made, and the denial message if it was denied.
-    pub permissions: Mutex<HashMap<String, (Instant, Option<String>)>>,
+    pub permissions: Mutex<HashMap<String, CachedPermission>>,
     pub explanations: Explanations,
+}
+
+pub struct CachedPermission {
+    pub checked_at: Instant,
+    /// The denial message, or `None` if the user has the permission.
+    pub denial: Option<String>,
 }
 
 impl Auth {

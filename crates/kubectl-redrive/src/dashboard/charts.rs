@@ -16,8 +16,14 @@ const MIN_TREND_BAR_HEIGHT: f64 = 3.0;
 #[derive(Template)]
 #[template(path = "bar.html")]
 pub struct Bar {
-    /// The tone, start and width of each segment, in percent.
-    segments: Vec<(Tone, String, String)>,
+    segments: Vec<BarSegment>,
+}
+
+/// A part of a bar. Its start and width are in percent.
+struct BarSegment {
+    tone: Tone,
+    start: String,
+    width: String,
 }
 
 impl Bar {
@@ -32,7 +38,11 @@ impl Bar {
         ];
         Self {
             segments: segments
-                .map(|(tone, from, until)| (tone, percent(from), percent(until - from)))
+                .map(|(tone, from, until)| BarSegment {
+                    tone,
+                    start: percent(from),
+                    width: percent(until - from),
+                })
                 .into(),
         }
     }
@@ -42,7 +52,11 @@ impl Bar {
         let total = counts.iter().map(|(_, count)| count).sum();
         let mut from = 0;
         let segment = |(tone, count)| {
-            let segment = (tone, percent_of(from, total), percent_of(count, total));
+            let segment = BarSegment {
+                tone,
+                start: percent_of(from, total),
+                width: percent_of(count, total),
+            };
             from += count;
             segment
         };

@@ -49,7 +49,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
 }
 
 pub async fn report(context: RequestContext) -> Result<Response, Failure> {
-    let (zip, _) = context.cluster.report(Scope::Namespace).await?;
+    let zip = context.cluster.report(Scope::Namespace).await?.zip;
     Ok((
         [(
             "content-disposition",

@@ -23,6 +23,14 @@ pub struct Choice {
     pub is_dismissal: bool,
 }
 
+/// The content of a [`Choice`], before its words are put in the singular or the plural.
+struct StepCard {
+    id: &'static str,
+    title: &'static str,
+    text: String,
+    control: Control,
+}
+
 enum Control {
     Link(Params),
     /// Previews the replay's remainder with these filters.
@@ -31,7 +39,12 @@ enum Control {
 
 /// Returns `None` for a step that the dashboard offers elsewhere.
 pub fn render(step: &NextStep, replay: &DLQReplay, queue_path: &str) -> Option<Choice> {
-    let (id, title, text, control) = card(step, replay)?;
+    let StepCard {
+        id,
+        title,
+        text,
+        control,
+    } = card(step, replay)?;
     let is_dismissal = matches!(control, Control::Preview("Dismiss" | "Reopen", _));
     let (label, url, is_link) = match control {
         Control::Link(filters) => (
@@ -57,11 +70,7 @@ pub fn render(step: &NextStep, replay: &DLQReplay, queue_path: &str) -> Option<C
     })
 }
 
-/// Returns the ID, the title, the text and the control.
-fn card(
-    step: &NextStep,
-    replay: &DLQReplay,
-) -> Option<(&'static str, &'static str, String, Control)> {
+fn card(step: &NextStep, replay: &DLQReplay) -> Option<StepCard> {
     let messages = counted(step.messages, "message");
     let all = Params::default();
     let (returned, others) = match status::returned_filter(replay) {
@@ -78,95 +87,97 @@ fn card(
         Operation::Preview | Operation::Replay => "Replay",
     };
     Some(match step.type_ {
-        NextStepType::ShowQueue => (
-            "queue",
-            "Go to the queue",
-            format!("{}.", step.description),
-            Control::Link(all),
-        ),
-        NextStepType::SendRest if replay.spec.action == Action::Dismiss => (
-            "rest",
-            if replay.spec.reopen {
+        NextStepType::ShowQueue => StepCard {
+            id: "queue",
+            title: "Go to the queue",
+            text: format!("{}.", step.description),
+            control: Control::Link(all),
+        },
+        NextStepType::SendRest if replay.spec.action == Action::Dismiss => StepCard {
+            id: "rest",
+            title: if replay.spec.reopen {
                 "Reopen the rest"
             } else {
                 "Dismiss the rest"
             },
-            format!("Continue with the remaining {messages}."),
-            Control::Preview(verb, all),
-        ),
-        NextStepType::SendRest => (
-            "rest",
-            "Send the rest",
-            format!(
+            text: format!("Continue with the remaining {messages}."),
+            control: Control::Preview(verb, all),
+        },
+        NextStepType::SendRest => StepCard {
+            id: "rest",
+            title: "Send the rest",
+            text: format!(
                 "Once a working consumer is running, replay the {messages} that <is|are> left, in \
                  source order."
             ),
-            Control::Preview(verb, all),
-        ),
-        NextStepType::SendAllAtOnce => (
-            "all-at-once",
-            "Send the rest at once",
-            format!(
+            control: Control::Preview(verb, all),
+        },
+        NextStepType::SendAllAtOnce => StepCard {
+            id: "all-at-once",
+            title: "Send the rest at once",
+            text: format!(
                 "If the consumer uses assign(), replay the {messages} that <is|are> left in one \
                  step."
             ),
-            Control::Preview(verb, all.with("strategy", "all-at-once")),
-        ),
-        NextStepType::SendOthers => (
-            "others",
-            "Send the others",
-            format!(
+            control: Control::Preview(verb, all.with("strategy", "all-at-once")),
+        },
+        NextStepType::SendOthers => StepCard {
+            id: "others",
+            title: "Send the others",
+            text: format!(
                 "Replay the {messages} that <was|were> not sent. Those that failed again stay \
                  open."
             ),
-            Control::Preview(verb, others),
-        ),
-        NextStepType::InspectReturned | NextStepType::InspectNew => (
-            "inspect",
-            "Inspect what failed again",
-            "Compare the payload with the consumer's log.".into(),
-            Control::Link(returned_filters(replay)),
-        ),
-        NextStepType::EditReturned => (
-            "edit-returned",
-            "Edit what failed again",
-            "Correct <it|them> by a rule, or open one to replace its whole value.".into(),
-            Control::Preview("Edit", returned),
-        ),
-        NextStepType::DismissReturned => (
-            "dismiss-returned",
-            "Dismiss what failed again",
-            "Only if no consumer should ever process <it|them>. The ledger records who and why."
-                .into(),
-            Control::Preview("Dismiss", returned),
-        ),
-        NextStepType::ListSent => (
-            "list-sent",
-            "Check the sent message<|s>",
-            "Look for <it|them> in the consumer's log.".into(),
-            Control::Link(
+            control: Control::Preview(verb, others),
+        },
+        NextStepType::InspectReturned | NextStepType::InspectNew => StepCard {
+            id: "inspect",
+            title: "Inspect what failed again",
+            text: "Compare the payload with the consumer's log.".into(),
+            control: Control::Link(returned_filters(replay)),
+        },
+        NextStepType::EditReturned => StepCard {
+            id: "edit-returned",
+            title: "Edit what failed again",
+            text: "Correct <it|them> by a rule, or open one to replace its whole value.".into(),
+            control: Control::Preview("Edit", returned),
+        },
+        NextStepType::DismissReturned => StepCard {
+            id: "dismiss-returned",
+            title: "Dismiss what failed again",
+            text:
+                "Only if no consumer should ever process <it|them>. The ledger records who and why."
+                    .into(),
+            control: Control::Preview("Dismiss", returned),
+        },
+        NextStepType::ListSent => StepCard {
+            id: "list-sent",
+            title: "Check the sent message<|s>",
+            text: "Look for <it|them> in the consumer's log.".into(),
+            control: Control::Link(
                 all.with("message", status::unsettled_addresses(replay))
                     .with("include-replayed", "on"),
             ),
-        ),
-        NextStepType::ListUnconfirmed => (
-            "list-unconfirmed",
-            "Check the unconfirmed message<|s>",
-            "Look for <it|them> in the consumer's log.".into(),
-            Control::Link(unconfirmed.with("remainder-of", replay.name_any())),
-        ),
-        NextStepType::SendUnconfirmed => (
-            "send-unconfirmed",
-            "Send the unconfirmed message<|s> again",
-            "A consumer that did receive <it|them> will process <it|them> a second time.".into(),
-            Control::Preview("Replay", unconfirmed),
-        ),
-        NextStepType::DismissUnconfirmed => (
-            "dismiss-unconfirmed",
-            "Dismiss the unconfirmed message<|s>",
-            "Close <it|them> if the consumer's log shows that it processed <it|them>.".into(),
-            Control::Preview("Dismiss", unconfirmed),
-        ),
+        },
+        NextStepType::ListUnconfirmed => StepCard {
+            id: "list-unconfirmed",
+            title: "Check the unconfirmed message<|s>",
+            text: "Look for <it|them> in the consumer's log.".into(),
+            control: Control::Link(unconfirmed.with("remainder-of", replay.name_any())),
+        },
+        NextStepType::SendUnconfirmed => StepCard {
+            id: "send-unconfirmed",
+            title: "Send the unconfirmed message<|s> again",
+            text: "A consumer that did receive <it|them> will process <it|them> a second time."
+                .into(),
+            control: Control::Preview("Replay", unconfirmed),
+        },
+        NextStepType::DismissUnconfirmed => StepCard {
+            id: "dismiss-unconfirmed",
+            title: "Dismiss the unconfirmed message<|s>",
+            text: "Close <it|them> if the consumer's log shows that it processed <it|them>.".into(),
+            control: Control::Preview("Dismiss", unconfirmed),
+        },
         // The page has buttons to resume and to approve, and the list of new messages has the
         // others.
         NextStepType::Resume

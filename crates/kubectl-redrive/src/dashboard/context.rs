@@ -1,7 +1,7 @@
 //! The context of an authenticated request: what its URL refers to, and what the user can see and
 //! do.
 
-use super::auth::{Auth, Login};
+use super::auth::{Auth, CachedPermission, Login};
 use super::params::Params;
 use super::view;
 use crate::api::{Cluster, Permission, QueueId, QueueList, QueueView, Scope, call};
@@ -141,17 +141,19 @@ impl RequestContext {
     ) -> Result<Option<String>, Failure> {
         let key = format!("{}/{queue:?}/{permission:?}", self.cluster.namespace);
         let mut permissions = self.login.permissions.lock().await;
-        permissions.retain(|_, (cached_at, _)| cached_at.elapsed() < PERMISSION_CACHE_TTL);
-        if let Some((_, cached)) = permissions.get(&key) {
-            return Ok(cached.clone());
+        permissions.retain(|_, cached| cached.checked_at.elapsed() < PERMISSION_CACHE_TTL);
+        if let Some(cached) = permissions.get(&key) {
+            return Ok(cached.denial.clone());
         }
         drop(permissions);
         let denial = self.cluster.missing_permission(permission, queue).await?;
-        self.login
-            .permissions
-            .lock()
-            .await
-            .insert(key, (Instant::now(), denial.clone()));
+        self.login.permissions.lock().await.insert(
+            key,
+            CachedPermission {
+                checked_at: Instant::now(),
+                denial: denial.clone(),
+            },
+        );
         Ok(denial)
     }
 

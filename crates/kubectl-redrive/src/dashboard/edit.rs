@@ -4,13 +4,13 @@ use super::charts::Bar;
 use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
-use super::view::{self, Tone};
+use super::view;
 use super::{flags, replace};
 use crate::api::{Permission, status};
 use crate::args::EditFlags;
 use crate::failure::Failure;
 use crate::views::{
-    edit::{EditSamples, outcomes},
+    edit::{EditOutcome, EditSamples, outcomes},
     messages::MessageLabel,
     text::number,
 };
@@ -23,9 +23,7 @@ pub struct EditPanel {
     /// The URL that previews again.
     url: String,
     is_open: bool,
-    /// The name, label, placeholder and values of each list of fields. The last value is empty, for
-    /// one more.
-    fields: [(&'static str, &'static str, &'static str, Vec<String>); 3],
+    fields: [RepeatedField; 3],
     skip_unchanged: bool,
     /// If the edit replaces a whole value, the URL of the page that changes it.
     replace_url: Option<String>,
@@ -35,9 +33,17 @@ pub struct EditPanel {
     preview_denial: Option<String>,
 }
 
+/// A form field that is shown once for each of its values.
+struct RepeatedField {
+    name: &'static str,
+    label: &'static str,
+    placeholder: &'static str,
+    /// The last value is empty, so that the user can add one more.
+    values: Vec<String>,
+}
+
 struct EditOutcomeCounts {
-    /// The tone, label, count and consequence of each outcome.
-    outcomes: Vec<(Tone, &'static str, String, &'static str)>,
+    outcomes: Vec<EditOutcome>,
     bar: Bar,
 }
 
@@ -85,30 +91,35 @@ impl EditPanel {
     }
 }
 
-fn fields(edit: Edit) -> [(&'static str, &'static str, &'static str, Vec<String>); 3] {
+fn fields(edit: Edit) -> [RepeatedField; 3] {
     let set = edit
         .set_headers
         .iter()
         .map(|header| format!("{}={}", header.name, header.value))
         .collect();
     let mut fields = [
-        (
-            "edit",
-            "Edit rule",
-            "A rule in jq syntax, such as .field |= ascii_upcase",
-            edit.rules,
-        ),
-        ("set-header", "Set header", "name=value", set),
-        (
-            "remove-header",
-            "Remove header",
-            "name",
-            edit.remove_headers,
-        ),
+        RepeatedField {
+            name: "edit",
+            label: "Edit rule",
+            placeholder: "A rule in jq syntax, such as .field |= ascii_upcase",
+            values: edit.rules,
+        },
+        RepeatedField {
+            name: "set-header",
+            label: "Set header",
+            placeholder: "name=value",
+            values: set,
+        },
+        RepeatedField {
+            name: "remove-header",
+            label: "Remove header",
+            placeholder: "name",
+            values: edit.remove_headers,
+        },
     ];
-    fields
-        .iter_mut()
-        .for_each(|(.., values)| values.push(String::new()));
+    for field in &mut fields {
+        field.values.push(String::new());
+    }
     fields
 }
 
@@ -119,13 +130,10 @@ impl EditOutcomeCounts {
             bar: Bar::stacked(
                 outcomes
                     .iter()
-                    .map(|(tone, _, count, _)| (*tone, *count))
+                    .map(|outcome| (outcome.tone, outcome.count))
                     .collect(),
             ),
-            outcomes: outcomes
-                .into_iter()
-                .map(|(tone, label, count, note)| (tone, label, number(count), note))
-                .collect(),
+            outcomes,
         }
     }
 }

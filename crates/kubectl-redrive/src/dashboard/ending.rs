@@ -6,7 +6,8 @@ use super::choices::{self, Choice};
 use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
-use super::{queue, view};
+use super::queue;
+use super::view::{self, LabeledUrl, LiveFragment};
 use crate::api::{
     Permission, QueueId, QueueView, Returns, Scope, Successor, is_countable, status, successor,
 };
@@ -24,9 +25,8 @@ use redrive_api::{Action, Advice, DLQReplay, Leftovers, NextStepType};
 pub struct Ending {
     /// Whether later replays have taken everything that this one left.
     pub is_taken_over: bool,
-    /// The URL and version of the fragment. `None` if there are no live counts for this replay or
-    /// user.
-    pub live: Option<(String, String)>,
+    /// The fragment with the live counts. `None` if there are none for this replay or user.
+    pub live: Option<LiveFragment>,
     pub next: NextSteps,
     pub others: OtherOpen,
 }
@@ -35,8 +35,7 @@ pub struct Ending {
 #[template(path = "next_steps.html")]
 pub struct NextSteps {
     later: Option<LaterReplay>,
-    /// How the errors compare with the earlier ones, and the first of them.
-    error: Option<(&'static str, String)>,
+    error: Option<RepeatedError>,
     evidence: Vec<String>,
     notes: Vec<String>,
     choices: Vec<Choice>,
@@ -45,6 +44,13 @@ pub struct NextSteps {
     preview_denial: Option<String>,
     dismiss_denial: Option<String>,
     commands: Vec<String>,
+}
+
+/// The error of the first message that failed again.
+struct RepeatedError {
+    /// How the errors compare with the earlier ones.
+    change: &'static str,
+    text: String,
 }
 
 struct LaterReplay {
@@ -62,8 +68,8 @@ pub struct OtherOpen {
     is_in_fragment: bool,
     headline: String,
     note: String,
-    /// The label and URL of each part of the count that needs a decision.
-    parts: Vec<(String, String)>,
+    /// The parts of the count that need a decision.
+    parts: Vec<LabeledUrl>,
     link_label: String,
     link: String,
 }
@@ -100,10 +106,10 @@ pub async fn from_objects(
             let has_successes = status::progress(replay).settled > 0;
             let is_settling = status::progress(replay).unsettled.unwrap_or(0) > 0;
             let query = format!("successes={has_successes}&settling={is_settling}");
-            Some((
-                format!("{}/ending?{query}", view::replay_path(replay)),
+            Some(LiveFragment {
+                url: format!("{}/ending?{query}", view::replay_path(replay)),
                 version,
-            ))
+            })
         }
         _ => None,
     };
@@ -219,12 +225,13 @@ async fn next_steps(
             },
             brief: summary::brief(later.replay),
         }),
-        error: evidence.error_change.zip(
-            returns
-                .messages
-                .first()
-                .map(|failed| application::exception_line(&failed.message)),
-        ),
+        error: evidence
+            .error_change
+            .zip(returns.messages.first())
+            .map(|(change, failed)| RepeatedError {
+                change,
+                text: application::exception_line(&failed.message),
+            }),
         evidence: evidence.sentences,
         notes: advice.notes.iter().map(|note| sentence(note)).collect(),
         commands: advice
@@ -279,19 +286,19 @@ impl OtherOpen {
         panel.note = open::caveat(open).unwrap_or_else(|| note.into());
         if open.unconfirmed > left.unconfirmed {
             let link = Params::default().with("unconfirmed", "on").url(&panel.link);
-            panel.parts.push((
-                format!(
+            panel.parts.push(LabeledUrl {
+                label: format!(
                     "{} unconfirmed",
                     text::number(open.unconfirmed - left.unconfirmed)
                 ),
-                link,
-            ));
+                url: link,
+            });
         }
         if open.lost > 0 {
-            panel.parts.push((
-                format!("{} lost in all", text::number(open.lost)),
-                panel.link.clone(),
-            ));
+            panel.parts.push(LabeledUrl {
+                label: format!("{} lost in all", text::number(open.lost)),
+                url: panel.link.clone(),
+            });
         }
         if open.messages > 0 {
             panel.link_label = format!(

@@ -5,24 +5,25 @@
 //! line breaks in hidden fields. The page then redirects to the plain URL.
 
 use super::flags::{self, Flag};
+use super::messages;
 use super::params::Params;
 use super::syntax::Code;
-use super::{messages, view};
+use super::view::{self, LabeledUrl};
 use crate::args::Filters;
 use crate::failure::sentence;
 use askama::Template;
 use jiff::Timestamp;
 use redrive_payload::Filter;
 
-/// The name, label and placeholder of each field under "More filters".
-const FIELDS: [(&str, &str, &str); 7] = [
-    ("since", "Failed since", "2h, or 2026-11-30 08:00"),
-    ("until", "Failed before", "1h, or 2026-11-30 09:00"),
-    ("message", "Message", "orders-1@81 or 0@3"),
-    ("key", "Exact key", ""),
-    ("header", "Header", "name=value"),
-    ("source-partition", "Source partition", ""),
-    ("state", "Closed as", "dismissed or replayed"),
+/// The text fields under "More filters".
+const FIELDS: [FilterField; 7] = [
+    FilterField::new("since", "Failed since", "2h, or 2026-11-30 08:00"),
+    FilterField::new("until", "Failed before", "1h, or 2026-11-30 09:00"),
+    FilterField::new("message", "Message", "orders-1@81 or 0@3"),
+    FilterField::new("key", "Exact key", ""),
+    FilterField::new("header", "Header", "name=value"),
+    FilterField::new("source-partition", "Source partition", ""),
+    FilterField::new("state", "Closed as", "dismissed or replayed"),
 ];
 /// The name and label of each checkbox under "More filters".
 const SWITCHES: [(&str, &str); 3] = [
@@ -50,13 +51,36 @@ pub struct FilterBar {
     chips: Vec<Chip>,
     /// The input, if it was rejected.
     input: String,
-    /// The name, label, placeholder and value of each field.
-    fields: [(&'static str, &'static str, &'static str, String); 7],
-    switches: [(&'static str, &'static str, bool); 3],
+    fields: [FilterField; 7],
+    switches: [FilterSwitch; 3],
     /// Why the input was rejected.
     pub rejection: Option<Rejection>,
     /// Why the filters in the URL are invalid. Nothing is listed then.
     pub error: Option<String>,
+}
+
+struct FilterField {
+    name: &'static str,
+    label: &'static str,
+    placeholder: &'static str,
+    value: String,
+}
+
+impl FilterField {
+    const fn new(name: &'static str, label: &'static str, placeholder: &'static str) -> Self {
+        Self {
+            name,
+            label,
+            placeholder,
+            value: String::new(),
+        }
+    }
+}
+
+struct FilterSwitch {
+    name: &'static str,
+    label: &'static str,
+    is_on: bool,
 }
 
 struct Chip {
@@ -70,8 +94,8 @@ struct Chip {
 
 pub struct Rejection {
     pub message: String,
-    /// The label and URL of each way to use the input anyway.
-    pub remedies: Vec<(&'static str, String)>,
+    /// The ways to use the input anyway.
+    pub remedies: Vec<LabeledUrl>,
 }
 
 /// Returns the parameters to redirect to, if the form was submitted. Input that is rejected stays
@@ -116,11 +140,11 @@ fn is_expression(input: &str) -> bool {
 impl FilterBar {
     /// Relabels the time filters for dead letters that have their original's timestamp.
     pub fn with_original_timestamps(mut self) -> Self {
-        for (name, label, ..) in &mut self.fields {
-            *label = match *name {
+        for field in &mut self.fields {
+            field.label = match field.name {
                 "since" => "Produced since",
                 "until" => "Produced before",
-                _ => *label,
+                _ => field.label,
             };
         }
         self.chips
@@ -141,14 +165,20 @@ impl FilterBar {
             [value] if !value.contains(char::is_control) => value.clone(),
             _ => String::new(),
         };
-        let fields = FIELDS.map(|(name, label, example)| (name, label, example, editable(name)));
+        let fields = FIELDS.map(|field| FilterField {
+            value: editable(field.name),
+            ..field
+        });
         let known = flags::known::<Filters>(params);
-        let switches =
-            SWITCHES.map(|(name, label)| (name, label, known.iter().any(|flag| flag.name == name)));
+        let switches = SWITCHES.map(|(name, label)| FilterSwitch {
+            name,
+            label,
+            is_on: known.iter().any(|flag| flag.name == name),
+        });
         let filled = fields
             .iter()
-            .filter(|(.., value)| !value.is_empty())
-            .map(|(name, ..)| *name);
+            .filter(|field| !field.value.is_empty())
+            .map(|field| field.name);
         let in_form: Vec<_> = filled.chain(SWITCHES.map(|(name, _)| name)).collect();
         Self {
             path: path.into(),
@@ -176,13 +206,14 @@ fn rejection(input: &str, params: &Params, path: &str) -> Option<Rejection> {
         let corrected = Filter::parse(input)
             .err()
             .and_then(|error| error.suggestion().map(String::from));
-        remedies.extend(
-            corrected.map(|expression| ("Use that", params.and("where", &expression).url(path))),
-        );
-        remedies.push((
-            "Search for it as text",
-            params.and("contains", input).url(path),
-        ));
+        remedies.extend(corrected.map(|expression| LabeledUrl {
+            label: "Use that".into(),
+            url: params.and("where", &expression).url(path),
+        }));
+        remedies.push(LabeledUrl {
+            label: "Search for it as text".into(),
+            url: params.and("contains", input).url(path),
+        });
     }
     Some(Rejection { message, remedies })
 }
@@ -192,7 +223,7 @@ fn chips(flags: Vec<Flag<'_>>, params: &Params) -> Vec<Chip> {
     for Flag {
         name,
         value,
-        parameter,
+        parameter: (parameter_name, parameter_value),
     } in flags
     {
         let is_time = matches!(name.as_str(), "since" | "until");
@@ -205,7 +236,7 @@ fn chips(flags: Vec<Flag<'_>>, params: &Params) -> Vec<Chip> {
         if is_shared && let Some(chip) = chips.iter_mut().find(|chip| chip.group == group) {
             chip.value.push("", if is_time { ", " } else { " or " });
             chip.value.push("", &text);
-            chip.others = chip.others.without_value(&parameter.0, &parameter.1);
+            chip.others = chip.others.without_value(parameter_name, parameter_value);
             continue;
         }
         chips.push(Chip {
@@ -216,7 +247,7 @@ fn chips(flags: Vec<Flag<'_>>, params: &Params) -> Vec<Chip> {
             } else {
                 Code::plain(&text)
             },
-            others: params.without_value(&parameter.0, &parameter.1),
+            others: params.without_value(parameter_name, parameter_value),
         });
     }
     chips

@@ -36,13 +36,18 @@ struct FindPage<'a> {
 #[template(path = "found.html")]
 struct Results {
     rows: Vec<Row>,
-    /// The queue, and what could not be searched there.
-    gaps: Vec<(String, String)>,
+    gaps: Vec<SearchGap>,
     searched: usize,
     progress: String,
     /// The URL of the next fragment.
     next: Option<String>,
     conclusion: &'static str,
+}
+
+/// What could not be searched in a queue.
+struct SearchGap {
+    queue: String,
+    text: String,
 }
 
 struct Row {
@@ -91,19 +96,19 @@ pub async fn fragment(context: RequestContext) -> Fragment {
 
     let mut gaps = Vec::new();
     for page in &pages {
-        gaps.extend(
-            find::gaps(page)
-                .into_iter()
-                .map(|gap| (queue_label(page), gap)),
-        );
+        gaps.extend(find::gaps(page).into_iter().map(|text| SearchGap {
+            queue: queue_label(page),
+            text,
+        }));
     }
     if from == 0
         && let Some(kind) = visible.forbidden
     {
-        gaps.push((
-            format!("{kind}s"),
-            "You are not allowed to list all of them, so some may not have been searched.".into(),
-        ));
+        gaps.push(SearchGap {
+            queue: format!("{kind}s"),
+            text: "You are not allowed to list all of them, so some may not have been searched."
+                .into(),
+        });
     }
 
     let has_matches = params.has("found") || !rows.is_empty();

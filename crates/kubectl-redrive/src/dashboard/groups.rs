@@ -6,7 +6,8 @@ use super::page::{Fragment, render};
 use super::params::Params;
 use super::queue::OpenHeadline;
 use super::timeline::{Series, Timeline, Window};
-use super::{export, flags, view};
+use super::view::{self, LinkedNote};
+use super::{export, flags};
 use crate::api::{Permission, QueueView, Scope, status};
 use crate::failure::{Failure, unless_forbidden};
 use crate::views::{
@@ -33,11 +34,11 @@ struct Groups<'a> {
     causes: Vec<CauseLink<'a>>,
     notes: Vec<String>,
     /// A warning about unconfirmed messages, and the URL that lists them.
-    unconfirmed: Option<(String, String)>,
+    unconfirmed: Option<LinkedNote>,
     lists_unconfirmed: bool,
     lists_dismissed: bool,
     /// A warning about lost messages, and the URL that previews their dismissal.
-    lost: Option<(String, String)>,
+    lost: Option<LinkedNote>,
     /// The count in the filter bar.
     matching: String,
     filter_notes: Vec<String>,
@@ -129,16 +130,17 @@ pub async fn fragment(context: RequestContext) -> Fragment {
             cause_links(&table, &params, &path)
         },
         notes: notes(&table, &counts, open.is_none()),
-        unconfirmed: unconfirmed_warning(&selection, answer, open.as_ref()).map(|warning| {
-            (
-                warning,
-                Params::default().with("unconfirmed", "on").url(&path),
-            )
+        unconfirmed: unconfirmed_warning(&selection, answer, open.as_ref()).map(|text| {
+            LinkedNote {
+                text,
+                url: Params::default().with("unconfirmed", "on").url(&path),
+            }
         }),
         lists_unconfirmed: selection.unconfirmed && answer.messages > 0,
-        lost: summary
-            .lost_warning()
-            .map(|warning| (warning, format!("{path}/lost"))),
+        lost: summary.lost_warning().map(|text| LinkedNote {
+            text,
+            url: format!("{path}/lost"),
+        }),
         matching: matching(&selection, &counts, open.as_ref()),
         filter_notes: view::filter_notes(answer.filters.as_ref()),
         lists_dismissed: selection.closed_state() == Some(redrive_api::ClosedState::Dismissed),

@@ -4,6 +4,7 @@ use super::assets::url;
 use super::auth::{Auth, Login};
 use super::operator;
 use super::params::Params;
+use super::view::NavLink;
 use crate::args::{QUEUE_KINDS, short_name};
 use crate::failure::{Failure, FailureKind};
 use crate::views::text;
@@ -91,8 +92,7 @@ fn status_and_title(kind: FailureKind) -> (StatusCode, &'static str) {
 /// The data for the header and navigation around every page.
 pub struct Layout {
     cluster: String,
-    /// The name and URL of each section, and whether the page belongs to it.
-    sections: [(&'static str, String, bool); 3],
+    sections: [NavLink; 3],
     /// The URL that reports whether an operator responds.
     operator: String,
     uri: Uri,
@@ -123,7 +123,11 @@ impl Layout {
                 .clone()
                 .or(options.context_name.clone())
                 .unwrap_or_default(),
-            sections: sections.map(|(name, path)| (name, params.url(path), path == current)),
+            sections: sections.map(|(label, path)| NavLink {
+                label,
+                url: params.url(path),
+                is_current: path == current,
+            }),
             operator: operator::url(path, &params),
             uri: request.uri().clone(),
             handles_sign_in: auth.handles_sign_in(request.headers()),
@@ -174,7 +178,7 @@ pub fn apply_layout(layout: Layout, mut response: Response) -> Response {
 }
 
 fn error_page(failure: &Failure, layout: &Layout) -> Result<Page, Failure> {
-    let title = status_and_title(failure.kind).1;
+    let (_, title) = status_and_title(failure.kind);
     let is_login = failure.kind == FailureKind::Unauthenticated;
     let events = if failure.kind == FailureKind::Unavailable {
         "/events"

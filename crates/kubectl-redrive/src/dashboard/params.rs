@@ -21,8 +21,8 @@ impl Params {
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0
             .iter()
-            .find(|pair| pair.0 == name)
-            .map(|pair| pair.1.as_str())
+            .find(|(key, _)| key == name)
+            .map(|(_, value)| value.as_str())
     }
 
     pub fn text(&self, name: &str) -> &str {
@@ -37,7 +37,7 @@ impl Params {
         self.only(&[name])
             .0
             .into_iter()
-            .map(|pair| pair.1)
+            .map(|(_, value)| value)
             .collect()
     }
 
@@ -45,7 +45,7 @@ impl Params {
         Self(
             self.0
                 .iter()
-                .filter(|pair| names.contains(&pair.0.as_str()))
+                .filter(|(name, _)| names.contains(&name.as_str()))
                 .cloned()
                 .collect(),
         )
@@ -55,7 +55,7 @@ impl Params {
         Self(
             self.0
                 .iter()
-                .filter(|pair| !names.contains(&pair.0.as_str()))
+                .filter(|(name, _)| !names.contains(&name.as_str()))
                 .cloned()
                 .collect(),
         )
@@ -91,7 +91,7 @@ impl Params {
         filters.iter().all(|(name, value)| {
             self.0
                 .iter()
-                .any(|pair| pair.0 == *name && pair.1 == value.as_ref())
+                .any(|(key, text)| key == name && text == value.as_ref())
         })
     }
 
@@ -99,7 +99,7 @@ impl Params {
         Self(
             self.0
                 .iter()
-                .filter(|pair| pair.0 != name || pair.1 != value)
+                .filter(|(key, text)| key != name || text != value)
                 .cloned()
                 .collect(),
         )

@@ -4,7 +4,8 @@ use super::context::RequestContext;
 use super::edit::EditPanel;
 use super::page::{Fragment, Page, render};
 use super::problems::{self, ProblemPanel};
-use super::{actions, events, messages, view};
+use super::view::{self, LinkedNote};
+use super::{actions, events, messages};
 use crate::api::{Permission, QueueView, status};
 use crate::args::OffsetRange;
 use crate::failure::{Failure, unless_forbidden};
@@ -37,7 +38,7 @@ struct PreviewPage<'a> {
     disabled_reason: Option<String>,
     preview_denial: Option<String>,
     properties: Vec<(&'static str, String)>,
-    settings: [(&'static str, &'static str, String); 8],
+    settings: [SettingField; 8],
     partitioning: Partitioning,
     /// Whether the replay bypasses the queue's replay topic. `None` if the queue has none.
     to_source: Option<bool>,
@@ -49,13 +50,19 @@ struct PreviewPage<'a> {
     resends_unconfirmed: bool,
     needs_approval: bool,
     /// How many open messages are not selected, and the URL of the queue.
-    others: Option<(String, String)>,
+    others: Option<LinkedNote>,
     sample: SampleSection<'a>,
     /// The version of the fragment that counts newer messages. `None` if there cannot be any.
     newer_version: Option<String>,
     start_url: String,
     preview_again_url: String,
     commands: [String; 1],
+}
+
+struct SettingField {
+    name: &'static str,
+    label: &'static str,
+    value: String,
 }
 
 struct SampleSection<'a> {
@@ -147,7 +154,10 @@ pub async fn page(
                 .as_ref()
                 .is_some_and(|selection| selection.unconfirmed),
         needs_approval: cluster.needs_approval(spec, intent).await?,
-        others: others(preview).map(|sentence| (sentence, context.queue_path_of(replay))),
+        others: others(preview).map(|text| LinkedNote {
+            text,
+            url: context.queue_path_of(replay),
+        }),
         sample: sample(&context.queue_path_of(replay), spec, preview, can_read),
         newer_version: if can_read {
             newer_version(queue.as_ref(), preview)
@@ -405,50 +415,58 @@ fn partitioning(spec: &DLQReplaySpec) -> String {
     }
 }
 
-/// Returns the name, label and value of each field under "Replay settings".
-fn settings(spec: &DLQReplaySpec) -> [(&'static str, &'static str, String); 8] {
+/// Returns the fields under "Replay settings".
+fn settings(spec: &DLQReplaySpec) -> [SettingField; 8] {
     let target = spec.target.clone().unwrap_or_default();
     let limit = spec
         .selection
         .as_ref()
         .and_then(|selection| selection.limit);
     [
-        ("tolerate", "Tolerate", spec.canary.max_returned.to_string()),
-        ("to", "Target topic", target.topic.unwrap_or_default()),
-        (
-            "group",
-            if spec.dlq_ref.kind.is_default() {
+        SettingField {
+            name: "tolerate",
+            label: "Tolerate",
+            value: spec.canary.max_returned.to_string(),
+        },
+        SettingField {
+            name: "to",
+            label: "Target topic",
+            value: target.topic.unwrap_or_default(),
+        },
+        SettingField {
+            name: "group",
+            label: if spec.dlq_ref.kind.is_default() {
                 "Target share group"
             } else {
                 "Target group"
             },
-            target.group_id.unwrap_or_default(),
-        ),
-        (
-            "limit",
-            "Message limit",
-            limit.map(|limit| limit.to_string()).unwrap_or_default(),
-        ),
-        (
-            "pace",
-            "Messages per second",
-            spec.messages_per_second.to_string(),
-        ),
-        (
-            "first-step",
-            "First step",
-            spec.canary.initial_step_size.to_string(),
-        ),
-        (
-            "max-step",
-            "Largest step",
-            spec.canary.max_step_size.to_string(),
-        ),
-        (
-            "step-timeout",
-            "Step timeout",
-            format!("{}s", spec.canary.step_timeout_seconds),
-        ),
+            value: target.group_id.unwrap_or_default(),
+        },
+        SettingField {
+            name: "limit",
+            label: "Message limit",
+            value: limit.map(|limit| limit.to_string()).unwrap_or_default(),
+        },
+        SettingField {
+            name: "pace",
+            label: "Messages per second",
+            value: spec.messages_per_second.to_string(),
+        },
+        SettingField {
+            name: "first-step",
+            label: "First step",
+            value: spec.canary.initial_step_size.to_string(),
+        },
+        SettingField {
+            name: "max-step",
+            label: "Largest step",
+            value: spec.canary.max_step_size.to_string(),
+        },
+        SettingField {
+            name: "step-timeout",
+            label: "Step timeout",
+            value: format!("{}s", spec.canary.step_timeout_seconds),
+        },
     ]
 }
 

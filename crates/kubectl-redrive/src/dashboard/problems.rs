@@ -13,11 +13,16 @@ pub const KEY_HASHES: [KeyHash; 3] = [KeyHash::Murmur2, KeyHash::Crc32, KeyHash:
 pub struct ProblemPanel {
     pub title: String,
     pub message: String,
-    /// The purpose and the text of each command.
-    pub commands: Vec<(String, String)>,
+    pub commands: Vec<RemedyCommand>,
     pub blocks: bool,
     pub acknowledgments: Vec<Acknowledgment>,
     pub fixes: Vec<Fix>,
+}
+
+pub struct RemedyCommand {
+    /// Completes the sentence "To ...".
+    pub purpose: String,
+    pub text: String,
 }
 
 /// A button that previews again with a remedy's settings.
@@ -25,8 +30,13 @@ pub struct Fix {
     pub label: String,
     /// The name and value of each hidden field.
     pub fields: Vec<(&'static str, String)>,
-    /// The name and label of each field for the user to fill in.
-    pub inputs: Vec<(&'static str, &'static str)>,
+    pub inputs: Vec<FixInput>,
+}
+
+/// A field for the user to fill in.
+pub struct FixInput {
+    pub name: &'static str,
+    pub label: &'static str,
 }
 
 /// A checkbox that the user must check before starting.
@@ -75,9 +85,10 @@ impl ProblemPanel {
         let can_skip = settings.any(|setting| setting.field == SpecField::OnUnsendable);
         for remedy in &view.remedies {
             if let Some(command) = &remedy.command {
-                panel
-                    .commands
-                    .push((remedy.description.clone(), command.clone()));
+                panel.commands.push(RemedyCommand {
+                    purpose: remedy.description.clone(),
+                    text: command.clone(),
+                });
                 continue;
             }
             match remedy.settings.as_slice() {
@@ -152,8 +163,10 @@ impl Fix {
             if setting.field.is_switch() {
                 fix.fields.push((name, "on".into()));
             } else if setting.needs_value() {
-                fix.inputs
-                    .push((name, super::flags::field_label(name).unwrap_or(name)));
+                fix.inputs.push(FixInput {
+                    name,
+                    label: super::flags::field_label(name).unwrap_or(name),
+                });
             } else {
                 fix.fields
                     .extend(setting.flag_values().into_iter().map(|value| (name, value)));

@@ -4,7 +4,8 @@ use super::context::RequestContext;
 use super::filter_bar::{self, FilterBar};
 use super::page::Page;
 use super::params::Params;
-use super::{events, flags, view};
+use super::view::{self, LabeledUrl};
+use super::{events, flags};
 use crate::api::{Permission, QueueView, Scope, status};
 use crate::args::Filters;
 use crate::failure::{Failure, unless_forbidden};
@@ -69,8 +70,8 @@ pub struct OpenHeadline {
     name: String,
     count: String,
     is_empty: bool,
-    /// The label and URL of each part of the count that needs a decision.
-    parts: Vec<(String, String)>,
+    /// The parts of the count that need a decision.
+    parts: Vec<LabeledUrl>,
     caveat: Option<String>,
 }
 
@@ -170,7 +171,10 @@ impl OpenHeadline {
                 }
                 _ => format!("{path}#{part}"),
             };
-            parts.push((label.clone(), link));
+            parts.push(LabeledUrl {
+                label: label.clone(),
+                url: link,
+            });
         }
         Self {
             is_in_fragment,

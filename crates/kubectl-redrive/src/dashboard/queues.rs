@@ -4,7 +4,7 @@ use super::charts::{Bar, Trend};
 use super::context::RequestContext;
 use super::page::Page;
 use super::params::Params;
-use super::view::{self, Pager, Tone};
+use super::view::{self, LiveFragment, Pager, Tone};
 use super::{events, queue};
 use crate::api::{Cluster, QueueView, status};
 use crate::failure::Failure;
@@ -27,7 +27,7 @@ struct QueuesPage<'a> {
     /// `None` means all namespaces.
     namespaces: Option<String>,
     params: Params,
-    sections: Vec<(Tone, &'static str, Vec<LinkedRow<'a>>)>,
+    sections: Vec<HealthSection<'a>>,
     /// The queues on this page that have nothing to report.
     quiet: Vec<LinkedRow<'a>>,
     /// Whether any queue has automatic replay, which then gets a column.
@@ -38,6 +38,13 @@ struct QueuesPage<'a> {
     create_command: String,
 }
 
+/// The queues that share a heading.
+struct HealthSection<'a> {
+    tone: Tone,
+    heading: &'static str,
+    rows: Vec<LinkedRow<'a>>,
+}
+
 struct LinkedRow<'a> {
     view: &'a QueueRow<'a>,
     link: String,
@@ -46,9 +53,8 @@ struct LinkedRow<'a> {
     detail: String,
     bar: Option<Bar>,
     trend: Option<Trend>,
-    /// The URL and version of the top finding's fragment. Set if there are open messages and no
-    /// other news.
-    finding: Option<(String, String)>,
+    /// The top finding's fragment. Set if there are open messages and no other news.
+    finding: Option<LiveFragment>,
 }
 
 struct UncoveredSection<'a> {
@@ -82,11 +88,11 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
     let mut sections = Vec::new();
     for section in shown.chunk_by(|a, b| a.health.heading() == b.health.heading()) {
         let (tone, heading) = section[0].health.heading();
-        sections.push((
+        sections.push(HealthSection {
             tone,
             heading,
-            section.iter().map(|row| LinkedRow::new(row, now)).collect(),
-        ));
+            rows: section.iter().map(|row| LinkedRow::new(row, now)).collect(),
+        });
     }
     let page = QueuesPage {
         title,
@@ -125,8 +131,10 @@ impl<'a> LinkedRow<'a> {
             .filter(|backlog| backlog.not_replayed.is_some());
         Self {
             view: row,
-            finding: shows_finding
-                .then(|| (format!("{path}/top-finding"), queue::version(queue, &[]))),
+            finding: shows_finding.then(|| LiveFragment {
+                url: format!("{path}/top-finding"),
+                version: queue::version(queue, &[]),
+            }),
             link: running.map_or(path, view::replay_path),
             place: place(queue),
             detail: clip(&detail.unwrap_or_default(), MAX_DETAIL_LENGTH),

@@ -6,12 +6,13 @@ use super::headline::{self, Headline};
 use super::page::Page;
 use super::params::Params;
 use super::progress::{self, StepRow};
-use super::view::{self, Tone};
+use super::view::{self, LiveFragment, Tone};
 use super::{actions, choices, events, messages, preview};
 use crate::api::{OPERATOR_TIMEOUT, Permission, Scope, status};
 use crate::failure::{Failure, sentence, unless_forbidden};
 use crate::views::{
     problems::ProblemView,
+    progress::LabeledCount,
     settlement, summary,
     text::{duration, number},
 };
@@ -41,9 +42,9 @@ struct ReplayPage<'a> {
     ending: Option<Ending>,
     /// The replay that this one continues.
     earlier: Option<DLQReplay>,
-    /// The URL and version of the fragment in which a second person approves.
-    review: Option<(String, &'a str)>,
-    counts: Vec<(Tone, &'static str, String)>,
+    /// The fragment in which a second person approves.
+    review: Option<LiveFragment>,
+    counts: Vec<LabeledCount>,
     stopped_step: Option<String>,
     steps: Vec<StepRow>,
     later_steps: usize,
@@ -51,9 +52,7 @@ struct ReplayPage<'a> {
     controls: Option<Controls>,
     /// The URL that previews the reopening of what a dismissal closed.
     undo: Option<String>,
-    /// The URLs of the fragment with the first messages that a dismissal closed, and of the list of
-    /// all.
-    dismissed: Option<[String; 2]>,
+    dismissed: Option<DismissedUrls>,
     /// Why the controls are disabled.
     denial: Option<String>,
     commands: Vec<String>,
@@ -65,6 +64,13 @@ struct Returned {
     /// `None` if the user may not read messages.
     sample: Option<String>,
     /// The URL of the list of those that are still open.
+    list: String,
+}
+
+/// Where to see the messages that a dismissal closed.
+struct DismissedUrls {
+    /// The fragment with the first of those messages.
+    sample: String,
     list: String,
 }
 
@@ -130,14 +136,12 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         ),
         ending,
         earlier: earlier(context, replay).await?,
-        review: awaited.map(|id| {
-            (
-                context
-                    .params
-                    .only(&["unmask"])
-                    .url(&format!("{}/approval", view::replay_path(replay))),
-                id,
-            )
+        review: awaited.map(|id| LiveFragment {
+            url: context
+                .params
+                .only(&["unmask"])
+                .url(&format!("{}/approval", view::replay_path(replay))),
+            version: id.into(),
         }),
         counts: if awaited.is_some() {
             Vec::new()
@@ -154,7 +158,10 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
                 Params::default().with("dismissed-by", &context.name),
                 context.queue_path_of(replay),
             );
-            [filter.url(&format!("{path}/sample")), filter.url(&path)]
+            DismissedUrls {
+                sample: filter.url(&format!("{path}/sample")),
+                list: filter.url(&path),
+            }
         }),
         denial,
         undo,

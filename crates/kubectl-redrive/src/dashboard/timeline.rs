@@ -6,11 +6,13 @@ mod window;
 pub use window::Window;
 
 use super::params::Params;
+use super::view::NavLink;
 use crate::views::text;
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::Period;
 use redrive_api::dlq_query::Bucket;
+use window::{AxisBand, RangeOption};
 
 /// The bars grow from the baseline, in pixels from the top of the chart.
 const BASELINE: f64 = 88.0;
@@ -25,16 +27,14 @@ const MARKER_LABEL_WIDTH: f64 = 22.0;
 pub struct Timeline {
     title: &'static str,
     window: Window,
-    /// The label and URL of each time range, and whether it is the current one.
-    ranges: Vec<(&'static str, String, bool)>,
-    /// The CSS class and label of each series that has a bar.
-    legend: Vec<(&'static str, &'static str)>,
+    ranges: Vec<NavLink>,
+    /// The series that have a bar.
+    legend: Vec<LegendEntry>,
     columns: Vec<Column>,
-    /// The height and label of each horizontal line.
-    grid: [(f64, String); 2],
+    grid: [GridLine; 2],
     markers: Vec<Marker>,
-    /// The start and width of the time filter, in percent.
-    selected: Option<(f64, f64)>,
+    /// The part of the axis that the time filter covers.
+    selected: Option<AxisBand>,
     summary: String,
     /// How many messages of the first series failed outside the window.
     outside: Option<String>,
@@ -53,9 +53,24 @@ pub struct Series<'a> {
 struct Column {
     index: usize,
     x: f64,
-    /// The CSS class and height of each bar, tallest first.
-    bars: Vec<(&'static str, f64)>,
+    /// The bars, tallest first.
+    bars: Vec<ColumnBar>,
     counts: String,
+}
+
+struct ColumnBar {
+    class: &'static str,
+    height: f64,
+}
+
+struct LegendEntry {
+    class: &'static str,
+    label: &'static str,
+}
+
+struct GridLine {
+    height: f64,
+    label: String,
 }
 
 struct Marker {
@@ -90,12 +105,10 @@ impl Timeline {
         } else {
             first_total - shown(0)
         };
-        let range_link = |(name, label)| {
-            (
-                label,
-                params.with("range", name).url(path),
-                name == window.range,
-            )
+        let range_link = |RangeOption { name, label }| NavLink {
+            label,
+            url: params.with("range", name).url(path),
+            is_current: name == window.range,
         };
         let legend = series
             .iter()
@@ -109,14 +122,23 @@ impl Timeline {
             title: "Failures",
             ranges: window.ranges(period).into_iter().map(range_link).collect(),
             legend: legend
-                .map(|(_, series)| (series.class, series.label))
+                .map(|(_, series)| LegendEntry {
+                    class: series.class,
+                    label: series.label,
+                })
                 .collect(),
             columns: columns
                 .map(|(index, counts)| column(&window, index, series, counts, scale))
                 .collect(),
             grid: [
-                (PLOT_HEIGHT / 2.0, compact(scale / 2)),
-                (PLOT_HEIGHT, compact(scale)),
+                GridLine {
+                    height: PLOT_HEIGHT / 2.0,
+                    label: compact(scale / 2),
+                },
+                GridLine {
+                    height: PLOT_HEIGHT,
+                    label: compact(scale),
+                },
             ],
             markers: markers(&window, events),
             selected: period.map(|period| window.band(period)),
@@ -171,10 +193,10 @@ fn column(
     let mut total = 0;
     for (series, count) in series.iter().zip(counts).filter(|(_, count)| **count > 0) {
         total += count;
-        bars.push((
-            series.class,
-            (total as f64 / scale as f64 * PLOT_HEIGHT).max(MIN_BAR_HEIGHT),
-        ));
+        bars.push(ColumnBar {
+            class: series.class,
+            height: (total as f64 / scale as f64 * PLOT_HEIGHT).max(MIN_BAR_HEIGHT),
+        });
         labels.push(format!(
             "{} {}",
             text::number(count.cast_signed()),

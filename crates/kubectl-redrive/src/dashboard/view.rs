@@ -64,6 +64,30 @@ pub fn tolerance(spec: &DLQReplaySpec) -> String {
     }
 }
 
+pub struct LabeledUrl {
+    pub label: String,
+    pub url: String,
+}
+
+/// One of a row of links, of which one leads to what the page already shows.
+pub struct NavLink {
+    pub label: &'static str,
+    pub url: String,
+    pub is_current: bool,
+}
+
+/// A sentence about some messages, and the URL that lists them or acts on them.
+pub struct LinkedNote {
+    pub text: String,
+    pub url: String,
+}
+
+/// A fragment that the page fetches, and fetches again whenever its version changes.
+pub struct LiveFragment {
+    pub url: String,
+    pub version: String,
+}
+
 #[derive(askama::Template)]
 #[template(path = "pager.html")]
 pub struct Pager {

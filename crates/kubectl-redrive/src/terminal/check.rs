@@ -1,7 +1,7 @@
 //! The `check`, `version` and `report` commands.
 
 use super::{Exit, Printer, Session};
-use crate::api::{CheckResult, CheckVerdict, Cluster, VERSION};
+use crate::api::{BugReport, CheckResult, CheckVerdict, Cluster, VERSION};
 use crate::args::{ConnectionFlags, TypedName};
 use crate::failure::Failure;
 use crate::terminal::{Page, Tone};
@@ -76,7 +76,10 @@ pub async fn report(session: &Session, file: Option<PathBuf>) -> Result<Exit, Fa
             .into()
     });
     let name = path.display().to_string();
-    let (zip, missing) = session.cluster.report(session.scope).await?;
+    let BugReport {
+        zip,
+        omissions: missing,
+    } = session.cluster.report(session.scope).await?;
     let written = File::create_new(&path).and_then(|mut file| file.write_all(&zip));
     written.map_err(|error| {
         Failure::new(format!(

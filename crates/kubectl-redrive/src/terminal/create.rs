@@ -8,7 +8,7 @@ use super::output::Printer;
 use super::{Exit, Session};
 use crate::api::{
     Cluster, QueueView, Scope,
-    new_queues::{NewQueue, Plan, Planner, Template},
+    new_queues::{NewQueue, Plan, Planner, SkippedGroup, Template},
 };
 use crate::args::{CreateArgs, Output};
 use crate::failure::{Failure, FailureKind};
@@ -114,7 +114,7 @@ async fn plan(
         discovered,
     }
     .plan();
-    if let (false, [(group, cause)], []) =
+    if let (false, [SkippedGroup { group, cause }], []) =
         (args.all, plan.skipped.as_slice(), plan.queues.as_slice())
     {
         return Err(Failure::new(format!(

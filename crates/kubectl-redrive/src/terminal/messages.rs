@@ -335,7 +335,7 @@ fn table(list: &MessageList<'_>, explains_state: bool, now: Timestamp, printer: 
 }
 
 /// Explains why `--header` matches nothing, from the newest messages that the other filters select.
-/// It is only a hint, so an error leaves it out.
+/// The explanation is only a hint, so an error leaves it out.
 async fn header_hint(cluster: &Cluster, queue: &DlqRef, selection: &Selection) -> Option<String> {
     selection.headers.first()?;
     let question = MessagesQuestion {

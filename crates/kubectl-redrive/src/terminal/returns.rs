@@ -14,6 +14,11 @@ const MAX_ERROR_CHARS: usize = 160;
 /// Keeps a command short enough to read before it is pasted.
 const MAX_ADDRESSES: usize = 20;
 
+struct ReturnedRow {
+    address: String,
+    error: String,
+}
+
 /// `count` is the number that failed again in all `replays`.
 pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64) {
     let Some(replay) = replays.first() else {
@@ -40,7 +45,10 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
         } else {
             causes::keyword(has_exceptions, message.cause, &message.error).into()
         };
-        rows.push((MessageLabel::new(message).address, error));
+        rows.push(ReturnedRow {
+            address: MessageLabel::new(message).address,
+            error,
+        });
     }
     if rows.is_empty() {
         rows.extend(replays.iter().flat_map(rows_from_status));
@@ -53,12 +61,8 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
             .map(|change| format!("Failed again, {change}:"))
             .unwrap_or_default(),
     );
-    let width = rows
-        .iter()
-        .map(|(address, _)| address.len())
-        .max()
-        .unwrap_or(0);
-    for (address, error) in &rows {
+    let width = rows.iter().map(|row| row.address.len()).max().unwrap_or(0);
+    for ReturnedRow { address, error } in &rows {
         page.verbatim(format!("  {address:width$}   {error}").trim_end());
     }
     if let more @ 1.. = count - rows.len() as i64 {
@@ -69,7 +73,7 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
 
 /// Returns a row for each returned message that the replay's status lists. A status has neither the
 /// origins nor the exceptions.
-fn rows_from_status(replay: &DLQReplay) -> impl Iterator<Item = (String, String)> {
+fn rows_from_status(replay: &DLQReplay) -> impl Iterator<Item = ReturnedRow> {
     replay
         .status
         .iter()
@@ -83,7 +87,10 @@ fn rows_from_status(replay: &DLQReplay) -> impl Iterator<Item = (String, String)
             } else {
                 ""
             };
-            (format!("{partition}@{offset}"), error.into())
+            ReturnedRow {
+                address: format!("{partition}@{offset}"),
+                error: error.into(),
+            }
         })
 }
 

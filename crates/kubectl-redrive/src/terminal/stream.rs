@@ -18,6 +18,11 @@ pub enum Stream {
     Err,
 }
 
+struct ScreenSize {
+    columns: usize,
+    rows: usize,
+}
+
 impl Stream {
     pub fn is_terminal(self) -> bool {
         match self {
@@ -30,15 +35,21 @@ impl Stream {
         self.is_terminal() && env::var_os("TERM").is_none_or(|term| term != "dumb")
     }
 
-    /// Returns the terminal size as columns and rows.
-    fn size(self) -> (usize, usize) {
+    fn size(self) -> ScreenSize {
         let size = match self {
             Self::Out => terminal_size::terminal_size_of(stdout()),
             Self::Err => terminal_size::terminal_size_of(stderr()),
         };
-        size.map_or((DEFAULT_WIDTH, usize::MAX), |(columns, rows)| {
-            (columns.0.into(), rows.0.into())
-        })
+        match size {
+            Some((columns, rows)) => ScreenSize {
+                columns: columns.0.into(),
+                rows: rows.0.into(),
+            },
+            None => ScreenSize {
+                columns: DEFAULT_WIDTH,
+                rows: usize::MAX,
+            },
+        }
     }
 
     pub fn show(self, page: &Page) -> Result<(), Failure> {
@@ -54,7 +65,7 @@ impl Stream {
     }
 
     fn lines(self, page: &Page) -> Vec<(Tone, String)> {
-        page.lines(self.size().0, DEFAULT_WIDTH)
+        page.lines(self.size().columns, DEFAULT_WIDTH)
     }
 
     fn colorize(self, lines: &[(Tone, String)]) -> String {
@@ -106,7 +117,7 @@ impl LiveView {
     pub fn show(&mut self, page: &Page) -> Result<(), Failure> {
         let mut lines = self.stream.lines(page);
         // Lines that scroll off the screen cannot be redrawn.
-        while self.rows(&lines) >= self.stream.size().1 && !lines.is_empty() {
+        while self.rows(&lines) >= self.stream.size().rows && !lines.is_empty() {
             lines.remove(0);
         }
         if lines == self.shown {
@@ -138,7 +149,7 @@ impl LiveView {
     }
 
     fn rows(&self, lines: &[(Tone, String)]) -> usize {
-        let (columns, _) = self.stream.size();
+        let columns = self.stream.size().columns;
         lines
             .iter()
             .map(|(_, line)| line.width().div_ceil(columns).max(1))

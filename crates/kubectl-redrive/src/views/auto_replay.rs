@@ -63,7 +63,10 @@ impl AutoReplaySummary {
                 ..summary
             };
         };
-        (summary.value, summary.note) = brief(status, policy.max_attempts, now);
+        AutoReplayBrief {
+            value: summary.value,
+            note: summary.note,
+        } = brief(status, policy.max_attempts, now);
         let [waiting, outside, parked] = [
             status.waiting,
             status.outside_selection,
@@ -137,20 +140,26 @@ fn tone(status: &AutoReplayStatus) -> Tone {
     }
 }
 
-fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, String) {
+/// The state of automatic replay in a word or two, and a note that explains it.
+struct AutoReplayBrief {
+    value: String,
+    note: String,
+}
+
+fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> AutoReplayBrief {
     let replay = sanitize(status.replay.as_deref().unwrap_or_default());
     let (value, note) = match status.state {
         State::Idle if status.held > 0 => {
-            return (
-                format!("{} parked", number(status.parked)),
-                "for you to decide".into(),
-            );
+            return AutoReplayBrief {
+                value: format!("{} parked", number(status.parked)),
+                note: "for you to decide".into(),
+            };
         }
         State::Idle if status.parked > 0 => {
-            return (
-                format!("{} parked", number(status.parked)),
-                format!("after {}", counted(attempts, "attempt")),
-            );
+            return AutoReplayBrief {
+                value: format!("{} parked", number(status.parked)),
+                note: format!("after {}", counted(attempts, "attempt")),
+            };
         }
         State::Scheduled | State::StillFailing | State::BackingOff => {
             return next_run(status, attempts, now);
@@ -178,19 +187,22 @@ fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, S
         State::Suspended => ("suspended", String::new()),
         State::Unknown => ("on", sanitize(&status.message)),
     };
-    (value.into(), note)
+    AutoReplayBrief {
+        value: value.into(),
+        note,
+    }
 }
 
-fn next_run(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, String) {
+fn next_run(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> AutoReplayBrief {
     let value = match &status.next_run_time {
         Some(time) if time.0.duration_since(now).as_secs() > 0 => {
             format!("next run in {}", duration(time.0.duration_since(now)))
         }
         None if status.state == State::StillFailing => {
-            return (
-                "waiting".into(),
-                "most traffic fails, and last attempts are kept for the recovery".into(),
-            );
+            return AutoReplayBrief {
+                value: "waiting".into(),
+                note: "most traffic fails, and last attempts are kept for the recovery".into(),
+            };
         }
         _ => "next run is due".into(),
     };
@@ -199,7 +211,7 @@ fn next_run(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String
         State::BackingOff => "only a probe, because the last messages failed again".into(),
         _ => format!("attempt {} of {attempts}", status.next_attempt.unwrap_or(1)),
     };
-    (value, note)
+    AutoReplayBrief { value, note }
 }
 
 fn blocked(status: &AutoReplayStatus) -> Option<String> {

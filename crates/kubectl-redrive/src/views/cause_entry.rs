@@ -67,12 +67,18 @@ impl CauseEntry {
         notes.extend(hint.map(|hint| format!("or a bad batch with {}", hint.expression)));
 
         let has_kind = cause.condition.is_some() || hint.is_some();
-        let (tone, state, evidence) = cause
-            .recovery
-            .as_ref()
-            .map_or((Tone::Plain, "", String::new()), |found| {
-                recovery(found, has_kind, now)
-            });
+        let RecoveryWords {
+            tone,
+            state,
+            evidence,
+        } = match &cause.recovery {
+            Some(found) => recovery(found, has_kind, now),
+            None => RecoveryWords {
+                tone: Tone::Plain,
+                state: "",
+                evidence: String::new(),
+            },
+        };
         let offsets = addresses(&cause.offsets);
         let filters = match &cause.selection {
             Some(selection) => filter_flags(selection),
@@ -228,7 +234,14 @@ fn period(cause: &FailureCause, now: Timestamp) -> Option<String> {
     })
 }
 
-fn recovery(recovery: &Recovery, has_kind: bool, now: Timestamp) -> (Tone, &'static str, String) {
+/// Whether a cause looks fixed, and what shows that.
+struct RecoveryWords {
+    tone: Tone,
+    state: &'static str,
+    evidence: String,
+}
+
+fn recovery(recovery: &Recovery, has_kind: bool, now: Timestamp) -> RecoveryWords {
     let since = clock(recovery.since.0, now);
     let successes = counted(
         recovery.successes,
@@ -236,33 +249,39 @@ fn recovery(recovery: &Recovery, has_kind: bool, now: Timestamp) -> (Tone, &'sta
     );
     let passed = format!("{successes} since {since} did not fail.");
     match recovery.state {
-        RecoveryState::LooksFixed => (Tone::Good, "Looks fixed", passed),
-        RecoveryState::StillFailing => (
-            Tone::Attention,
-            "Still failing",
-            format!("the last one {}.", ago(recovery.since.0, now)),
-        ),
+        RecoveryState::LooksFixed => RecoveryWords {
+            tone: Tone::Good,
+            state: "Looks fixed",
+            evidence: passed,
+        },
+        RecoveryState::StillFailing => RecoveryWords {
+            tone: Tone::Attention,
+            state: "Still failing",
+            evidence: format!("the last one {}.", ago(recovery.since.0, now)),
+        },
         RecoveryState::NoSuchMessage => {
             let checked = counted(recovery.checked, "newer message");
-            (
-                Tone::Plain,
-                "No such message since",
-                format!("none among {checked} checked."),
-            )
+            RecoveryWords {
+                tone: Tone::Plain,
+                state: "No such message since",
+                evidence: format!("none among {checked} checked."),
+            }
         }
-        RecoveryState::Lagging => (
-            Tone::Plain,
-            "Cannot tell yet",
-            "the group lags in a partition where they failed.".into(),
-        ),
-        RecoveryState::Unknown if recovery.successes > 0 => {
-            (Tone::Plain, "Too few to tell", passed)
-        }
-        RecoveryState::Unknown => (
-            Tone::Plain,
-            "No evidence yet",
-            format!("no such message is known to have succeeded since {since}."),
-        ),
+        RecoveryState::Lagging => RecoveryWords {
+            tone: Tone::Plain,
+            state: "Cannot tell yet",
+            evidence: "the group lags in a partition where they failed.".into(),
+        },
+        RecoveryState::Unknown if recovery.successes > 0 => RecoveryWords {
+            tone: Tone::Plain,
+            state: "Too few to tell",
+            evidence: passed,
+        },
+        RecoveryState::Unknown => RecoveryWords {
+            tone: Tone::Plain,
+            state: "No evidence yet",
+            evidence: format!("no such message is known to have succeeded since {since}."),
+        },
     }
 }
 

@@ -59,39 +59,54 @@ impl<'a> EditSamples<'a> {
     }
 }
 
-/// Returns the tone, label, count and consequence of each outcome of an edit.
-pub fn outcomes(
-    edit: &EditPreview,
-    skip_unchanged: bool,
-) -> Vec<(Tone, &'static str, i64, &'static str)> {
+/// How many messages an edit affects in one way.
+pub struct EditOutcome {
+    pub tone: Tone,
+    pub label: &'static str,
+    pub count: i64,
+    pub consequence: &'static str,
+}
+
+impl EditOutcome {
+    pub fn count_text(&self) -> String {
+        number(self.count)
+    }
+}
+
+pub fn outcomes(edit: &EditPreview, skip_unchanged: bool) -> Vec<EditOutcome> {
     let mut outcomes = vec![
-        (Tone::Good, "Changed", edit.changed, "to send with the edit"),
-        (
-            Tone::Pending,
-            "Unchanged",
-            edit.unchanged,
-            if skip_unchanged {
+        EditOutcome {
+            tone: Tone::Good,
+            label: "Changed",
+            count: edit.changed,
+            consequence: "to send with the edit",
+        },
+        EditOutcome {
+            tone: Tone::Pending,
+            label: "Unchanged",
+            count: edit.unchanged,
+            consequence: if skip_unchanged {
                 "stay open"
             } else {
                 "to send as they are"
             },
-        ),
-        (
-            Tone::Attention,
-            "Cannot be edited",
-            edit.failed,
-            "never sent unedited",
-        ),
+        },
+        EditOutcome {
+            tone: Tone::Attention,
+            label: "Cannot be edited",
+            count: edit.failed,
+            consequence: "never sent unedited",
+        },
     ];
     if edit.already_edited > 0 {
         outcomes.insert(
             1,
-            (
-                Tone::Running,
-                "Already edited",
-                edit.already_edited,
-                "to send again",
-            ),
+            EditOutcome {
+                tone: Tone::Running,
+                label: "Already edited",
+                count: edit.already_edited,
+                consequence: "to send again",
+            },
         );
     }
     outcomes

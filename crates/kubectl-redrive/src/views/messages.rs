@@ -42,6 +42,33 @@ pub struct MessageList<'a> {
     pub warnings: Vec<String>,
 }
 
+/// A warning that the keys or the values of some messages share.
+struct DecodingProblem {
+    /// `Key` or `Value`.
+    label: &'static str,
+    warning: String,
+    /// The addresses of the messages.
+    names: Vec<String>,
+}
+
+impl DecodingProblem {
+    fn line(&self) -> String {
+        let Self {
+            label,
+            warning,
+            names,
+        } = self;
+        match names.len() {
+            1 => format!("{label} of {}: {warning}", names[0]),
+            count => format!(
+                "{label} of {} and {} more: {warning}",
+                names[0],
+                number(count as i64 - 1)
+            ),
+        }
+    }
+}
+
 pub struct MessageRow<'a> {
     pub message: &'a Message,
     pub label: MessageLabel,
@@ -132,7 +159,7 @@ impl<'a> MessageList<'a> {
 
     /// Says why keys or values are shown as bytes, and what is invisible in the others.
     pub fn decoding_problems(&self) -> Vec<String> {
-        let mut problems: Vec<(&str, String, Vec<String>)> = Vec::new();
+        let mut problems: Vec<DecodingProblem> = Vec::new();
         for MessageRow {
             message,
             label: MessageLabel { address, .. },
@@ -145,29 +172,23 @@ impl<'a> MessageList<'a> {
                     continue;
                 }
                 for warning in part.warnings() {
-                    match problems.iter().position(|(known_label, known, _)| {
-                        (*known_label, known) == (label, &warning)
-                    }) {
-                        Some(index) => problems[index].2.push(address.clone()),
-                        None if problems.len() < MAX_PROBLEMS => {
-                            problems.push((label, warning, vec![address.clone()]))
-                        }
+                    match problems
+                        .iter()
+                        .position(|known| known.label == label && known.warning == warning)
+                    {
+                        Some(index) => problems[index].names.push(address.clone()),
+                        None if problems.len() < MAX_PROBLEMS => problems.push(DecodingProblem {
+                            label,
+                            warning,
+                            names: vec![address.clone()],
+                        }),
                         None => {}
                     }
                 }
             }
         }
-        let lines = problems
-            .into_iter()
-            .map(|(label, warning, names)| match names.len() {
-                1 => format!("{label} of {}: {warning}", names[0]),
-                count => format!(
-                    "{label} of {} and {} more: {warning}",
-                    names[0],
-                    number(count as i64 - 1)
-                ),
-            });
-        lines.collect()
+
+        problems.iter().map(DecodingProblem::line).collect()
     }
 }
 

@@ -22,8 +22,14 @@ pub struct StepProgress {
     pub results: Vec<(Tone, String)>,
 }
 
+pub struct LabeledCount {
+    pub tone: Tone,
+    pub label: &'static str,
+    pub count: String,
+}
+
 /// Returns the labeled counts, which add up to the number of selected messages.
-pub fn counts(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
+pub fn counts(replay: &DLQReplay) -> Vec<LabeledCount> {
     if replay.spec.action != Action::Replay {
         return Vec::new();
     }
@@ -40,40 +46,43 @@ pub fn counts(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
     } else {
         (progress.in_doubt, 0)
     };
-    // Each count is followed by whether it is shown at zero.
-    let counts = [
-        (
-            Tone::Good,
-            if settlement::is_unproven(replay) {
-                "No failure seen"
-            } else {
-                "Processed"
-            },
-            progress.settled,
-            true,
-        ),
-        (
-            Tone::Running,
-            if is_finished {
-                "Sent, no result"
-            } else {
-                "In progress"
-            },
-            unsettled + in_progress,
-            !is_finished,
-        ),
-        (Tone::Attention, "Failed again", progress.returned, true),
-        (Tone::Pending, "Not sent", progress.remaining, true),
-        (Tone::Plain, "Skipped", progress.skipped, false),
-        (Tone::Plain, "Unconfirmed", unconfirmed, false),
-        (Tone::Plain, "Possibly sent", in_doubt, false),
-    ];
-    let shown = counts
-        .into_iter()
-        .filter(|(.., count, is_shown_at_zero)| *count > 0 || *is_shown_at_zero);
-    shown
-        .map(|(tone, label, count, _)| (tone, label, number(count)))
-        .collect()
+
+    let settled_label = if settlement::is_unproven(replay) {
+        "No failure seen"
+    } else {
+        "Processed"
+    };
+    let pending_label = if is_finished {
+        "Sent, no result"
+    } else {
+        "In progress"
+    };
+    let pending = unsettled + in_progress;
+
+    let mut counts = Vec::new();
+    let mut add = |tone, label, count| {
+        counts.push(LabeledCount {
+            tone,
+            label,
+            count: number(count),
+        })
+    };
+    add(Tone::Good, settled_label, progress.settled);
+    if pending > 0 || !is_finished {
+        add(Tone::Running, pending_label, pending);
+    }
+    add(Tone::Attention, "Failed again", progress.returned);
+    add(Tone::Pending, "Not sent", progress.remaining);
+    for (label, count) in [
+        ("Skipped", progress.skipped),
+        ("Unconfirmed", unconfirmed),
+        ("Possibly sent", in_doubt),
+    ] {
+        if count > 0 {
+            add(Tone::Plain, label, count);
+        }
+    }
+    counts
 }
 
 impl ReplaySteps {

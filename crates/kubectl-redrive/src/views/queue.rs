@@ -323,10 +323,14 @@ mod tests {
     use crate::api::fixtures;
     use serde_json::json;
 
-    fn texts(ready: (&str, &str), degraded: (&str, &str), shows_lost: bool) -> Vec<String> {
+    fn texts(
+        (ready_reason, ready_message): (&str, &str),
+        (degraded_reason, degraded_message): (&str, &str),
+        shows_lost: bool,
+    ) -> Vec<String> {
         let conditions = [
-            fixtures::condition("Ready", ready.0, ready.1),
-            fixtures::condition("Degraded", degraded.0, degraded.1),
+            fixtures::condition("Ready", ready_reason, ready_message),
+            fixtures::condition("Degraded", degraded_reason, degraded_message),
         ];
         let queue = fixtures::queue("orders", json!({"conditions": conditions}));
         notices(&queue, shows_lost)

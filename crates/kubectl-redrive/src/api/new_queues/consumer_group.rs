@@ -1,8 +1,8 @@
 //! Plans the queues of a consumer group, which has one for each dead-letter topic.
 
 use super::{
-    Detected, Names, NewQueue, Plan, Planner, Settings, check_group, check_group_id, full_name,
-    new_group_warning,
+    CoveredGroup, Detected, Names, NewQueue, Plan, Planner, Settings, SkippedGroup, check_group,
+    check_group_id, full_name, new_group_warning,
 };
 use crate::api::QueueView;
 use redrive_api::dlq_query::{DiscoveredGroup, DiscoveredTopic, Inference, TopicContent};
@@ -32,7 +32,10 @@ impl Planner<'_> {
         let topics: Vec<_> = group.topics.iter().filter(may_be_own).collect();
         if topics.is_empty() {
             match self.existing_queue(&group.id, QueueKind::ConsumerGroupDLQ, None) {
-                Some(queue) => plan.covered.push((group.id.clone(), full_name(queue))),
+                Some(queue) => plan.covered.push(CoveredGroup {
+                    group: group.id.clone(),
+                    queue: full_name(queue),
+                }),
                 None if self.is_named(group) => {
                     check_group(group)?;
                     return Err(
@@ -51,7 +54,10 @@ impl Planner<'_> {
             if let Some(queue) =
                 self.existing_queue(&group.id, QueueKind::ConsumerGroupDLQ, Some(&topic.name))
             {
-                plan.covered.push((group.id.clone(), full_name(queue)));
+                plan.covered.push(CoveredGroup {
+                    group: group.id.clone(),
+                    queue: full_name(queue),
+                });
                 if queue.is_format_pending() {
                     add_late_format(queue, detected, plan);
                 }
@@ -61,7 +67,10 @@ impl Planner<'_> {
             let detected = match detected {
                 Ok(detected) => detected,
                 Err(cause) => {
-                    plan.skipped.push((group.id.clone(), cause));
+                    plan.skipped.push(SkippedGroup {
+                        group: group.id.clone(),
+                        cause,
+                    });
                     continue;
                 }
             };

@@ -1,7 +1,8 @@
 //! Plans the queue of a share group.
 
 use super::{
-    Isolation, Names, Plan, Planner, Settings, check_group, full_name, names, new_group_warning,
+    CoveredGroup, Isolation, Names, Plan, Planner, Settings, check_group, full_name, names,
+    new_group_warning,
 };
 use crate::args::Retention;
 use redrive_api::dlq_query::DiscoveredGroup;
@@ -30,7 +31,10 @@ impl Planner<'_> {
                     full_name(queue)
                 ));
             }
-            plan.covered.push((group.id.clone(), full_name(queue)));
+            plan.covered.push(CoveredGroup {
+                group: group.id.clone(),
+                queue: full_name(queue),
+            });
             return Ok(());
         }
 

@@ -8,19 +8,24 @@ const MINUTE: i64 = 60;
 const HOUR: i64 = 3600;
 const DAY: i64 = 86_400;
 
-/// The value of the `range` parameter, the label and the length of each range that ends now.
-const RANGES: [(&str, &str, i64); 6] = [
-    ("15m", "15 min", 15 * MINUTE),
-    ("1h", "1 h", HOUR),
-    ("4h", "4 h", 4 * HOUR),
-    ("24h", "24 h", DAY),
-    ("7d", "7 d", 7 * DAY),
-    ("30d", "30 d", 30 * DAY),
+const RANGES: [RecentRange; 6] = [
+    RecentRange::new("15m", "15 min", 15 * MINUTE),
+    RecentRange::new("1h", "1 h", HOUR),
+    RecentRange::new("4h", "4 h", 4 * HOUR),
+    RecentRange::new("24h", "24 h", DAY),
+    RecentRange::new("7d", "7 d", 7 * DAY),
+    RecentRange::new("30d", "30 d", 30 * DAY),
 ];
 /// The range that reaches back to the oldest message. It is offered only if no other range does.
-const ALL: (&str, &str) = ("all", "All");
+const ALL: RangeOption = RangeOption {
+    name: "all",
+    label: "All",
+};
 /// The range of the page's time filter.
-const SELECTION: (&str, &str) = ("selection", "Zoom");
+const SELECTION: RangeOption = RangeOption {
+    name: "selection",
+    label: "Zoom",
+};
 
 /// The lengths of a column or of the gap between two labels. Longer ones are whole days.
 const ROUND_SECONDS: [i64; 9] = [
@@ -49,6 +54,34 @@ pub struct Window {
     max_age: i64,
 }
 
+/// A time range that the user can choose.
+pub struct RangeOption {
+    /// The value of the `range` parameter.
+    pub name: &'static str,
+    pub label: &'static str,
+}
+
+/// A range of a fixed length that ends now.
+struct RecentRange {
+    option: RangeOption,
+    seconds: i64,
+}
+
+impl RecentRange {
+    const fn new(name: &'static str, label: &'static str, seconds: i64) -> Self {
+        Self {
+            option: RangeOption { name, label },
+            seconds,
+        }
+    }
+}
+
+/// A part of the axis, in percent.
+pub struct AxisBand {
+    pub start: f64,
+    pub width: f64,
+}
+
 pub struct Tick {
     pub x: f64,
     pub label: String,
@@ -66,10 +99,12 @@ impl Window {
     ) -> Self {
         let now = now.as_second();
         let max_age = oldest.map_or(0, |time| now - time.as_second());
-        let by_name = RANGES.into_iter().find(|(name, ..)| *name == requested);
-        let by_age = RANGES.into_iter().find(|(.., length)| *length >= max_age);
+        let by_name = RANGES
+            .into_iter()
+            .find(|range| range.option.name == requested);
+        let by_age = RANGES.into_iter().find(|range| range.seconds >= max_age);
         let (range, from, until) = match (period, by_name.or(by_age)) {
-            (Some(period), _) if requested == SELECTION.0 => {
+            (Some(period), _) if requested == SELECTION.name => {
                 let until = period
                     .until
                     .as_ref()
@@ -78,10 +113,10 @@ impl Window {
                     .from
                     .as_ref()
                     .map_or(now - max_age, |time| time.0.as_second());
-                (SELECTION.0, from.min(until - RANGES[0].2), until)
+                (SELECTION.name, from.min(until - RANGES[0].seconds), until)
             }
-            (_, Some((name, _, length))) => (name, now - length, now),
-            (_, None) => (ALL.0, now - max_age, now),
+            (_, Some(range)) => (range.option.name, now - range.seconds, now),
+            (_, None) => (ALL.name, now - max_age, now),
         };
         let column_seconds = round_step(until - from, MAX_COLUMNS);
         let start = from.div_euclid(column_seconds) * column_seconds;
@@ -95,11 +130,11 @@ impl Window {
         }
     }
 
-    /// Returns the parameter value and the label of each range to offer.
-    pub fn ranges(&self, period: Option<&Period>) -> Vec<(&'static str, &'static str)> {
-        let [.., (.., week), (.., month)] = RANGES;
-        let is_useful = |(name, _, length): &(&str, &str, i64)| {
-            *length <= week || self.max_age > week || *name == self.range
+    /// Returns the ranges to offer.
+    pub fn ranges(&self, period: Option<&Period>) -> Vec<RangeOption> {
+        let [.., week, month] = RANGES.map(|range| range.seconds);
+        let is_useful = |range: &RecentRange| {
+            range.seconds <= week || self.max_age > week || range.option.name == self.range
         };
 
         let mut ranges = Vec::new();
@@ -107,7 +142,7 @@ impl Window {
             ranges.push(SELECTION);
         }
         let useful = RANGES.into_iter().filter(is_useful);
-        ranges.extend(useful.map(|(name, label, _)| (name, label)));
+        ranges.extend(useful.map(|range| range.option));
         if self.max_age > month {
             ranges.push(ALL);
         }
@@ -147,8 +182,7 @@ impl Window {
         ((second - self.start) as f64 * 100.0 / (self.end() - self.start) as f64).clamp(0.0, 100.0)
     }
 
-    /// Returns the start and the width of a period, in percent.
-    pub fn band(&self, period: &Period) -> (f64, f64) {
+    pub fn band(&self, period: &Period) -> AxisBand {
         let from = period
             .from
             .as_ref()
@@ -157,7 +191,10 @@ impl Window {
             .until
             .as_ref()
             .map_or(100.0, |time| self.percent(time.0.as_second()));
-        (from, until - from)
+        AxisBand {
+            start: from,
+            width: until - from,
+        }
     }
 
     /// Returns the labels of the axis. They leave room for [`Self::end_label`].

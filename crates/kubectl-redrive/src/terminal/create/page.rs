@@ -3,7 +3,7 @@
 use super::mapping;
 use crate::api::{
     Cluster, QueueView,
-    new_queues::{Isolation, NewQueue, Plan, Settings},
+    new_queues::{CoveredGroup, Isolation, NewQueue, Plan, Settings},
 };
 use crate::args::{CreateArgs, distinct};
 use crate::terminal::{Column::*, Page, Table, Tone, hints};
@@ -65,12 +65,14 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
     for warning in distinct(&plan.warnings) {
         page.colored(Tone::Warning, warning);
     }
-    for cause in distinct(&Vec::from_iter(plan.skipped.iter().map(|(_, cause)| cause))) {
+    for cause in distinct(&Vec::from_iter(
+        plan.skipped.iter().map(|skipped| &skipped.cause),
+    )) {
         let groups = plan
             .skipped
             .iter()
-            .filter(|(_, other)| other == cause)
-            .map(|(group, _)| group.clone());
+            .filter(|skipped| skipped.cause == *cause)
+            .map(|skipped| skipped.group.clone());
         page.colored(
             Tone::Warning,
             format!(
@@ -98,7 +100,7 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
 
 fn nothing_to_create(args: &CreateArgs, plan: &Plan) -> String {
     match plan.covered.first() {
-        Some((group, queue)) if !args.all => format!(
+        Some(CoveredGroup { group, queue }) if !args.all => format!(
             "Group {group} already has the queue {queue}, which stays as it is. To change its \
              settings, use kubectl edit."
         ),
