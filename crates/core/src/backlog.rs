@@ -133,7 +133,7 @@ impl TopicKey {
 }
 
 #[derive(Default)]
-struct Slot {
+struct CounterSlot {
     counter: Mutex<Counter>,
     /// The index of closed dead letters has its own lock, so that a scan never waits for a count.
     closed: parking_lot::Mutex<Arc<ClosedIndex>>,
@@ -147,10 +147,10 @@ pub struct BacklogKey(CounterKey);
 #[derive(Clone)]
 pub struct Backlogs {
     ledger_topic: Arc<str>,
-    counters: IdleCache<CounterKey, Arc<Slot>>,
+    counters: IdleCache<CounterKey, Arc<CounterSlot>>,
     trackers: IdleCache<TopicKey, Arc<RedeliveryTracker>>,
     originals: IdleCache<TopicKey, Arc<OriginalCache>>,
-    counters_without_ledger: IdleCache<CounterKey, Arc<Slot>>,
+    counters_without_ledger: IdleCache<CounterKey, Arc<CounterSlot>>,
 }
 
 impl Backlogs {

@@ -57,7 +57,7 @@ impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + Sync + 'static> Idl
 
 /// Callers queue on this lock. Moka's own asynchronous cache panics a caller after 200 others were
 /// cancelled ahead of it.
-type Slot<V> = Arc<tokio::sync::Mutex<Option<(Instant, V)>>>;
+type FetchSlot<V> = Arc<tokio::sync::Mutex<Option<(Instant, V)>>>;
 
 /// A short-lived cache that merges concurrent requests. Objects are reconciled together, and many
 /// of them name the same Secret.
@@ -65,7 +65,7 @@ type Slot<V> = Arc<tokio::sync::Mutex<Option<(Instant, V)>>>;
 /// Clones share the entries. Errors are cached like any other value.
 #[derive(Clone)]
 pub struct Cache<K, V> {
-    slots: IdleCache<K, Slot<V>>,
+    slots: IdleCache<K, FetchSlot<V>>,
 }
 
 impl<K: Eq + Hash + Send + Sync + 'static, V: Send + 'static> Default for Cache<K, V> {
@@ -80,7 +80,7 @@ impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + 'static> Cache<K, V
     /// Returns the cached value if it is fresh, or else the result of `fetch`. Concurrent callers
     /// wait for that result.
     pub async fn get_or_fetch(&self, key: K, fetch: impl Future<Output = V>) -> V {
-        let slot = self.slots.get_or_insert_with(key, Slot::default);
+        let slot = self.slots.get_or_insert_with(key, FetchSlot::default);
         let mut slot = slot.lock().await;
         if let Some((fetched_at, value)) = &*slot
             && fetched_at.elapsed() < TTL

@@ -28,7 +28,7 @@ mod state;
 mod steps;
 
 use self::accounting::Account;
-use self::canary::Verdict;
+use self::canary::ReplayVerdict;
 pub use self::counts::{Outstanding, StepCounts};
 use self::error::{ErrorAction, RunError};
 pub use self::job::Job;
@@ -225,7 +225,7 @@ impl Run {
         match polled {
             Err(error) if cancel && error.action() == ErrorAction::RetryLater => {
                 tracing::info!(%error, "cancelled without a final poll");
-                self.finish(&Verdict::Cancelled);
+                self.finish(&ReplayVerdict::Cancelled);
                 Ok(None)
             }
             polled => polled.map(Some),

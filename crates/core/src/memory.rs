@@ -26,20 +26,20 @@ const TURN: Duration = Duration::from_secs(5);
 pub struct MemoryBudget(Arc<Shared>);
 
 struct Shared {
-    state: Mutex<State>,
+    state: Mutex<BudgetState>,
     granted: Notify,
     waiting: Gauge,
 }
 
-struct State {
+struct BudgetState {
     total: usize,
     next_id: u64,
     /// By ID, which is the order of arrival.
-    requests: BTreeMap<u64, Request>,
+    requests: BTreeMap<u64, MemoryRequest>,
     last_progress: Instant,
 }
 
-struct Request {
+struct MemoryRequest {
     /// `None` for memory that only makes its job faster.
     cluster: Option<Arc<str>>,
     bytes: usize,
@@ -70,7 +70,7 @@ impl MemoryBudget {
     /// `limit` is the process's memory limit. Three eighths of it stay free for caches, queries and
     /// small jobs.
     pub fn new(limit: usize, waiting: Gauge) -> Self {
-        let state = State {
+        let state = BudgetState {
             total: limit / 8 * 5,
             next_id: 0,
             requests: BTreeMap::new(),
@@ -91,7 +91,7 @@ impl MemoryBudget {
     }
 
     /// Applies a change, and then grants whatever fits.
-    fn update<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+    fn update<T>(&self, change: impl FnOnce(&mut BudgetState) -> T) -> T {
         let mut state = self.0.state.lock();
         let result = change(&mut state);
         if state.grant(Instant::now()) {
@@ -105,8 +105,8 @@ impl MemoryBudget {
 impl ClusterMemory {
     /// Joins the line. A request for more than a third of the budget counts as a third.
     pub fn request(&self, bytes: usize) -> Share {
-        let add = |state: &mut State| {
-            state.add(Request {
+        let add = |state: &mut BudgetState| {
+            state.add(MemoryRequest {
                 cluster: Some(self.cluster.clone()),
                 bytes: bytes.min(state.total / 3),
                 granted_at: None,
@@ -125,7 +125,7 @@ impl ClusterMemory {
             let fits = state.held(|_| true) + bytes <= state.total
                 && state.held(Option::is_none) + bytes <= state.total / 4;
             fits.then(|| {
-                state.add(Request {
+                state.add(MemoryRequest {
                     cluster: None,
                     bytes,
                     granted_at: Some(Instant::now()),
@@ -196,8 +196,8 @@ impl Drop for Share {
     }
 }
 
-impl State {
-    fn add(&mut self, request: Request) -> u64 {
+impl BudgetState {
+    fn add(&mut self, request: MemoryRequest) -> u64 {
         self.next_id += 1;
         self.requests.insert(self.next_id, request);
         self.next_id

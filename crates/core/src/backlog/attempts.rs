@@ -4,7 +4,7 @@ mod failure;
 mod holds;
 mod order;
 
-pub use self::failure::{Candidate, Failure};
+pub use self::failure::{Failure, RecordTraits};
 pub use self::holds::Holds;
 pub use self::order::{Split, WaitingMessage};
 use super::chunk::keep_oldest;
@@ -71,7 +71,7 @@ impl AttemptTally {
     }
 
     /// `message` must be open.
-    pub fn add(&mut self, message: &Message, candidate: Candidate) {
+    pub fn add(&mut self, message: &Message, candidate: RecordTraits) {
         if candidate.may_be_retried(message) {
             self.failures.push(Failure::new(message, candidate));
         } else {

@@ -1,6 +1,6 @@
 //! What is open in one range of a dead-letter partition. Pure.
 
-use super::attempts::{AttemptTally, Candidate};
+use super::attempts::{AttemptTally, RecordTraits};
 use super::changes::LedgerChanges;
 use super::closed::Closed;
 use crate::kafka::offset_set::OffsetSet;
@@ -78,7 +78,7 @@ impl Chunk {
     }
 
     /// `candidate` is set if the queue has automatic replay.
-    pub fn add(&mut self, message: &Message, candidate: Option<Candidate>) {
+    pub fn add(&mut self, message: &Message, candidate: Option<RecordTraits>) {
         let dead_letter = &message.dead_letter;
         if !message.resolution.replaced {
             self.note_failed_record(dead_letter.source.record());

@@ -1,6 +1,6 @@
 //! Reads dead letters into the chunks that they belong to.
 
-use super::attempts::Candidate;
+use super::attempts::RecordTraits;
 use super::chunk::Chunk;
 use super::uncounted::OtherOwners;
 use crate::error::ScanError;
@@ -73,7 +73,8 @@ pub async fn read_chunks(
             max_bytes: usize::MAX,
         };
         let summarize = |record: &Record| RecordSummary::new(record, None, options);
-        let fetch = Candidate::fetch(auto_replay, classifier.scope.tracks_all_keys, &dead_letters);
+        let fetch =
+            RecordTraits::fetch(auto_replay, classifier.scope.tracks_all_keys, &dead_letters);
         let originals = classifier
             .fetch_originals(loaded, &dead_letters, fetch, summarize)
             .await?;
@@ -83,7 +84,7 @@ pub async fn read_chunks(
             .await?;
         for (message, record) in messages.iter().zip(&records) {
             let candidate = auto_replay.map(|selection| {
-                Candidate::new(selection, classifier, message, record, &originals)
+                RecordTraits::new(selection, classifier, message, record, &originals)
             });
             if let Some(read) = chunks.at(record.partition, record.offset) {
                 read.chunk.add(message, candidate);

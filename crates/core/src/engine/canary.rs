@@ -16,7 +16,7 @@ pub mod tolerance;
 
 use self::step_size::PreviousStep;
 use self::tolerance::Returns;
-use super::settle::offsets::{Cause, Settlement};
+use super::settle::offsets::{Settlement, UnsettledCause};
 use crate::api::{StepVerdict, Tolerance};
 use crate::time::Millis;
 
@@ -85,12 +85,12 @@ pub enum Phase {
         deadline: Millis,
         last_observation: Millis,
     },
-    Finished(Verdict),
+    Finished(ReplayVerdict),
 }
 
 /// How a replay ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ReplayVerdict {
     AllSettled,
     /// Every message settled or returned, and the returns are tolerated.
     WithinTolerance,
@@ -98,7 +98,7 @@ pub enum Verdict {
     SentWithoutCheck,
     Returned,
     NoneSettled,
-    Unsettled(Cause),
+    Unsettled(UnsettledCause),
     Expired,
     /// The group's offsets passed messages that no consumer is known to have received.
     Unconfirmed,
@@ -161,7 +161,7 @@ pub enum Action {
     Pause,
     /// The dead-letter topic or the group is misconfigured. Send nothing and judge nothing.
     Hold,
-    Finish(Verdict),
+    Finish(ReplayVerdict),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -185,7 +185,7 @@ pub struct Canary {
 impl Canary {
     pub fn new(policy: Policy, selected: u64, has_settling_group: bool) -> Self {
         let phase = if selected == 0 {
-            Phase::Finished(Verdict::AllSettled)
+            Phase::Finished(ReplayVerdict::AllSettled)
         } else {
             Phase::BetweenSteps
         };
@@ -276,23 +276,23 @@ impl Canary {
         }
         self.update_step(observation);
         if self.returns(observation).exceed(self.policy.max_returned) {
-            return self.finish(Verdict::Returned, Some(StepVerdict::Returned));
+            return self.finish(ReplayVerdict::Returned, Some(StepVerdict::Returned));
         }
         if request.cancel {
-            return self.finish(Verdict::Cancelled, Some(StepVerdict::Cancelled));
+            return self.finish(ReplayVerdict::Cancelled, Some(StepVerdict::Cancelled));
         }
         if observation.current.expired + observation.earlier.expired > 0 {
-            return self.finish(Verdict::Expired, Some(StepVerdict::Expired));
+            return self.finish(ReplayVerdict::Expired, Some(StepVerdict::Expired));
         }
         // A replay in one step needs no confirmation to keep sending. A consumer that uses assign()
         // never gives one.
         let needs_confirmation = !self.policy.all_at_once || !matches!(self.phase, Phase::Sending);
         if needs_confirmation && observation.current.skipped + observation.earlier.skipped > 0 {
-            return self.finish(Verdict::Unconfirmed, Some(StepVerdict::Stopped));
+            return self.finish(ReplayVerdict::Unconfirmed, Some(StepVerdict::Stopped));
         }
-        if observation.current.cause == Cause::MembersLeft {
+        if observation.current.cause == UnsettledCause::MembersLeft {
             return self.finish(
-                Verdict::Unsettled(Cause::MembersLeft),
+                ReplayVerdict::Unsettled(UnsettledCause::MembersLeft),
                 Some(StepVerdict::Stopped),
             );
         }
@@ -377,9 +377,9 @@ impl Canary {
     fn between_steps(&mut self, observation: &Observation, request: Request) -> Action {
         if self.remaining() == 0 {
             let verdict = match observation.earlier.pending {
-                0 if observation.returned > 0 => Verdict::WithinTolerance,
-                0 => Verdict::AllSettled,
-                _ => Verdict::Unsettled(observation.earlier.cause.clone()),
+                0 if observation.returned > 0 => ReplayVerdict::WithinTolerance,
+                0 => ReplayVerdict::AllSettled,
+                _ => ReplayVerdict::Unsettled(observation.earlier.cause.clone()),
             };
             return self.finish(verdict, None);
         }
@@ -433,7 +433,10 @@ impl Canary {
         now: Millis,
     ) -> Action {
         if !self.has_settling_group {
-            return self.finish(Verdict::SentWithoutCheck, Some(StepVerdict::Unchecked));
+            return self.finish(
+                ReplayVerdict::SentWithoutCheck,
+                Some(StepVerdict::Unchecked),
+            );
         }
         let watch = if request.suspend {
             Action::Pause
@@ -485,9 +488,9 @@ impl Canary {
             && now < trusted_at;
         if settlement.settled == 0 && !awaits_tolerated_return {
             let verdict = if settlement.none_processed {
-                Verdict::NoneSettled
+                ReplayVerdict::NoneSettled
             } else {
-                Verdict::Unsettled(settlement.cause.clone())
+                ReplayVerdict::Unsettled(settlement.cause.clone())
             };
             return self.finish(verdict, Some(StepVerdict::NoneSettled));
         }
@@ -508,7 +511,7 @@ impl Canary {
         }
         if self.remaining() == 0 || self.policy.needs_whole_step {
             return self.finish(
-                Verdict::Unsettled(settlement.cause.clone()),
+                ReplayVerdict::Unsettled(settlement.cause.clone()),
                 Some(StepVerdict::PartlySettled),
             );
         }
@@ -549,7 +552,7 @@ impl Canary {
         }
     }
 
-    fn finish(&mut self, verdict: Verdict, step_end: Option<StepVerdict>) -> Action {
+    fn finish(&mut self, verdict: ReplayVerdict, step_end: Option<StepVerdict>) -> Action {
         if let Some(step_verdict) = step_end {
             self.end_step(step_verdict);
         }

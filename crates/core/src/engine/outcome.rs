@@ -2,13 +2,13 @@
 //! every surface shows it.
 
 use super::accounting::Account;
-use super::canary::Verdict;
+use super::canary::ReplayVerdict;
 use super::canary::tolerance::Returns;
 use super::counts::{Outstanding, StepCounts};
 use super::error::RunError;
 use super::job::Job;
 use super::send::unsendable::format_offsets;
-use super::settle::offsets::Cause;
+use super::settle::offsets::UnsettledCause;
 use crate::api::outcome::Reason;
 use crate::api::text::{counted, pluralize};
 use crate::api::{SettlementReport, Tolerance};
@@ -97,7 +97,7 @@ impl<'a> Tally<'a> {
 }
 
 pub fn explain(
-    verdict: &Verdict,
+    verdict: &ReplayVerdict,
     criteria: Criteria<'_>,
     account: &Account,
     counts: &StepCounts,
@@ -110,10 +110,10 @@ pub fn explain(
     let tally = Tally::new(account);
     let Tally { sent, selected, .. } = tally;
     let unsent = tally.unsent_clauses();
-    if let (Verdict::NoneSettled | Verdict::Unsettled(_), Some(lag)) =
+    if let (ReplayVerdict::NoneSettled | ReplayVerdict::Unsettled(_), Some(lag)) =
         (verdict, report.and_then(|report| report.lag))
     {
-        let reason = if *verdict == Verdict::NoneSettled {
+        let reason = if *verdict == ReplayVerdict::NoneSettled {
             Reason::NoneSettled
         } else {
             Reason::Unsettled
@@ -129,30 +129,36 @@ pub fn explain(
     match verdict {
         // A new owner sees these messages behind the group's offsets, but an earlier one knew
         // better.
-        Verdict::AllSettled | Verdict::WithinTolerance if !account.unconfirmed.is_empty() => (
-            Reason::Unconfirmed,
-            unconfirmed(&tally, criteria, account.unconfirmed.all().count(), None),
-        ),
-        Verdict::AllSettled => with_strength(all_settled(&tally), report),
-        Verdict::WithinTolerance => with_strength(within_tolerance(&tally, max_returned), report),
-        Verdict::Unconfirmed => (
+        ReplayVerdict::AllSettled | ReplayVerdict::WithinTolerance
+            if !account.unconfirmed.is_empty() =>
+        {
+            (
+                Reason::Unconfirmed,
+                unconfirmed(&tally, criteria, account.unconfirmed.all().count(), None),
+            )
+        }
+        ReplayVerdict::AllSettled => with_strength(all_settled(&tally), report),
+        ReplayVerdict::WithinTolerance => {
+            with_strength(within_tolerance(&tally, max_returned), report)
+        }
+        ReplayVerdict::Unconfirmed => (
             Reason::Unconfirmed,
             unconfirmed(&tally, criteria, counts.skipped, None),
         ),
-        Verdict::SentWithoutCheck => sent_without_check(&tally),
-        Verdict::Returned => (Reason::MessagesReturned, returned(&tally, max_returned)),
-        Verdict::NoneSettled => (
+        ReplayVerdict::SentWithoutCheck => sent_without_check(&tally),
+        ReplayVerdict::Returned => (Reason::MessagesReturned, returned(&tally, max_returned)),
+        ReplayVerdict::NoneSettled => (
             Reason::NoneSettled,
             format!(
                 "group {group} settled none of the step's messages in time ({sent} sent in \
                  total{unsent})"
             ),
         ),
-        Verdict::Unsettled(cause) => (
+        ReplayVerdict::Unsettled(cause) => (
             Reason::Unsettled,
             format!("not all messages settled in time: {cause} ({sent} sent in total{unsent})"),
         ),
-        Verdict::Expired => {
+        ReplayVerdict::Expired => {
             let phrase = "sent <message was|messages were> deleted from the target before <it \
                           was|they were> confirmed as settled";
             (
@@ -164,7 +170,7 @@ pub fn explain(
                 ),
             )
         }
-        Verdict::Cancelled => (
+        ReplayVerdict::Cancelled => (
             Reason::Cancelled,
             format!("cancelled: {sent} of {selected} sent{unsent}"),
         ),
@@ -201,9 +207,9 @@ pub fn revise(
     };
     let skipped = account.unconfirmed.skipped.count();
     let verdict = if reason == MessagesReturned || returns.exceed(criteria.max_returned) {
-        Verdict::Returned
+        ReplayVerdict::Returned
     } else if counts.expired > 0 {
-        Verdict::Expired
+        ReplayVerdict::Expired
     } else if skipped > 0 {
         let doubt = outstanding.doubt.as_deref();
         // The message of `Unsettled` already explains the doubt.
@@ -215,13 +221,13 @@ pub fn revise(
         if !matches!(reason, Expired | Unconfirmed) {
             return None;
         }
-        Verdict::Unsettled(Cause::Waiting)
+        ReplayVerdict::Unsettled(UnsettledCause::Waiting)
     } else if account.remaining().count() > 0 {
         return Some((SettledLate, settled_late(&tally)));
     } else if returns.returned > 0 {
-        Verdict::WithinTolerance
+        ReplayVerdict::WithinTolerance
     } else {
-        Verdict::AllSettled
+        ReplayVerdict::AllSettled
     };
     Some(explain(&verdict, criteria, account, &counts))
 }
@@ -502,12 +508,12 @@ mod tests {
     fn final_messages_account_for_unsent_messages() {
         let counts = StepCounts::default();
         let verdicts = [
-            Verdict::Returned,
-            Verdict::NoneSettled,
-            Verdict::Unsettled(Cause::Waiting),
-            Verdict::Expired,
-            Verdict::Unconfirmed,
-            Verdict::Cancelled,
+            ReplayVerdict::Returned,
+            ReplayVerdict::NoneSettled,
+            ReplayVerdict::Unsettled(UnsettledCause::Waiting),
+            ReplayVerdict::Expired,
+            ReplayVerdict::Unconfirmed,
+            ReplayVerdict::Cancelled,
         ];
         for verdict in verdicts {
             let (_, message) = explain(&verdict, STRICT, &account(), &counts);
@@ -655,7 +661,7 @@ mod tests {
         assert_eq!(revised(Reason::Unsettled, Some("dropped")), None);
         assert_eq!(
             explain(
-                &Verdict::AllSettled,
+                &ReplayVerdict::AllSettled,
                 STRICT,
                 &account,
                 &StepCounts::default()
@@ -670,11 +676,11 @@ mod tests {
         let mut account = account();
         account.sent = PartitionSets::from([(0, (0..8).collect())]);
         let counts = StepCounts::default();
-        let (reason, message) = explain(&Verdict::AllSettled, STRICT, &account, &counts);
+        let (reason, message) = explain(&ReplayVerdict::AllSettled, STRICT, &account, &counts);
         assert_eq!(reason, Reason::AllSettled);
         assert!(message.contains("skipped: dead letters 8-9"), "{message}");
         account.uncertain = PartitionSets::from([(0, [7].into_iter().collect())]);
-        for verdict in [Verdict::AllSettled, Verdict::SentWithoutCheck] {
+        for verdict in [ReplayVerdict::AllSettled, ReplayVerdict::SentWithoutCheck] {
             assert_eq!(
                 explain(&verdict, STRICT, &account, &counts).0,
                 Reason::Unsettled
@@ -686,7 +692,7 @@ mod tests {
     fn skipping_every_message_fails() {
         let all = PartitionSets::from([(0, (0..10).collect())]);
         let account = Account::new(all.clone(), all);
-        for verdict in [Verdict::AllSettled, Verdict::SentWithoutCheck] {
+        for verdict in [ReplayVerdict::AllSettled, ReplayVerdict::SentWithoutCheck] {
             let (reason, message) = explain(&verdict, STRICT, &account, &StepCounts::default());
             assert_eq!(reason, Reason::Failed);
             assert!(

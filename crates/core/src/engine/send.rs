@@ -18,7 +18,7 @@ pub mod route;
 mod transaction;
 pub mod unsendable;
 
-use self::batch::{Batch, Routing};
+use self::batch::{ReplayBatch, Routing};
 use self::route::LimitsByTopic;
 use self::unsendable::Unsendable;
 use super::accounting::Account;
@@ -150,7 +150,7 @@ impl Run {
     }
 
     /// Leaves out what must not be sent. Returns false if the replay has ended instead.
-    fn screen(&mut self, batch: &mut Batch) -> Result<bool, RunError> {
+    fn screen(&mut self, batch: &mut ReplayBatch) -> Result<bool, RunError> {
         let Some(steps) = self.phase.steps_mut() else {
             return Ok(false);
         };
@@ -178,7 +178,11 @@ impl Run {
 impl ActiveSteps {
     /// The unsendable messages of `batch` or, if it has none, the unsent messages that a broker
     /// rejected earlier.
-    fn find_unsendable(&mut self, batch: &Batch, account: &Account) -> Option<Vec<Unsendable>> {
+    fn find_unsendable(
+        &mut self,
+        batch: &ReplayBatch,
+        account: &Account,
+    ) -> Option<Vec<Unsendable>> {
         let mut unsendable = batch.unsendable.clone();
         if unsendable.is_empty() {
             let remaining = account.remaining();

@@ -18,7 +18,7 @@ use super::settle::hold::GracePeriod;
 use super::settle::lag::LagMeter;
 use super::settle::loss_detection::LossDetector;
 use super::settle::marker_wait::MarkerWait;
-use super::settle::offsets::{Cause, Sample, Settlement, WatchedMessages};
+use super::settle::offsets::{Settlement, SettlementSample, UnsettledCause, WatchedMessages};
 use super::settle::returns::{ReturnWatcher, SentIndex};
 use super::settle::targets::sample;
 use super::settle::unconfirmed::{UnconfirmedMessages, idle_epoch};
@@ -63,7 +63,7 @@ pub(super) struct ActiveSteps {
     pub settlement: Settlement,
     pub earlier_settlement: Settlement,
     /// The offsets from the previous poll.
-    pub last_sample: Sample,
+    pub last_sample: SettlementSample,
     pub returns: ReturnWatcher,
     /// The dead letters whose messages returned where no queue shows them.
     pub taken_back: PartitionSets,
@@ -131,7 +131,7 @@ impl ActiveSteps {
     fn new(
         job: &Job,
         canary: Canary,
-        last_sample: Sample,
+        last_sample: SettlementSample,
         returns: ReturnWatcher,
         remaining: PartitionSets,
     ) -> Self {
@@ -288,7 +288,7 @@ impl ActiveSteps {
         Some(Outstanding {
             unsettled,
             expired,
-            doubt: doubt.map(Cause::to_string),
+            doubt: doubt.map(UnsettledCause::to_string),
             group_was_empty: watched.settlement().group_was_empty,
             idle_epoch: idle_epoch(&watched, &self.last_sample),
         })

@@ -11,7 +11,7 @@ mod tests;
 mod unverified;
 
 use self::sample::{Carrier, OFFSET, PARTITION, Place, TOPIC};
-pub use self::sample::{Original, Sample, neighbors};
+pub use self::sample::{Original, SampledRecord, neighbors};
 use super::json::{self, Object};
 use super::mapped::number;
 use crate::api::dlq_query::{Inference, InferredMapping};
@@ -35,7 +35,7 @@ const OWNER: &[&str] = &[
 ];
 const MAX_STRIPPED: usize = 32;
 
-pub struct Group<'a> {
+pub struct InferenceGroup<'a> {
     pub id: &'a str,
     /// The topics that the group reads.
     pub sources: &'a BTreeMap<String, BTreeMap<i32, LogRange>>,
@@ -44,11 +44,11 @@ pub struct Group<'a> {
 }
 
 /// A sampled dead letter, and its original if that was found.
-pub type Located = (Sample, Option<Original>);
+pub type Located = (SampledRecord, Option<Original>);
 
-type Pair<'a> = (&'a Sample, &'a Original);
+type Pair<'a> = (&'a SampledRecord, &'a Original);
 
-pub fn infer(group: &Group<'_>, located: &[Located]) -> Inference {
+pub fn infer(group: &InferenceGroup<'_>, located: &[Located]) -> Inference {
     let owner_places = owner_places(group, located);
     let own: Vec<_> = located
         .iter()
@@ -96,8 +96,8 @@ pub fn infer(group: &Group<'_>, located: &[Located]) -> Inference {
 
 /// Whether an older dead letter describes its failure in other places than all the newer ones, as
 /// after a change of format.
-pub fn has_other_shape(older: &Sample, newer: &[Sample]) -> bool {
-    fn shape(sample: &Sample) -> BTreeSet<&Place> {
+pub fn has_other_shape(older: &SampledRecord, newer: &[SampledRecord]) -> bool {
+    fn shape(sample: &SampledRecord) -> BTreeSet<&Place> {
         sample
             .places()
             .filter(|place| errors::is_error(place) || place.says(TOPIC) || place.says(OFFSET))
@@ -107,7 +107,7 @@ pub fn has_other_shape(older: &Sample, newer: &[Sample]) -> bool {
 }
 
 /// Returns the places in which the writer of some dead letter named the group.
-fn owner_places<'l>(group: &Group<'_>, located: &'l [Located]) -> BTreeSet<&'l Place> {
+fn owner_places<'l>(group: &InferenceGroup<'_>, located: &'l [Located]) -> BTreeSet<&'l Place> {
     let mut places = BTreeSet::new();
     for (sample, original) in located {
         let Some(original) = original else { continue };
@@ -124,7 +124,7 @@ fn owner_places<'l>(group: &Group<'_>, located: &'l [Located]) -> BTreeSet<&'l P
 /// Whether it names another owner, or a topic that the group does not read. The message's own
 /// fields do not count.
 fn is_foreign(
-    group: &Group<'_>,
+    group: &InferenceGroup<'_>,
     owner_places: &BTreeSet<&Place>,
     (sample, original): &Located,
 ) -> bool {
@@ -188,11 +188,11 @@ fn is_context(place: &Place, carrier: Option<&Carrier>, pairs: &[Pair<'_>]) -> b
 }
 
 /// A mapping, and the samples whose originals bear it out.
-type Inferred<'s> = (HeaderMapping, Vec<&'s Sample>);
+type Inferred<'s> = (HeaderMapping, Vec<&'s SampledRecord>);
 
 fn verified<'s>(
-    group: &Group<'_>,
-    samples: &[&Sample],
+    group: &InferenceGroup<'_>,
+    samples: &[&SampledRecord],
     mut pairs: Vec<Pair<'s>>,
 ) -> Result<Inferred<'s>, String> {
     let carrier = carrier(&pairs);
@@ -253,14 +253,14 @@ fn verified<'s>(
     ))
 }
 
-fn nothing_to_replay(group: &Group<'_>, samples: &[&Sample]) -> String {
+fn nothing_to_replay(group: &InferenceGroup<'_>, samples: &[&SampledRecord]) -> String {
     let find = |words| {
         samples
             .iter()
             .flat_map(|sample| sample.places())
             .find(|place| place.says(words))
     };
-    let is_binary = |sample: &&Sample| {
+    let is_binary = |sample: &&SampledRecord| {
         sample
             .record
             .value
@@ -272,7 +272,7 @@ fn nothing_to_replay(group: &Group<'_>, samples: &[&Sample]) -> String {
             .get(&at.partition)
             .is_some_and(|log| (log.start..log.stable).contains(&at.offset))
     };
-    let names_record = |sample: &&Sample| {
+    let names_record = |sample: &&SampledRecord| {
         sample
             .claims(&sample.likely_sources(group.sources.keys()))
             .iter()
@@ -325,7 +325,11 @@ fn carrier(pairs: &[Pair<'_>]) -> Option<Carrier> {
 }
 
 /// Returns the places that the writer added, those that speak of an origin first.
-fn context(samples: &[&Sample], carrier: Option<&Carrier>, pairs: &[Pair<'_>]) -> Vec<Place> {
+fn context(
+    samples: &[&SampledRecord],
+    carrier: Option<&Carrier>,
+    pairs: &[Pair<'_>],
+) -> Vec<Place> {
     let places: BTreeSet<_> = samples.iter().flat_map(|sample| sample.places()).collect();
     let mut context: Vec<_> = places
         .into_iter()
@@ -345,7 +349,7 @@ fn context(samples: &[&Sample], carrier: Option<&Carrier>, pairs: &[Pair<'_>]) -
 /// older ones may differ.
 fn mostly(
     pairs: &[Pair<'_>],
-    is_right: impl Fn(&Sample, &Original) -> Option<bool>,
+    is_right: impl Fn(&SampledRecord, &Original) -> Option<bool>,
 ) -> Option<usize> {
     let results: Vec<_> = pairs
         .iter()
@@ -376,14 +380,17 @@ fn topic_place<'c>(context: &'c [Place], pairs: &[Pair<'_>]) -> Option<&'c Place
 
 type Number<'c> = (&'c Place, NumberEncoding);
 
-struct Position<'c> {
+struct PositionPlaces<'c> {
     partition: Number<'c>,
     offset: Number<'c>,
     pick: Pick,
 }
 
-fn position<'c>(context: &'c [Place], pairs: &[Pair<'_>]) -> Result<Option<Position<'c>>, String> {
-    let mut best: Option<(usize, Position<'c>)> = None;
+fn position<'c>(
+    context: &'c [Place],
+    pairs: &[Pair<'_>],
+) -> Result<Option<PositionPlaces<'c>>, String> {
+    let mut best: Option<(usize, PositionPlaces<'c>)> = None;
     for pick in [Pick::Last, Pick::First] {
         // Returns the place that fits best, with the number of pairs that it fits, and each
         // encoding with which it does.
@@ -441,7 +448,7 @@ fn position<'c>(context: &'c [Place], pairs: &[Pair<'_>]) -> Result<Option<Posit
                 offset.name()
             )),
         };
-        let found = Position {
+        let found = PositionPlaces {
             partition: (partition, choose(&of_partition, &of_offset)?),
             offset: (offset, choose(&of_offset, &of_partition)?),
             pick,
@@ -559,7 +566,12 @@ struct Draft {
 
 impl Draft {
     /// Returns whether the topic is known. A group with one source needs no dead letter to name it.
-    fn set_topic(&mut self, place: Option<&Place>, group: &Group<'_>, samples: &[&Sample]) -> bool {
+    fn set_topic(
+        &mut self,
+        place: Option<&Place>,
+        group: &InferenceGroup<'_>,
+        samples: &[&SampledRecord],
+    ) -> bool {
         self.mapped.extend(place.cloned());
         let sources: Vec<_> = group
             .sources
@@ -592,11 +604,11 @@ impl Draft {
 
     fn set_position(
         &mut self,
-        Position {
+        PositionPlaces {
             partition,
             offset,
             pick,
-        }: &Position<'_>,
+        }: &PositionPlaces<'_>,
     ) {
         self.mapped.extend([partition.0.clone(), offset.0.clone()]);
         self.mapping.pick = *pick;
@@ -615,7 +627,7 @@ impl Draft {
         }
     }
 
-    fn set_owner(&mut self, context: &[Place], samples: &[&Sample], group: &str) {
+    fn set_owner(&mut self, context: &[Place], samples: &[&SampledRecord], group: &str) {
         let names_group = |place: &&Place| {
             let mut names = samples
                 .iter()

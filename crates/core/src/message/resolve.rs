@@ -119,7 +119,7 @@ impl PositionClaim {
 
 /// The evidence in and about a dead letter that identifies its original record.
 #[derive(Clone, Copy, Debug)]
-pub struct Evidence {
+pub struct OriginalEvidence {
     /// When it was dead-lettered, in milliseconds since the epoch.
     pub timestamp: Millis,
     pub claim: PositionClaim,
@@ -139,11 +139,11 @@ pub struct Resolution {
 /// Resolves a dead letter during a scan, given the record at its source coordinates. The order of
 /// timestamps counts as evidence only if neither the dead letter nor topic IDs say more.
 pub fn resolve(
-    Evidence {
+    OriginalEvidence {
         timestamp,
         claim,
         age,
-    }: Evidence,
+    }: OriginalEvidence,
     record: Option<&RecordInfo>,
     now: Millis,
 ) -> Resolution {
@@ -244,8 +244,8 @@ mod tests {
         }
     }
 
-    fn dead_letter(embedded: Option<&str>) -> Evidence {
-        Evidence {
+    fn dead_letter(embedded: Option<&str>) -> OriginalEvidence {
+        OriginalEvidence {
             timestamp: START + 500_000,
             claim: exact(embedded),
             age: Age::Unknown,
@@ -303,7 +303,7 @@ mod tests {
                 false,
             ),
             (
-                Evidence {
+                OriginalEvidence {
                     timestamp: 5,
                     ..dead_letter(None)
                 },
@@ -313,7 +313,7 @@ mod tests {
             ),
             (dead_letter(None), None, Unavailable, false),
             (
-                Evidence {
+                OriginalEvidence {
                     age: Age::DuringRecreation,
                     ..dead_letter(None)
                 },
@@ -322,7 +322,7 @@ mod tests {
                 false,
             ),
             (
-                Evidence {
+                OriginalEvidence {
                     age: Age::DuringRecreation,
                     ..dead_letter(None)
                 },
@@ -350,7 +350,7 @@ mod tests {
             ),
             (dead_letter(Some("a")), None, Embedded, false),
             (
-                Evidence {
+                OriginalEvidence {
                     age: Age::Current,
                     ..dead_letter(None)
                 },
@@ -359,7 +359,7 @@ mod tests {
                 false,
             ),
             (
-                Evidence {
+                OriginalEvidence {
                     age: Age::Current,
                     ..dead_letter(Some("a"))
                 },
@@ -369,7 +369,7 @@ mod tests {
             ),
             // A copy that was serialized again differs from its original, so only timestamps count.
             (
-                Evidence {
+                OriginalEvidence {
                     claim: reserialized("a"),
                     ..dead_letter(None)
                 },
@@ -378,7 +378,7 @@ mod tests {
                 false,
             ),
             (
-                Evidence {
+                OriginalEvidence {
                     claim: reserialized("a"),
                     ..dead_letter(None)
                 },
@@ -389,7 +389,7 @@ mod tests {
             // The recorded timestamp decides, whatever the producer's clock or the topic's ID
             // suggests.
             (
-                Evidence {
+                OriginalEvidence {
                     claim: at(511_000, reserialized("a")),
                     ..dead_letter(None)
                 },
@@ -398,7 +398,7 @@ mod tests {
                 false,
             ),
             (
-                Evidence {
+                OriginalEvidence {
                     claim: at(5, reserialized("a")),
                     age: Age::Current,
                     ..dead_letter(None)
@@ -408,7 +408,7 @@ mod tests {
                 true,
             ),
             (
-                Evidence {
+                OriginalEvidence {
                     claim: at(5, exact(None)),
                     ..dead_letter(None)
                 },
@@ -417,7 +417,7 @@ mod tests {
                 true,
             ),
             (
-                Evidence {
+                OriginalEvidence {
                     age: Age::Earlier,
                     ..dead_letter(None)
                 },
@@ -426,7 +426,7 @@ mod tests {
                 true,
             ),
             (
-                Evidence {
+                OriginalEvidence {
                     age: Age::Earlier,
                     ..dead_letter(Some("a"))
                 },

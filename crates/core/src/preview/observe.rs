@@ -11,7 +11,7 @@ mod required_headers;
 pub mod samples;
 mod subjects;
 
-pub use self::application::Application;
+pub use self::application::ObservedApplication;
 use self::audience::Audience;
 pub use self::groups::{GroupInfo, dead_letter_topic_of};
 pub use self::required_headers::RequiredHeaders;
@@ -38,7 +38,7 @@ use crate::queue::topics::{
     TopicInfo, find_dead_letter_topic, full_spans, has_original_timestamps, log_ranges, look_up,
     readable,
 };
-use crate::scan::newer_records::{Search, Superseded};
+use crate::scan::newer_records::{NewerRecordSearch, Superseded};
 use crate::scan::result::ScanResult;
 use crate::scan::scanner::Scanner;
 use crate::scan::select::Matcher;
@@ -72,7 +72,7 @@ pub struct PreviewObservation {
     /// Whether the dead letters' timestamps are those of their original records.
     pub has_original_timestamps: bool,
     /// Set if an application writes the dead letters.
-    pub application: Option<Application>,
+    pub application: Option<ObservedApplication>,
     /// Set if selected messages failed before the queue was declared.
     pub adoption: Option<adoption::Adoption>,
     /// Whether the ledger or some of its entries are lost, and no user has accepted that.
@@ -332,9 +332,9 @@ async fn superseded(
         targets(scope, scan)
     };
     let search = if is_automatic {
-        Search::Automatic(&live_topics)
+        NewerRecordSearch::Automatic(&live_topics)
     } else {
-        Search::Quick(&live_topics)
+        NewerRecordSearch::Quick(&live_topics)
     };
     scan.keys
         .messages

@@ -125,8 +125,8 @@ mod tests {
 
     #[test]
     fn every_input_changes_the_token() {
-        type Change = fn(&mut Case);
-        let changes: [(&str, Change); 8] = [
+        type CaseChange = fn(&mut Case);
+        let changes: [(&str, CaseChange); 8] = [
             ("group", |c| c.group = "payments"),
             ("ledger", |c| c.ledger = Some(TopicId::from_u128(9))),
             ("source topic recreated", |c| {

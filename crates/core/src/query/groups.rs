@@ -1,7 +1,7 @@
 //! Answers `spec.groups`: counts of similar failures, and a histogram over time.
 
 use super::error::QueryError;
-use super::ordered_scan::{OrderedScan, Position};
+use super::ordered_scan::{OrderedScan, ScanPosition};
 use super::page::{Page, fit};
 use super::snapshot::Snapshot;
 use super::time;
@@ -51,7 +51,7 @@ async fn count_groups(
     snapshot: &Snapshot<'_>,
     request: &GroupsQuestion,
     audience: Audience,
-) -> Result<(GroupsAnswer, Position), QueryError> {
+) -> Result<(GroupsAnswer, ScanPosition), QueryError> {
     let selection = request.selection.clone().unwrap_or_default();
     let bucket_millis = i64::from(request.bucket_seconds.unwrap_or(DEFAULT_BUCKET_SECONDS)) * 1000;
     let mut scan = OrderedScan::start(

@@ -17,7 +17,7 @@ use crate::kafka::offset_set::parse_ranges;
 use crate::kafka::{Isolation, Span, TopicPartition};
 use crate::message::Message;
 use crate::scan::scanner::Audience;
-use crate::scan::scanner::incremental::{CandidateBatch, IncrementalScanner, Slot};
+use crate::scan::scanner::incremental::{CandidateBatch, IncrementalScanner, OffsetSlot};
 use crate::scan::select::Matcher;
 use std::collections::{BinaryHeap, VecDeque};
 use tokio::time::{Duration, Instant, timeout_at};
@@ -45,7 +45,7 @@ pub struct OrderedScan<'a> {
     /// `round`.
     unread: Cursor,
     /// One buffer for each of the cursor's spans.
-    buffers: Vec<VecDeque<Slot>>,
+    buffers: Vec<VecDeque<OffsetSlot>>,
     round: Option<Round>,
     window: usize,
     scanned: i64,
@@ -68,7 +68,7 @@ struct MergedOffset {
 
 /// The progress of a scan.
 #[derive(Clone)]
-pub struct Position {
+pub struct ScanPosition {
     cursor: Option<String>,
     scanned: i64,
     remaining: i64,
@@ -78,7 +78,7 @@ pub struct Position {
     pub filters: Option<FilterReport>,
 }
 
-impl Position {
+impl ScanPosition {
     pub fn page<A>(&self, answer: A) -> Page<A> {
         Page {
             answer,
@@ -177,8 +177,8 @@ impl<'a> OrderedScan<'a> {
         self.cursor.is_finished()
     }
 
-    pub fn position(&self) -> Position {
-        Position {
+    pub fn position(&self) -> ScanPosition {
+        ScanPosition {
             cursor: self.cursor.text(),
             remaining: self.cursor.remaining(),
             scanned: self.scanned,
@@ -232,7 +232,7 @@ impl<'a> OrderedScan<'a> {
     }
 
     fn buffered_bytes(&self) -> usize {
-        self.buffers.iter().flatten().map(Slot::size).sum()
+        self.buffers.iter().flatten().map(OffsetSlot::size).sum()
     }
 
     /// Returns false and keeps nothing if the windows would take too much memory. One record per
@@ -271,7 +271,7 @@ impl<'a> OrderedScan<'a> {
 
     /// Merges the buffers until one runs empty whose partition has unread offsets, because its next
     /// record may come first.
-    fn merge(&mut self) -> Vec<(usize, Slot)> {
+    fn merge(&mut self) -> Vec<(usize, OffsetSlot)> {
         let mut heads: BinaryHeap<_> = (0..self.buffers.len())
             .filter_map(|index| self.head(index))
             .collect();

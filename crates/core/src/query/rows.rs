@@ -4,7 +4,7 @@
 //! read in batches that grow while the records are small, and the page ends early once it is full.
 
 use super::error::QueryError;
-use super::ordered_scan::{OrderedScan, Position};
+use super::ordered_scan::{OrderedScan, ScanPosition};
 use super::page::{Page, fit};
 use super::returned;
 use super::snapshot::Snapshot;
@@ -26,13 +26,13 @@ const MAX_DECODED_BYTES: usize = 32 << 20;
 /// Limits the JSON of all rows. More would rarely fit a page, even after compression.
 const MAX_ROW_BYTES: usize = 2 << 20;
 
-type Batch = Vec<Option<ResolvedMessage<Record>>>;
+type ResolvedBatch = Vec<Option<ResolvedMessage<Record>>>;
 
 pub struct Rows<T> {
     rows: Vec<ScannedRow<T>>,
     /// The dead letter of each row.
     offsets: Vec<Coordinates>,
-    end: Position,
+    end: ScanPosition,
 }
 
 struct ScannedRow<T> {
@@ -40,7 +40,7 @@ struct ScannedRow<T> {
     /// to have returned.
     row: Option<T>,
     /// The scan's position after the row.
-    position: Position,
+    position: ScanPosition,
 }
 
 impl<T: Serialize> Rows<T> {
@@ -112,7 +112,7 @@ impl<T: Serialize> Rows<T> {
     pub fn page<A: Serialize>(
         &self,
         recipient: &Recipient,
-        answer: impl Fn(Vec<T>, &Position) -> A,
+        answer: impl Fn(Vec<T>, &ScanPosition) -> A,
     ) -> Result<Page, QueryError>
     where
         T: Clone,
@@ -145,7 +145,7 @@ async fn select(
     scan: &mut OrderedScan<'_>,
     limit: usize,
     returned_from: Option<&Start>,
-) -> Result<(Vec<Coordinates>, Vec<Position>), QueryError> {
+) -> Result<(Vec<Coordinates>, Vec<ScanPosition>), QueryError> {
     let mut offsets = Vec::new();
     let mut positions = Vec::new();
     while offsets.len() < limit
@@ -167,7 +167,7 @@ async fn read_batch(
     scanner: &mut IncrementalScanner<'_>,
     offsets: &[Coordinates],
     size: &mut usize,
-) -> Result<Batch, QueryError> {
+) -> Result<ResolvedBatch, QueryError> {
     loop {
         let offsets = &offsets[..offsets.len().min(*size)];
         let max_bytes = if offsets.len() == 1 {

@@ -29,11 +29,11 @@ pub struct EarlierLayout {
 
 /// The evidence for each source topic and key hash.
 #[derive(Clone, Debug, Default)]
-pub struct AddedPartitions(BTreeMap<String, [Evidence; 3]>);
+pub struct AddedPartitions(BTreeMap<String, [HashEvidence; 3]>);
 
 /// The messages that one hash does not map to their partition under the current partition count.
 #[derive(Clone, Debug, Default)]
-struct Evidence {
+struct HashEvidence {
     messages: u64,
     distinct_keys: BTreeSet<u32>,
     /// The smaller partition counts that fit all of these messages.
@@ -73,7 +73,7 @@ impl AddedPartitions {
     }
 }
 
-fn earlier_layout(by_hash: &[Evidence; 3]) -> Option<EarlierLayout> {
+fn earlier_layout(by_hash: &[HashEvidence; 3]) -> Option<EarlierLayout> {
     // A hash that fits the current count is the simpler explanation.
     if by_hash.iter().any(|evidence| evidence.messages == 0) {
         return None;

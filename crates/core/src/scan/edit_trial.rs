@@ -48,7 +48,7 @@ pub struct EditResult {
     pub paths: Vec<String>,
 }
 
-enum Verdict {
+enum EditVerdict {
     Changed { fits: bool, again: bool },
     Unchanged,
     AlreadyEdited,
@@ -258,15 +258,15 @@ impl SizeCheck {
         }
     }
 
-    fn judge(&self, editable: &Editable, applied: Result<Applied, EditFailure>) -> Verdict {
+    fn judge(&self, editable: &Editable, applied: Result<Applied, EditFailure>) -> EditVerdict {
         match applied {
-            Ok(Applied::Changed(record)) => Verdict::Changed {
+            Ok(Applied::Changed(record)) => EditVerdict::Changed {
                 fits: self.fits(&editable.topic, &record),
                 again: editable.is_from_edit(),
             },
-            Ok(Applied::Unchanged) => Verdict::Unchanged,
-            Ok(Applied::AlreadyEdited) => Verdict::AlreadyEdited,
-            Err(failure) => Verdict::Failed(failure),
+            Ok(Applied::Unchanged) => EditVerdict::Unchanged,
+            Ok(Applied::AlreadyEdited) => EditVerdict::AlreadyEdited,
+            Err(failure) => EditVerdict::Failed(failure),
         }
     }
 
@@ -284,10 +284,10 @@ impl SizeCheck {
 }
 
 impl EditResult {
-    fn add(&mut self, (partition, offset): (i32, i64), verdict: Verdict) {
+    fn add(&mut self, (partition, offset): (i32, i64), verdict: EditVerdict) {
         let insert = |offsets: &mut PartitionSets| _ = offsets.insert(partition, offset);
         match verdict {
-            Verdict::Changed { fits, again } => {
+            EditVerdict::Changed { fits, again } => {
                 insert(&mut self.changed);
                 if again {
                     insert(&mut self.changed_again);
@@ -296,9 +296,9 @@ impl EditResult {
                     insert(&mut self.too_large);
                 }
             }
-            Verdict::Unchanged => insert(&mut self.unchanged),
-            Verdict::AlreadyEdited => insert(&mut self.already_edited),
-            Verdict::Failed(failure) => {
+            EditVerdict::Unchanged => insert(&mut self.unchanged),
+            EditVerdict::AlreadyEdited => insert(&mut self.already_edited),
+            EditVerdict::Failed(failure) => {
                 insert(&mut self.failed);
                 let cause = failure.to_string();
                 if self.causes.len() < MAX_CAUSES || self.causes.contains_key(&cause) {

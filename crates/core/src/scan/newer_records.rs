@@ -50,7 +50,7 @@ pub struct Keyed {
 }
 
 #[derive(Clone, Copy)]
-pub enum Search<'a> {
+pub enum NewerRecordSearch<'a> {
     /// Checks those of these topics that hold state, within a budget.
     Quick(&'a BTreeSet<String>),
     /// Reads those of these topics that hold state to their ends. A newer record counts even if it
@@ -92,7 +92,7 @@ impl SupersededBy {
     }
 }
 
-impl Search<'_> {
+impl NewerRecordSearch<'_> {
     fn rule(self, name: &str, topic: &TopicInfo, format: &Format) -> Option<SupersededBy> {
         match self {
             Self::Full => Some(SupersededBy::AnyRecord),
@@ -128,7 +128,7 @@ impl KeyedMessages {
         scope: &Scope<'_>,
         topics: &BTreeMap<String, TopicInfo>,
         lineage: &Lineage,
-        search: Search<'_>,
+        search: NewerRecordSearch<'_>,
     ) -> Result<Superseded, ScanError> {
         let mut superseded = Superseded::default();
         let mut budget = MAX_RECORDS;
@@ -145,11 +145,11 @@ impl KeyedMessages {
                 superseded.is_incomplete = true;
                 continue;
             }
-            if !matches!(search, Search::Automatic(_)) {
+            if !matches!(search, NewerRecordSearch::Automatic(_)) {
                 newer.ignore_selected(self);
             }
             newer.seek(scope.admin, self, topic).await?;
-            if matches!(search, Search::Quick(_)) {
+            if matches!(search, NewerRecordSearch::Quick(_)) {
                 superseded.is_incomplete |= !newer.limit_to(&mut budget, self, topic);
             }
             newer
@@ -572,10 +572,10 @@ mod tests {
         let orders = BTreeSet::from(["orders".to_owned()]);
         let none = BTreeSet::new();
         for (policy, search, is_read) in [
-            ("compact", Search::Quick(&orders), true),
-            ("compact", Search::Quick(&none), false),
-            ("delete", Search::Automatic(&orders), false),
-            ("delete", Search::Full, true),
+            ("compact", NewerRecordSearch::Quick(&orders), true),
+            ("compact", NewerRecordSearch::Quick(&none), false),
+            ("delete", NewerRecordSearch::Automatic(&orders), false),
+            ("delete", NewerRecordSearch::Full, true),
         ] {
             let topic = fixtures::topic_info("orders", 0..100, &[("cleanup.policy", policy)]);
             assert_eq!(

@@ -21,7 +21,7 @@ use super::classifier::{Classifier, Fetch, MAX_SOURCE_PARTITIONS, MAX_SOURCE_TOP
 use super::record_summary::{RecordSummary, SummaryOptions};
 use super::republished::CopySearch;
 use super::result::ScanResult;
-use super::select::{Matcher, Verdict};
+use super::select::{ContentVerdict, Matcher};
 use super::shifts::Shifts;
 use crate::error::ScanError;
 use crate::kafka::offset_set::PartitionSets;
@@ -84,7 +84,7 @@ struct Content {
     embedded: Option<Box<Record>>,
     /// What the content filters say about the embedded payload, if there are any and it is what
     /// would be sent.
-    verdict: Option<Verdict>,
+    verdict: Option<ContentVerdict>,
     /// The size of the context headers that a replay would forward.
     context_bytes: usize,
     /// Set if the selection takes only dismissed messages.
@@ -98,10 +98,10 @@ impl Kept for Content {
 }
 
 /// A dead letter that passes every filter that needs only its context headers.
-type Candidate = (DeadLetter, Content);
+type ScanCandidate = (DeadLetter, Content);
 
 /// Classified candidates, and the records that they were classified with.
-struct Batch {
+struct ClassifiedBatch {
     /// Messages are large, so a scan reads them in place.
     messages: Vec<Message>,
     contents: Vec<Content>,
@@ -338,12 +338,12 @@ impl<'a> Scanner<'a> {
 
     fn add_to_plan(
         &mut self,
-        Batch {
+        ClassifiedBatch {
             messages,
             contents,
             originals,
             options,
-        }: Batch,
+        }: ClassifiedBatch,
         planner: &mut LimitPlanner,
     ) {
         for (message, content) in messages.iter().zip(contents) {
@@ -365,9 +365,9 @@ impl<'a> Scanner<'a> {
 
     async fn classify(
         &mut self,
-        candidates: Vec<Candidate>,
+        candidates: Vec<ScanCandidate>,
         fetch: Fetch,
-    ) -> Result<Batch, ScanError> {
+    ) -> Result<ClassifiedBatch, ScanError> {
         let (dead_letters, mut contents): (Vec<_>, Vec<_>) = candidates.into_iter().unzip();
         let loaded = self.classifier.load(&dead_letters).await?;
         let options = self.summary_options(&contents);
@@ -395,7 +395,7 @@ impl<'a> Scanner<'a> {
             }
         }
         self.match_embedded(&messages, &mut contents).await?;
-        Ok(Batch {
+        Ok(ClassifiedBatch {
             messages,
             contents,
             originals,
@@ -418,7 +418,7 @@ impl<'a> Scanner<'a> {
         let embedded = content.embedded.as_ref()?;
         Some(RecordSummary::new(
             embedded,
-            content.verdict.as_ref().and_then(Verdict::miss),
+            content.verdict.as_ref().and_then(ContentVerdict::miss),
             options,
         ))
     }
@@ -427,12 +427,12 @@ impl<'a> Scanner<'a> {
     /// others.
     fn add_batch(
         &mut self,
-        Batch {
+        ClassifiedBatch {
             messages,
             contents,
             originals,
             options,
-        }: Batch,
+        }: ClassifiedBatch,
         max_priority: usize,
     ) -> Result<(), ScanError> {
         let mut limits = self.source_limits("", "");

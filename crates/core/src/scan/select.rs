@@ -5,7 +5,7 @@ mod content;
 pub mod misses;
 
 use self::addresses::Addresses;
-pub use self::content::{ContentMatcher, Verdict};
+pub use self::content::{ContentMatcher, ContentVerdict};
 use crate::api::{self, Cause, ClosedState, Remedy, Setting, SpecField};
 use crate::error::ParseSelectionError;
 use crate::kafka::offset_set::PartitionSets;

@@ -31,7 +31,7 @@ pub struct Failure {
 
 /// What only the records of a message show.
 #[derive(Clone, Copy)]
-pub struct Candidate {
+pub struct RecordTraits {
     /// Whether it matches the selection of automatic replay.
     is_selected: bool,
     /// Whether its key is needed even if it is not retried.
@@ -45,7 +45,7 @@ impl Failure {
     /// A failure that is further in the future has a wrong time, which must not postpone it.
     pub const MAX_CLOCK_SKEW: Millis = 60_000;
 
-    pub(super) fn new(message: &Message, candidate: Candidate) -> Self {
+    pub(super) fn new(message: &Message, candidate: RecordTraits) -> Self {
         let origin = message.origin();
         let mut hasher = DefaultHasher::new();
         (
@@ -79,7 +79,7 @@ impl Failure {
     }
 }
 
-impl Candidate {
+impl RecordTraits {
     /// Whether some policy with this selection would retry the message.
     pub(super) fn may_be_retried(self, message: &Message) -> bool {
         self.is_selected && Retry::of(message) != Retry::Never

@@ -78,7 +78,7 @@ fn steps_double_up_to_the_cap() {
         sizes.push(size);
     }
     assert_eq!(sizes, [10, 20, 40, 40, 10]);
-    assert_eq!(canary.phase(), &Phase::Finished(Verdict::AllSettled));
+    assert_eq!(canary.phase(), &Phase::Finished(ReplayVerdict::AllSettled));
 }
 
 #[test]
@@ -98,11 +98,11 @@ fn return_stops_even_while_suspended() {
         sending.record_step_started(1, 10, 0);
         assert_eq!(
             sending.next(&returned, request, 1),
-            Action::Finish(Verdict::Returned)
+            Action::Finish(ReplayVerdict::Returned)
         );
         assert_eq!(
             after_first_step().next(&returned, request, 1),
-            Action::Finish(Verdict::Returned)
+            Action::Finish(ReplayVerdict::Returned)
         );
     }
 }
@@ -124,11 +124,14 @@ fn unsettled_step_stops_at_the_timeout() {
     );
     assert_eq!(
         poll_twice(&mut canary, &none_processed, no_request(), 60_000),
-        Action::Finish(Verdict::NoneSettled)
+        Action::Finish(ReplayVerdict::NoneSettled)
     );
     let mut undecided = after_first_step();
     let end = poll_twice(&mut undecided, &observation(0, 10), no_request(), 60_000);
-    assert_eq!(end, Action::Finish(Verdict::Unsettled(Cause::Waiting)));
+    assert_eq!(
+        end,
+        Action::Finish(ReplayVerdict::Unsettled(UnsettledCause::Waiting))
+    );
     let mut done_in_time = after_first_step();
     assert_eq!(
         done_in_time.next(&observation(0, 10), no_request(), 60_000),
@@ -188,7 +191,7 @@ fn pending_earlier_step_prevents_success() {
     };
     assert_eq!(
         canary.next(&pending_earlier, no_request(), 1),
-        Action::Finish(Verdict::Unsettled(Cause::Waiting))
+        Action::Finish(ReplayVerdict::Unsettled(UnsettledCause::Waiting))
     );
 }
 
@@ -214,7 +217,7 @@ fn suspend_stops_sending_but_not_the_deadline() {
     );
     let mut unsettled = after_first_step();
     let end = poll_twice(&mut unsettled, &observation(0, 10), pause, 60_000);
-    assert!(matches!(end, Action::Finish(Verdict::Unsettled(_))));
+    assert!(matches!(end, Action::Finish(ReplayVerdict::Unsettled(_))));
 }
 
 #[test]
@@ -253,11 +256,11 @@ fn cancel_finishes_in_every_phase() {
     for canary in [&mut between, &mut sending, &mut after_first_step()] {
         assert_eq!(
             canary.next(&observation(0, 0), cancel, 0),
-            Action::Finish(Verdict::Cancelled)
+            Action::Finish(ReplayVerdict::Cancelled)
         );
         assert_eq!(
             canary.next(&observation(0, 0), no_request(), 0),
-            Action::Finish(Verdict::Cancelled),
+            Action::Finish(ReplayVerdict::Cancelled),
             "a cancel is final"
         );
     }
@@ -330,7 +333,7 @@ fn all_at_once_uses_one_step() {
         canary.next(&observation(400, 95), no_request(), 60_009),
         Action::Watch
     );
-    let unsettled = Action::Finish(Verdict::Unsettled(Cause::Waiting));
+    let unsettled = Action::Finish(ReplayVerdict::Unsettled(UnsettledCause::Waiting));
     let mut slow = canary.clone();
     assert_eq!(
         poll_twice(&mut slow, &observation(400, 95), no_request(), 60_010),
@@ -343,7 +346,7 @@ fn all_at_once_uses_one_step() {
     );
     assert_eq!(
         canary.next(&observation(495, 0), no_request(), 60_010),
-        Action::Finish(Verdict::AllSettled)
+        Action::Finish(ReplayVerdict::AllSettled)
     );
 }
 
@@ -392,7 +395,7 @@ fn no_settling_group_finishes_unchecked() {
     canary.record_batch(20, 0, 0);
     assert_eq!(
         canary.next(&observation(0, 0), no_request(), 0),
-        Action::Finish(Verdict::SentWithoutCheck)
+        Action::Finish(ReplayVerdict::SentWithoutCheck)
     );
     assert_eq!(
         canary.step().and_then(|step| step.end),
@@ -412,7 +415,7 @@ fn last_step_always_gets_a_verdict() {
     let mut canary = after_first_step();
     assert_eq!(
         canary.next(&expired, no_request(), 1),
-        Action::Finish(Verdict::Expired)
+        Action::Finish(ReplayVerdict::Expired)
     );
     assert_eq!(
         canary.step().and_then(|step| step.end),
@@ -503,7 +506,7 @@ fn late_return_stops_the_replay() {
     };
     assert_eq!(
         canary.next(&late, no_request(), 2),
-        Action::Finish(Verdict::Returned)
+        Action::Finish(ReplayVerdict::Returned)
     );
 }
 
@@ -520,7 +523,7 @@ fn fully_skipped_step_is_followed_by_the_next() {
     canary.record_batch(0, 2, 1);
     assert_eq!(
         canary.next(&observation(0, 0), no_request(), 2),
-        Action::Finish(Verdict::AllSettled)
+        Action::Finish(ReplayVerdict::AllSettled)
     );
 }
 
@@ -582,9 +585,9 @@ fn tolerated_returns_end_within_tolerance() {
     let one_more = canary
         .clone()
         .next(&with_returns(4, 2, observation(18, 0)), no_request(), 3);
-    assert_eq!(one_more, Action::Finish(Verdict::Returned));
+    assert_eq!(one_more, Action::Finish(ReplayVerdict::Returned));
     let end = canary.next(&with_returns(3, 1, observation(19, 0)), no_request(), 3);
-    assert_eq!(end, Action::Finish(Verdict::WithinTolerance));
+    assert_eq!(end, Action::Finish(ReplayVerdict::WithinTolerance));
     assert_eq!(
         canary.step().map(|step| (step.returned, step.end)),
         Some((1, Some(StepVerdict::Settled)))
@@ -596,7 +599,7 @@ fn failed_step_stops_a_percentage_and_halts_growth_with_a_count() {
     let failed = with_returns(10, 10, observation(0, 0));
     assert_eq!(
         tolerating("100%", 50).next(&failed, no_request(), 1),
-        Action::Finish(Verdict::Returned)
+        Action::Finish(ReplayVerdict::Returned)
     );
     assert_eq!(
         tolerating("100%", 50).next(&with_returns(9, 9, observation(0, 1)), no_request(), 1),
@@ -635,7 +638,7 @@ fn live_successes_let_a_step_jump_and_outweigh_fewer_returns() {
                 size: 20,
             },
         ),
-        (9, 0, Action::Finish(Verdict::Returned)),
+        (9, 0, Action::Finish(ReplayVerdict::Returned)),
     ] {
         let mut canary = tolerating("100%", 500);
         canary.policy = Policy {
@@ -676,7 +679,10 @@ fn tolerance_waits_for_a_message_that_is_being_redelivered() {
     let stuck = canary
         .clone()
         .next(&observation(0, 10), no_request(), 150_000);
-    assert_eq!(stuck, Action::Finish(Verdict::Unsettled(Cause::Waiting)));
+    assert_eq!(
+        stuck,
+        Action::Finish(ReplayVerdict::Unsettled(UnsettledCause::Waiting))
+    );
     let returned = with_returns(1, 1, observation(9, 0));
     assert_eq!(
         canary.next(&returned, no_request(), 149_000),
@@ -705,7 +711,7 @@ fn skipped_message_stops_despite_tolerance() {
     for observation in [in_step, earlier] {
         assert_eq!(
             tolerating("100%", 30).next(&observation, no_request(), 1),
-            Action::Finish(Verdict::Unconfirmed)
+            Action::Finish(ReplayVerdict::Unconfirmed)
         );
     }
 }
@@ -789,7 +795,7 @@ struct Model {
     settled_before: u64,
     returned: u64,
     expired: u64,
-    verdict: Option<Verdict>,
+    verdict: Option<ReplayVerdict>,
 }
 
 impl Model {
@@ -909,7 +915,7 @@ impl Model {
             };
             prop_assert!((1..=cap).contains(size), "a step of {size}");
         }
-        if let Action::Finish(Verdict::AllSettled) = action {
+        if let Action::Finish(ReplayVerdict::AllSettled) = action {
             prop_assert_eq!(
                 (self.sent + self.left_out, self.returned),
                 (self.selected, 0)
@@ -994,7 +1000,7 @@ proptest! {
                 _ => break,
             }
         }
-        prop_assert_eq!(canary.phase(), &Phase::Finished(Verdict::AllSettled));
+        prop_assert_eq!(canary.phase(), &Phase::Finished(ReplayVerdict::AllSettled));
         prop_assert_eq!(canary.sent(), selected);
     }
 }

@@ -56,14 +56,14 @@ pub struct Routing<'r> {
 /// Records ready to send, their dead letters in the same order, and the dead letters that cannot be
 /// sent.
 #[derive(Default)]
-pub struct Batch {
+pub struct ReplayBatch {
     pub dead_letters: Vec<Arc<SelectedDeadLetter>>,
     pub records: Vec<OutgoingRecord>,
     pub unsendable: Vec<Unsendable>,
     bytes: usize,
 }
 
-impl Batch {
+impl ReplayBatch {
     /// The number of dead letters, including unsendable ones.
     pub fn len(&self) -> usize {
         self.dead_letters.len() + self.unsendable.len()
@@ -214,7 +214,7 @@ pub struct BatchBuilder {
     fetcher: Fetcher,
     editor: Option<BatchEditor>,
     /// The next batch, built while the previous one was in flight.
-    ahead: Option<Batch>,
+    ahead: Option<ReplayBatch>,
     /// The estimated size of a message, which errs on the high side.
     message_bytes: usize,
     /// The dead letters whose records a broker has rejected, and why.
@@ -267,7 +267,7 @@ impl BatchBuilder {
         &mut self,
         routing: Routing<'_>,
         size: usize,
-    ) -> Result<Batch, BuildBatchError> {
+    ) -> Result<ReplayBatch, BuildBatchError> {
         match self
             .ahead
             .take()
@@ -313,7 +313,7 @@ impl BatchBuilder {
         }
     }
 
-    pub fn put_back(&mut self, batch: Batch) {
+    pub fn put_back(&mut self, batch: ReplayBatch) {
         self.ahead = Some(batch);
     }
 
@@ -333,8 +333,8 @@ impl BatchBuilder {
         routing: Routing<'_>,
         skip: usize,
         size: usize,
-    ) -> Result<Batch, BuildBatchError> {
-        let mut batch = Batch::default();
+    ) -> Result<ReplayBatch, BuildBatchError> {
+        let mut batch = ReplayBatch::default();
         while batch.len() < size && batch.bytes < MAX_BATCH_BYTES {
             let fitting = (MAX_BATCH_BYTES - batch.bytes).div_ceil(self.message_bytes);
             let Some(room) = routing

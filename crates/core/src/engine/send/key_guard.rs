@@ -4,7 +4,7 @@
 //!
 //! Everything here is read again from Kafka, so a new owner makes the same checks.
 
-use super::batch::{Batch, BuildBatchError};
+use super::batch::{BuildBatchError, ReplayBatch};
 use super::dead_letters::DeadLetterReader;
 use super::unsendable::UnsendableReason;
 use crate::engine::Job;
@@ -86,7 +86,7 @@ impl KeyGuard {
     }
 
     /// Whether every message of the batch has to wait for one that has returned.
-    pub fn postpones_all(&self, batch: &Batch) -> bool {
+    pub fn postpones_all(&self, batch: &ReplayBatch) -> bool {
         !batch.records.is_empty()
             && batch
                 .records
@@ -94,7 +94,7 @@ impl KeyGuard {
                 .all(|record| self.has_returned_key(record))
     }
 
-    pub fn apply(&self, batch: &mut Batch) {
+    pub fn apply(&self, batch: &mut ReplayBatch) {
         batch.leave_out(|dead_letter, record| {
             if self
                 .superseded

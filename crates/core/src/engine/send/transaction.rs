@@ -1,7 +1,7 @@
 //! Commits one batch and its ledger entry in a single transaction. This is the only place where
 //! messages are replayed.
 
-use super::batch::{self, Batch};
+use super::batch::{self, ReplayBatch};
 use super::intent::BuiltIntent;
 use super::unsendable::{Unsendable, UnsendableReason};
 use super::{PIPELINE_RATE, rate, routing};
@@ -29,7 +29,7 @@ impl Run {
     /// messages after this batch, and `intent` is the next intent for them, if one was built.
     pub(super) async fn send_batch(
         &mut self,
-        batch: Batch,
+        batch: ReplayBatch,
         replaced: Arc<Replaced>,
         remaining: u64,
         intent: Option<BuiltIntent>,
@@ -46,7 +46,7 @@ impl Run {
         let started = steps.clock.now();
         let skipped = batch.skipped();
         steps.rate_limiter.begin(handled as u64);
-        let Batch {
+        let ReplayBatch {
             dead_letters,
             records,
             ..

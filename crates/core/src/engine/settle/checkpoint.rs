@@ -1,7 +1,7 @@
 //! Restores the settlement state that earlier owners recorded in the ledger, for a resumed replay
 //! or a post-run watch.
 
-use super::offsets::{Cause, Sample};
+use super::offsets::{SettlementSample, UnsettledCause};
 use super::returns::ReturnWatcher;
 use crate::engine::accounting::dead_letters;
 use crate::engine::job::Job;
@@ -73,11 +73,11 @@ fn watch_starts(job: &Job, start: &Start) -> Vec<WatchStart> {
 pub fn find_unobserved_loss(
     job: &Job,
     returns: &ReturnWatcher,
-    sample: &Sample,
+    sample: &SettlementSample,
     since: Millis,
-) -> Option<Cause> {
+) -> Option<UnsettledCause> {
     if let Some(description) = job.correction_since(since) {
-        return Some(Cause::Dropped { description });
+        return Some(UnsettledCause::Dropped { description });
     }
     let topic = &sample.group.dead_letter_topic;
     let watched = returns.starts();
@@ -88,11 +88,11 @@ pub fn find_unobserved_loss(
         return None;
     }
     if topic.is_empty() {
-        return Some(Cause::Dropped {
+        return Some(UnsettledCause::Dropped {
             description: "the group had no dead-letter topic".to_owned(),
         });
     }
-    Some(Cause::Changed {
+    Some(UnsettledCause::Changed {
         subject: "group's dead-letter topic",
     })
 }

@@ -1,6 +1,6 @@
 //! Holds back messages that an application has committed but may still fail on. No I/O.
 
-use super::offsets::{Cause, Offsets, Sample, WatchedMessages};
+use super::offsets::{Offsets, SettlementSample, UnsettledCause, WatchedMessages};
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::OffsetSet;
 use crate::time::Millis;
@@ -20,7 +20,11 @@ pub struct Hold {
 
 impl Hold {
     /// Removes the held messages from `passed`, and returns why if there were any.
-    pub fn withhold(&self, partition: &TopicPartition, passed: &mut OffsetSet) -> Option<Cause> {
+    pub fn withhold(
+        &self,
+        partition: &TopicPartition,
+        passed: &mut OffsetSet,
+    ) -> Option<UnsettledCause> {
         let mut cause = None;
         if let Some(retrying) = self
             .retrying
@@ -28,13 +32,13 @@ impl Hold {
             .filter(|retrying| !retrying.is_disjoint(passed))
         {
             passed.subtract(retrying);
-            cause = Some(Cause::Retrying);
+            cause = Some(UnsettledCause::Retrying);
         }
         if let Some(elapsed) = &self.elapsed {
             let old_enough = passed.within(0, elapsed.get(partition).copied().unwrap_or(0));
             if old_enough.len() < passed.len() {
                 *passed = old_enough;
-                cause = cause.or(Some(Cause::GracePeriod));
+                cause = cause.or(Some(UnsettledCause::GracePeriod));
             }
         }
         cause
@@ -67,7 +71,7 @@ impl GracePeriod {
     }
 
     /// Call this after taking the sample and before reading the dead-letter topic.
-    pub fn update(&mut self, sample: &Sample, watched: &[&WatchedMessages], now: Millis) {
+    pub fn update(&mut self, sample: &SettlementSample, watched: &[&WatchedMessages], now: Millis) {
         if self.length == 0 {
             return;
         }
@@ -111,7 +115,7 @@ mod tests {
         TopicPartition::new("orders", 0)
     }
 
-    fn committed(offset: i64, is_empty: bool) -> Sample {
+    fn committed(offset: i64, is_empty: bool) -> SettlementSample {
         let group = GroupSample {
             kind: SettlingKind::Application,
             empty: is_empty,
@@ -126,7 +130,7 @@ mod tests {
             start: Some(offset),
             lag: None,
         };
-        Sample {
+        SettlementSample {
             group,
             partitions: [(partition(), sampled)].into(),
         }
@@ -167,7 +171,7 @@ mod tests {
         let settlement = sent().judge_with(&sample, &sample, &hold);
         assert_eq!(
             (settlement.settled, settlement.pending, settlement.cause),
-            (3, 1, Cause::Retrying)
+            (3, 1, UnsettledCause::Retrying)
         );
     }
 

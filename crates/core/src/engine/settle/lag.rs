@@ -1,6 +1,6 @@
 //! Tells a group that is working through earlier records from one that is stuck. No I/O.
 
-use super::offsets::{Offsets, Sample};
+use super::offsets::{Offsets, SettlementSample};
 use crate::api::Lag;
 use crate::kafka::TopicPartition;
 use crate::time::Millis;
@@ -41,7 +41,7 @@ impl Progress {
 }
 
 impl LagMeter {
-    pub fn update(&mut self, unsettled: &Offsets, sample: &Sample, now: Millis) {
+    pub fn update(&mut self, unsettled: &Offsets, sample: &SettlementSample, now: Millis) {
         self.updated_at = now;
         let previous = std::mem::take(&mut self.partitions);
         for (partition, offsets) in unsettled {
@@ -144,9 +144,9 @@ mod tests {
                 start: Some(*offset),
                 lag: None,
             };
-            let sample = Sample {
+            let sample = SettlementSample {
                 partitions: [(partition.clone(), sampled)].into(),
-                ..Sample::default()
+                ..SettlementSample::default()
             };
             meter.update(
                 &[(partition.clone(), (1000..1001).collect())].into(),

@@ -3,7 +3,7 @@
 //!
 //! The rules are in `queue::loss`. This module decides when a replay evaluates them.
 
-use super::offsets::{Cause, Sample};
+use super::offsets::{SettlementSample, UnsettledCause};
 use super::sampler::WatchError;
 use crate::engine::job::Job;
 use crate::engine::requests::DlqState;
@@ -32,7 +32,7 @@ struct CachedBrokers {
     brokers: BrokerState,
     fetched_at: Instant,
     /// The group's offsets just before the brokers were queried.
-    sample: Sample,
+    sample: SettlementSample,
 }
 
 impl LossDetector {
@@ -54,8 +54,8 @@ impl LossDetector {
         &mut self,
         job: &Job,
         dlq: DlqState,
-        sample: &Sample,
-    ) -> Result<Option<Cause>, WatchError> {
+        sample: &SettlementSample,
+    ) -> Result<Option<UnsettledCause>, WatchError> {
         let started = Instant::now();
         let Some(settling_group) = &job.settling_group else {
             return Ok(None);
@@ -80,7 +80,7 @@ impl LossDetector {
         let description = confirmed_loss
             .map(|loss| loss.description.as_str())
             .or(is_reported.then_some(REPORTED_BY_DLQ));
-        Ok(description.map(|description| Cause::Dropped {
+        Ok(description.map(|description| UnsettledCause::Dropped {
             description: description.into(),
         }))
     }
@@ -89,7 +89,7 @@ impl LossDetector {
         &mut self,
         job: &Job,
         group: &str,
-        sample: &Sample,
+        sample: &SettlementSample,
     ) -> Result<Option<Loss>, WatchError> {
         let admin = &job.queue.admin;
         let cached = match self.cached.take() {

@@ -27,7 +27,7 @@ mod cause;
 mod markers;
 mod skipped;
 
-pub use self::cause::Cause;
+pub use self::cause::UnsettledCause;
 use super::hold::Hold;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
@@ -51,7 +51,7 @@ pub enum SettlingKind {
 
 /// One snapshot of the settling group and the target partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Sample {
+pub struct SettlementSample {
     pub group: GroupSample,
     pub partitions: BTreeMap<TopicPartition, PartitionSample>,
 }
@@ -102,7 +102,7 @@ pub struct Settlement {
     /// altered.
     pub group_was_empty: bool,
     /// Why the pending messages have not settled.
-    pub cause: Cause,
+    pub cause: UnsettledCause,
 }
 
 /// The offsets of sent messages, by target partition.
@@ -117,20 +117,20 @@ fn count(offsets: &Offsets) -> u64 {
 #[derive(Clone, Debug, Default)]
 pub struct WatchedMessages {
     /// The state of each partition before the first send to it.
-    baseline: Sample,
+    baseline: SettlementSample,
     unsettled: Offsets,
     settled: u64,
     expired: Offsets,
     skipped: Offsets,
     /// An event that invalidated the offsets while messages were unsettled. It is permanent,
     /// because a failure may have been lost.
-    invalidation: Option<Cause>,
+    invalidation: Option<UnsettledCause>,
     group_was_empty: bool,
 }
 
 impl WatchedMessages {
     /// Starts watching the `unsettled` offsets.
-    pub fn new(unsettled: Offsets, baseline: Sample) -> Self {
+    pub fn new(unsettled: Offsets, baseline: SettlementSample) -> Self {
         Self {
             baseline,
             unsettled,
@@ -140,7 +140,7 @@ impl WatchedMessages {
 
     /// Sets the baseline for the messages about to be sent. While earlier messages are unsettled,
     /// their baseline is kept.
-    pub fn set_baseline(&mut self, before: Sample) {
+    pub fn set_baseline(&mut self, before: SettlementSample) {
         if self.is_empty() {
             self.baseline.group = before.group;
             self.baseline.partitions.extend(before.partitions);
@@ -192,12 +192,22 @@ impl WatchedMessages {
     }
 
     /// Whether [`Self::judge_with`] would settle another message.
-    pub fn would_settle(&self, before: &Sample, current: &Sample, hold: &Hold) -> bool {
+    pub fn would_settle(
+        &self,
+        before: &SettlementSample,
+        current: &SettlementSample,
+        hold: &Hold,
+    ) -> bool {
         !self.is_empty() && self.clone().judge_with(before, current, hold).settled > self.settled
     }
 
     /// Returns the messages that [`Self::judge_with`] would settle.
-    pub fn settling(&self, before: &Sample, current: &Sample, hold: &Hold) -> Offsets {
+    pub fn settling(
+        &self,
+        before: &SettlementSample,
+        current: &SettlementSample,
+        hold: &Hold,
+    ) -> Offsets {
         let mut judged = self.clone();
         judged.judge_with(before, current, hold);
         let mut settling = self.unsettled.clone();
@@ -234,13 +244,13 @@ impl WatchedMessages {
 
     /// Notes that failures may have been lost, so the messages that are unsettled now can never be
     /// confirmed as settled.
-    pub fn invalidate(&mut self, cause: Cause) {
+    pub fn invalidate(&mut self, cause: UnsettledCause) {
         if !self.is_empty() {
             self.invalidation.get_or_insert(cause);
         }
     }
 
-    pub fn invalidation(&self) -> Option<&Cause> {
+    pub fn invalidation(&self) -> Option<&UnsettledCause> {
         self.invalidation.as_ref()
     }
 
@@ -282,7 +292,7 @@ impl WatchedMessages {
     /// The unsettled messages below the group's start offset, which the group will not receive any
     /// more. Right after the start offset moves, this includes messages that the next sample will
     /// settle.
-    pub fn passed(&self, current: &Sample) -> Offsets {
+    pub fn passed(&self, current: &SettlementSample) -> Offsets {
         let mut passed = Offsets::new();
         for (partition, unsettled) in &self.unsettled {
             let Some(start) = current
@@ -305,12 +315,17 @@ impl WatchedMessages {
     }
 
     /// Judges the unsettled messages against the two most recent samples.
-    pub fn judge(&mut self, before: &Sample, current: &Sample) -> Settlement {
+    pub fn judge(&mut self, before: &SettlementSample, current: &SettlementSample) -> Settlement {
         self.judge_with(before, current, &Hold::default())
     }
 
     /// Like [`Self::judge`], but the messages that `hold` names stay pending.
-    pub fn judge_with(&mut self, before: &Sample, current: &Sample, hold: &Hold) -> Settlement {
+    pub fn judge_with(
+        &mut self,
+        before: &SettlementSample,
+        current: &SettlementSample,
+        hold: &Hold,
+    ) -> Settlement {
         let nothing_resolved =
             self.settled == 0 && count(&self.expired) == 0 && count(&self.skipped) == 0;
         let mut settlement = Settlement {
@@ -322,9 +337,9 @@ impl WatchedMessages {
             .group
             .find_change(&before.group, &current.group)
         {
-            self.invalidate(Cause::Changed { subject });
+            self.invalidate(UnsettledCause::Changed { subject });
         } else if self.start_was_deleted(before, current) {
-            self.invalidate(Cause::Changed {
+            self.invalidate(UnsettledCause::Changed {
                 subject: START_OFFSET_DELETED,
             });
         }
@@ -345,7 +360,7 @@ impl WatchedMessages {
                     &current.group,
                 ),
                 (Some(cause), _) => Judgment::undecided(cause.clone()),
-                (None, _) => Judgment::undecided(Cause::Waiting),
+                (None, _) => Judgment::undecided(UnsettledCause::Waiting),
             };
             if let Some(cause) = hold.withhold(partition, &mut judgment.settled) {
                 judgment.cause = cause;
@@ -374,7 +389,7 @@ impl WatchedMessages {
             unsettled.subtract(&judgment.settled);
             unsettled.subtract(&judgment.expired);
             settlement.none_processed &= judgment.none_processed;
-            if (settlement.cause == Cause::Waiting || judgment.cause.invalidates_offsets())
+            if (settlement.cause == UnsettledCause::Waiting || judgment.cause.invalidates_offsets())
                 && !unsettled.is_empty()
             {
                 settlement.cause = judgment.cause;
@@ -389,21 +404,21 @@ impl WatchedMessages {
 
     /// Whether the group's members have left before it passed all messages, as when one of those
     /// kills the consumer.
-    pub fn has_lost_members(&self, before: &Sample, current: &Sample) -> bool {
+    pub fn has_lost_members(&self, before: &SettlementSample, current: &SettlementSample) -> bool {
         let had_members = !self.baseline.group.empty || !before.group.empty;
         had_members && current.group.empty && count(&self.passed(current)) < count(&self.unsettled)
     }
 
     /// Whether the group's offsets were deleted, which is possible only while the group has no
     /// members.
-    fn start_was_deleted(&self, before: &Sample, current: &Sample) -> bool {
+    fn start_was_deleted(&self, before: &SettlementSample, current: &SettlementSample) -> bool {
         let had_members = !before.group.empty
             && !current.group.empty
             && before.group.epoch == current.group.epoch;
         if had_members {
             return false;
         }
-        let has_start = |sample: &Sample, partition| {
+        let has_start = |sample: &SettlementSample, partition| {
             sample
                 .partitions
                 .get(partition)
@@ -443,11 +458,11 @@ struct Judgment {
     settled: OffsetSet,
     expired: OffsetSet,
     none_processed: bool,
-    cause: Cause,
+    cause: UnsettledCause,
 }
 
 impl Judgment {
-    fn undecided(cause: Cause) -> Self {
+    fn undecided(cause: UnsettledCause) -> Self {
         Self {
             settled: OffsetSet::default(),
             expired: OffsetSet::default(),
@@ -501,14 +516,14 @@ fn judge_partition(
     group: &GroupSample,
 ) -> Judgment {
     if baseline.topic_id != current.topic_id {
-        return Judgment::undecided(Cause::Changed {
+        return Judgment::undecided(UnsettledCause::Changed {
             subject: "topic (recreated)",
         });
     }
     let cause = pending_cause(partition, current, unsettled, group);
     let (Some(previous_start), Some(start)) = (before.start, current.start) else {
         return match (baseline.start, current.start) {
-            (Some(_), None) => Judgment::undecided(Cause::Changed {
+            (Some(_), None) => Judgment::undecided(UnsettledCause::Changed {
                 subject: START_OFFSET_DELETED,
             }),
             (_, start) => Judgment {
@@ -518,12 +533,12 @@ fn judge_partition(
         };
     };
     if start < previous_start || baseline.start.is_some_and(|first| start < first) {
-        return Judgment::undecided(Cause::Changed {
+        return Judgment::undecided(UnsettledCause::Changed {
             subject: "group's start offset (moved back)",
         });
     }
     if let Some(offset) = beyond_end(baseline, previous_start, current, unsettled) {
-        return Judgment::undecided(Cause::BeyondEnd {
+        return Judgment::undecided(UnsettledCause::BeyondEnd {
             partition: partition.clone(),
             offset,
         });
@@ -539,8 +554,8 @@ fn judge_partition(
     };
     let mut expired = unsettled.within(0, current.log_start);
     expired.subtract(&settled);
-    let is_blocked =
-        group.isolation == "read_committed" && matches!(cause, Cause::OpenTransaction { .. });
+    let is_blocked = group.isolation == "read_committed"
+        && matches!(cause, UnsettledCause::OpenTransaction { .. });
     let none_processed = settled.is_empty()
         && !is_blocked
         && nothing_processed(baseline, current, start, unsettled, group.kind);
@@ -610,27 +625,27 @@ fn pending_cause(
     current: &PartitionSample,
     unsettled: &OffsetSet,
     group: &GroupSample,
-) -> Cause {
+) -> UnsettledCause {
     let partition = partition.clone();
     let (Some(start), Some(first)) = (current.start, unsettled.first()) else {
-        return Cause::Waiting;
+        return UnsettledCause::Waiting;
     };
     if current.log_start > start {
-        Cause::LagUnreliable { partition }
+        UnsettledCause::LagUnreliable { partition }
     } else if current.last_stable < current.high_watermark && group.awaits_transactions() {
-        Cause::OpenTransaction { partition }
+        UnsettledCause::OpenTransaction { partition }
     } else if group.kind == SettlingKind::Application && unsettled.last() >= Some(start) {
-        Cause::CommittedAt {
+        UnsettledCause::CommittedAt {
             partition,
             offset: start,
         }
     } else if start < first {
-        Cause::BlockedAt {
+        UnsettledCause::BlockedAt {
             partition,
             offset: start,
         }
     } else {
-        Cause::Waiting
+        UnsettledCause::Waiting
     }
 }
 

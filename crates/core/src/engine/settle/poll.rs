@@ -1,7 +1,7 @@
 //! Polls Kafka while a replay is sending, and updates which messages have settled, returned or
 //! expired.
 
-use super::offsets::{Cause, SettlingKind};
+use super::offsets::{SettlingKind, UnsettledCause};
 use super::returns::{ReturnPoll, SentIndex};
 use super::sampler;
 use super::targets::{check_sample, sample};
@@ -91,7 +91,7 @@ impl ActiveSteps {
             let has_lost_members = sample.group.kind == SettlingKind::Application
                 && self.watched.has_lost_members(&self.last_sample, &sample);
             if has_lost_members && !self.settlement.cause.invalidates_offsets() {
-                self.settlement.cause = Cause::MembersLeft;
+                self.settlement.cause = UnsettledCause::MembersLeft;
             }
             self.lag_meter
                 .update(self.watched.unsettled(), &sample, self.clock.now());

@@ -8,7 +8,7 @@
 use super::checkpoint::{find_unobserved_loss, restore_return_watcher};
 use super::hold::GracePeriod;
 use super::loss_detection::LossDetector;
-use super::offsets::{Cause, Offsets, Sample, SettlingKind, WatchedMessages};
+use super::offsets::{Offsets, SettlementSample, SettlingKind, UnsettledCause, WatchedMessages};
 use super::returns::{ReturnPoll, ReturnWatcher, SentIndex};
 use super::sampler::WatchError;
 use super::targets::{self, check_sample};
@@ -122,7 +122,7 @@ pub struct PostRunWatch {
     has_read_returns: bool,
     loss_detector: LossDetector,
     /// `None` until the first poll has taken a baseline.
-    last_sample: Option<Sample>,
+    last_sample: Option<SettlementSample>,
     /// Every message found to be unconfirmed, whether or not the ledger has it yet.
     unconfirmed: UnconfirmedMessages,
     /// How many messages had settled when the replay ended.
@@ -165,7 +165,7 @@ impl PostRunWatch {
         Self {
             watched: WatchedMessages::new(
                 index.offsets_of(&outstanding.unsettled),
-                Sample::default(),
+                SettlementSample::default(),
             ),
             uncertain: index.offsets_of(&account.uncertain),
             returns: restore_return_watcher(&job, history),
@@ -195,7 +195,7 @@ impl PostRunWatch {
     }
 
     /// Takes the first sample, and accounts for what happened since the checkpoint.
-    async fn take_baseline(&mut self) -> Result<Sample, WatchError> {
+    async fn take_baseline(&mut self) -> Result<SettlementSample, WatchError> {
         let baseline = sample(&self.job, [self.watched.unsettled(), &self.uncertain]).await?;
         let Checkpoint {
             outstanding,
@@ -214,7 +214,8 @@ impl PostRunWatch {
         }
         self.watched = WatchedMessages::new(unsettled, baseline.clone());
         if let Some(doubt) = &outstanding.doubt {
-            self.watched.invalidate(Cause::Recorded(doubt.clone()));
+            self.watched
+                .invalidate(UnsettledCause::Recorded(doubt.clone()));
         }
         let skipped = outstanding
             .idle_epoch
@@ -242,7 +243,7 @@ impl PostRunWatch {
     }
 
     /// Whether consumers, rather than an offset reset, moved the group since the checkpoint.
-    fn can_trust_gap(&self, sample: &Sample) -> bool {
+    fn can_trust_gap(&self, sample: &SettlementSample) -> bool {
         let group = &sample.group;
         match self.checkpoint.gap {
             Gap::None => true,
@@ -331,7 +332,11 @@ impl PostRunWatch {
         })
     }
 
-    async fn read_returns(&mut self, before: &Sample, current: &Sample) -> Result<(), WatchError> {
+    async fn read_returns(
+        &mut self,
+        before: &SettlementSample,
+        current: &SettlementSample,
+    ) -> Result<(), WatchError> {
         let poll = ReturnPoll {
             job: &self.job,
             index: &self.index,
@@ -351,7 +356,7 @@ impl PostRunWatch {
         Ok(())
     }
 
-    fn judge(&mut self, before: &Sample, current: &Sample) {
+    fn judge(&mut self, before: &SettlementSample, current: &SettlementSample) {
         let settlement = self.watched.judge_with(
             before,
             current,
@@ -524,7 +529,7 @@ impl PostRunWatch {
     }
 }
 
-async fn sample(job: &Job, offsets: [&Offsets; 2]) -> Result<Sample, WatchError> {
+async fn sample(job: &Job, offsets: [&Offsets; 2]) -> Result<SettlementSample, WatchError> {
     let non_empty = offsets
         .into_iter()
         .flatten()
@@ -558,7 +563,7 @@ fn recorded_doubt(history: &ReplayHistory) -> Option<String> {
 
 /// Whether the group has yet to pass some of these offsets, regardless of whether passing them
 /// would prove settlement.
-fn has_pending(offsets: &Offsets, before: &Sample, current: &Sample) -> bool {
+fn has_pending(offsets: &Offsets, before: &SettlementSample, current: &SettlementSample) -> bool {
     WatchedMessages::new(offsets.clone(), before.clone())
         .judge(before, current)
         .pending

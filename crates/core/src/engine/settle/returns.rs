@@ -16,9 +16,9 @@ use super::compaction;
 
 use self::contents::SentContents;
 use self::other_topics::OtherTopics;
-use self::search::{Findings, Search};
+use self::search::{Findings, ReturnSearch};
 use super::hold::{GracePeriod, Hold};
-use super::offsets::{Offsets, Sample, SettlingKind, WatchedMessages};
+use super::offsets::{Offsets, SettlementSample, SettlingKind, WatchedMessages};
 use super::retries::{self, Retries};
 use super::sampler::WatchError;
 use crate::api::{CommitOrder, DlqRef, SettlementReport};
@@ -71,8 +71,8 @@ pub struct ReturnPoll<'a> {
     pub watched: Vec<&'a mut WatchedMessages>,
     pub grace_period: &'a GracePeriod,
     /// The samples that the messages are about to be judged by.
-    pub before: &'a Sample,
-    pub current: &'a Sample,
+    pub before: &'a SettlementSample,
+    pub current: &'a SettlementSample,
 }
 
 /// Watches for the failures of one group.
@@ -311,7 +311,7 @@ impl ReturnWatcher {
         // found again.
         let mut cursors = self.cursors.clone();
         let mut others = self.others.clone();
-        let mut search = Search::new(poll, &self.group, &mut self.contents);
+        let mut search = ReturnSearch::new(poll, &self.group, &mut self.contents);
         for cursor in &mut cursors {
             let visitor = search.in_topic(&cursor.start, true);
             cursor.read(&queue.admin, &queue.settings, visitor).await?;

@@ -1,6 +1,6 @@
 //! Samples the offsets of the settling group and the target partitions from Kafka.
 
-use super::offsets::{GroupSample, PartitionSample, Sample, SettlingKind};
+use super::offsets::{GroupSample, PartitionSample, SettlementSample, SettlingKind};
 use crate::api::RetryTopic;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, OffsetSpec, TopicLookup};
 use crate::kafka::config;
@@ -220,7 +220,7 @@ pub async fn sample(
     admin: &Admin,
     settling_group: Option<&SettlingGroup>,
     partitions: &BTreeSet<TopicPartition>,
-) -> Result<Sample, WatchError> {
+) -> Result<SettlementSample, WatchError> {
     let names: BTreeSet<String> = partitions
         .iter()
         .map(|partition| partition.topic.clone())
@@ -271,7 +271,7 @@ pub async fn sample(
         };
         samples.insert(partition.clone(), sampled);
     }
-    Ok(Sample {
+    Ok(SettlementSample {
         group,
         partitions: samples,
     })

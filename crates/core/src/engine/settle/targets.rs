@@ -1,6 +1,6 @@
 //! Samples a replay's target partitions and verifies that the targets were not recreated.
 
-use super::offsets::Sample;
+use super::offsets::SettlementSample;
 use super::sampler::{self, WatchError};
 use crate::engine::job::Job;
 use crate::kafka::TopicPartition;
@@ -9,13 +9,13 @@ use std::collections::BTreeSet;
 pub async fn sample(
     job: &Job,
     partitions: &BTreeSet<TopicPartition>,
-) -> Result<Sample, WatchError> {
+) -> Result<SettlementSample, WatchError> {
     sampler::sample(&job.queue.admin, job.settling_group.as_ref(), partitions).await
 }
 
 /// Fails if a target was recreated. A transaction commits without an error in that case, but its
 /// records are lost.
-pub fn check_sample(job: &Job, sample: &Sample) -> Result<(), WatchError> {
+pub fn check_sample(job: &Job, sample: &SettlementSample) -> Result<(), WatchError> {
     for (partition, sampled) in &sample.partitions {
         if job.route.ids.get(&partition.topic) != Some(&sampled.topic_id) {
             return Err(WatchError::TopicLost {

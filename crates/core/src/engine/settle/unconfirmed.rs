@@ -1,7 +1,7 @@
 //! Determines which sent messages may never have been processed. The ledger lists them, which makes
 //! them open again. No I/O.
 
-use super::offsets::{Offsets, Sample, SettlingKind, WatchedMessages};
+use super::offsets::{Offsets, SettlementSample, SettlingKind, WatchedMessages};
 use super::returns::SentIndex;
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{LedgerEntry, ReplayHistory, Unconfirmed};
@@ -63,7 +63,7 @@ impl UnconfirmedMessages {
     pub fn find(
         watched: &WatchedMessages,
         is_in_doubt: bool,
-        sample: &Sample,
+        sample: &SettlementSample,
         index: &SentIndex,
     ) -> Self {
         let mut found = Self {
@@ -131,7 +131,7 @@ impl UnconfirmedMessages {
 }
 
 /// The `offsets` that are no longer in their partition's log.
-pub fn deleted(offsets: &Offsets, sample: &Sample) -> Offsets {
+pub fn deleted(offsets: &Offsets, sample: &SettlementSample) -> Offsets {
     let mut deleted = Offsets::new();
     for (partition, offsets) in offsets {
         if let Some(sampled) = sample.partitions.get(partition) {
@@ -146,7 +146,7 @@ pub fn deleted(offsets: &Offsets, sample: &Sample) -> Offsets {
 /// long as the epoch stays the same, no consumer has joined, so a later watch can tell that any
 /// message passed in between was skipped. A consumer group's epoch is always 0, so a consumer that
 /// comes and goes in between leaves its messages unconfirmed.
-pub fn idle_epoch(watched: &WatchedMessages, sample: &Sample) -> Option<i32> {
+pub fn idle_epoch(watched: &WatchedMessages, sample: &SettlementSample) -> Option<i32> {
     let is_idle =
         has_no_consumer(sample) && !watched.is_empty() && watched.passed(sample).is_empty();
     is_idle.then_some(sample.group.epoch)
@@ -154,7 +154,7 @@ pub fn idle_epoch(watched: &WatchedMessages, sample: &Sample) -> Option<i32> {
 
 /// The `watched` messages that the group has skipped since it was idle at `epoch`. Deleted ones are
 /// expired instead.
-pub fn skipped_since(epoch: i32, watched: &WatchedMessages, sample: &Sample) -> Offsets {
+pub fn skipped_since(epoch: i32, watched: &WatchedMessages, sample: &SettlementSample) -> Offsets {
     if !has_no_consumer(sample) || sample.group.epoch != epoch {
         return Offsets::new();
     }
@@ -170,14 +170,14 @@ pub fn skipped_since(epoch: i32, watched: &WatchedMessages, sample: &Sample) -> 
 pub fn may_have_skipped(
     idle_epoch: Option<i32>,
     watched: &WatchedMessages,
-    sample: &Sample,
+    sample: &SettlementSample,
 ) -> bool {
     (idle_epoch.is_some() || is_empty_share_group(sample)) && !watched.passed(sample).is_empty()
 }
 
 /// The `watched` messages that the group is done with, in order or not. Deleted ones are expired
 /// instead.
-pub fn finished(watched: &WatchedMessages, sample: &Sample) -> Offsets {
+pub fn finished(watched: &WatchedMessages, sample: &SettlementSample) -> Offsets {
     let mut finished = Offsets::new();
     for (partition, offsets) in watched.unsettled() {
         let Some(sampled) = sample.partitions.get(partition) else {
@@ -196,11 +196,11 @@ pub fn finished(watched: &WatchedMessages, sample: &Sample) -> Offsets {
 }
 
 /// A consumer that assigns its own partitions is never a member.
-fn has_no_consumer(sample: &Sample) -> bool {
+fn has_no_consumer(sample: &SettlementSample) -> bool {
     sample.group.empty && sample.group.kind != SettlingKind::Consumer
 }
 
-fn is_empty_share_group(sample: &Sample) -> bool {
+fn is_empty_share_group(sample: &SettlementSample) -> bool {
     sample.group.empty && sample.group.kind == SettlingKind::Share
 }
 
@@ -218,7 +218,7 @@ mod tests {
         Offsets::from([(TopicPartition::new("orders", 0), (from..until).collect())])
     }
 
-    fn empty_group(epoch: i32, log_start: i64, start: i64) -> Sample {
+    fn empty_group(epoch: i32, log_start: i64, start: i64) -> SettlementSample {
         let partition = PartitionSample {
             topic_id: TopicId::nil(),
             log_start,
@@ -227,7 +227,7 @@ mod tests {
             start: Some(start),
             lag: Some(20 - start),
         };
-        Sample {
+        SettlementSample {
             group: GroupSample {
                 empty: true,
                 epoch,
@@ -262,7 +262,7 @@ mod tests {
 
     #[test]
     fn reset_between_two_watches_is_noticed() {
-        let watched = WatchedMessages::new(offsets(10, 20), Sample::default());
+        let watched = WatchedMessages::new(offsets(10, 20), SettlementSample::default());
         assert_eq!(idle_epoch(&watched, &empty_group(4, 0, 10)), Some(4));
         assert_eq!(
             idle_epoch(&watched, &empty_group(4, 0, 11)),
@@ -287,7 +287,7 @@ mod tests {
 
     #[test]
     fn empty_group_at_either_end_of_a_gap_may_have_skipped_messages() {
-        let watched = WatchedMessages::new(offsets(10, 20), Sample::default());
+        let watched = WatchedMessages::new(offsets(10, 20), SettlementSample::default());
         let mut active = empty_group(5, 0, 20);
         active.group.empty = false;
         assert!(may_have_skipped(None, &watched, &empty_group(5, 0, 20)));

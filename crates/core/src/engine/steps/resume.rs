@@ -9,7 +9,7 @@ use crate::engine::clock::Clock;
 use crate::engine::settle::checkpoint::{
     find_unobserved_loss, recorded_settlement, restore_return_watcher,
 };
-use crate::engine::settle::offsets::{Cause, Sample, WatchedMessages};
+use crate::engine::settle::offsets::{SettlementSample, UnsettledCause, WatchedMessages};
 use crate::engine::settle::targets::sample;
 use crate::engine::{Job, RunError};
 use crate::kafka::offset_set::PartitionSets;
@@ -98,9 +98,9 @@ fn restore_invalidation(
     let Some(Invalidation { step, cause }) = &intent.invalidation else {
         return;
     };
-    earlier.invalidate(Cause::Recorded(cause.clone()));
+    earlier.invalidate(UnsettledCause::Recorded(cause.clone()));
     if *step == intent.step {
-        last.invalidate(Cause::Recorded(cause.clone()));
+        last.invalidate(UnsettledCause::Recorded(cause.clone()));
     }
 }
 
@@ -110,7 +110,7 @@ struct RestoredMessages {
     earlier: WatchedMessages,
 }
 
-fn restore_watched(history: &ReplayHistory, current: &Sample) -> RestoredMessages {
+fn restore_watched(history: &ReplayHistory, current: &SettlementSample) -> RestoredMessages {
     let last = history.intent.as_ref().map(|intent| intent.step);
     let mut baseline = current.clone();
     // The group may have processed some messages already, so this lag cannot serve as proof that it
@@ -150,7 +150,7 @@ fn watch_sent(watched: &mut WatchedMessages, outcome: &Outcome, settled: Option<
 }
 
 /// Reconstructs the steps before the last one from the ledger and the group's offsets.
-fn earlier_steps(history: &ReplayHistory, current: &Sample) -> Vec<Step> {
+fn earlier_steps(history: &ReplayHistory, current: &SettlementSample) -> Vec<Step> {
     let last = history.intent.as_ref().map(|intent| intent.step);
     let mut steps: BTreeMap<u32, (Step, WatchedMessages)> = BTreeMap::new();
     for outcome in history
@@ -253,9 +253,9 @@ mod tests {
             lag: Some(0),
         };
         let partitions = BTreeMap::from([(TopicPartition::new("orders", 0), partition)]);
-        let now = Sample {
+        let now = SettlementSample {
             partitions,
-            ..Sample::default()
+            ..SettlementSample::default()
         };
         let RestoredMessages {
             last_step: mut last,
@@ -281,7 +281,7 @@ mod tests {
             let RestoredMessages {
                 last_step: mut last,
                 mut earlier,
-            } = restore_watched(&history, &Sample::default());
+            } = restore_watched(&history, &SettlementSample::default());
             restore_invalidation(&history, &mut last, &mut earlier);
             assert_eq!(
                 (
@@ -312,13 +312,13 @@ mod tests {
         let RestoredMessages {
             last_step: last,
             earlier,
-        } = restore_watched(&history, &Sample::default());
+        } = restore_watched(&history, &SettlementSample::default());
         assert_eq!(
             (last.settlement().settled, earlier.settlement().settled),
             (8, 9)
         );
         assert_eq!(before_last_step(&history).count(), 10);
-        let steps = earlier_steps(&history, &Sample::default());
+        let steps = earlier_steps(&history, &SettlementSample::default());
         assert_eq!(
             (steps[0].settled, steps[0].returned, steps[0].end),
             (9, 1, Some(StepVerdict::Settled))

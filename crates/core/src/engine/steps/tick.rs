@@ -2,11 +2,11 @@
 //! act.
 
 use crate::api::outcome::Reason;
-use crate::engine::canary::{Action, Request, Verdict};
+use crate::engine::canary::{Action, ReplayVerdict, Request};
 use crate::engine::outcome::Criteria;
 use crate::engine::progress::SUSPENDED_MESSAGE;
 use crate::engine::settle::lag::LagMeter;
-use crate::engine::settle::offsets::Cause;
+use crate::engine::settle::offsets::UnsettledCause;
 use crate::engine::settle::poll::PollContext;
 use crate::engine::{DlqState, Run, RunError, StepCounts, outcome};
 use crate::ledger::{Intent, LedgerEntry};
@@ -208,7 +208,11 @@ impl Run {
             Some(cause) => Some(format!(
                 "waiting for messages to return as dead letters ({cause})"
             )),
-            None if matches!(steps.settlement.cause, Cause::GracePeriod | Cause::Retrying) => {
+            None if matches!(
+                steps.settlement.cause,
+                UnsettledCause::GracePeriod | UnsettledCause::Retrying
+            ) =>
+            {
                 Some(steps.settlement.cause.to_string())
             }
             None => None,
@@ -226,7 +230,7 @@ impl Run {
         }
     }
 
-    pub fn finish(&mut self, verdict: &Verdict) {
+    pub fn finish(&mut self, verdict: &ReplayVerdict) {
         let counts = self.step_counts();
         let (reason, message) = outcome::explain(
             verdict,

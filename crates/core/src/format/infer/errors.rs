@@ -2,7 +2,7 @@
 //! decide. Pure.
 
 use super::Draft;
-use super::sample::{Place, Sample};
+use super::sample::{Place, SampledRecord};
 use crate::api::ErrorMapping;
 use crate::format::exception::class_name;
 use std::collections::BTreeSet;
@@ -51,7 +51,7 @@ pub fn is_error(place: &Place) -> bool {
     place.says(ERROR) || place.says(TRACE)
 }
 
-pub fn add(draft: &mut Draft, context: &[Place], samples: &[&Sample]) {
+pub fn add(draft: &mut Draft, context: &[Place], samples: &[&SampledRecord]) {
     let texts =
         |place: &Place| Vec::from_iter(samples.iter().filter_map(|sample| sample.text(place)));
     let has_frames = |place: &Place| {

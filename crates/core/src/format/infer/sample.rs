@@ -81,7 +81,7 @@ pub enum Carrier {
 }
 
 #[derive(Clone, Debug)]
-pub struct Sample {
+pub struct SampledRecord {
     pub record: Record,
     /// In the record's order. A string has lost its quotes. Objects are not listed, but their
     /// members are.
@@ -104,7 +104,7 @@ pub fn neighbors(at: &Coordinates) -> [Coordinates; 2] {
     })
 }
 
-impl Sample {
+impl SampledRecord {
     pub fn new(record: Record) -> Self {
         let mut sample = Self {
             fields: Vec::new(),

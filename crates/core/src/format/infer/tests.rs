@@ -82,7 +82,7 @@ fn infer_with(sources: &[&str], located: &[Located]) -> Inference {
         .collect();
     let all = ["billing", "audit"].map(String::from).into();
     infer(
-        &Group {
+        &InferenceGroup {
             id: "billing",
             sources: &sources,
             all: &all,
@@ -94,7 +94,7 @@ fn infer_with(sources: &[&str], located: &[Located]) -> Inference {
 fn located(write: impl Fn(&Record) -> Record) -> Vec<Located> {
     let locate = |record: Record| {
         (
-            Sample::new(write(&record)),
+            SampledRecord::new(write(&record)),
             Some(Original {
                 topic: "orders".into(),
                 record,
@@ -159,7 +159,7 @@ fn says_what_is_missing() {
         Inference::Refused(cause) => cause,
         other => panic!("{other:?}"),
     };
-    let unfound = |record| [(Sample::new(record), None)];
+    let unfound = |record| [(SampledRecord::new(record), None)];
     let no_partition =
         wrapped(&json!({"originalTopic": "orders", "originalOffset": 3, "errorMessage": "x"}));
     assert!(
@@ -173,7 +173,7 @@ fn says_what_is_missing() {
     let first = record(0, 0, Some("k"), "v", &[]);
     let zeros = bare(&first, &[("partition", vec![0; 4]), ("offset", vec![0; 8])]);
     let cause = refusal(&[(
-        Sample::new(zeros),
+        SampledRecord::new(zeros),
         Some(Original {
             topic: "orders".into(),
             record: first,
@@ -217,7 +217,7 @@ fn dead_letters_of_other_applications_are_left_out() {
 
     let mut samples = located(|original| bare(original, &[("source-topic", b"orders".into())]));
     samples.push((
-        Sample::new(record(
+        SampledRecord::new(record(
             0,
             7,
             None,
@@ -249,7 +249,7 @@ fn place_that_names_the_group_tells_other_owners_apart() {
 
 #[test]
 fn key_that_a_neighbor_shares_confirms_no_position() {
-    let sample = Sample::new(record(
+    let sample = SampledRecord::new(record(
         0,
         0,
         Some("a"),
@@ -285,7 +285,7 @@ fn older_format_ends_the_trust() {
     let mut samples = located(|original| bare(original, &[("error", b"boom".into())]));
     let newer: Vec<_> = samples.iter().map(|(sample, _)| sample.clone()).collect();
     let original = samples[0].1.clone().unwrap();
-    let older = Sample::new(wrapped(
+    let older = SampledRecord::new(wrapped(
         &json!({"payload": value(&original.record), "error": "boom"}),
     ));
     assert!(has_other_shape(&older, &newer) && !has_other_shape(&newer[0], &newer[1..]));
@@ -347,7 +347,7 @@ fn expired_originals_leave_a_position_but_no_trust() {
         ];
         mapping(infer_with(
             &["orders"],
-            &[(Sample::new(record(0, 0, None, "v", &headers)), None)],
+            &[(SampledRecord::new(record(0, 0, None, "v", &headers)), None)],
         ))
     };
     assert_eq!(

@@ -1,8 +1,8 @@
 //! Maps dead letters whose originals have expired, by names alone. Nothing is trusted, so no copy
 //! is sent without consent. Pure.
 
-use super::sample::{Carrier, OFFSET, PARTITION, Place, Sample, TOPIC};
-use super::{Draft, Group, Position, context, errors};
+use super::sample::{Carrier, OFFSET, PARTITION, Place, SampledRecord, TOPIC};
+use super::{Draft, InferenceGroup, PositionPlaces, context, errors};
 use crate::api::{EnvelopeField, FieldEncoding, HeaderMapping, NumberEncoding, Pick};
 use crate::format::mapped::number;
 
@@ -11,7 +11,7 @@ const VALUE: [&str; 8] = [
     "value", "payload", "body", "data", "event", "record", "message", "original",
 ];
 
-pub fn mapping(group: &Group<'_>, samples: &[&Sample]) -> Option<HeaderMapping> {
+pub fn mapping(group: &InferenceGroup<'_>, samples: &[&SampledRecord]) -> Option<HeaderMapping> {
     let (headers, paths): (Vec<_>, Vec<_>) = context(samples, None, &[])
         .into_iter()
         .partition(|place| matches!(place, Place::Header(_)));
@@ -51,7 +51,7 @@ pub fn mapping(group: &Group<'_>, samples: &[&Sample]) -> Option<HeaderMapping> 
     Some(draft.finish())
 }
 
-fn names_source(group: &Group<'_>, samples: &[&Sample], place: &Place) -> bool {
+fn names_source(group: &InferenceGroup<'_>, samples: &[&SampledRecord], place: &Place) -> bool {
     samples.iter().all(|sample| {
         sample
             .text(place)
@@ -61,11 +61,11 @@ fn names_source(group: &Group<'_>, samples: &[&Sample], place: &Place) -> bool {
 
 /// A position that is still in the log would have led to the original, so it must be wrong.
 fn expired_position<'p>(
-    group: &Group<'_>,
-    samples: &[&Sample],
+    group: &InferenceGroup<'_>,
+    samples: &[&SampledRecord],
     places: &'p [Place],
     topic: &Place,
-) -> Option<Position<'p>> {
+) -> Option<PositionPlaces<'p>> {
     let partition = places.iter().find(|place| place.says(PARTITION))?;
     let offset = places.iter().find(|place| place.says(OFFSET))?;
     for sample in samples {
@@ -78,7 +78,7 @@ fn expired_position<'p>(
             return None;
         }
     }
-    Some(Position {
+    Some(PositionPlaces {
         partition: (partition, NumberEncoding::Text),
         offset: (offset, NumberEncoding::Text),
         pick: Pick::Last,
@@ -87,7 +87,7 @@ fn expired_position<'p>(
 
 /// Prefers the outermost field, and base64 to text. An object that holds the position is part of
 /// the envelope.
-fn value_field(samples: &[&Sample], draft: &Draft) -> Option<EnvelopeField> {
+fn value_field(samples: &[&SampledRecord], draft: &Draft) -> Option<EnvelopeField> {
     let mut ranked = Vec::new();
     for field in samples.first()?.possible_values() {
         let place = Place::Path(field.path.clone());
@@ -119,7 +119,7 @@ fn value_field(samples: &[&Sample], draft: &Draft) -> Option<EnvelopeField> {
 }
 
 fn key_field(
-    samples: &[&Sample],
+    samples: &[&SampledRecord],
     places: &[Place],
     value: &EnvelopeField,
 ) -> Option<EnvelopeField> {
@@ -131,7 +131,7 @@ fn key_field(
         encoding: FieldEncoding::Base64,
     };
     // A short text often passes for base64, but then decodes to binary data.
-    let is_text = |sample: &&Sample| {
+    let is_text = |sample: &&SampledRecord| {
         sample
             .decode(&encoded)
             .is_some_and(|key| key.unwrap_or_default().is_ascii())
@@ -147,6 +147,6 @@ fn key_field(
     })
 }
 
-fn is_in_all(samples: &[&Sample], field: &EnvelopeField) -> bool {
+fn is_in_all(samples: &[&SampledRecord], field: &EnvelopeField) -> bool {
     samples.iter().all(|sample| sample.decode(field).is_some())
 }

@@ -12,7 +12,7 @@ const FOUND_TTL: Duration = Duration::from_secs(10 * 60);
 const NOT_FOUND_TTL: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Key {
+pub enum SchemaKey {
     /// A client stands for a URL and its credentials, so a queue never sees a schema that its own
     /// login cannot read. The subject, whose digest this holds, selects the context of the ID.
     Registered {
@@ -57,13 +57,15 @@ impl Lookup {
     }
 }
 
-pub struct SchemaCache(moka::sync::Cache<Key, Lookup>);
+pub struct SchemaCache(moka::sync::Cache<SchemaKey, Lookup>);
 
 impl Default for SchemaCache {
     fn default() -> Self {
         let builder = moka::sync::Cache::builder()
             .max_capacity(MAX_BYTES)
-            .weigher(|_: &Key, lookup: &Lookup| u32::try_from(lookup.size()).unwrap_or(u32::MAX))
+            .weigher(|_: &SchemaKey, lookup: &Lookup| {
+                u32::try_from(lookup.size()).unwrap_or(u32::MAX)
+            })
             // The default policy may refuse a new schema, which a scan would then fetch again for
             // each batch.
             .eviction_policy(EvictionPolicy::lru())
@@ -73,11 +75,11 @@ impl Default for SchemaCache {
 }
 
 impl SchemaCache {
-    pub fn get(&self, key: Key) -> Option<Lookup> {
+    pub fn get(&self, key: SchemaKey) -> Option<Lookup> {
         self.0.get(&key)
     }
 
-    pub fn insert(&self, key: Key, lookup: Lookup) {
+    pub fn insert(&self, key: SchemaKey, lookup: Lookup) {
         self.0.insert(key, lookup);
         // Eviction is lazy otherwise, and a few large schemas could far exceed the limit.
         self.0.run_pending_tasks();
@@ -86,8 +88,8 @@ impl SchemaCache {
 
 struct TimeToLive;
 
-impl Expiry<Key, Lookup> for TimeToLive {
-    fn expire_after_create(&self, _: &Key, lookup: &Lookup, _: Instant) -> Option<Duration> {
+impl Expiry<SchemaKey, Lookup> for TimeToLive {
+    fn expire_after_create(&self, _: &SchemaKey, lookup: &Lookup, _: Instant) -> Option<Duration> {
         Some(if matches!(lookup, Lookup::Found { .. }) {
             FOUND_TTL
         } else {
@@ -97,7 +99,7 @@ impl Expiry<Key, Lookup> for TimeToLive {
 
     fn expire_after_update(
         &self,
-        key: &Key,
+        key: &SchemaKey,
         lookup: &Lookup,
         now: Instant,
         _: Option<Duration>,
@@ -111,8 +113,8 @@ mod tests {
     use super::*;
     use redrive_payload::SchemaKind;
 
-    fn key(id: u32) -> Key {
-        Key::Registered {
+    fn key(id: u32) -> SchemaKey {
+        SchemaKey::Registered {
             client: 0,
             id: SchemaId::Id(id),
             subject: [0; 32],

@@ -1,6 +1,6 @@
 //! The registry clients and compiled schemas that all queues share.
 
-use super::cache::{Key, Lookup, SchemaCache};
+use super::cache::{Lookup, SchemaCache, SchemaKey};
 use super::config_map::Source;
 use super::error::PayloadError;
 use super::metrics::RegistryMetrics;
@@ -62,7 +62,7 @@ impl SchemaStore {
         subject: &str,
         deadline: tokio::time::Instant,
     ) -> Result<Lookup, PayloadError> {
-        let key = Key::Registered {
+        let key = SchemaKey::Registered {
             client: registry.id(),
             id,
             subject: Sha256::digest(subject).into(),
@@ -96,7 +96,7 @@ impl SchemaStore {
                 invalid("does not exist in this namespace; create it, or name another one".into())
             })?;
         let source = Source::choose(files, spec).map_err(invalid)?;
-        let key = Key::Local(source.digest());
+        let key = SchemaKey::Local(source.digest());
         let lookup = match self.0.schemas.get(key) {
             Some(lookup) => lookup,
             None => {

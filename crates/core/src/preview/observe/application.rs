@@ -8,7 +8,7 @@ use crate::queue::topics::{TopicInfo, look_up};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub struct Application {
+pub struct ObservedApplication {
     pub rule: Arc<CommitRule>,
     /// The topics that the application reads.
     pub sources: BTreeSet<String>,
@@ -27,7 +27,7 @@ pub async fn observe(
     committed: &ShareOffsets,
     readers: &[Reader],
     targets: &BTreeSet<String>,
-) -> Result<Option<Application>, ScanError> {
+) -> Result<Option<ObservedApplication>, ScanError> {
     let Some(rule) = queue.settlement.commits() else {
         return Ok(None);
     };
@@ -56,7 +56,7 @@ pub async fn observe(
         &retry_topics.into_iter().map(|retry| retry.name).collect(),
     )
     .await?;
-    Ok(Some(Application {
+    Ok(Some(ObservedApplication {
         rule: rule.clone(),
         sources,
         are_sources_declared,

@@ -1,6 +1,6 @@
 //! Observes the groups that would receive a replay.
 
-use super::{Application, GroupInfo, application, dead_letter_topic_of, dormant, groups};
+use super::{GroupInfo, ObservedApplication, application, dead_letter_topic_of, dormant, groups};
 use crate::error::ScanError;
 use crate::kafka::TopicPartition;
 use crate::kafka::admin::GroupVisibility;
@@ -17,7 +17,7 @@ pub struct Audience {
     pub groups: BTreeMap<String, GroupInfo>,
     pub group_visibility: GroupVisibility,
     pub dead_letter_topics: BTreeMap<String, TopicInfo>,
-    pub application: Option<Application>,
+    pub application: Option<ObservedApplication>,
 }
 
 impl Audience {

@@ -2,7 +2,7 @@
 
 use super::problems::RuleInput;
 use crate::api::{Problem, ProblemSubtype, ProblemType, SettlementStrength};
-use crate::preview::observe::{Application, PreviewObservation};
+use crate::preview::observe::{ObservedApplication, PreviewObservation};
 use crate::queue::returns::{self, BlindSpot, Visibility};
 use crate::queue::routing::Routing;
 
@@ -30,7 +30,7 @@ pub fn is_route_known(routing: Routing<'_>, observed: &PreviewObservation) -> bo
 pub(super) fn strength(
     routing: Routing<'_>,
     observed: &PreviewObservation,
-    application: &Application,
+    application: &ObservedApplication,
 ) -> SettlementStrength {
     let visibility = Visibility {
         order: application.rule.order,

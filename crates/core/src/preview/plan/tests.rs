@@ -330,8 +330,8 @@ fn batch_limit_applies_if_any_share_group_reads_target() {
 
 #[test]
 fn problem_holds_only_its_messages_in_an_automatic_replay() {
-    type Change = fn(&mut PreviewObservation);
-    let changes: [(Change, &str); 5] = [
+    type ObservationChange = fn(&mut PreviewObservation);
+    let changes: [(ObservationChange, &str); 5] = [
         (
             |observed| observed.superseded.dead_letters = sets(0..2),
             "NewerRecordSameKey",

@@ -6,7 +6,7 @@ use super::retry_topics;
 use crate::api::RetryTopic;
 use crate::api::dlq_query::Inference;
 use crate::error::ScanError;
-use crate::format::infer::{self, Group, Located, Original, Sample};
+use crate::format::infer::{self, InferenceGroup, Located, Original, SampledRecord};
 use crate::kafka::LogRange;
 use crate::kafka::admin::Admin;
 use crate::kafka::reader::{Fetcher, Order, Reader};
@@ -70,7 +70,7 @@ impl Inspector<'_> {
             };
             return Ok((Inference::Refused(cause), Vec::new()));
         }
-        let group = Group {
+        let group = InferenceGroup {
             id: self.group,
             sources: &logs,
             all: self.all_groups,
@@ -80,16 +80,21 @@ impl Inspector<'_> {
         let mut inference = infer::infer(&group, &located);
         if inference == Inference::OtherOwner {
             // The group's own may be anywhere between those of a busier one.
-            let names_group = |record: &Record| Sample::new(record.clone()).mentions(self.group);
+            let names_group =
+                |record: &Record| SampledRecord::new(record.clone()).mentions(self.group);
             let names_source = |record: &Record| {
                 logs.keys()
-                    .any(|source| Sample::new(record.clone()).mentions(source))
+                    .any(|source| SampledRecord::new(record.clone()).mentions(source))
             };
             let mut own = search(self.settings, topic, spans, names_group).await?.0;
             if own.is_empty() {
                 own = search(self.settings, topic, spans, names_source).await?.0;
             }
-            let own = own.into_iter().map(Sample::new).chain(samples).collect();
+            let own = own
+                .into_iter()
+                .map(SampledRecord::new)
+                .chain(samples)
+                .collect();
             located = self.locate(own, &topics).await?;
             inference = infer::infer(&group, &located);
         }
@@ -118,7 +123,7 @@ impl Inspector<'_> {
 
     /// The newest records show today's format, and are the likeliest to still have their originals.
     /// The mapping applies to the oldest too, so those count if they look different.
-    async fn sample(&self, topic: &str, spans: &[Span]) -> Result<Vec<Sample>, ScanError> {
+    async fn sample(&self, topic: &str, spans: &[Span]) -> Result<Vec<SampledRecord>, ScanError> {
         let mut spans: Vec<_> = spans.iter().filter(|span| span.from < span.until).collect();
         spans.sort_by_key(|span| Reverse(span.until - span.from));
         spans.truncate(MAX_PARTITIONS);
@@ -136,12 +141,12 @@ impl Inspector<'_> {
         let mut samples: Vec<_> = newest
             .iter()
             .filter_map(|at| fetched.take(at))
-            .map(Sample::new)
+            .map(SampledRecord::new)
             .collect();
         for older in oldest
             .iter()
             .filter_map(|at| fetched.take(at))
-            .map(Sample::new)
+            .map(SampledRecord::new)
         {
             if infer::has_other_shape(&older, &samples) {
                 samples.push(older);
@@ -154,7 +159,7 @@ impl Inspector<'_> {
     /// with the same key.
     async fn locate(
         &self,
-        samples: Vec<Sample>,
+        samples: Vec<SampledRecord>,
         topics: &Topics,
     ) -> Result<Vec<Located>, ScanError> {
         let fetcher = Fetcher::read_committed(self.settings);
@@ -239,7 +244,7 @@ impl Inspector<'_> {
     /// Searches the topics for anything that could be the value of one of the samples.
     pub async fn find_copies<'s>(
         &'s self,
-        samples: &[&Sample],
+        samples: &[&SampledRecord],
         topics: &'s Topics,
     ) -> Result<Search<'s>, ScanError> {
         let failures = Vec::from_iter(

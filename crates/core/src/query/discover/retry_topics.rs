@@ -8,7 +8,7 @@ use super::inference::Inspector;
 use super::names::{says_dead_letters, says_retry};
 use crate::api::{ConsumerGroupDLQSpec, DeadLetterFormat, Kafka, RetryTopic};
 use crate::error::ScanError;
-use crate::format::infer::{Located, Sample};
+use crate::format::infer::{Located, SampledRecord};
 use crate::originals::search::Search;
 use crate::queue::samples;
 use crate::queue::settlement::RETRY_SUFFIX;
@@ -130,7 +130,7 @@ pub async fn home_made(
 
 /// The shortest time from a message's first record in the topic to its dead letter. Longer ones
 /// include a backlog.
-fn delay_seconds(search: &Search<'_>, samples: &[&Sample], topic: &str) -> Option<i32> {
+fn delay_seconds(search: &Search<'_>, samples: &[&SampledRecord], topic: &str) -> Option<i32> {
     let delays = samples.iter().filter_map(|sample| {
         let failed_at = sample.record.timestamp;
         let copies = sample.hashes().flat_map(|hash| search.candidates(hash));

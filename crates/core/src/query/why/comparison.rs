@@ -2,7 +2,7 @@
 
 use super::choose::Choice;
 use super::exceptions::Exceptions;
-use super::load::{Failure, Loaded};
+use super::load::{Loaded, LoadedFailure};
 use super::neighbors::SourceLogs;
 use crate::api::dlq_query::{
     Duplicates, ExceptionGroup, FailureCause, Finding, Outage, Recovery, RecoveryState, WhyAnswer,
@@ -100,7 +100,7 @@ impl Comparison {
         (self.choice.matching as f64 / self.sample_size().max(1) as f64).max(1.0)
     }
 
-    fn failures<'r>(&self, rows: impl IntoIterator<Item = &'r usize>) -> Vec<Failure> {
+    fn failures<'r>(&self, rows: impl IntoIterator<Item = &'r usize>) -> Vec<LoadedFailure> {
         rows.into_iter()
             .map(|row| self.loaded.failed[*row].failure)
             .collect()
@@ -132,7 +132,7 @@ impl Comparison {
     }
 
     /// The times are those of the `certain` members.
-    fn count(&self, members: &[Failure], certain: &[Failure]) -> FailureCause {
+    fn count(&self, members: &[LoadedFailure], certain: &[LoadedFailure]) -> FailureCause {
         let returned = members
             .iter()
             .filter(|failure| failure.has_returned)
@@ -252,7 +252,7 @@ impl Comparison {
     }
 }
 
-fn offsets(failures: &[Failure]) -> Vec<PartitionRanges> {
+fn offsets(failures: &[LoadedFailure]) -> Vec<PartitionRanges> {
     let mut sets = PartitionSets::new();
     failures
         .iter()

@@ -1,7 +1,7 @@
 //! Groups failed messages by the root exception that their application reported, and by the error's
 //! wording.
 
-use super::wording::{self, Error, Group};
+use super::wording::{self, Error, WordingGroup};
 use crate::api::dlq_query::{Content, ExceptionGroup};
 use crate::error::ScanError;
 use crate::kafka::reader::Fetcher;
@@ -91,7 +91,7 @@ pub async fn group(snapshot: &Snapshot<'_>, messages: &[Message]) -> Result<Exce
 
     // A filter also searches the stack trace, in which a word from another group's error may be
     // part of a class name.
-    let example = |group: &Group| at(&messages[group.members[0]]);
+    let example = |group: &WordingGroup| at(&messages[group.members[0]]);
     let mut searched = fetcher
         .fetch_as(&Vec::from_iter(groups.iter().map(example)), |record, _| {
             let bytes = Vec::from_iter(
@@ -110,7 +110,7 @@ pub async fn group(snapshot: &Snapshot<'_>, messages: &[Message]) -> Result<Exce
             .map(|group| searched.take(&example(group)).unwrap_or_default()),
     );
 
-    let is_rare = |group: &Group| {
+    let is_rare = |group: &WordingGroup| {
         group.members.len() < MIN_SUPPORT && errors[group.members[0]].class.is_empty()
     };
     let keeps_rare = groups.iter().filter(|group| is_rare(group)).count() <= MAX_RARE_WORDINGS;

@@ -40,7 +40,7 @@ pub struct Loaded {
     /// The highest offset in each partition at which a processed record was found.
     last_processed: BTreeMap<usize, i64>,
     /// The chosen messages whose payload is gone or may not be read.
-    pub unreadable: Vec<Failure>,
+    pub unreadable: Vec<LoadedFailure>,
     /// See [`redrive_payload::explain::Sample::healthy_partitions`].
     pub healthy_partitions: usize,
 }
@@ -64,13 +64,13 @@ impl Loaded {
 }
 
 #[derive(Clone, Copy)]
-pub struct Failure {
+pub struct LoadedFailure {
     pub dead_letter: DeadLetterId,
     pub time: i64,
     pub has_returned: bool,
 }
 
-impl Failure {
+impl LoadedFailure {
     fn of(message: &Message) -> Self {
         Self {
             dead_letter: message.dead_letter.id(),
@@ -82,7 +82,7 @@ impl Failure {
 
 pub struct FailedMessage {
     pub payload: Payload,
-    pub failure: Failure,
+    pub failure: LoadedFailure,
     pub position: Position,
     pub has_neighbors: bool,
 }
@@ -215,7 +215,7 @@ impl<'a> Loader<'a> {
             let original = logs.located(message).and_then(|at| originals.take(at));
             match original.or(resolved.and_then(|resolved| resolved.record)) {
                 Some(copy) => records.extend(copy.map(|record| (message, record))),
-                None => self.loaded.unreadable.push(Failure::of(message)),
+                None => self.loaded.unreadable.push(LoadedFailure::of(message)),
             }
         }
         let references = records
@@ -235,7 +235,7 @@ impl<'a> Loader<'a> {
             self.failed_bytes += payload.memory();
             self.loaded.failed.push(FailedMessage {
                 payload,
-                failure: Failure::of(message),
+                failure: LoadedFailure::of(message),
                 position: self.logs.position(message),
                 has_neighbors: false,
             });

@@ -23,7 +23,7 @@ pub struct SourceLogs {
     logs: Vec<SourceLog>,
     indexes: BTreeMap<LogKey, usize>,
     located: Located,
-    attempt: Attempt,
+    attempt: ComparedAttempt,
     /// The other partitions of these topics in which nothing has failed, each with the offsets that
     /// the group has finished with.
     pub without_failures: Vec<(TopicPartition, Range<i64>)>,
@@ -31,7 +31,7 @@ pub struct SourceLogs {
 
 /// Where the messages are compared.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Attempt {
+enum ComparedAttempt {
     /// At their origin, with live traffic.
     First,
     /// Where they were replayed, with the replayed messages that succeeded. Those shared their
@@ -51,7 +51,7 @@ struct SourceLog {
     failed: OffsetSet,
     /// The records that replays wrote, which are old messages in a new place.
     replayed: OffsetSet,
-    /// The failed records, and those of the other [`Attempt`].
+    /// The failed records, and those of the other [`ComparedAttempt`].
     ineligible: OffsetSet,
     /// The offsets that can be read and that the group has finished with.
     processed: Range<i64>,
@@ -77,21 +77,21 @@ impl SourceLogs {
         let logs_at =
             |attempt, located| Self::at(attempt, messages, sources, failed, located, progress);
         if messages.iter().any(|message| message.returns() == 0) {
-            return logs_at(Attempt::First, located);
+            return logs_at(ComparedAttempt::First, located);
         }
-        let logs = logs_at(Attempt::Replay, located);
+        let logs = logs_at(ComparedAttempt::Replay, located);
         let singled_out = messages
             .iter()
             .filter(|message| logs.did_replay_succeed_around(logs.position(message)));
         if singled_out.count() * 2 > messages.len() {
             logs
         } else {
-            logs_at(Attempt::First, logs.located)
+            logs_at(ComparedAttempt::First, logs.located)
         }
     }
 
     fn at(
-        attempt: Attempt,
+        attempt: ComparedAttempt,
         messages: &[Message],
         sources: Sources<'_>,
         failed: &PositionSet,
@@ -198,7 +198,7 @@ impl SourceLogs {
         self.logs[position.partition]
             .processed
             .contains(&position.offset)
-            && self.is_replayed(position) == (self.attempt == Attempt::Replay)
+            && self.is_replayed(position) == (self.attempt == ComparedAttempt::Replay)
     }
 
     pub fn lag(&self, partition: usize) -> i64 {
@@ -261,7 +261,7 @@ impl SourceLogs {
     }
 }
 
-impl Attempt {
+impl ComparedAttempt {
     fn record<'a>(self, message: &'a Message, located: &'a Located) -> &'a Coordinates {
         match self {
             Self::First => first_failure(message, located),

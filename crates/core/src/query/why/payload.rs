@@ -1,7 +1,7 @@
 //! A record that `why` compares, and the memory that it takes.
 
 use crate::kafka::record::Record;
-use crate::scan::select::{Matcher, Verdict};
+use crate::scan::select::{ContentVerdict, Matcher};
 use bytes::BytesMut;
 use redrive_payload::{Decoded, DecodedMessage, Decoder, MaskedRecord, Masks, Part, Value};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -72,7 +72,7 @@ impl Payload {
         }
         let message = self.message();
         content.exact_miss(&message, false).is_none()
-            && content.verdict(&message, false) == Verdict::Match
+            && content.verdict(&message, false) == ContentVerdict::Match
     }
 
     /// An estimate. A few bytes of Avro can decode to a large tree.

@@ -15,7 +15,7 @@ pub struct Error<'a> {
     pub text: Option<Content>,
 }
 
-pub struct Group {
+pub struct WordingGroup {
     /// Indexes of errors.
     pub members: Vec<usize>,
     /// Whether the class alone does not select them.
@@ -30,7 +30,7 @@ impl Error<'_> {
 
 /// Returns the largest groups. A class is split only if several of its wordings are common, because
 /// a name in an error makes each wording rare.
-pub fn group(errors: &[Error<'_>]) -> Vec<Group> {
+pub fn group(errors: &[Error<'_>]) -> Vec<WordingGroup> {
     let mut classes = BTreeMap::<&str, BTreeMap<String, Vec<usize>>>::new();
     for (index, error) in errors
         .iter()
@@ -52,14 +52,14 @@ pub fn group(errors: &[Error<'_>]) -> Vec<Group> {
         if !class.is_empty() && !(2..=MAX_GROUPS / 2).contains(&common.len()) {
             rare.append(&mut common);
         }
-        groups.extend(common.into_iter().map(|members| Group {
+        groups.extend(common.into_iter().map(|members| WordingGroup {
             members,
             needs_wording: true,
         }));
         let mut members = rare.concat();
         members.sort_unstable();
         if !members.is_empty() {
-            groups.push(Group {
+            groups.push(WordingGroup {
                 members,
                 needs_wording: false,
             });
@@ -74,12 +74,12 @@ pub fn group(errors: &[Error<'_>]) -> Vec<Group> {
 /// `searched` holds all that a filter searches in the first error of each group.
 pub fn describe(
     errors: &[Error<'_>],
-    groups: &[Group],
+    groups: &[WordingGroup],
     searched: &[String],
 ) -> Vec<ExceptionGroup> {
     let searched = Vec::from_iter(searched.iter().map(|text| squeeze(text)));
     let texts = Vec::from_iter(errors.iter().map(|error| squeeze(&error.text())));
-    let describe = |(index, group): (usize, &Group)| {
+    let describe = |(index, group): (usize, &WordingGroup)| {
         let example = &errors[group.members[0]];
         let is_distinctive = |phrase: &String| {
             let phrase = squeeze(phrase);

@@ -100,7 +100,7 @@ impl Rules<'_> {
             }
         } else {
             let claim = PositionClaim::new(&dead_letter, embedded);
-            let evidence = resolve::Evidence {
+            let evidence = resolve::OriginalEvidence {
                 timestamp: dead_letter.timestamp,
                 claim,
                 age,

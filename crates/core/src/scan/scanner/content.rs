@@ -19,7 +19,7 @@ use crate::queue::scope::Scope;
 use crate::scan::classifier::{Fetch, Originals};
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
 use crate::scan::select::misses::Misses;
-use crate::scan::select::{ContentMatcher, Filter, Matcher, Verdict};
+use crate::scan::select::{ContentMatcher, ContentVerdict, Filter, Matcher};
 use crate::signed;
 use parking_lot::Mutex;
 use redrive_payload::filter::{Comparisons, Coverage, Root};
@@ -188,7 +188,7 @@ impl ContentScan {
         miss
     }
 
-    pub fn verdict(&self, topic: &str, record: &Record, lacks_headers: bool) -> Verdict {
+    pub fn verdict(&self, topic: &str, record: &Record, lacks_headers: bool) -> ContentVerdict {
         let headers = record
             .headers
             .iter()
@@ -200,27 +200,27 @@ impl ContentScan {
             headers,
         );
         if !self.has_schemas(topic, &message) {
-            return Verdict::Unknown;
+            return ContentVerdict::Unknown;
         }
         self.masks
             .read(&message, |shown| self.judge(shown, lacks_headers))
     }
 
-    fn judge(&self, message: &DecodedMessage<'_>, lacks_headers: bool) -> Verdict {
+    fn judge(&self, message: &DecodedMessage<'_>, lacks_headers: bool) -> ContentVerdict {
         if let Some(filter) = self.matcher.exact_miss(message, lacks_headers) {
-            return Verdict::Miss(filter);
+            return ContentVerdict::Miss(filter);
         }
         let verdict = self.matcher.verdict(message, lacks_headers);
         let mut findings = self.findings.lock();
-        if verdict != Verdict::Unknown {
+        if verdict != ContentVerdict::Unknown {
             findings.coverage.observe(message);
             findings.comparisons.observe(message);
         }
-        if self.reads_malformed && verdict == Verdict::Match {
+        if self.reads_malformed && verdict == ContentVerdict::Match {
             findings.has_malformed_binary |=
                 message.is_malformed() && message.value().format != Format::Json;
         }
-        if let Verdict::Failed(filter, reason) = &verdict {
+        if let ContentVerdict::Failed(filter, reason) = &verdict {
             // A summary separates its parts with semicolons.
             findings
                 .reasons

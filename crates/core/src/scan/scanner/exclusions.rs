@@ -12,7 +12,7 @@ use crate::message::identity::MessageSet;
 use crate::queue::stream::DeadLetterStream;
 use crate::queue::topics::look_up;
 use crate::scan::classifier::Fetch;
-use crate::scan::newer_records::{Search, Superseded};
+use crate::scan::newer_records::{NewerRecordSearch, Superseded};
 use crate::scan::republished::Republished;
 
 impl Scanner<'_> {
@@ -98,7 +98,12 @@ impl Scanner<'_> {
         self.result
             .keys
             .messages
-            .superseded(classifier.scope, &classifier.topics, lineage, Search::Full)
+            .superseded(
+                classifier.scope,
+                &classifier.topics,
+                lineage,
+                NewerRecordSearch::Full,
+            )
             .await
     }
 

@@ -1,7 +1,7 @@
 //! Runs a scan step by step for a DLQQuery, which chooses its own order and may stop anywhere, but
 //! must select exactly as a preview does.
 
-use super::{Audience, Batch, Candidate, Scanner};
+use super::{Audience, ClassifiedBatch, ScanCandidate, Scanner};
 use crate::api::FilterReport;
 use crate::api::dlq_query::Content;
 use crate::error::ScanError;
@@ -45,15 +45,15 @@ pub struct IncrementalScanner<'a> {
 /// One offset of the dead-letter topic. It holds a candidate if it passes the filters that need
 /// only context headers.
 #[derive(Default)]
-pub struct Slot {
+pub struct OffsetSlot {
     /// `None` if the offset holds no record.
     pub time: Option<i64>,
-    candidate: Option<Box<Candidate>>,
+    candidate: Option<Box<ScanCandidate>>,
 }
 
 /// Classified candidates, ready for evaluation.
 pub struct CandidateBatch {
-    batch: Batch,
+    batch: ClassifiedBatch,
     evaluated: usize,
 }
 
@@ -88,7 +88,7 @@ impl ErrorDetails {
     }
 }
 
-impl Slot {
+impl OffsetSlot {
     /// The size of the embedded payload held in memory.
     pub fn size(&self) -> usize {
         self.candidate
@@ -161,7 +161,7 @@ impl<'a> IncrementalScanner<'a> {
         &mut self,
         offsets: &[Coordinates],
         max_bytes: usize,
-    ) -> Result<Option<Vec<Slot>>, ScanError> {
+    ) -> Result<Option<Vec<OffsetSlot>>, ScanError> {
         let shared = Mutex::new((&mut self.scanner, 0));
         let over_budget = Notify::new();
         let to_slot = |record: Record, buffer: &mut BytesMut| {
@@ -174,7 +174,7 @@ impl<'a> IncrementalScanner<'a> {
                         .map(|embedded| embedded.detached(buffer).into());
                     Box::new((dead_letter, content))
                 });
-            let slot = Slot {
+            let slot = OffsetSlot {
                 time: Some(record.timestamp),
                 candidate,
             };
@@ -198,7 +198,7 @@ impl<'a> IncrementalScanner<'a> {
     }
 
     /// Classifies the candidates among `slots`.
-    pub async fn classify(&mut self, slots: Vec<Slot>) -> Result<CandidateBatch, ScanError> {
+    pub async fn classify(&mut self, slots: Vec<OffsetSlot>) -> Result<CandidateBatch, ScanError> {
         let mut candidates = Vec::with_capacity(slots.len());
         candidates.extend(slots.into_iter().filter_map(|slot| Some(*slot.candidate?)));
         candidates

@@ -1,6 +1,6 @@
 //! Decides whether a dead letter matches the selection, and counts why the others don't. Pure.
 
-use super::{Candidate, Content, Scanner};
+use super::{Content, ScanCandidate, Scanner};
 use crate::error::ScanError;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::record::Record;
@@ -11,10 +11,10 @@ use crate::message::resolve::PayloadSource;
 use crate::message::{Message, State};
 use crate::queue::stream::Parsed;
 use crate::scan::record_summary::RecordSummary;
-use crate::scan::select::{Filter, Verdict};
+use crate::scan::select::{ContentVerdict, Filter};
 
 impl Scanner<'_> {
-    pub(super) fn prefilter(&mut self, record: &Record) -> Option<Candidate> {
+    pub(super) fn prefilter(&mut self, record: &Record) -> Option<ScanCandidate> {
         self.prefilter_parsed(record, self.classifier.scope.format.parse(record))
     }
 
@@ -24,7 +24,7 @@ impl Scanner<'_> {
         &mut self,
         record: &Record,
         parsed: Parsed,
-    ) -> Option<Candidate> {
+    ) -> Option<ScanCandidate> {
         let dead_letter = match parsed {
             Ok(dead_letter) if dead_letter.group == self.classifier.scope.group => dead_letter,
             Ok(_) => {
@@ -189,7 +189,7 @@ impl Scanner<'_> {
             || content
                 .verdict
                 .as_ref()
-                .is_some_and(|verdict| *verdict != Verdict::Unknown)
+                .is_some_and(|verdict| *verdict != ContentVerdict::Unknown)
     }
 }
 

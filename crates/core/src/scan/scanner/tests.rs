@@ -225,7 +225,7 @@ impl Fixture {
         scanner.result
     }
 
-    fn read(&self, scanner: &mut Scanner<'_>, only: Option<&PartitionSets>) -> Batch {
+    fn read(&self, scanner: &mut Scanner<'_>, only: Option<&PartitionSets>) -> ClassifiedBatch {
         let is_wanted = |record: &&Record| only.is_none_or(|only| only.contains(0, record.offset));
         let candidates = self
             .dead_letters
@@ -236,7 +236,7 @@ impl Fixture {
         self.classify(scanner, candidates)
     }
 
-    fn classify(&self, scanner: &Scanner<'_>, candidates: Vec<Candidate>) -> Batch {
+    fn classify(&self, scanner: &Scanner<'_>, candidates: Vec<ScanCandidate>) -> ClassifiedBatch {
         let options = SummaryOptions {
             fingerprint: true,
             hashes: false,
@@ -260,7 +260,7 @@ impl Fixture {
             .expect("nothing is evicted")
             .expect("no error");
         let rules = scanner.classifier.rules(loaded);
-        let classify = |(dead_letter, mut content): Candidate| {
+        let classify = |(dead_letter, mut content): ScanCandidate| {
             let mut message = rules.identify(
                 dead_letter,
                 || content.embedded.as_deref().map(fingerprint),
@@ -272,7 +272,7 @@ impl Fixture {
             (message, content)
         };
         let (messages, contents): (Vec<_>, Vec<_>) = candidates.into_iter().map(classify).unzip();
-        Batch {
+        ClassifiedBatch {
             messages,
             contents,
             originals,

@@ -33,7 +33,7 @@ enum Keys {
 
 /// What the content filters say about a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ContentVerdict {
     Match,
     Miss(Filter),
     /// An expression failed, or the value cannot be decoded. The reason holds no payload data.
@@ -42,7 +42,7 @@ pub enum Verdict {
     Unknown,
 }
 
-impl Verdict {
+impl ContentVerdict {
     pub fn miss(&self) -> Option<Filter> {
         match self {
             Self::Miss(filter) | Self::Failed(filter, _) => Some(*filter),
@@ -159,14 +159,16 @@ impl ContentMatcher {
     /// Applies `where` and `contains` to a message without an [exact miss](Self::exact_miss). A
     /// filter that rejects it outweighs one that has no answer, so that only messages that might
     /// have matched are reported.
-    pub fn verdict(&self, message: &DecodedMessage<'_>, lacks_headers: bool) -> Verdict {
+    pub fn verdict(&self, message: &DecodedMessage<'_>, lacks_headers: bool) -> ContentVerdict {
         let mut is_unknown = lacks_headers && !self.headers.is_empty();
         let mut is_hidden =
             message.is_masked() && self.exact_misses(message, lacks_headers).next().is_some();
         let mut failure = None;
         let decode_error = || message.value().value.as_ref().err();
-        let undecodable =
-            || decode_error().map(|error| Verdict::Failed(Filter::Undecodable, error.to_string()));
+        let undecodable = || {
+            decode_error()
+                .map(|error| ContentVerdict::Failed(Filter::Undecodable, error.to_string()))
+        };
         for filter in &self.filters {
             if lacks_headers && needs_headers(filter, message) {
                 is_unknown = true;
@@ -174,9 +176,12 @@ impl ContentMatcher {
             }
             match filter.evaluate(message) {
                 Outcome::Match => {}
-                Outcome::NoMatch => return Verdict::Miss(Filter::Where),
+                Outcome::NoMatch => return ContentVerdict::Miss(Filter::Where),
                 Outcome::Error(error) => {
-                    failure = Some(Verdict::Failed(Filter::WhereFailed, error.to_string()))
+                    failure = Some(ContentVerdict::Failed(
+                        Filter::WhereFailed,
+                        error.to_string(),
+                    ))
                 }
                 Outcome::Hidden => is_hidden = true,
                 Outcome::Undecodable => failure = undecodable(),
@@ -192,14 +197,14 @@ impl ContentMatcher {
             } else if message.hides_anything() {
                 is_hidden = true;
             } else {
-                return Verdict::Miss(Filter::Contains);
+                return ContentVerdict::Miss(Filter::Contains);
             }
         }
-        let failure = failure.or(is_hidden.then_some(Verdict::Miss(Filter::Hidden)));
+        let failure = failure.or(is_hidden.then_some(ContentVerdict::Miss(Filter::Hidden)));
         failure.unwrap_or(if is_unknown {
-            Verdict::Unknown
+            ContentVerdict::Unknown
         } else {
-            Verdict::Match
+            ContentVerdict::Match
         })
     }
 
@@ -335,7 +340,7 @@ mod tests {
     use super::*;
     use serde_json::{Value, json};
 
-    fn verdict(selection: &Value, value: Option<&[u8]>, lacks_headers: bool) -> Verdict {
+    fn verdict(selection: &Value, value: Option<&[u8]>, lacks_headers: bool) -> ContentVerdict {
         let matcher =
             ContentMatcher::new(&serde_json::from_value(selection.clone()).expect("a selection"));
         let matcher = matcher.expect("a valid selection");
@@ -352,9 +357,10 @@ mod tests {
         };
 
         let message = DecodedMessage::new(Some(b"k1"), value, headers);
-        matcher
-            .exact_miss(&message, lacks_headers)
-            .map_or_else(|| matcher.verdict(&message, lacks_headers), Verdict::Miss)
+        matcher.exact_miss(&message, lacks_headers).map_or_else(
+            || matcher.verdict(&message, lacks_headers),
+            ContentVerdict::Miss,
+        )
     }
 
     #[test]
@@ -418,8 +424,9 @@ mod tests {
         ];
         for (selection, by_original, by_embedded) in table {
             let embedded = verdict(&selection, None, true);
-            let embedded = (embedded != Verdict::Unknown).then_some(embedded == Verdict::Match);
-            let original = verdict(&selection, None, false) == Verdict::Match;
+            let embedded =
+                (embedded != ContentVerdict::Unknown).then_some(embedded == ContentVerdict::Match);
+            let original = verdict(&selection, None, false) == ContentVerdict::Match;
             assert_eq!(
                 (original, embedded),
                 (by_original, by_embedded),
@@ -515,6 +522,6 @@ mod tests {
         let selection = json!({"where": ["$malformed"]});
         let verdicts = [false, true]
             .map(|lacks_headers| verdict(&selection, Some(b"\x02\x00\xff\x01"), lacks_headers));
-        assert_eq!(verdicts, [Verdict::Match, Verdict::Unknown]);
+        assert_eq!(verdicts, [ContentVerdict::Match, ContentVerdict::Unknown]);
     }
 }

@@ -4,7 +4,7 @@ use crate::kafka::TopicPartition;
 use std::fmt;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Cause {
+pub enum UnsettledCause {
     /// The consumers have not reached the messages yet, or there are no consumers.
     #[default]
     Waiting,
@@ -44,7 +44,7 @@ pub enum Cause {
     Recorded(String),
 }
 
-impl Cause {
+impl UnsettledCause {
     /// Whether waiting cannot help, because the group's offsets may pass the messages without
     /// processing them.
     pub fn invalidates_offsets(&self) -> bool {
@@ -58,7 +58,7 @@ impl Cause {
     }
 }
 
-impl fmt::Display for Cause {
+impl fmt::Display for UnsettledCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Waiting => write!(f, "the group has not finished them"),

@@ -1,13 +1,13 @@
 //! Finds the offsets at which a transaction marker could be delaying settlement.
 
-use super::{PartitionSample, Sample, SettlingKind, WatchedMessages, nothing_processed};
+use super::{PartitionSample, SettlementSample, SettlingKind, WatchedMessages, nothing_processed};
 use crate::kafka::Coordinates;
 use crate::kafka::offset_set::OffsetSet;
 
 impl WatchedMessages {
     /// The offsets that would explain why messages are still pending, if they hold no record. At
     /// most one per partition.
-    pub fn possible_markers(&self, current: &Sample) -> Vec<Coordinates> {
+    pub fn possible_markers(&self, current: &SettlementSample) -> Vec<Coordinates> {
         if current.group.kind != SettlingKind::Share
             || current.group.empty
             || self.invalidation.is_some()

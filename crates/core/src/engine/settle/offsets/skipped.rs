@@ -1,6 +1,6 @@
 //! Finds the messages that an offset reset skipped.
 
-use super::{GroupSample, PartitionSample, Sample, SettlingKind};
+use super::{GroupSample, PartitionSample, SettlementSample, SettlingKind};
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::OffsetSet;
 
@@ -8,8 +8,8 @@ use crate::kafka::offset_set::OffsetSet;
 /// can have received them. Deleted records are left out, because they are expired.
 pub fn find(
     partition: &TopicPartition,
-    before: &Sample,
-    current: &Sample,
+    before: &SettlementSample,
+    current: &SettlementSample,
     unsettled: &OffsetSet,
 ) -> OffsetSet {
     if !stayed_empty(&before.group, &current.group) {

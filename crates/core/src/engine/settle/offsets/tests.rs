@@ -6,7 +6,7 @@ fn partition() -> TopicPartition {
     TopicPartition::new("orders", 0)
 }
 
-fn sample(log_start: i64, start: Option<i64>, lag: i64, high_watermark: i64) -> Sample {
+fn sample(log_start: i64, start: Option<i64>, lag: i64, high_watermark: i64) -> SettlementSample {
     let sampled = PartitionSample {
         topic_id: TOPIC,
         log_start,
@@ -15,20 +15,24 @@ fn sample(log_start: i64, start: Option<i64>, lag: i64, high_watermark: i64) -> 
         start,
         lag: Some(lag),
     };
-    Sample {
+    SettlementSample {
         group: GroupSample::default(),
         partitions: BTreeMap::from([(partition(), sampled)]),
     }
 }
 
-fn watched(baseline: &Sample, offsets: std::ops::RangeInclusive<i64>) -> WatchedMessages {
+fn watched(baseline: &SettlementSample, offsets: std::ops::RangeInclusive<i64>) -> WatchedMessages {
     let mut watched = WatchedMessages::default();
     watched.set_baseline(baseline.clone());
     watched.add(partition(), &offsets.collect());
     watched
 }
 
-fn judge(baseline: &Sample, before: &Sample, now: &Sample) -> Settlement {
+fn judge(
+    baseline: &SettlementSample,
+    before: &SettlementSample,
+    now: &SettlementSample,
+) -> Settlement {
     watched(baseline, 100..=109).judge(before, now)
 }
 
@@ -119,7 +123,7 @@ fn blocking_record_is_reported() {
     let settlement = judge(&baseline, &held, &held);
     assert_eq!(
         settlement.cause,
-        Cause::BlockedAt {
+        UnsettledCause::BlockedAt {
             partition: partition(),
             offset: 97
         }
@@ -133,7 +137,7 @@ fn lag_inflated_by_deletion_is_reported() {
     let truncated = sample(50, Some(2), 45, 111);
     assert!(matches!(
         judge(&baseline, &truncated, &truncated).cause,
-        Cause::LagUnreliable { .. }
+        UnsettledCause::LagUnreliable { .. }
     ));
 }
 
@@ -154,7 +158,7 @@ fn start_offset_past_the_end_settles_nothing() {
         );
         assert_eq!(
             settlement.cause,
-            Cause::BeyondEnd {
+            UnsettledCause::BeyondEnd {
                 partition: partition(),
                 offset: 500
             }
@@ -191,7 +195,8 @@ fn open_transaction_is_reported() {
     };
     let settlement = judged("read_committed");
     assert!(
-        matches!(settlement.cause, Cause::OpenTransaction { .. }) && !settlement.none_processed,
+        matches!(settlement.cause, UnsettledCause::OpenTransaction { .. })
+            && !settlement.none_processed,
         "{settlement:?}"
     );
     let settlement = judged("read_uncommitted");
@@ -205,7 +210,7 @@ fn open_transaction_is_reported() {
 fn deleted_start_offset_invalidates() {
     let baseline = sample(0, Some(100), 0, 100);
     let (mut deleted, reinitialized) = (sample(0, None, -1, 111), sample(0, Some(111), 0, 111));
-    let judged = |deleted: &Sample| {
+    let judged = |deleted: &SettlementSample| {
         let mut watched = watched(&baseline, 100..=109);
         watched.judge(&baseline, deleted);
         watched.judge(&reinitialized, &reinitialized)
@@ -232,7 +237,7 @@ fn deleted_start_offset_invalidates() {
         (0, 10, false)
     );
     assert!(
-        matches!(settlement.cause, Cause::Changed { .. }),
+        matches!(settlement.cause, UnsettledCause::Changed { .. }),
         "{:?}",
         settlement.cause
     );
@@ -287,7 +292,7 @@ fn group_without_offsets_settles_nothing() {
 }
 
 /// A sample of a consumer group.
-fn committed(offset: Option<i64>, high_watermark: i64) -> Sample {
+fn committed(offset: Option<i64>, high_watermark: i64) -> SettlementSample {
     let mut sample = sample(0, offset, 0, high_watermark);
     sample
         .partitions
@@ -331,20 +336,20 @@ fn consumer_group_without_commits_settles_nothing() {
     assert!(
         matches!(
             judge(&baseline, &rewound, &rewound).cause,
-            Cause::Changed { .. }
+            UnsettledCause::Changed { .. }
         ),
         "the offsets were rewound"
     );
 }
 
-fn empty(epoch: i32, mut sample: Sample) -> Sample {
+fn empty(epoch: i32, mut sample: SettlementSample) -> SettlementSample {
     (sample.group.empty, sample.group.epoch) = (true, epoch);
     sample
 }
 
 /// Judges messages 100 to 109 against each pair of consecutive samples. The first sample is the
 /// baseline.
-fn follow(samples: &[&Sample]) -> (WatchedMessages, Settlement) {
+fn follow(samples: &[&SettlementSample]) -> (WatchedMessages, Settlement) {
     let mut watched = watched(samples[0], 100..=109);
     let settlements: Vec<_> = samples
         .windows(2)
@@ -375,7 +380,7 @@ fn reset_of_an_empty_group_skips() {
         assert_eq!(watched.skipped()[&partition()], (100..=109).collect());
     }
     let halfway = empty(2, sample(0, Some(104), 7, 111));
-    let done = Sample {
+    let done = SettlementSample {
         group: GroupSample {
             epoch: 3,
             ..GroupSample::default()
@@ -414,7 +419,7 @@ fn reset_before_the_first_sample_of_a_partition_skips() {
         empty(2, sample(0, Some(111), 0, 111)),
     );
     assert_eq!(
-        judge(&baseline, &empty(2, Sample::default()), &latest).skipped,
+        judge(&baseline, &empty(2, SettlementSample::default()), &latest).skipped,
         10
     );
 }
@@ -494,7 +499,7 @@ fn passed_lists_unsettled_offsets_below_the_start_offset() {
     for current in [
         sample(0, Some(100), 11, 111),
         sample(0, None, -1, 111),
-        Sample::default(),
+        SettlementSample::default(),
     ] {
         assert_eq!(watched.passed(&current), Offsets::new());
     }
@@ -502,7 +507,7 @@ fn passed_lists_unsettled_offsets_below_the_start_offset() {
 
 #[test]
 fn replacing_every_member_between_two_samples_settles_with_a_warning() {
-    let with_members = |ids: &[&str], epoch, mut sample: Sample| {
+    let with_members = |ids: &[&str], epoch, mut sample: SettlementSample| {
         sample.group.members = Some(ids.iter().map(|id| id.to_string()).collect());
         sample.group.epoch = epoch;
         sample
@@ -557,7 +562,7 @@ fn consumer_between_two_samples_settles_with_a_warning() {
 fn dropped_dead_letters_invalidate() {
     let (baseline, done) = (sample(0, Some(100), 0, 100), sample(0, Some(110), 0, 111));
     let mut watched = watched(&baseline, 100..=109);
-    watched.invalidate(Cause::Dropped {
+    watched.invalidate(UnsettledCause::Dropped {
         description: "the topic was missing".into(),
     });
     let settlement = watched.judge(&done, &done);
@@ -609,14 +614,14 @@ fn topic_or_group_change_invalidates() {
             (0, 10, false)
         );
         assert!(
-            matches!(settlement.cause, Cause::Changed { .. }),
+            matches!(settlement.cause, UnsettledCause::Changed { .. }),
             "{:?}",
             settlement.cause
         );
     }
 }
 
-fn possible_markers(baseline: &Sample, current: &Sample) -> Vec<i64> {
+fn possible_markers(baseline: &SettlementSample, current: &SettlementSample) -> Vec<i64> {
     watched(baseline, 100..=109)
         .possible_markers(current)
         .iter()

@@ -6,7 +6,7 @@
 //! result but never ends the replay.
 
 use super::cursor::{self, TopicCursor};
-use super::search::Search;
+use super::search::ReturnSearch;
 use crate::engine::Job;
 use crate::engine::settle::sampler::{self, WatchError};
 use crate::kafka::TopicPartition;
@@ -86,7 +86,7 @@ impl OtherTopics {
     pub async fn read(
         &mut self,
         queue: &QueueHandle,
-        search: &mut Search<'_>,
+        search: &mut ReturnSearch<'_>,
     ) -> Result<(), WatchError> {
         let admin = &queue.admin;
         let lookups = admin
@@ -162,7 +162,7 @@ fn candidates(job: &Job, existing: BTreeSet<String>) -> Vec<String> {
 async fn read_what_is_left(
     cursor: &mut TopicCursor,
     queue: &QueueHandle,
-    search: &mut Search<'_>,
+    search: &mut ReturnSearch<'_>,
 ) -> Result<bool, WatchError> {
     let mut is_complete = true;
     loop {

@@ -29,7 +29,7 @@ pub struct Findings {
 }
 
 /// The search of one poll.
-pub struct Search<'a> {
+pub struct ReturnSearch<'a> {
     pub findings: Findings,
     poll: &'a ReturnPoll<'a>,
     group: &'a str,
@@ -40,7 +40,7 @@ pub struct Search<'a> {
 }
 
 pub struct TopicSearch<'s, 'a> {
-    search: &'s mut Search<'a>,
+    search: &'s mut ReturnSearch<'a>,
     name: String,
     is_own: bool,
     is_expected: bool,
@@ -156,7 +156,7 @@ impl WatchedTopic {
     }
 }
 
-impl<'a> Search<'a> {
+impl<'a> ReturnSearch<'a> {
     pub fn new(poll: &'a ReturnPoll<'a>, group: &'a str, contents: &'a mut SentContents) -> Self {
         Self {
             findings: Findings::default(),
