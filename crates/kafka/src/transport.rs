@@ -52,9 +52,12 @@ pub trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
 
+#[cfg(feature = "simulation")]
+type ConnectByPort = fn(u16) -> Box<dyn Transport>;
+
 /// When set, this function replaces TCP and connects by port.
 #[cfg(feature = "simulation")]
-pub static NETWORK: std::sync::OnceLock<fn(u16) -> Box<dyn Transport>> = std::sync::OnceLock::new();
+pub static NETWORK: std::sync::OnceLock<ConnectByPort> = std::sync::OnceLock::new();
 
 /// Opens the stream and performs the TLS handshake. SASL follows later, after version negotiation.
 pub async fn open(

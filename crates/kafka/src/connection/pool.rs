@@ -16,8 +16,10 @@ use crate::transport::Address;
 #[derive(Debug)]
 pub struct Pool {
     settings: Settings,
-    slots: Mutex<BTreeMap<(Address, TrafficClass), Arc<ConnectionSlot>>>,
+    slots: Mutex<ConnectionSlots>,
 }
+
+type ConnectionSlots = BTreeMap<(Address, TrafficClass), Arc<ConnectionSlot>>;
 
 /// Selects one of several connections to the same broker, so that slow or throttled requests do not
 /// block others.

@@ -317,8 +317,11 @@ fn read_subscription(fields: &mut FieldReader) -> Result<Vec<String>, FieldError
     fields.legacy_array(FieldReader::legacy_string)
 }
 
+/// A topic and the partitions of it that a member is assigned.
+type AssignedTopic = (String, Vec<i32>);
+
 /// Decodes the start of a ConsumerProtocolAssignment: its version and partitions by topic.
-fn read_assignment(fields: &mut FieldReader) -> Result<Vec<(String, Vec<i32>)>, FieldError> {
+fn read_assignment(fields: &mut FieldReader) -> Result<Vec<AssignedTopic>, FieldError> {
     let _version = fields.i16()?;
     fields.legacy_array(|fields| {
         let topic = fields.legacy_string()?;

@@ -13,7 +13,7 @@ fn avro_string() -> Schema {
 fn every_framing_finds_its_schema() {
     let guid = [&[1], &GUID.as_bytes()[..]].concat();
     let wide = 7_u64.to_be_bytes();
-    let cases: [(IdType, &[u8], Vec<Header<'_>>, SchemaId); 10] = [
+    let cases: [(_, &[u8], Vec<Header<'_>>, _); 10] = [
         (IdType::Confluent, b"\0\0\0\0\x07", vec![], ID),
         (IdType::Confluent, &guid, vec![], SchemaId::Guid(GUID)),
         (

@@ -75,7 +75,8 @@ fn rules_give_these_bytes() {
 
 #[test]
 fn encodings_and_prefixes_survive() {
-    let encoders: [fn(&str) -> Vec<u8>; 5] = [
+    type Encoder = fn(&str) -> Vec<u8>;
+    let encoders: [Encoder; 5] = [
         |text| format!("\u{feff}{text}").into(),
         |text| utf16(text, u16::to_be_bytes),
         |text| utf16(&format!("\u{feff}{text}"), u16::to_le_bytes),

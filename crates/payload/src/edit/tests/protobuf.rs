@@ -33,7 +33,7 @@ fn outcome(rule: &str, body: &[u8]) -> Outcome {
 
 #[test]
 fn rules_give_these_bytes() {
-    let cases: [(&str, &[u8], &[u8]); 10] = [
+    let cases: [(_, &[u8], &[u8]); 10] = [
         // Unknown fields survive at any level, also one that has a known number and another wire
         // type.
         (
