@@ -50,7 +50,7 @@ impl World {
         world
             .put_strings(
                 "client",
-                json!({"user.crt": client.0, "user.key": client.1}),
+                json!({"user.crt": client.certificate, "user.key": client.key}),
             )
             .await;
         world

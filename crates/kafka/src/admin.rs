@@ -23,7 +23,7 @@ pub use configs::{ConfigChange, ConfigEntry, ConfigNames, ConfigSource, Configs,
 pub use error::AdminError;
 pub use error::{required_acl, required_cluster_acl, shell_quote};
 pub use lookups::{Operations, Partition, Topic, TopicLookup};
-pub use offsets::{OffsetSpec, Position};
+pub use offsets::{ListedOffset, OffsetSpec};
 pub use probes::{GroupVisibility, TransactionAccess};
 pub use topics::NewTopic;
 pub use transactions::LastTransaction;

@@ -72,7 +72,7 @@ pub struct Token {
 #[derive(Clone, Debug)]
 pub struct TokenProvider {
     pub client_id: String,
-    request: Arc<Request>,
+    request: Arc<TokenRequest>,
     cache: Arc<Mutex<TokenCache>>,
 }
 
@@ -88,7 +88,7 @@ struct TokenCache {
 
 /// The parameters of a token request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Request {
+pub struct TokenRequest {
     pub endpoint: Endpoint,
     /// Used to verify an https endpoint.
     pub tls: Tls,
@@ -121,7 +121,7 @@ impl Hash for TokenProvider {
 }
 
 impl TokenProvider {
-    pub fn new(request: Request) -> Self {
+    pub fn new(request: TokenRequest) -> Self {
         Self {
             client_id: request.client_id.clone(),
             request: Arc::new(request),
@@ -233,7 +233,7 @@ impl TokenProvider {
         credentials: Option<&str>,
         proof: Vec<(&str, &str)>,
     ) -> Result<Token, TokenError> {
-        let Request {
+        let TokenRequest {
             endpoint,
             tls,
             scope,

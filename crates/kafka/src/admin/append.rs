@@ -7,7 +7,7 @@ use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
 use std::collections::BTreeMap;
 
 use super::error::required_acl;
-use super::offsets::{Attempts, Position, classify_leader_result};
+use super::offsets::{Attempts, ListedOffset, classify_leader_result};
 use super::{Admin, AdminError, BrokerError};
 use crate::connection::{Deadline, retry_pending, topic_name};
 use crate::record::{BatchWriter, Headers};
@@ -125,7 +125,7 @@ fn read_response(batches: &ByPartition<'_>, response: &ProduceResponse) -> Attem
             };
             let broker_error =
                 BrokerError::from_code(partition.error_code, partition.error_message.as_deref());
-            let position = Position {
+            let position = ListedOffset {
                 offset: partition.base_offset,
                 timestamp: -1,
             };

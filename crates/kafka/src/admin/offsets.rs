@@ -17,7 +17,7 @@ const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
 const LEADER_NOT_AVAILABLE: i16 = 5;
 
 /// The result for one partition.
-pub(crate) type PositionResult = Result<Position, BrokerError>;
+pub(crate) type PositionResult = Result<ListedOffset, BrokerError>;
 pub(crate) type Attempts = Vec<(TopicPartition, RetryStep<PositionResult>)>;
 
 /// Selects an offset in a partition.
@@ -37,7 +37,7 @@ pub enum OffsetSpec {
 
 /// An offset in a partition's log, with its timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Position {
+pub struct ListedOffset {
     pub offset: i64,
     /// The record's timestamp in milliseconds since the epoch, or -1 if no record was searched for
     /// or found.
@@ -259,7 +259,7 @@ pub(super) fn classify_leader_result(outcome: PositionResult) -> RetryStep<Posit
 
 fn read_offset(partition: &ListOffsetsPartitionResponse) -> PositionResult {
     BrokerError::from_code(partition.error_code, None).map_or(
-        Ok(Position {
+        Ok(ListedOffset {
             offset: partition.offset,
             timestamp: partition.timestamp,
         }),
@@ -334,7 +334,7 @@ mod tests {
             classify_leader_result(Err(BrokerError::new(3, None))),
             RetryStep::Retry(_)
         ));
-        let expected = Position {
+        let expected = ListedOffset {
             offset: 7,
             timestamp: -1,
         };
