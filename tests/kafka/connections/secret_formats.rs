@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::support::base64;
+use crate::support::secured::CertificateAndKey;
 
 type Encode = fn(&str) -> Vec<u8>;
 
@@ -32,7 +33,7 @@ async fn secrets_tolerate_newlines_boms_and_joined_files() {
     let SecuredKafka {
         ca,
         other_ca,
-        client: (certificate, key),
+        client: CertificateAndKey { certificate, key },
         ..
     } = &world.secured;
     let servers = format!("SASL_SSL://{0},\n {0} ", world.secured.address("SCRAM"));
