@@ -226,7 +226,7 @@ impl Diffs {
 
     fn finish(self, changed: i64) -> Result<Vec<SharedDiff>, Failure> {
         let mut diffs = Vec::from_iter(self.shared.into_values());
-        let found = diffs.iter().map(|diff| diff.positions.len() as i64).sum();
+        let found: i64 = diffs.iter().map(|diff| diff.positions.len() as i64).sum();
         if found != changed {
             return Err(unreviewable(&format!(
                 "only {} of its {} changed messages can still be read",

@@ -58,7 +58,7 @@ impl Cluster {
             return Err(Failure::new(format!(
                 "An unmasked filter can select at most {} messages. Add --limit {MAX_RESOLVED} \
                  and repeat the command, or filter without --unmask.",
-                with_separators(MAX_RESOLVED.into())
+                with_separators(MAX_RESOLVED)
             )));
         }
         let offsets = offset_ranges(

@@ -89,7 +89,7 @@ pub struct KafkaFlags {
     /// A Strimzi Kafka resource
     #[arg(long, value_name = "[NAMESPACE/]NAME", group = "kafka_source")]
     strimzi_cluster: Option<String>,
-    /// Its listener [default: the only internal one]
+    /// That resource's listener [default: the only internal one]
     #[arg(long, value_name = "NAME", requires = "strimzi_cluster")]
     listener: Option<String>,
     /// A Secret with all connection settings (servicebinding.io/kafka)

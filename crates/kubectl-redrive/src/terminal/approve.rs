@@ -6,7 +6,7 @@ use crate::args::{ApproveArgs, ScriptFlags};
 use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
 use crate::terminal::{self, Page, Tone};
-use crate::views::{approval, problems, sanitize, summary};
+use crate::views::{approval, problems, summary};
 use kube::ResourceExt;
 use redrive_api::DLQReplay;
 use std::time::Instant;
