@@ -285,11 +285,11 @@ mod tests {
         let mut form = Params::default()
             .with("keep", format!("&{}", bar.keep))
             .with("q", input);
-        for (name, _, _, value) in &bar.fields {
+        for FilterField { name, value, .. } in &bar.fields {
             form = form.with(name, value);
         }
-        for (name, ..) in bar.switches.iter().filter(|(.., is_on)| *is_on) {
-            form = form.with(name, "on");
+        for switch in bar.switches.iter().filter(|switch| switch.is_on) {
+            form = form.with(switch.name, "on");
         }
         submitted(&form).expect("a redirect")
     }

@@ -370,7 +370,7 @@ mod tests {
         status["outsideSelection"] = json!(0);
         status["stoppedRuns"] = json!(0);
         let status = serde_json::from_value(status).expect("a status");
-        let (value, note) = brief(&status, 5, Timestamp::UNIX_EPOCH);
+        let AutoReplayBrief { value, note } = brief(&status, 5, Timestamp::UNIX_EPOCH);
         (format!("{value}: {note}"), blocked(&status).is_some())
     }
 

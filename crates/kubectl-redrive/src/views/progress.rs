@@ -198,7 +198,7 @@ mod tests {
         let counts = counts(&replay("a", json!({}), "Unconfirmed", progress));
         let counts: Vec<_> = counts
             .iter()
-            .map(|(_, label, count)| format!("{label} {count}"))
+            .map(|LabeledCount { label, count, .. }| format!("{label} {count}"))
             .collect();
         assert_eq!(
             counts,
