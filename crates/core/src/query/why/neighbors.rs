@@ -145,7 +145,7 @@ impl SourceLogs {
             let failures = failed
                 .of_any_id(&at.topic, at.partition)
                 .chain(located.failed.of_any_id(&at.topic, at.partition));
-            keys.iter().any(|(other, _)| other.topic == at.topic) && failures.count() == 0
+            keys.iter().any(|key| key.partition.topic == at.topic) && failures.count() == 0
         });
         let without_failures = without_failures
             .filter_map(|at| Some((at.clone(), processed(at, sources, progress)?)))
