@@ -68,7 +68,10 @@ pub enum RunError {
 
 /// Runs the operator until SIGTERM or SIGINT.
 pub async fn run(config: Config) -> Result<(), RunError> {
-    let (client, watch_client) = clients().await.map_err(RunError::NoApiServer)?;
+    let ApiClients {
+        client,
+        watch_client,
+    } = clients().await.map_err(RunError::NoApiServer)?;
     let shutdown = shutdown_on_signals().map_err(RunError::SignalHandlerFailed)?;
     let address = config.listen;
     let listener = listen(address)
@@ -118,8 +121,14 @@ async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     }
 }
 
-/// Returns a client with a request timeout, and one without it for long-running watches.
-async fn clients() -> kube::Result<(Client, Client)> {
+struct ApiClients {
+    /// The client for requests, which time out.
+    client: Client,
+    /// The client for long-running watches, which have no request timeout.
+    watch_client: Client,
+}
+
+async fn clients() -> kube::Result<ApiClients> {
     let mut config = kube::Config::infer()
         .await
         .map_err(kube::Error::InferConfig)?;
@@ -129,7 +138,10 @@ async fn clients() -> kube::Result<(Client, Client)> {
     config.reset_reader_on_write = true;
     let request_client =
         ClientBuilder::try_from(config.clone())?.with_layer(&TimeoutLayer::new(REQUEST_TIMEOUT));
-    Ok((request_client.build(), Client::try_from(config)?))
+    Ok(ApiClients {
+        client: request_client.build(),
+        watch_client: Client::try_from(config)?,
+    })
 }
 
 fn shutdown_on_signals() -> io::Result<CancellationToken> {

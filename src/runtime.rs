@@ -16,7 +16,7 @@ pub use config::{Config, LogFormat};
 pub use events::Events;
 pub use installed::watch_when_installed;
 pub use metrics::{Metrics, ReconcileOutcome};
-pub use object::{apply_status, set_finalizers};
+pub use object::{NamespacedName, apply_status, set_finalizers};
 
 use kube::runtime::watcher;
 

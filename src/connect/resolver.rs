@@ -16,7 +16,7 @@ use super::strimzi::{self, Listener};
 use crate::api;
 use crate::kafka::connection::check_system_roots;
 use crate::kafka::settings::{Identity, Settings, Tls};
-use crate::runtime::object::{self, GetError};
+use crate::runtime::object::{self, GetError, NamespacedName};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
 use redrive_core::cache::{Cache, IdleCache};
@@ -25,8 +25,13 @@ use std::time::Duration;
 
 const TLS_CLIENT: &str = "spec.kafka.tls.clientSecret";
 
-/// Namespace and name of a Secret, or namespace and `spec.kafka`.
-type Key = (String, String);
+/// Identifies the connection that a queue declares.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct ConnectionKey {
+    namespace: String,
+    /// `spec.kafka`, as JSON.
+    spec: String,
+}
 
 /// `None` means that the Secret doesn't exist.
 type SecretResult = Result<Option<SecretContents>, GetError>;
@@ -35,9 +40,9 @@ type SecretResult = Result<Option<SecretContents>, GetError>;
 #[derive(Clone, Default)]
 pub struct ConnectionResolver {
     /// The most recently resolved settings.
-    last_resolved: IdleCache<Key, Settings>,
-    resolved: Cache<Key, Result<Settings, ConnectError>>,
-    secrets: Cache<Key, SecretResult>,
+    last_resolved: IdleCache<ConnectionKey, Settings>,
+    resolved: Cache<ConnectionKey, Result<Settings, ConnectError>>,
+    secrets: Cache<NamespacedName, SecretResult>,
     policy: Arc<LoginPolicy>,
 }
 
@@ -122,7 +127,7 @@ impl ConnectionResolver {
 
     fn cache_or_fall_back(
         &self,
-        key: &Key,
+        key: &ConnectionKey,
         result: Result<Settings, ConnectError>,
     ) -> Result<Settings, ConnectError> {
         match (result, self.last_resolved.get(key)) {
@@ -133,7 +138,7 @@ impl ConnectionResolver {
                 ),
                 Some(previous),
             ) => {
-                tracing::warn!(namespace = key.0, %error, "using the previous connection settings");
+                tracing::warn!(namespace = key.namespace, %error, "using the previous connection settings");
                 Ok(previous)
             }
             // Prefer the previous settings if they are equal, because they hold the current OAuth
@@ -153,15 +158,18 @@ impl ConnectionResolver {
     }
 }
 
-fn key(namespace: &str, kafka: &api::Kafka) -> Key {
-    (namespace.into(), serde_json::json!(kafka).to_string())
+fn key(namespace: &str, kafka: &api::Kafka) -> ConnectionKey {
+    ConnectionKey {
+        namespace: namespace.into(),
+        spec: serde_json::json!(kafka).to_string(),
+    }
 }
 
 /// The Secrets of one namespace.
 struct Secrets<'a> {
     api: Api<Secret>,
     namespace: &'a str,
-    cache: &'a Cache<Key, SecretResult>,
+    cache: &'a Cache<NamespacedName, SecretResult>,
 }
 
 impl Secrets<'_> {
@@ -290,7 +298,7 @@ impl Secrets<'_> {
         };
         match self
             .cache
-            .get_or_fetch((self.namespace.into(), secret.into()), read)
+            .get_or_fetch(NamespacedName::new(self.namespace, secret), read)
             .await
         {
             Ok(Some(contents)) => Ok(SecretValues {
@@ -326,7 +334,10 @@ mod tests {
     #[test]
     fn transient_error_keeps_the_previous_settings() {
         let connections = ConnectionResolver::default();
-        let key = ("shop".to_owned(), "{}".to_owned());
+        let key = ConnectionKey {
+            namespace: "shop".to_owned(),
+            spec: "{}".to_owned(),
+        };
         let get_failed = |error| {
             Err(ConnectError::from_get_error(
                 "spec.kafka.sasl.secret",

@@ -55,8 +55,14 @@ struct QueryController {
     context: Arc<Context>,
     limits: Limits,
     audit: Audit,
-    /// Keyed by the queue's UID, and by whether the filters saw masked values.
-    superseded: IdleCache<(String, bool), Arc<SupersededCache>>,
+    superseded: IdleCache<SupersededKey, Arc<SupersededCache>>,
+}
+
+/// Masked and unmasked queries have separate caches, because their filters see different values.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct SupersededKey {
+    queue_uid: String,
+    is_unmasked: bool,
 }
 
 /// Runs until `shutdown`. The next leader answers the queries that are still pending.
@@ -161,9 +167,12 @@ impl QueryController {
         let Some(_permits) = self.acquire(query, &limits).await? else {
             return Ok(Err(QueryError::WaitTimeout(WAIT_TIMEOUT.as_secs())));
         };
-        let superseded = self
-            .superseded
-            .get_or_insert_with((uid, spec.unmask.is_some()), Arc::default);
+
+        let key = SupersededKey {
+            queue_uid: uid,
+            is_unmasked: spec.unmask.is_some(),
+        };
+        let superseded = self.superseded.get_or_insert_with(key, Arc::default);
         let page = self
             .read_with_progress(query, &superseded, &*dlq, spec)
             .await?;

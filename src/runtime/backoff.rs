@@ -1,5 +1,6 @@
 //! Exponential backoff for reconciles that fail repeatedly.
 
+use super::NamespacedName;
 use backon::{BackoffBuilder, ExponentialBuilder};
 use kube::ResourceExt;
 use parking_lot::Mutex;
@@ -23,9 +24,9 @@ pub fn backoff(failures: u32) -> Duration {
         .unwrap_or(MAX_DELAY)
 }
 
-/// The consecutive failures of each object that has any, by namespace and name.
+/// The consecutive failures of each object that has any.
 #[derive(Default)]
-pub struct Backoff(Mutex<HashMap<(String, String), Failures>>);
+pub struct Backoff(Mutex<HashMap<NamespacedName, Failures>>);
 
 #[derive(Default, Hash)]
 struct Failures {
@@ -38,9 +39,7 @@ impl Backoff {
     /// over.
     pub fn next_delay(&self, object: &impl ResourceExt) -> Duration {
         let mut objects = self.0.lock();
-        let failures = objects
-            .entry((object.namespace().unwrap_or_default(), object.name_any()))
-            .or_default();
+        let failures = objects.entry(NamespacedName::of(object)).or_default();
         if failures.uid != object.uid() {
             *failures = Failures {
                 uid: object.uid(),
@@ -61,9 +60,7 @@ impl Backoff {
     }
 
     pub fn forget(&self, namespace: &str, name: &str) {
-        self.0
-            .lock()
-            .remove(&(namespace.to_owned(), name.to_owned()));
+        self.0.lock().remove(&NamespacedName::new(namespace, name));
     }
 }
 

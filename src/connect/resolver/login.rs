@@ -31,7 +31,10 @@ pub struct LoginPolicy {
 }
 
 /// The names of an `oauth` field's `tokenEndpoint` and `caSecret`.
-pub type OauthFields = [&'static str; 2];
+pub struct OauthFields {
+    pub token_endpoint: &'static str,
+    pub ca_secret: &'static str,
+}
 
 impl Secrets<'_> {
     pub(super) async fn sasl(
@@ -82,30 +85,30 @@ impl Secrets<'_> {
                 )?
             }
         };
-        let fields = [
-            "spec.kafka.sasl.oauth.tokenEndpoint",
-            "spec.kafka.sasl.oauth.caSecret",
-        ];
+        let fields = OauthFields {
+            token_endpoint: "spec.kafka.sasl.oauth.tokenEndpoint",
+            ca_secret: "spec.kafka.sasl.oauth.caSecret",
+        };
         self.token_provider(oauth, fields, client_id, proof).await
     }
 
     pub(super) async fn token_provider(
         &self,
         oauth: &api::Oauth,
-        [endpoint_field, ca_field]: OauthFields,
+        fields: OauthFields,
         client_id: String,
         proof: ClientProof,
     ) -> Result<TokenProvider, ConnectError> {
         let url = &oauth.token_endpoint;
         let endpoint = Endpoint::parse(url).ok_or_else(|| ConnectError::InvalidEndpoint {
-            field: endpoint_field,
+            field: fields.token_endpoint,
             endpoint: url.clone(),
         })?;
         let mut tls = Tls::default();
         if endpoint.is_secure() {
-            tls.ca = self.ca(ca_field, oauth.ca_secret.as_ref()).await?;
+            tls.ca = self.ca(fields.ca_secret, oauth.ca_secret.as_ref()).await?;
         }
-        Ok(TokenProvider::new(oauth::Request {
+        Ok(TokenProvider::new(oauth::TokenRequest {
             endpoint,
             tls,
             client_id,

@@ -1,6 +1,6 @@
 //! Resolves `spec.payload.schemaRegistry` and its Secrets to the settings of a registry client.
 
-use super::login::client_secret;
+use super::login::{OauthFields, client_secret};
 use super::secret::SecretValues;
 use super::{ConnectError, ConnectionResolver, Secrets};
 use crate::api::{RegistrySecret, SchemaRegistry};
@@ -55,10 +55,10 @@ impl ConnectionResolver {
             if let Some(oauth) = &registry.oauth {
                 let (client_id, proof) =
                     client_secret(&values, oauth, [&secret.username_key, &secret.password_key])?;
-                let fields = [
-                    "spec.payload.schemaRegistry.oauth.tokenEndpoint",
-                    "spec.payload.schemaRegistry.oauth.caSecret",
-                ];
+                let fields = OauthFields {
+                    token_endpoint: "spec.payload.schemaRegistry.oauth.tokenEndpoint",
+                    ca_secret: "spec.payload.schemaRegistry.oauth.caSecret",
+                };
                 settings.tokens = Some(
                     secrets
                         .token_provider(oauth, fields, client_id, proof)

@@ -22,12 +22,23 @@ pub struct Read<'a> {
     pub contents: &'a Contents,
 }
 
+#[derive(PartialEq, Eq, Hash)]
+struct AuditEventKey {
+    queue_uid: Option<String>,
+    note: String,
+}
+
+struct NameCheck {
+    checked_at: Instant,
+    is_verified: bool,
+}
+
 #[derive(Default)]
 pub struct Audit {
-    /// When each Event was last published, by the queue's UID and the note.
-    events: Mutex<HashMap<(Option<String>, String), Instant>>,
+    /// When each Event was last published.
+    events: Mutex<HashMap<AuditEventKey, Instant>>,
     /// Whether the API server verifies names, by namespace.
-    verified: Mutex<HashMap<String, (Instant, bool)>>,
+    verified: Mutex<HashMap<String, NameCheck>>,
 }
 
 impl Audit {
@@ -105,28 +116,36 @@ impl Audit {
     fn publish(&self, context: &Context, dlq: &dyn QueueResource, reason: &str, note: String) {
         let mut events = self.events.lock();
         events.retain(|_, published_at| published_at.elapsed() < REPEAT_AFTER);
-        events
-            .entry((dlq.object_meta().uid.clone(), note.clone()))
-            .or_insert_with(|| {
-                context
-                    .events
-                    .normal(&dlq.object_reference(), reason, "Read", note);
-                Instant::now()
-            });
+
+        let key = AuditEventKey {
+            queue_uid: dlq.object_meta().uid.clone(),
+            note: note.clone(),
+        };
+        events.entry(key).or_insert_with(|| {
+            context
+                .events
+                .normal(&dlq.object_reference(), reason, "Read", note);
+            Instant::now()
+        });
     }
 
     async fn are_names_verified(&self, context: &Context, dlq: &dyn QueueResource) -> bool {
         self.verified
             .lock()
-            .retain(|_, (checked_at, _)| checked_at.elapsed() < REPEAT_AFTER);
-        if let Some((_, verified)) = self.verified.lock().get(dlq.queue_namespace()) {
-            return *verified;
+            .retain(|_, check| check.checked_at.elapsed() < REPEAT_AFTER);
+        if let Some(check) = self.verified.lock().get(dlq.queue_namespace()) {
+            return check.is_verified;
         }
-        let verified = policies::check(context, dlq).await.is_ok();
+
+        let is_verified = policies::check(context, dlq).await.is_ok();
+        let check = NameCheck {
+            checked_at: Instant::now(),
+            is_verified,
+        };
         self.verified
             .lock()
-            .insert(dlq.queue_namespace().into(), (Instant::now(), verified));
-        verified
+            .insert(dlq.queue_namespace().into(), check);
+        is_verified
     }
 }
 

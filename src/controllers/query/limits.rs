@@ -8,11 +8,22 @@ use std::sync::Arc;
 use tokio::sync::{AcquireError, Semaphore, SemaphorePermit};
 use tokio::time::{Duration, Instant, sleep};
 
-/// Concurrent queries, and result bytes per minute. A single queue can never use up either global
-/// limit.
-const GLOBAL_LIMIT: (usize, usize) = (8, 32 << 20);
-const PER_QUEUE_LIMIT: (usize, usize) = (3, ANSWER_BYTES_PER_MINUTE);
+const GLOBAL_LIMIT: QueryQuota = QueryQuota {
+    concurrent_queries: 8,
+    bytes_per_minute: 32 << 20,
+};
+/// A single queue can never use up either part of the global limit.
+const PER_QUEUE_LIMIT: QueryQuota = QueryQuota {
+    concurrent_queries: 3,
+    bytes_per_minute: ANSWER_BYTES_PER_MINUTE,
+};
 const MINUTE: Duration = Duration::from_secs(60);
+
+struct QueryQuota {
+    concurrent_queries: usize,
+    /// The total size of the results.
+    bytes_per_minute: usize,
+}
 
 pub struct Limits {
     global: Arc<Limit>,
@@ -70,10 +81,10 @@ struct Limit {
 }
 
 impl Limit {
-    fn new((permits, bytes_per_minute): (usize, usize)) -> Arc<Self> {
+    fn new(quota: QueryQuota) -> Arc<Self> {
         Arc::new(Self {
-            permits: Semaphore::new(permits),
-            bytes_per_minute,
+            permits: Semaphore::new(quota.concurrent_queries),
+            bytes_per_minute: quota.bytes_per_minute,
             replenished_at: Mutex::new(Instant::now()),
         })
     }
@@ -103,7 +114,10 @@ mod tests {
 
     #[test]
     fn burst_is_limited_to_one_minute_of_budget() {
-        let limit = Limit::new((1, 100));
+        let limit = Limit::new(QueryQuota {
+            concurrent_queries: 1,
+            bytes_per_minute: 100,
+        });
         let now = Instant::now() + 10 * MINUTE;
         limit.consume(100, now);
         assert_eq!(limit.delay(now), Duration::ZERO);
@@ -117,7 +131,9 @@ mod tests {
     #[test]
     fn one_queue_does_not_throttle_others() {
         let limits = Limits::default();
-        limits.for_queue("a".into()).consume(GLOBAL_LIMIT.1);
+        limits
+            .for_queue("a".into())
+            .consume(GLOBAL_LIMIT.bytes_per_minute);
         assert!(
             limits.for_queue("a".into()).is_throttled()
                 && !limits.for_queue("b".into()).is_throttled()

@@ -38,7 +38,7 @@ use crate::controllers::context::Context;
 use crate::controllers::error::ReconcileError;
 use crate::controllers::runner::{Objects, Reconciler, Runner};
 use crate::controllers::supervisor::{INTERNAL_ERROR, Supervised};
-use crate::runtime::{ReconcileOutcome, watch_when_installed};
+use crate::runtime::{NamespacedName, ReconcileOutcome, watch_when_installed};
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt};
 use jiff::Timestamp;
@@ -90,8 +90,8 @@ pub(super) struct ReplayController {
     dlq_reads: Semaphore,
     /// The UIDs of objects whose status the current reconcile has written.
     written: Mutex<HashSet<String>>,
-    /// The resource versions that the last reconcile has written over, by namespace and name.
-    replaced_versions: Mutex<HashMap<(String, String), Vec<String>>>,
+    /// The resource versions that the last reconcile has written over.
+    replaced_versions: Mutex<HashMap<NamespacedName, Vec<String>>>,
 }
 
 /// Runs until `shutdown`, at which point running replays hand over to the next owner.
@@ -208,7 +208,7 @@ impl Reconciler for ReplayController {
     fn forget(&self, namespace: &str, name: &str) {
         self.replaced_versions
             .lock()
-            .remove(&(namespace.to_owned(), name.to_owned()));
+            .remove(&NamespacedName::new(namespace, name));
     }
 
     fn on_error(&self, object: &Guarded, error: &ReconcileError, backoff: Duration) -> Duration {
@@ -310,7 +310,7 @@ impl ReplayController {
     /// A change to the queue requests a reconcile that can begin before the cache has the status
     /// that the last one wrote. That would repeat its scan.
     fn is_stale(&self, object: &DLQReplay) -> bool {
-        let key = (object.namespace().unwrap_or_default(), object.name_any());
+        let key = NamespacedName::of(object);
         let mut replaced = self.replaced_versions.lock();
         if replaced.get(&key).is_some_and(|versions| {
             object
@@ -661,7 +661,7 @@ impl ReplayController {
         }
         self.written.lock().insert(object.uid().unwrap_or_default());
         if written.resource_version() != object.resource_version() {
-            let key = (object.namespace().unwrap_or_default(), object.name_any());
+            let key = NamespacedName::of(object);
             self.replaced_versions
                 .lock()
                 .entry(key)

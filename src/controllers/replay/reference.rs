@@ -51,7 +51,12 @@ pub fn referenced_from_other(
     if own.is_some_and(|own| own.quotes.is_none()) {
         return Ok(None);
     }
-    let Some((name, spec, preview)) = find_origin(stores, object, token) else {
+    let Some(PreviewOrigin {
+        name,
+        spec,
+        preview,
+    }) = find_origin(stores, object, token)
+    else {
         return match own.and_then(|own| own.quotes.as_ref()) {
             Some(deleted) => Err(format!(
                 "DLQReplay {deleted}, whose preview this one quotes, was deleted along with its \
@@ -99,13 +104,20 @@ fn unknown_token(object: &DLQReplay, token: &str) -> String {
     )
 }
 
+/// The DLQReplay that took a preview.
+struct PreviewOrigin {
+    name: String,
+    spec: DLQReplaySpec,
+    preview: Preview,
+}
+
 /// Finds the object that took the preview with this token. Objects that only quote it lack its
 /// selection and target.
 fn find_origin(
     stores: &[Store<Guarded>],
     object: &DLQReplay,
     token: &str,
-) -> Option<(String, DLQReplaySpec, Preview)> {
+) -> Option<PreviewOrigin> {
     for other in stores.iter().flat_map(|store| store.state()) {
         let Ok(other) = &other.0 else { continue };
         if other.namespace() != object.namespace() || other.uid() == object.uid() {
@@ -115,7 +127,11 @@ fn find_origin(
             && preview.token == token
             && preview.quotes.is_none()
         {
-            return Some((other.name_any(), other.spec.clone(), preview.clone()));
+            return Some(PreviewOrigin {
+                name: other.name_any(),
+                spec: other.spec.clone(),
+                preview: preview.clone(),
+            });
         }
     }
     None

@@ -17,14 +17,14 @@ mod unreadable;
 
 use self::access::AccessCache;
 use self::arrivals::Arrivals;
-use self::count_inputs::{CountInputs, Retention};
+use self::count_inputs::{CountInputs, OtherQueueBacklog, Retention};
 use self::ledger_cache::{LedgerCache, LedgerView};
 use self::open_counts::{OpenCounts, QueueName};
 use self::owners::AllQueues;
 use self::snapshot::{OpenCount, OpenSummary, QueueState};
 use super::auto_replay::ledger_loss::LedgerLosses;
 use super::plan::masks;
-use crate::api::{QueueResource, Time};
+use crate::api::QueueResource;
 use crate::controllers::context::Context;
 use crate::kafka::settings::Settings;
 use redrive_core::backlog::LastCount;
@@ -211,7 +211,7 @@ fn count_inputs(
 
 /// Returns the size and the newest time of each other topic to which the application writes dead
 /// letters.
-fn other_queues(context: &Context, object: &dyn QueueResource) -> Vec<(i64, Option<Time>)> {
+fn other_queues(context: &Context, object: &dyn QueueResource) -> Vec<OtherQueueBacklog> {
     if object.application().is_none() {
         return Vec::new();
     }
@@ -224,7 +224,10 @@ fn other_queues(context: &Context, object: &dyn QueueResource) -> Vec<(i64, Opti
         .iter()
         .filter_map(|other| other.queue_status()?.backlog.as_ref());
     backlogs
-        .map(|backlog| (backlog.messages, backlog.newest_time.clone()))
+        .map(|backlog| OtherQueueBacklog {
+            messages: backlog.messages,
+            newest_time: backlog.newest_time.clone(),
+        })
         .collect()
 }
 

@@ -131,9 +131,8 @@ impl ShareQueueController {
     fn enqueue_others(&self, object: &Guarded, group: &str) {
         let this = ObjectRef::from_obj(object);
         for key in self.index.in_group(group) {
-            let (watch, other) = &*key;
-            if *other != this {
-                self.objects.enqueue(*watch, other.clone());
+            if key.object != this {
+                self.objects.enqueue(key.watch, key.object.clone());
             }
         }
     }

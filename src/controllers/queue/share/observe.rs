@@ -250,7 +250,7 @@ async fn read_kafka_state(
         topic_name::topic_name(object, &cluster.brokers, &context.config.required_prefix);
     let group = &object.spec.group_id;
     let metrics = &context.metrics;
-    let (topic, group_configs, (sources, hidden_sources)) = tokio::try_join!(
+    let (topic, group_configs, sources) = tokio::try_join!(
         admin.topic(&topic_name),
         admin.group_config(group, ConfigNames::only(plan::group_keys(object))),
         sources(admin, &cluster, source_topics, object)
@@ -282,7 +282,7 @@ async fn read_kafka_state(
     };
     let (group_config_error, described, topic_users) = tokio::try_join!(
         group_config_error(admin, object, &group_configs),
-        describe_sources(admin, &sources),
+        describe_sources(admin, &sources.topics),
         Box::pin(topic_users(admin, object, &topic_name))
     )?;
     Ok(KafkaState {
@@ -297,8 +297,8 @@ async fn read_kafka_state(
         topic_users,
         group_configs,
         group_config_error,
-        sources,
-        hidden_sources,
+        sources: sources.topics,
+        hidden_sources: sources.hidden,
         source_configs: described.configs,
         source_ids: described.ids,
         source_denials: described.denials,
@@ -359,16 +359,28 @@ async fn topic_users(
     Ok(Some(users))
 }
 
-/// Returns the topics that the group reads, or an empty set and the reason if ACLs hide them.
+struct GroupSources {
+    /// The topics that the group reads. The set is empty if ACLs hide them.
+    topics: BTreeSet<String>,
+    /// Why the topics are hidden, if they are.
+    hidden: Option<String>,
+}
+
 async fn sources(
     admin: &Admin,
     cluster: &ClusterInfo,
     source_topics: &SourceTopicCache,
     object: &ShareGroupDLQ,
-) -> Result<(BTreeSet<String>, Option<String>), AdminError> {
+) -> Result<GroupSources, AdminError> {
     match read_sources(admin, cluster, source_topics, object).await {
-        Err(error) if error.is_not_authorized() => Ok((BTreeSet::new(), Some(error.to_string()))),
-        sources => Ok((sources?, None)),
+        Err(error) if error.is_not_authorized() => Ok(GroupSources {
+            topics: BTreeSet::new(),
+            hidden: Some(error.to_string()),
+        }),
+        topics => Ok(GroupSources {
+            topics: topics?,
+            hidden: None,
+        }),
     }
 }
 

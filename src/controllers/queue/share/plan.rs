@@ -242,7 +242,11 @@ fn plan_with_state(
         };
     }
     let hold = hold(object, observed);
-    let (topic, group, mut actions) = check_topic_and_group(object, observed, kafka, hold.as_ref());
+    let TopicAndGroupPlan {
+        topic,
+        group,
+        mut actions,
+    } = check_topic_and_group(object, observed, kafka, hold.as_ref());
     let awaits_external = awaits_external(object, &topic, &actions);
     let deviations: Vec<_> = actions.iter().filter_map(topic::deviation).collect();
     if hold.is_some() {
@@ -335,18 +339,28 @@ fn starts_at_latest(kafka: &KafkaState) -> bool {
     })
 }
 
+struct TopicAndGroupPlan {
+    topic: Check,
+    group: Check,
+    actions: Vec<KafkaAction>,
+}
+
 fn check_topic_and_group(
     object: &ShareGroupDLQ,
     observed: &ShareQueueObservation,
     kafka: &KafkaState,
     hold: Option<&Hold>,
-) -> (Check, Check, Vec<KafkaAction>) {
+) -> TopicAndGroupPlan {
     let (topic, topic_actions) = provisioner::plan(object, observed, kafka);
     let (group, mut actions) = group::plan(object, observed, kafka, &topic, hold);
     // The topic and the group both have actions only when the group has drifted. The group goes
     // first so that a rejected topic change cannot block it.
     actions.extend(topic_actions);
-    (topic, group, actions)
+    TopicAndGroupPlan {
+        topic,
+        group,
+        actions,
+    }
 }
 
 fn requeue(hold: Option<&Hold>, awaits_external: bool, pending: bool) -> Requeue {

@@ -36,8 +36,14 @@ struct Orphans {
     watches: BTreeMap<String, Orphan>,
     /// The replays with unsettled messages that had a watch of their own at the last search.
     attended: BTreeSet<String>,
-    /// The time of that search, and the queue's number of unsettled messages then.
-    searched: Option<(Instant, i64)>,
+    last_search: Option<OrphanSearch>,
+}
+
+#[derive(Clone, Copy)]
+struct OrphanSearch {
+    at: Instant,
+    /// The queue's number of unsettled messages at that time.
+    unsettled: i64,
 }
 
 struct Orphan {
@@ -122,16 +128,19 @@ impl ReplayController {
         dlq: &dyn QueueResource,
         orphans: &mut Orphans,
     ) -> Result<(), StartError> {
-        let is_current = orphans
-            .searched
-            .is_some_and(|(at, count)| at.elapsed() < SEARCH_INTERVAL && count == unsettled(dlq));
+        let is_current = orphans.last_search.is_some_and(|search| {
+            search.at.elapsed() < SEARCH_INTERVAL && search.unsettled == unsettled(dlq)
+        });
         if is_current && orphans.attended.iter().all(|uid| self.is_attended(uid)) {
             return Ok(());
         }
         let Some(queue) = self.queue(dlq) else {
             return Ok(());
         };
-        orphans.searched = Some((Instant::now(), unsettled(dlq)));
+        orphans.last_search = Some(OrphanSearch {
+            at: Instant::now(),
+            unsettled: unsettled(dlq),
+        });
         orphans.attended.clear();
         let ledger = Ledger::find(&queue.admin, &self.context.config.ledger_topic).await?;
         let topic = queue.admin.topic(&queue.dead_letter_topic).await?;

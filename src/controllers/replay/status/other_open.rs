@@ -46,7 +46,7 @@ fn count_own(open: &OpenMessages, replay: &ReplayHistory) -> u64 {
         .map(|start| start.selected.clone())
         .unwrap_or_default();
     let mut origins = PositionSet::default();
-    for (sent_move, ..) in replay.sent_moves().chain(replay.uncertain_moves()) {
+    for sent_move in replay.sent_moves().chain(replay.uncertain_moves()) {
         unsent
             .partition_mut(sent_move.dlq_partition)
             .subtract(&sent_move.dlq_offsets);

@@ -264,9 +264,10 @@ fn step(step: &Step) -> api::Step {
 }
 
 fn returned(returned: &Returned, account: &Account) -> api::Returned {
+    let (partition, offset) = returned.replayed;
     api::Returned {
-        partition: returned.replayed.0,
-        offset: returned.replayed.1,
+        partition,
+        offset,
         dead_letter_partition: returned.at.partition,
         dead_letter_offset: returned.at.offset,
         in_same_queue: Some(returned.open_in == OpenIn::SameQueue),
@@ -276,10 +277,7 @@ fn returned(returned: &Returned, account: &Account) -> api::Returned {
         } else {
             None
         },
-        taken_back: account
-            .unconfirmed
-            .taken_back
-            .contains(returned.replayed.0, returned.replayed.1),
+        taken_back: account.unconfirmed.taken_back.contains(partition, offset),
         cause: select::cause(returned.cause),
         message: api::clip(&returned.message, api::MAX_QUOTED_CHARS),
         deliveries: returned.deliveries,

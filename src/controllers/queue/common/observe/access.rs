@@ -22,8 +22,23 @@ const QUEUE_TTL: Duration = Duration::from_secs(600);
 /// the Kafka controller.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// When a check last ran, and its last successful result.
-type AccessSlot<T> = Arc<Mutex<(Option<Instant>, Option<T>)>>;
+struct CachedAccess<T> {
+    /// When the check last ran.
+    checked_at: Option<Instant>,
+    /// The last successful result.
+    value: Option<T>,
+}
+
+impl<T> Default for CachedAccess<T> {
+    fn default() -> Self {
+        Self {
+            checked_at: None,
+            value: None,
+        }
+    }
+}
+
+type AccessSlot<T> = Arc<Mutex<CachedAccess<T>>>;
 
 /// Clones share the results.
 #[derive(Clone, Default)]
@@ -45,7 +60,10 @@ impl AccessCache {
         let slot = self
             .readers
             .get_or_insert_with((settings.clone(), topics.clone()), AccessSlot::default);
-        let (checked_at, readers) = &mut *slot.lock().await;
+        let CachedAccess {
+            checked_at,
+            value: readers,
+        } = &mut *slot.lock().await;
         if checked_at.is_none_or(|at| at.elapsed() >= SHARED_TTL) {
             *readers = Some(admin.readers(&topics).await?);
             *checked_at = Some(Instant::now());
@@ -114,7 +132,7 @@ async fn refresh<T: Clone>(
     ttl: Duration,
     read: impl Future<Output = Result<T, AdminError>>,
 ) -> Option<T> {
-    let (checked_at, value) = &mut *slot.lock().await;
+    let CachedAccess { checked_at, value } = &mut *slot.lock().await;
     if checked_at.is_none_or(|at| at.elapsed() >= ttl) {
         match read.await {
             Ok(fresh) => *value = Some(fresh),

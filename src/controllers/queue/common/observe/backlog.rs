@@ -3,7 +3,7 @@
 
 use super::snapshot::BacklogStats;
 use crate::api::QueueKind;
-use crate::kafka::admin::{Admin, AdminError, BrokerError, OffsetSpec, Position, Topic};
+use crate::kafka::admin::{Admin, AdminError, BrokerError, ListedOffset, OffsetSpec, Topic};
 use crate::kafka::{Span, TopicPartition};
 use crate::runtime::Metrics;
 use std::collections::{BTreeMap, BTreeSet};
@@ -131,10 +131,10 @@ fn count(spans: &[Span]) -> i64 {
     spans.iter().map(|span| span.until - span.from).sum()
 }
 
-type Positions = BTreeMap<TopicPartition, Result<Position, BrokerError>>;
+type Positions = BTreeMap<TopicPartition, Result<ListedOffset, BrokerError>>;
 
 /// Returns `None` if the lookup failed for any partition.
-fn by_partition(positions: Positions) -> Option<Vec<(i32, Position)>> {
+fn by_partition(positions: Positions) -> Option<Vec<(i32, ListedOffset)>> {
     positions
         .into_iter()
         .map(|(key, position)| Some((key.partition, position.ok()?)))

@@ -26,7 +26,13 @@ pub struct CountInputs {
     pub needed_sources: BTreeMap<String, Option<SourceLog>>,
     /// The backlogs of the group's other queues. A change there needs a new count, because their
     /// dead letters may stand for this queue's messages.
-    pub other_queues: Vec<(i64, Option<Time>)>,
+    pub other_queues: Vec<OtherQueueBacklog>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct OtherQueueBacklog {
+    pub messages: i64,
+    pub newest_time: Option<Time>,
 }
 
 impl CountInputs {

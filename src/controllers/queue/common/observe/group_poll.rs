@@ -2,12 +2,12 @@
 
 use super::CountService;
 use super::ledger_poll::poll_each_cluster;
+use super::open_counts::SampledQueue;
 use crate::api::QueueKind;
 use crate::controllers::context::Context;
 use crate::kafka::TopicId;
 use redrive_core::backlog::OpenMessages;
 use redrive_core::queue::Queue;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
@@ -30,8 +30,13 @@ impl CountService {
     }
 }
 
-async fn sample_all(context: &Context, queues: Vec<(QueueKind, TopicId, Arc<Queue>)>) {
-    for (kind, dlq_id, queue) in queues {
+async fn sample_all(context: &Context, queues: Vec<SampledQueue>) {
+    for SampledQueue {
+        kind,
+        dlq_id,
+        queue,
+    } in queues
+    {
         let partitions = sample(context, &queue, dlq_id).await;
         record(context, kind, &queue, dlq_id).await;
         sleep(PAUSE_PER_PARTITION * partitions as u32).await;

@@ -10,6 +10,7 @@ use crate::controllers::queue_cache::QueueCache;
 use crate::kafka::TopicId;
 use crate::kafka::settings::Settings;
 use crate::ledger::LedgerSummary;
+use crate::runtime::NamespacedName;
 use futures::FutureExt;
 use parking_lot::Mutex;
 use redrive_core::backlog::{BacklogKey, Backlogs, LastCount, OpenMessages};
@@ -45,13 +46,32 @@ pub struct QueueName {
     pub group: String,
 }
 
-/// The kind, the namespace and the name.
-pub(super) type QueueKey = (QueueKind, String, String);
+/// Identifies a queue, whichever group it names.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct QueueKey {
+    kind: QueueKind,
+    name: NamespacedName,
+}
 
 impl QueueName {
     pub(super) fn key(&self) -> QueueKey {
-        (self.kind, self.namespace.clone(), self.name.clone())
+        QueueKey {
+            kind: self.kind,
+            name: NamespacedName::new(&self.namespace, &self.name),
+        }
     }
+}
+
+/// A queue whose group is sampled.
+pub struct SampledQueue {
+    pub kind: QueueKind,
+    pub dlq_id: TopicId,
+    pub queue: Arc<Queue>,
+}
+
+struct LedgerAccess {
+    cluster_id: String,
+    settings: Settings,
 }
 
 /// Dropping it cancels the count.
@@ -70,9 +90,8 @@ struct QueueCount {
     retry: Option<Task<()>>,
     /// The newest ledger revision that has led to a reconcile.
     ledger_revision: i64,
-    /// The cluster ID and the settings with which the ledger was last read. `None` suspends
-    /// polling.
-    ledger_access: Option<(String, Settings)>,
+    /// How the ledger was last read. `None` suspends polling.
+    ledger_access: Option<LedgerAccess>,
     sources: Vec<String>,
     /// Set while the queue has open messages, which a rewind could deliver again.
     sampled: Option<Arc<Queue>>,
@@ -80,11 +99,14 @@ struct QueueCount {
 }
 
 /// Frees what has been counted when the queue is deleted or changes.
-struct CountMemory(Backlogs, BacklogKey);
+struct CountMemory {
+    backlogs: Backlogs,
+    key: BacklogKey,
+}
 
 impl Drop for CountMemory {
     fn drop(&mut self) {
-        self.0.forget(&self.1);
+        self.backlogs.forget(&self.key);
     }
 }
 
@@ -127,7 +149,7 @@ impl QueueCount {
     fn is_in_cluster(&self, cluster_id: &str) -> bool {
         self.ledger_access
             .as_ref()
-            .is_some_and(|(id, _)| id == cluster_id)
+            .is_some_and(|access| access.cluster_id == cluster_id)
     }
 }
 
@@ -165,8 +187,11 @@ impl OpenCounts {
     ) -> OpenCount {
         let key = context.backlogs.keep_alive(&queue, dlq_id);
         let needed_sources = self.with_entry(&name, dlq_id, |entry| {
-            if entry.memory.as_ref().is_none_or(|memory| memory.1 != key) {
-                entry.memory = Some(CountMemory(context.backlogs.clone(), key));
+            if entry.memory.as_ref().is_none_or(|memory| memory.key != key) {
+                entry.memory = Some(CountMemory {
+                    backlogs: context.backlogs.clone(),
+                    key,
+                });
             }
             entry.ledger_revision = inputs.ledger_revision;
             entry.sources = queue
@@ -174,7 +199,10 @@ impl OpenCounts {
                 .iter()
                 .map(|source| source.topic.clone())
                 .collect();
-            entry.ledger_access = Some((queue.cluster_id.clone(), queue.settings.clone()));
+            entry.ledger_access = Some(LedgerAccess {
+                cluster_id: queue.cluster_id.clone(),
+                settings: queue.settings.clone(),
+            });
             entry.state.needed_sources()
         });
         let sources = timeout(
@@ -224,9 +252,8 @@ impl OpenCounts {
     }
 
     pub fn forget(&self, kind: QueueKind, namespace: &str, name: &str) {
-        self.entries
-            .lock()
-            .remove(&(kind, namespace.to_owned(), name.to_owned()));
+        let name = NamespacedName::new(namespace, name);
+        self.entries.lock().remove(&QueueKey { kind, name });
     }
 
     pub fn set_sampled(&self, name: &QueueName, dlq_id: TopicId, queue: Option<Arc<Queue>>) {
@@ -234,15 +261,19 @@ impl OpenCounts {
     }
 
     /// Returns the queues whose groups are sampled, by cluster ID.
-    pub fn groups_to_poll(&self) -> HashMap<String, Vec<(QueueKind, TopicId, Arc<Queue>)>> {
+    pub fn groups_to_poll(&self) -> HashMap<String, Vec<SampledQueue>> {
         let mut clusters = HashMap::<_, Vec<_>>::new();
         for entry in self.entries.lock().values() {
             if let Some(queue) = &entry.sampled {
-                clusters.entry(queue.cluster_id.clone()).or_default().push((
-                    entry.name.kind,
-                    entry.dlq_id,
-                    queue.clone(),
-                ));
+                let sampled = SampledQueue {
+                    kind: entry.name.kind,
+                    dlq_id: entry.dlq_id,
+                    queue: queue.clone(),
+                };
+                clusters
+                    .entry(queue.cluster_id.clone())
+                    .or_default()
+                    .push(sampled);
             }
         }
         clusters
@@ -251,7 +282,10 @@ impl OpenCounts {
     /// Returns settings that can read the ledger, by the ID of each cluster that has dead letters.
     pub fn ledgers_to_poll(&self) -> HashMap<String, Settings> {
         let mut ledgers = HashMap::new();
-        for (cluster_id, settings) in self
+        for LedgerAccess {
+            cluster_id,
+            settings,
+        } in self
             .entries
             .lock()
             .values()

@@ -6,7 +6,7 @@ use crate::kafka::admin::{ConfigChange, Configs, Operations, Topic, TransactionA
 use crate::kafka::{TopicId, config};
 use redrive_core::backlog::{Deletions, Expired};
 use redrive_core::queue::replayable::Prerequisites;
-use redrive_core::queue::samples::{Sample, Samples};
+use redrive_core::queue::samples::{FormatSample, Samples};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -14,8 +14,8 @@ fn configs(name: &str, value: &str) -> Configs {
     Configs::default().with_changes(&[ConfigChange::set(name, value)])
 }
 
-fn mismatch(writer: Option<Writer>) -> Sample {
-    Sample::Mismatch {
+fn mismatch(writer: Option<Writer>) -> FormatSample {
+    FormatSample::Mismatch {
         cause: "header is missing".into(),
         writer,
     }
@@ -24,7 +24,7 @@ fn mismatch(writer: Option<Writer>) -> Sample {
 /// Returns the status of a healthy queue after `change`.
 fn status(
     format: &str,
-    samples: Vec<Sample>,
+    samples: Vec<FormatSample>,
     change: impl FnOnce(&mut KafkaState),
 ) -> ConsumerGroupDLQStatus {
     let spec = json!({"kafka": {"bootstrapServers": "kafka:9092"}, "groupId": "billing", "topic": {"name": "orders-dlt"}, "format": format});
@@ -132,7 +132,7 @@ fn each_problem_has_its_reason() {
         ),
     ];
     for (change, expected) in table {
-        let status = status("Spring", vec![Sample::Own], change);
+        let status = status("Spring", vec![FormatSample::Own], change);
         assert_eq!(reasons(&status), expected);
         assert_eq!(
             conditions::find(&status.conditions, conditions::GROUP_CONFIGURED),
@@ -151,7 +151,7 @@ fn mismatch_names_the_format_that_fits() {
     );
     assert!(message(&wrong, conditions::READY).ends_with("spec.format: SmallRye"));
     assert_eq!(
-        reasons(&status("Spring", vec![found, Sample::Own], |_| {}))[0],
+        reasons(&status("Spring", vec![found, FormatSample::Own], |_| {}))[0],
         "Ready"
     );
 }
@@ -166,7 +166,7 @@ fn unreadable_record_among_dead_letters_is_a_warning() {
         summary,
         is_provisional: false,
     };
-    let status = status("Spring", vec![Sample::Own], |kafka| {
+    let status = status("Spring", vec![FormatSample::Own], |kafka| {
         kafka.backlog = Some(BacklogStats {
             open,
             ..BacklogStats::default()
@@ -185,7 +185,7 @@ fn source_topic_is_not_taken_for_dead_letters_without_headers() {
             .to_owned()
     };
     assert_eq!(
-        [Sample::WithoutCoordinates, Sample::Own].map(reason),
+        [FormatSample::WithoutCoordinates, FormatSample::Own].map(reason),
         ["SameAsSource", "Ready"]
     );
 }
@@ -199,7 +199,7 @@ fn other_owner_is_named_only_if_it_is_a_listed_group() {
             summary,
             is_provisional: false,
         };
-        let status = status("Spring", vec![Sample::Own], |kafka| {
+        let status = status("Spring", vec![FormatSample::Own], |kafka| {
             kafka.backlog = Some(BacklogStats {
                 open,
                 ..BacklogStats::default()
@@ -217,11 +217,11 @@ fn other_owner_is_named_only_if_it_is_a_listed_group() {
 fn missing_coordinates_warn_until_the_newest_record_has_them() {
     let reason = |samples| reasons(&status("Connect", samples, |_| {}))[1].to_owned();
     assert_eq!(
-        reason(vec![Sample::WithoutCoordinates]),
+        reason(vec![FormatSample::WithoutCoordinates]),
         "CoordinatesMissing"
     );
     assert_eq!(
-        reason(vec![Sample::Own, Sample::WithoutCoordinates]),
+        reason(vec![FormatSample::Own, FormatSample::WithoutCoordinates]),
         "NoWarnings"
     );
 }
@@ -284,7 +284,7 @@ fn replayable_never_changes_ready() {
         ),
     ];
     for (change, expected) in table {
-        let status = status("Spring", vec![Sample::Own], |kafka| {
+        let status = status("Spring", vec![FormatSample::Own], |kafka| {
             kafka
                 .source_ids
                 .insert("orders".into(), TopicId::from_u128(2));

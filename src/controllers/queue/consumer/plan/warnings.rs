@@ -10,7 +10,7 @@ use crate::controllers::queue::common::plan::identity::{
 use crate::controllers::queue::common::plan::{expiry, masks, replayable, schemas, uncounted};
 use crate::controllers::queue::consumer::observe::{ConsumerQueueObservation, KafkaState};
 use crate::kafka::config;
-use redrive_core::queue::samples::Sample;
+use redrive_core::queue::samples::FormatSample;
 use redrive_core::typos::is_likely_typo;
 
 /// Keeps the warning within the length of a condition's message.
@@ -59,7 +59,7 @@ pub fn collect(
     warnings.into_iter().flatten().collect()
 }
 
-fn samples(kafka: &KafkaState) -> &[Sample] {
+fn samples(kafka: &KafkaState) -> &[FormatSample] {
     kafka.samples.as_ref().map_or(&[], |samples| &samples.0)
 }
 
@@ -94,7 +94,7 @@ fn group_not_seen(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warni
 /// shown, because a wrong mapping can take them from a header with payload data.
 fn sampled_owner(kafka: &KafkaState) -> Option<&String> {
     samples(kafka).iter().find_map(|sample| {
-        let Sample::OtherOwner(quoted) = sample else {
+        let FormatSample::OtherOwner(quoted) = sample else {
             return None;
         };
         let name = quoted.trim_matches('"');
@@ -136,7 +136,7 @@ fn format_pending(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warni
 fn coordinates_missing(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
     // Only the newest record counts, so that the warning ends once the headers are turned on.
     let is_missing = object.spec.format == DeadLetterFormat::Connect
-        && *samples(kafka).first()? == Sample::WithoutCoordinates;
+        && *samples(kafka).first()? == FormatSample::WithoutCoordinates;
     is_missing.then(|| Warning {
         reason: Reason::CoordinatesMissing,
         message: "the newest dead letter does not say where it came from or why it failed, so its \

@@ -7,6 +7,7 @@ use crate::controllers::queue::share::apply::Applied;
 use crate::controllers::queue::share::apply::error::CreationOutcome;
 use crate::controllers::queue::share::observe::snapshot::{InSync, RecentActivity};
 use crate::controllers::queue::share::plan::{Check, KafkaAction, Plan, Reason, Requeue, Restores};
+use crate::runtime::NamespacedName;
 use kube::ResourceExt;
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -18,23 +19,38 @@ const PROPAGATION_DELAY: Duration = Duration::from_secs(3);
 /// another client may have created it.
 const CREATION_TIMEOUT: Duration = Duration::from_secs(60);
 
-type NamespacedName = (String, String);
+/// When Redrive changed the topic or the group.
+#[derive(Clone, Copy)]
+struct ChangeTime {
+    at: Instant,
+    /// The generation of the spec that caused the change.
+    generation: Option<i64>,
+}
 
-/// The time of a change and the generation of the spec that caused it.
-type ChangeTime = (Instant, Option<i64>);
+/// A create request that Kafka did not confirm.
+struct UnconfirmedCreation {
+    topic: String,
+    requested_at: Instant,
+}
+
+/// A value that holds only for one generation of the spec.
+#[derive(Default)]
+struct ForGeneration<T> {
+    value: T,
+    generation: Option<i64>,
+}
 
 #[derive(Default)]
 struct ObjectState {
     uid: Option<String>,
     topic_changed: Option<ChangeTime>,
     group_changed: Option<ChangeTime>,
-    /// The name of the topic whose creation Kafka did not confirm, and the time of the request.
-    creation: Option<(String, Instant)>,
-    /// What matched the spec when Kafka was last observed, and the spec's generation. The
-    /// conditions lose this while Kafka is unreachable.
-    in_sync: (InSync, Option<i64>),
-    /// The configs that were restored, and the generation of the spec that they were restored to.
-    restores: Option<(Restores, Option<i64>)>,
+    creation: Option<UnconfirmedCreation>,
+    /// What matched the spec when Kafka was last observed. The conditions lose this while Kafka is
+    /// unreachable.
+    in_sync: ForGeneration<InSync>,
+    /// The configs that were restored to the spec's values.
+    restores: Option<ForGeneration<Restores>>,
     /// The latest resourceVersion that the watch delivered.
     watched_version: u64,
     /// The last status written, kept until the watch delivers it.
@@ -47,14 +63,13 @@ impl ObjectState {
     fn restores(&mut self, object: &ShareGroupDLQ) -> &mut Restores {
         let generation = object.metadata.generation;
         self.restores
-            .take_if(|(_, restored_for)| *restored_for != generation);
-        let resume = || {
-            (
-                Restores::resume(object, jiff::Timestamp::now().as_millisecond()),
-                generation,
-            )
+            .take_if(|restores| restores.generation != generation);
+
+        let resume = || ForGeneration {
+            value: Restores::resume(object, jiff::Timestamp::now().as_millisecond()),
+            generation,
         };
-        &mut self.restores.get_or_insert_with(resume).0
+        &mut self.restores.get_or_insert_with(resume).value
     }
 }
 
@@ -104,7 +119,11 @@ impl ObjectStates {
     }
 
     pub fn record_applied(&self, object: &ShareGroupDLQ, plan: &Plan, applied: &Applied) {
-        let now = Some((Instant::now(), object.metadata.generation));
+        let generation = object.metadata.generation;
+        let now = Some(ChangeTime {
+            at: Instant::now(),
+            generation,
+        });
         let completed = &plan.actions[..applied.completed];
         let is_in_sync = |check: &Check| check.is_true() || check.reason == Reason::ConfigReverted;
         let in_sync = InSync {
@@ -119,7 +138,10 @@ impl ObjectStates {
             }
             // A plan that backs off did not observe Kafka.
             if plan.requeue != Requeue::BackOff {
-                state.in_sync = (in_sync, object.metadata.generation);
+                state.in_sync = ForGeneration {
+                    value: in_sync,
+                    generation,
+                };
             }
             if completed.iter().any(KafkaAction::concerns_topic) {
                 state.topic_changed = now;
@@ -129,7 +151,10 @@ impl ObjectStates {
             }
             if let Some((KafkaAction::CreateTopic(new), error)) = &applied.failure {
                 state.creation = match error.creation_outcome() {
-                    CreationOutcome::Unconfirmed => Some((new.name.clone(), Instant::now())),
+                    CreationOutcome::Unconfirmed => Some(UnconfirmedCreation {
+                        topic: new.name.clone(),
+                        requested_at: Instant::now(),
+                    }),
                     CreationOutcome::Inconclusive => state.creation.take(),
                     CreationOutcome::Rejected => None,
                 };
@@ -142,8 +167,8 @@ impl ObjectStates {
     pub fn recent(&self, object: &ShareGroupDLQ) -> RecentActivity {
         let generation = object.metadata.generation;
         let is_recent = |changed: Option<ChangeTime>| {
-            changed.is_some_and(|(at, changed_for)| {
-                at.elapsed() < PROPAGATION_DELAY && changed_for == generation
+            changed.is_some_and(|changed| {
+                changed.at.elapsed() < PROPAGATION_DELAY && changed.generation == generation
             })
         };
         self.with_state(object, |state| {
@@ -151,17 +176,18 @@ impl ObjectStates {
             let creation = state
                 .creation
                 .as_ref()
-                .filter(|(_, since)| since.elapsed() < CREATION_TIMEOUT);
-            let (in_sync, in_sync_for) = state.in_sync;
+                .filter(|creation| creation.requested_at.elapsed() < CREATION_TIMEOUT);
+            let in_sync = if state.in_sync.generation == generation {
+                state.in_sync.value
+            } else {
+                InSync::default()
+            };
+
             RecentActivity {
                 topic_changed: is_recent(state.topic_changed),
                 group_changed: is_recent(state.group_changed),
-                unconfirmed_creation: creation.map(|(topic, _)| topic.clone()),
-                in_sync: if in_sync_for == generation {
-                    in_sync
-                } else {
-                    InSync::default()
-                },
+                unconfirmed_creation: creation.map(|creation| creation.topic.clone()),
+                in_sync,
                 restores,
                 ..RecentActivity::default()
             }
@@ -171,7 +197,7 @@ impl ObjectStates {
     pub fn forget(&self, namespace: &str, name: &str) {
         self.objects
             .lock()
-            .remove(&(namespace.to_owned(), name.to_owned()));
+            .remove(&NamespacedName::new(namespace, name));
     }
 
     /// Runs `update` on the object's state. The state is reset if the object was recreated.
@@ -180,7 +206,7 @@ impl ObjectStates {
         object: &ShareGroupDLQ,
         update: impl FnOnce(&mut ObjectState) -> T,
     ) -> T {
-        let name = (object.namespace().unwrap_or_default(), object.name_any());
+        let name = NamespacedName::of(object);
         let mut objects = self.objects.lock();
         let state = objects.entry(name).or_default();
         if state.uid != object.uid() {

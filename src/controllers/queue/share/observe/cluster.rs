@@ -143,7 +143,8 @@ async fn read(
         _ => {
             let previous = inventory.as_ref().map(|(_, cached)| cached);
             let fresh = read_inventory(admin, &groups, previous).await?;
-            inventory.insert((Instant::now(), fresh)).1.clone()
+            *inventory = Some((Instant::now(), fresh.clone()));
+            fresh
         }
     };
     let lookup = admin.topic(&ledger.topic).await?;
@@ -167,7 +168,10 @@ async fn read_inventory(
     groups: &HashMap<String, GroupKind>,
     previous: Option<&ClusterInventory>,
 ) -> Result<ClusterInventory, AdminError> {
-    let (routes, without_dlq) = dlq_routes::read(admin, groups).await?;
+    let dlq_routes::DlqRoutes {
+        routes,
+        without_dlq,
+    } = dlq_routes::read(admin, groups).await?;
     let previous_acls = || {
         previous
             .map(|previous| previous.broker_acls.clone())

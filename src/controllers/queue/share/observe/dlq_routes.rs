@@ -16,12 +16,18 @@ pub struct Route {
     pub dead_letter_topic: String,
 }
 
-/// Returns the routes of the share groups that can be described, and the names of those without a
-/// dead-letter topic.
+/// Where the share groups of a cluster send their dead letters.
+pub struct DlqRoutes {
+    /// The routes of the share groups that can be described.
+    pub routes: Vec<Route>,
+    /// The names of the share groups that have no dead-letter topic.
+    pub without_dlq: BTreeSet<String>,
+}
+
 pub async fn read(
     admin: &Admin,
     groups: &HashMap<String, GroupKind>,
-) -> Result<(Vec<Route>, BTreeSet<String>), AdminError> {
+) -> Result<DlqRoutes, AdminError> {
     let share_groups = groups
         .iter()
         .filter(|(_, kind)| **kind == GroupKind::Share)
@@ -50,7 +56,10 @@ pub async fn read(
             dead_letter_topic,
         })
     };
-    Ok((topics.into_iter().filter_map(route).collect(), without_dlq))
+    Ok(DlqRoutes {
+        routes: topics.into_iter().filter_map(route).collect(),
+        without_dlq,
+    })
 }
 
 fn dead_letter_topic_of(configs: &Configs) -> Option<String> {

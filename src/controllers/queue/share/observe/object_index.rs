@@ -18,8 +18,21 @@ const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 /// A watched object. One that fails to parse is still delivered, so it does not break the watch.
 pub type Guarded = DeserializeGuard<ShareGroupDLQ>;
 
-/// The number of a watch and a reference to one of its objects.
-pub type ObjectKey = (usize, ObjectRef<Guarded>);
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct ObjectKey {
+    /// The number of the watch that delivers the object.
+    pub watch: usize,
+    pub object: ObjectRef<Guarded>,
+}
+
+impl ObjectKey {
+    fn new(watch: usize, object: &Guarded) -> Self {
+        Self {
+            watch,
+            object: ObjectRef::from_obj(object),
+        }
+    }
+}
 
 /// A Kafka resource that an object names in its spec or status.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -70,10 +83,7 @@ impl ObjectIndex {
     pub fn update(&self, watch: usize, event: &Event<Guarded>) {
         match event {
             Event::Apply(object) => self.entries.lock().put(watch, object),
-            Event::Delete(object) => self
-                .entries
-                .lock()
-                .remove(&(watch, ObjectRef::from_obj(object))),
+            Event::Delete(object) => self.entries.lock().remove(&ObjectKey::new(watch, object)),
             // A restarted watch does not report the deletions that it missed.
             Event::InitDone => self
                 .entries
@@ -92,14 +102,14 @@ impl ObjectIndex {
             .lock()
             .find(targets.into_iter().chain(id.map(Target::TopicId)));
         keys.iter()
-            .filter_map(|key| self.stores[key.0].get(&key.1))
+            .filter_map(|key| self.stores[key.watch].get(&key.object))
             .collect()
     }
 
     pub fn with_group(&self, group: &str) -> Vec<Arc<Guarded>> {
         self.in_group(group)
             .iter()
-            .filter_map(|key| self.stores[key.0].get(&key.1))
+            .filter_map(|key| self.stores[key.watch].get(&key.object))
             .collect()
     }
 
@@ -110,7 +120,7 @@ impl ObjectIndex {
 
 impl Entries {
     fn put(&mut self, watch: usize, object: &Guarded) {
-        let key = Arc::new((watch, ObjectRef::from_obj(object)));
+        let key = Arc::new(ObjectKey::new(watch, object));
         let targets = object.0.as_ref().map(targets).unwrap_or_default();
         if self.by_object.get(&key) == Some(&targets) {
             return;
@@ -142,7 +152,7 @@ impl Entries {
         let old_keys: Vec<_> = self
             .by_object
             .keys()
-            .filter(|key| key.0 == watch)
+            .filter(|key| key.watch == watch)
             .cloned()
             .collect();
         old_keys.iter().for_each(|key| self.remove(key));

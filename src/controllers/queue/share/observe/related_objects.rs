@@ -6,8 +6,19 @@ use crate::connect::ConnectionResolver;
 use crate::kafka::{TopicId, parse_topic_id};
 use kube::{Resource, ResourceExt};
 
-/// The creation time and UID. The smaller value belongs to the older object.
-type Age = (Option<jiff::Timestamp>, Option<String>);
+/// Orders objects by age. The smaller value belongs to the older object.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ObjectAge {
+    created_at: Option<jiff::Timestamp>,
+    uid: Option<String>,
+}
+
+/// Orders objects that share a topic: its creator first, then adopters from oldest to newest.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct TopicPriority {
+    is_adopter: bool,
+    age: ObjectAge,
+}
 
 /// How another object relates to this one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -140,14 +151,19 @@ fn may_change(object: &ShareGroupDLQ) -> bool {
     object.spec.topic.adopt || created_topic(object)
 }
 
-/// Orders objects that share a topic: its creator first, then adopters from oldest to newest.
-fn priority(object: &ShareGroupDLQ) -> (bool, Age) {
-    (!created_topic(object), age(object))
+fn priority(object: &ShareGroupDLQ) -> TopicPriority {
+    TopicPriority {
+        is_adopter: !created_topic(object),
+        age: age(object),
+    }
 }
 
 /// Orders objects by creation time, with the UID as tiebreaker within one second.
-fn age(object: &ShareGroupDLQ) -> Age {
-    (object.creation_timestamp().map(|time| time.0), object.uid())
+fn age(object: &ShareGroupDLQ) -> ObjectAge {
+    ObjectAge {
+        created_at: object.creation_timestamp().map(|time| time.0),
+        uid: object.uid(),
+    }
 }
 
 /// Returns the object's cluster ID. Addresses cannot be compared, because one cluster has many.

@@ -22,9 +22,15 @@ struct CacheEntry {
     topics: BTreeSet<String>,
 }
 
-/// The cache, keyed by cluster ID and group ID. Clones share it.
+#[derive(PartialEq, Eq, Hash)]
+struct SourceCacheKey {
+    cluster_id: String,
+    group_id: String,
+}
+
+/// The source topics of each group. Clones share the cache.
 #[derive(Clone, Default)]
-pub struct SourceTopicCache(Arc<Mutex<HashMap<(String, String), CacheEntry>>>);
+pub struct SourceTopicCache(Arc<Mutex<HashMap<SourceCacheKey, CacheEntry>>>);
 
 impl SourceTopicCache {
     /// Returns the topics for which the group has offsets. `force_refresh` bypasses the cache.
@@ -36,7 +42,10 @@ impl SourceTopicCache {
         group: &ShareGroup,
         force_refresh: bool,
     ) -> Result<BTreeSet<String>, AdminError> {
-        let key = (cluster.to_owned(), id.to_owned());
+        let key = SourceCacheKey {
+            cluster_id: cluster.to_owned(),
+            group_id: id.to_owned(),
+        };
         let ttl = CACHE_TTL
             .max(MIN_REQUEST_INTERVAL * u32::try_from(self.0.lock().len()).unwrap_or(u32::MAX));
         let is_fresh =

@@ -72,7 +72,7 @@ fn entry_changes_only_when_source_is_recreated() {
     };
     object.status.get_or_insert_default().broker = Some(broker);
     assert_eq!(
-        summary(&source_ids::status(&object, &fixtures::kafka().state(), None, 0)[0]).2,
+        source_ids::status(&object, &fixtures::kafka().state(), None, 0)[0].other_until,
         None
     );
 }
