@@ -15,16 +15,22 @@ type Queues<K> = Arc<Objects<DeserializeGuard<K>>>;
 
 /// Clones share the stores. The cache can be stale, and it is empty until the first list arrives.
 #[derive(Clone, Default)]
-pub struct QueueCache(Arc<Mutex<(Queues<ShareGroupDLQ>, Queues<ConsumerGroupDLQ>)>>);
+pub struct QueueCache(Arc<Mutex<QueueStores>>);
+
+#[derive(Clone, Default)]
+struct QueueStores {
+    share: Queues<ShareGroupDLQ>,
+    consumer: Queues<ConsumerGroupDLQ>,
+}
 
 impl QueueCache {
     pub(super) fn set(&self, share: Queues<ShareGroupDLQ>, consumer: Queues<ConsumerGroupDLQ>) {
-        *self.0.lock() = (share, consumer);
+        *self.0.lock() = QueueStores { share, consumer };
     }
 
     /// Requests a reconcile if the queue exists.
     pub fn enqueue(&self, kind: QueueKind, namespace: &str, name: &str) {
-        let (share, consumer) = self.0.lock().clone();
+        let QueueStores { share, consumer } = self.0.lock().clone();
         match kind {
             QueueKind::ShareGroupDLQ => share.enqueue_named(namespace, name),
             QueueKind::ConsumerGroupDLQ => consumer.enqueue_named(namespace, name),
@@ -38,7 +44,7 @@ impl QueueCache {
         namespace: &str,
         name: &str,
     ) -> Option<AutoReplayState> {
-        let (share, consumer) = self.0.lock().clone();
+        let QueueStores { share, consumer } = self.0.lock().clone();
         let state =
             |queue: &dyn QueueResource| Some(queue.queue_status()?.auto_replay.as_ref()?.state);
         match kind {
@@ -53,7 +59,7 @@ impl QueueCache {
         &self,
         is_wanted: impl Fn(&dyn QueueResource) -> bool,
     ) -> Vec<Box<dyn QueueResource>> {
-        let (share, consumer) = self.0.lock().clone();
+        let QueueStores { share, consumer } = self.0.lock().clone();
         let mut found: Vec<Box<dyn QueueResource>> = Vec::new();
         for guarded in share.stores.iter().flat_map(Store::state) {
             if let Ok(queue) = &guarded.0

@@ -397,9 +397,9 @@ mod tests {
             None,
             &Time(Timestamp::UNIX_EPOCH),
         );
-        conditions
-            .iter_mut()
-            .for_each(|condition| condition.reason = "Teleported".into());
+        for condition in conditions.iter_mut() {
+            condition.reason = "Teleported".into();
+        }
         assert!(is_newer(&conditions) && is_finished(&conditions));
     }
 }

@@ -1,7 +1,7 @@
 //! The message that a dead letter stands for, and its state. Pure.
 //!
-//! Only [`decide`] produces a [`State`]. Other modules gather its [`Evidence`], or act on its
-//! result.
+//! Only [`decide`] produces a [`State`]. Other modules gather its [`MessageEvidence`], or act on
+//! its result.
 
 pub mod identity;
 pub mod lookups;
@@ -14,7 +14,7 @@ mod state;
 pub mod timeline;
 
 pub use self::retry::Retry;
-pub use self::state::{Doubt, DuplicateOf, Evidence, State, decide};
+pub use self::state::{Doubt, DuplicateOf, MessageEvidence, State, decide};
 use self::timeline::Age;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::{DeadLetter, Source};

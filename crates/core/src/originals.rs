@@ -11,4 +11,4 @@ mod lookup;
 mod retention;
 pub mod search;
 
-pub use self::cache::{MAX_DEAD_LETTERS, OriginalCache, Request};
+pub use self::cache::{LookupRequest, MAX_DEAD_LETTERS, OriginalCache};

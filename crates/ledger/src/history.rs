@@ -132,7 +132,7 @@ impl History {
         };
 
         let block = Arc::make_mut(&mut self.finished).add(&replay);
-        for (sent, ..) in replay.sent_moves() {
+        for sent in replay.sent_moves() {
             Arc::make_mut(self.targets.get_or_default(sent.target_partition()))
                 .add(block, &sent.target_offsets);
         }

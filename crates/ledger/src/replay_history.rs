@@ -184,31 +184,21 @@ impl ReplayHistory {
         self.outcomes = vec![merged_outcome];
     }
 
-    /// Returns the committed moves, each with its step and time.
-    pub fn sent_moves(&self) -> impl Iterator<Item = (&Move, u32, i64)> {
-        self.outcomes.iter().flat_map(|outcome| {
-            outcome
-                .moves
-                .iter()
-                .map(|sent_move| (sent_move, outcome.step, outcome.at))
-        })
+    /// Returns the committed moves.
+    pub fn sent_moves(&self) -> impl Iterator<Item = &Move> {
+        self.outcomes.iter().flat_map(|outcome| &outcome.moves)
     }
 
-    /// Returns the moves that were found in an aborted transaction, each with its step and time.
-    pub fn uncertain_moves(&self) -> impl Iterator<Item = (&Move, u32, i64)> {
-        self.uncertain.iter().flat_map(|entry| {
-            entry
-                .moves
-                .iter()
-                .map(|sent_move| (sent_move, entry.step, entry.at))
-        })
+    /// Returns the moves that were found in an aborted transaction.
+    pub fn uncertain_moves(&self) -> impl Iterator<Item = &Move> {
+        self.uncertain.iter().flat_map(|entry| &entry.moves)
     }
 
     /// Returns the dead letters whose records were committed.
     pub fn sent(&self) -> PartitionSets {
         let mut sent = PartitionSets::new();
         self.sent_moves()
-            .for_each(|(sent_move, ..)| add_move(&mut sent, sent_move));
+            .for_each(|sent_move| add_move(&mut sent, sent_move));
         sent
     }
 
@@ -271,7 +261,7 @@ impl ReplayHistory {
     pub fn uncertain_offsets(&self) -> PartitionSets {
         let mut uncertain = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
         self.uncertain_moves()
-            .for_each(|(sent_move, ..)| add_move(&mut uncertain, sent_move));
+            .for_each(|sent_move| add_move(&mut uncertain, sent_move));
         uncertain
     }
 
@@ -286,7 +276,7 @@ impl ReplayHistory {
         {
             handled = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
         }
-        for (sent_move, ..) in self.sent_moves().chain(self.uncertain_moves()) {
+        for sent_move in self.sent_moves().chain(self.uncertain_moves()) {
             if self.counts_for(sent_move, topic) {
                 add_move(&mut handled, sent_move);
             }
@@ -326,7 +316,7 @@ impl ReplayHistory {
     pub fn messages(&self) -> impl Iterator<Item = (Partition<'_>, &OffsetSet)> {
         let moves = self.sent_moves().chain(self.uncertain_moves());
         let moves =
-            moves.map(|(sent, ..)| (sent.source_partition(), &sent.source_offsets, &sent.origins));
+            moves.map(|sent| (sent.source_partition(), &sent.source_offsets, &sent.origins));
         let dismissals = self
             .dismissed
             .iter()

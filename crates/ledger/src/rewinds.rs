@@ -150,9 +150,9 @@ impl Steps {
     fn add(&mut self, first: i64, ends: &Arc<Ends>) {
         let later = self.0.split_off(&first);
         self.push(first, ends);
-        later
-            .iter()
-            .for_each(|(offset, ends)| self.push(*offset, ends));
+        for (offset, ends) in later.iter() {
+            self.push(*offset, ends);
+        }
     }
 
     /// No step may lie above `offset`.

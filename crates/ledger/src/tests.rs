@@ -122,7 +122,9 @@ fn dismissed(uid: &str, number: u32, dlq_offsets: &str, sources: &str) -> Ledger
 
 fn history(entries: Vec<LedgerEntry>) -> History {
     let mut history = History::default();
-    entries.into_iter().for_each(|entry| history.add(entry));
+    for entry in entries {
+        history.add(entry);
+    }
     history
 }
 

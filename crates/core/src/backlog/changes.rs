@@ -26,10 +26,7 @@ struct Revision {
 impl Revision {
     fn new(replay: &ReplayHistory) -> Self {
         Self {
-            sent: replay
-                .sent_moves()
-                .map(|(sent, ..)| sent.dlq_offsets.len())
-                .sum(),
+            sent: replay.sent_moves().map(|sent| sent.dlq_offsets.len()).sum(),
             other_entries: replay.uncertain.len() + replay.dismissed.len() + replay.reopened.len(),
             unconfirmed_at: replay.unconfirmed.as_ref().map(|entry| entry.at),
         }

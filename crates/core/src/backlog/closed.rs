@@ -5,7 +5,7 @@ use super::changes::LedgerChanges;
 use crate::kafka::Span;
 use crate::kafka::offset_set::OffsetSet;
 use crate::ledger::{Action, ActionKind};
-use crate::past::closed::ClosedDeadLetters;
+use crate::past::closed::{ClosedDeadLetters, Closing};
 use crate::time::Millis;
 
 /// An offset in none of the sets holds no record.
@@ -92,10 +92,13 @@ impl Closed {
         all.skippable
             .partition_mut(partition)
             .union_with(&skippable);
-        all.latest.extend(
-            self.latest
-                .map(|latest| (latest.at, partition, latest.offset)),
-        );
+        if let Some(LatestClosing { at, offset }) = self.latest {
+            all.latest.push(Closing {
+                at,
+                partition,
+                offset,
+            });
+        }
     }
 
     /// Estimates the memory in bytes.

@@ -179,9 +179,9 @@ impl Account {
             &self.dismissed,
             &self.reopened,
         ];
-        handled
-            .into_iter()
-            .for_each(|handled| remaining.subtract(handled));
+        for handled in handled {
+            remaining.subtract(handled);
+        }
         remaining
     }
 

@@ -48,7 +48,7 @@ pub struct Policy {
 
 /// The user's current controls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Request {
+pub struct ControlRequest {
     pub suspend: bool,
     pub cancel: bool,
 }
@@ -145,7 +145,7 @@ impl Step {
 
 /// What the caller must do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Action {
+pub enum CanaryAction {
     /// Start a step of `size` messages.
     BeginStep {
         number: u32,
@@ -270,9 +270,14 @@ impl Canary {
     }
 
     /// Decides the next action. The checks are in order of precedence.
-    pub fn next(&mut self, observation: &Observation, request: Request, now: Millis) -> Action {
+    pub fn next(
+        &mut self,
+        observation: &Observation,
+        request: ControlRequest,
+        now: Millis,
+    ) -> CanaryAction {
         if let Phase::Finished(verdict) = &self.phase {
-            return Action::Finish(verdict.clone());
+            return CanaryAction::Finish(verdict.clone());
         }
         self.update_step(observation);
         if self.returns(observation).exceed(self.policy.max_returned) {
@@ -303,11 +308,11 @@ impl Canary {
                 deadline,
                 last_observation,
             } => self.settling(observation, request, deadline, last_observation, now),
-            Phase::Finished(verdict) => Action::Finish(verdict),
+            Phase::Finished(verdict) => CanaryAction::Finish(verdict),
         }
     }
 
-    /// Starts the step that `Action::BeginStep` asked for.
+    /// Starts the step that `CanaryAction::BeginStep` asked for.
     pub fn record_step_started(&mut self, number: u32, size: u64, now: Millis) {
         self.step = Some(Step::begin(number, size, now));
         self.phase = Phase::Sending;
@@ -374,7 +379,11 @@ impl Canary {
         }
     }
 
-    fn between_steps(&mut self, observation: &Observation, request: Request) -> Action {
+    fn between_steps(
+        &mut self,
+        observation: &Observation,
+        request: ControlRequest,
+    ) -> CanaryAction {
         if self.remaining() == 0 {
             let verdict = match observation.earlier.pending {
                 0 if observation.returned > 0 => ReplayVerdict::WithinTolerance,
@@ -384,17 +393,17 @@ impl Canary {
             return self.finish(verdict, None);
         }
         if request.suspend {
-            return Action::Pause;
+            return CanaryAction::Pause;
         }
         if !observation.dlq_ready {
-            return Action::Hold;
+            return CanaryAction::Hold;
         }
         let number = self.step.as_ref().map_or(1, |step| step.number + 1);
         let StartedStep { number, size } = self.unsent_step.unwrap_or_else(|| StartedStep {
             number,
             size: self.next_size(),
         });
-        Action::BeginStep {
+        CanaryAction::BeginStep {
             number,
             size: size.min(self.remaining()).max(1),
         }
@@ -412,14 +421,14 @@ impl Canary {
         step_size::next(self.step.as_ref().map(previous), &self.policy)
     }
 
-    fn sending(&mut self, observation: &Observation, request: Request) -> Action {
+    fn sending(&mut self, observation: &Observation, request: ControlRequest) -> CanaryAction {
         if request.suspend {
-            return Action::Pause;
+            return CanaryAction::Pause;
         }
         if !observation.dlq_ready {
-            return Action::Hold;
+            return CanaryAction::Hold;
         }
-        Action::Send {
+        CanaryAction::Send {
             at_most: self.step.as_ref().map_or(0, Step::unsent_count),
         }
     }
@@ -427,11 +436,11 @@ impl Canary {
     fn settling(
         &mut self,
         observation: &Observation,
-        request: Request,
+        request: ControlRequest,
         deadline: Millis,
         last_observation: Millis,
         now: Millis,
-    ) -> Action {
+    ) -> CanaryAction {
         if !self.has_settling_group {
             return self.finish(
                 ReplayVerdict::SentWithoutCheck,
@@ -439,9 +448,9 @@ impl Canary {
             );
         }
         let watch = if request.suspend {
-            Action::Pause
+            CanaryAction::Pause
         } else {
-            Action::Watch
+            CanaryAction::Watch
         };
         if observation.dlq_ready && observation.current.pending == 0 {
             let has_only_returns =
@@ -459,7 +468,7 @@ impl Canary {
             let action = if observation.dlq_ready {
                 watch
             } else {
-                Action::Hold
+                CanaryAction::Hold
             };
             return self.keep_waiting(deadline + (now - last_observation).max(0), now, action);
         }
@@ -474,10 +483,10 @@ impl Canary {
     fn timed_out(
         &mut self,
         observation: &Observation,
-        request: Request,
+        request: ControlRequest,
         deadline: Millis,
         now: Millis,
-    ) -> Action {
+    ) -> CanaryAction {
         let settlement = &observation.current;
         let trusted_at = deadline - self.policy.step_timeout + self.policy.redelivery_time;
         // A message that keeps being redelivered hides the progress behind it until it returns,
@@ -496,9 +505,9 @@ impl Canary {
         }
         if now < trusted_at {
             let action = if request.suspend {
-                Action::Pause
+                CanaryAction::Pause
             } else {
-                Action::Watch
+                CanaryAction::Watch
             };
             self.phase = Phase::Settling {
                 deadline,
@@ -518,7 +527,12 @@ impl Canary {
         self.close_step(StepVerdict::PartlySettled, observation, request)
     }
 
-    fn keep_waiting(&mut self, deadline: Millis, now: Millis, action: Action) -> Action {
+    fn keep_waiting(
+        &mut self,
+        deadline: Millis,
+        now: Millis,
+        action: CanaryAction,
+    ) -> CanaryAction {
         self.phase = Phase::Settling {
             deadline,
             last_observation: now,
@@ -533,8 +547,8 @@ impl Canary {
         &mut self,
         step_verdict: StepVerdict,
         observation: &Observation,
-        request: Request,
-    ) -> Action {
+        request: ControlRequest,
+    ) -> CanaryAction {
         let has_failed = step_verdict == StepVerdict::Returned;
         self.returned_in_a_row = if has_failed {
             self.returned_in_a_row + observation.returned_in_step
@@ -552,12 +566,12 @@ impl Canary {
         }
     }
 
-    fn finish(&mut self, verdict: ReplayVerdict, step_end: Option<StepVerdict>) -> Action {
+    fn finish(&mut self, verdict: ReplayVerdict, step_end: Option<StepVerdict>) -> CanaryAction {
         if let Some(step_verdict) = step_end {
             self.end_step(step_verdict);
         }
         self.phase = Phase::Finished(verdict.clone());
-        Action::Finish(verdict)
+        CanaryAction::Finish(verdict)
     }
 }
 

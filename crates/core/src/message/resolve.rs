@@ -192,8 +192,9 @@ pub fn text_key(record: &Record) -> Option<u64> {
     }
     // A UUID or a hex number may be written in another case.
     let mut hasher = DefaultHasher::new();
-    key.iter()
-        .for_each(|byte| hasher.write_u8(byte.to_ascii_lowercase()));
+    for byte in key.iter() {
+        hasher.write_u8(byte.to_ascii_lowercase());
+    }
     Some(hasher.finish())
 }
 

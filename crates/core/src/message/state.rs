@@ -48,7 +48,7 @@ pub enum DuplicateOf {
 
 /// Everything that the state of a dead letter depends on.
 #[derive(Clone, Debug, Default)]
-pub struct Evidence {
+pub struct MessageEvidence {
     pub is_in_doubt: bool,
     /// The latest action on the message, through this dead letter or another, unless the message
     /// has returned since.
@@ -73,7 +73,7 @@ pub struct Evidence {
 /// Counts, lists, previews, automatic replay and the check before each batch all decide with this
 /// function. What the ledger has recorded comes first, so that nothing that retention deletes can
 /// open a closed message.
-pub fn decide(evidence: Evidence) -> State {
+pub fn decide(evidence: MessageEvidence) -> State {
     if evidence.is_in_doubt {
         return State::InDoubt;
     }
@@ -203,22 +203,22 @@ mod tests {
     fn evidence_determines_the_state() {
         const AMBIGUOUS: State = State::Unconfirmed(Doubt::Ambiguous);
         const DUPLICATE: State = State::Duplicate(DuplicateOf::Closed);
-        let none = Evidence::default;
-        let after = |action| Evidence {
+        let none = MessageEvidence::default;
+        let after = |action| MessageEvidence {
             action: Some(action),
             ..none()
         };
         let rows = [
             (none(), State::Pending),
             (
-                Evidence {
+                MessageEvidence {
                     is_lost: true,
                     ..none()
                 },
                 State::Pending,
             ),
             (
-                Evidence {
+                MessageEvidence {
                     is_lost: true,
                     ..after(Sent)
                 },
@@ -227,21 +227,21 @@ mod tests {
             (after(TakenBack), State::Pending),
             (after(Dismissed), State::Dismissed),
             (
-                Evidence {
+                MessageEvidence {
                     was_redundant: true,
                     ..after(Skipped)
                 },
                 State::Unconfirmed(Doubt::Skipped),
             ),
             (
-                Evidence {
+                MessageEvidence {
                     is_in_doubt: true,
                     ..after(Sent)
                 },
                 State::InDoubt,
             ),
             (
-                Evidence {
+                MessageEvidence {
                     is_marker: true,
                     is_lost: true,
                     ..none()
@@ -249,7 +249,7 @@ mod tests {
                 State::NotAMessage,
             ),
             (
-                Evidence {
+                MessageEvidence {
                     may_be_marker: true,
                     is_lost: true,
                     ..none()
@@ -257,7 +257,7 @@ mod tests {
                 State::Pending,
             ),
             (
-                Evidence {
+                MessageEvidence {
                     may_be_marker: true,
                     was_redundant: true,
                     ..none()
@@ -265,21 +265,21 @@ mod tests {
                 State::NotAMessage,
             ),
             (
-                Evidence {
+                MessageEvidence {
                     was_redundant: true,
                     ..none()
                 },
                 State::Pending,
             ),
             (
-                Evidence {
+                MessageEvidence {
                     collision: Some(Sent),
                     ..none()
                 },
                 AMBIGUOUS,
             ),
             (
-                Evidence {
+                MessageEvidence {
                     collision: Some(Sent),
                     was_redundant: true,
                     ..none()
@@ -287,7 +287,7 @@ mod tests {
                 DUPLICATE,
             ),
             (
-                Evidence {
+                MessageEvidence {
                     collision: Some(Skipped),
                     was_redundant: true,
                     ..none()
@@ -295,14 +295,14 @@ mod tests {
                 AMBIGUOUS,
             ),
             (
-                Evidence {
+                MessageEvidence {
                     is_untraceable: true,
                     ..none()
                 },
                 AMBIGUOUS,
             ),
             (
-                Evidence {
+                MessageEvidence {
                     is_untraceable: true,
                     is_lost: true,
                     ..none()
@@ -310,14 +310,14 @@ mod tests {
                 State::Pending,
             ),
             (
-                Evidence {
+                MessageEvidence {
                     is_untraceable: true,
                     ..after(Sent)
                 },
                 State::Sent,
             ),
             (
-                Evidence {
+                MessageEvidence {
                     need: Need::No(DuplicateOf::Closed),
                     is_lost: true,
                     collision: Some(Sent),

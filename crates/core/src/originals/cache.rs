@@ -28,7 +28,7 @@ use tokio::sync::oneshot;
 pub const MAX_DEAD_LETTERS: usize = 100_000;
 const MAX_SPANS: usize = 10_000;
 
-pub struct Request<'a> {
+pub struct LookupRequest<'a> {
     pub queue: &'a Queue,
     pub past: &'a Past,
     /// The offsets of the dead-letter topic that may be selected.
@@ -70,7 +70,7 @@ impl OriginalCache {
 
     /// Looks up the dead letters that are new. If the call is canceled, its search goes on for the
     /// next caller.
-    pub async fn update(&self, request: Request<'_>) -> Result<Arc<Lookups>, ScanError> {
+    pub async fn update(&self, request: LookupRequest<'_>) -> Result<Arc<Lookups>, ScanError> {
         let updating = self.updating.clone().lock_owned().await;
         let sources = Sources::read(
             request.queue,
@@ -103,8 +103,8 @@ impl OriginalCache {
     }
 
     /// Returns the oldest dead letters that need a lookup, as many as there is room for.
-    async fn read_wanted(&self, request: &Request<'_>) -> Result<Vec<Wanted>, ScanError> {
-        let Request {
+    async fn read_wanted(&self, request: &LookupRequest<'_>) -> Result<Vec<Wanted>, ScanError> {
+        let LookupRequest {
             queue,
             past,
             spans,
@@ -153,7 +153,7 @@ impl OriginalCache {
     }
 }
 
-impl Request<'_> {
+impl LookupRequest<'_> {
     fn may_select(&self, dead_letter: &DeadLetter) -> bool {
         self.matcher.matches_time(dead_letter.timestamp) && !self.skips_as_closed(dead_letter.id())
     }
@@ -166,7 +166,7 @@ impl Request<'_> {
 impl CachedLookups {
     /// Drops the lookups that are outdated or should be retried, and in a large cache also those of
     /// closed dead letters.
-    fn prepare(&mut self, sources: &Sources, request: &Request<'_>) {
+    fn prepare(&mut self, sources: &Sources, request: &LookupRequest<'_>) {
         let topic_ids = sources
             .topics
             .keys()

@@ -6,7 +6,7 @@
 
 use super::choice::Wanted;
 use super::retention::retained_since;
-use super::search::{Candidate, Search, WINDOWS};
+use super::search::{Candidate, OriginalSearch, WINDOWS};
 use crate::error::ScanError;
 use crate::format::content::ContentHash;
 use crate::kafka::reader::Fetcher;
@@ -95,7 +95,7 @@ impl Sources {
                 || wanted.iter().any(|wanted| wanted.may_come_from(name))
         }));
         let contents = Vec::from_iter(wanted.iter().map(|wanted| wanted.content));
-        let mut search = Search::new(admin, settings, topics, &self.committed, contents);
+        let mut search = OriginalSearch::new(admin, settings, topics, &self.committed, contents);
         let mut sends = Sends::new();
 
         let mut times = BTreeSet::from_iter(wanted.iter().map(|wanted| wanted.time));
@@ -142,7 +142,7 @@ impl Sources {
     fn choose(
         &self,
         wanted: &Wanted,
-        search: &Search<'_>,
+        search: &OriginalSearch<'_>,
         retained: &BTreeMap<String, Millis>,
     ) -> Result<Original, Miss> {
         let mut complete_since = None;
@@ -178,7 +178,7 @@ impl Sources {
     /// seen there.
     async fn replace_sends(
         &self,
-        search: &mut Search<'_>,
+        search: &mut OriginalSearch<'_>,
         sends: &mut Sends,
     ) -> Result<(), ScanError> {
         let mut records = search.by_content.values().flat_map(|found| &found.list);
@@ -233,7 +233,7 @@ impl Sources {
     /// Fetches recorded originals, which may be outside the windows, and makes them candidates.
     async fn add_originals(
         &self,
-        search: &mut Search<'_>,
+        search: &mut OriginalSearch<'_>,
         originals: &OriginalsByTopic,
     ) -> Result<(), ScanError> {
         let fetcher = Fetcher::new(&self.queue.settings);

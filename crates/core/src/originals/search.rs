@@ -131,7 +131,7 @@ impl Candidates {
     }
 }
 
-pub struct Search<'a> {
+pub struct OriginalSearch<'a> {
     admin: &'a Admin,
     settings: &'a Settings,
     sources: BTreeMap<&'a str, &'a TopicInfo>,
@@ -146,7 +146,7 @@ pub struct Search<'a> {
     pub compacted_until: BTreeMap<&'a str, Millis>,
 }
 
-impl<'a> Search<'a> {
+impl<'a> OriginalSearch<'a> {
     /// Prepares a search for `contents` in those of the sources that can be read.
     pub fn new(
         admin: &'a Admin,

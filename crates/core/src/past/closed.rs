@@ -19,8 +19,16 @@ pub struct ClosedDeadLetters {
     pub of_other_groups: PartitionSets,
     /// The dead letters of all three sets, and the offsets between them that hold no record.
     pub skippable: PartitionSets,
-    /// Some that were closed last, each with the time of that.
-    pub latest: Vec<(Millis, i32, i64)>,
+    /// The dead letter that was closed last in each counted range.
+    pub latest: Vec<Closing>,
+}
+
+/// When a dead letter was sent or dismissed. Closings sort by time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Closing {
+    pub at: Millis,
+    pub partition: i32,
+    pub offset: i64,
 }
 
 impl ClosedDeadLetters {

@@ -49,7 +49,7 @@ use std::time::Duration;
 /// How long a preview waits for the number of open messages, which is normally known already.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub struct Request<'a> {
+pub struct PreviewRequest<'a> {
     pub scope: Scope<'a>,
     pub matcher: Matcher,
     /// The offsets of the dead-letter topic to scan, or `None` for all current ones.
@@ -58,7 +58,7 @@ pub struct Request<'a> {
     pub settling_group: Option<&'a str>,
     /// An automatic replay looks for newer records however long that takes.
     pub is_automatic: bool,
-    /// See [`originals::Request::continues`].
+    /// See [`originals::LookupRequest::continues`].
     pub is_first_preview: bool,
     /// An edit to try on the selected messages, and the key that opens its new value.
     pub edit: Option<(&'a api::Edit, &'a EditKey)>,
@@ -156,11 +156,11 @@ pub struct OtherMessages {
 }
 
 pub async fn observe(
-    request: Request<'_>,
+    request: PreviewRequest<'_>,
     backlogs: &Backlogs,
     queue: &Queue,
 ) -> Result<PreviewObservation, ScanError> {
-    let Request {
+    let PreviewRequest {
         mut scope,
         matcher,
         bounds,
@@ -191,7 +191,7 @@ pub async fn observe(
     let spans = clip(&bounds, &log);
     let finds_originals = queue.finds_originals && !is_automatic;
     if finds_originals {
-        let request = originals::Request {
+        let request = originals::LookupRequest {
             queue,
             past: &past,
             spans: &spans,

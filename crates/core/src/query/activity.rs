@@ -67,7 +67,7 @@ fn row(replay: &StartedReplay) -> Activity {
     let start = replay.start();
     let targets: BTreeSet<_> = replay
         .sent_moves()
-        .map(|(entry, ..)| &entry.target.topic)
+        .map(|entry| &entry.target.topic)
         .collect();
     let (offsets, offsets_complete) = first_ranges(&start.selected);
     Activity {

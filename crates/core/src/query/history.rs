@@ -12,6 +12,7 @@ use crate::api::dlq_query::{
 };
 use crate::api::{MAX_QUOTED_CHARS, Selection, SourceRanges, clip};
 use crate::kafka::offset_set::PartitionSets;
+use crate::ledger::dead_letter::DeadLetterId;
 use crate::ledger::{Dismissed, Position, Start, StartedReplay, Verdict};
 use crate::message::{Message, State};
 use crate::past::Past;
@@ -48,8 +49,8 @@ pub async fn read(
             continue;
         };
         actions.push(entry);
-        if let Some((partition, offset)) = sent {
-            dead_letters.insert(partition, offset);
+        if let Some(sent) = sent {
+            sent.add_to(&mut dead_letters);
             last_send = Some(replay);
         }
     }
@@ -149,7 +150,7 @@ fn action(
     replay: &StartedReplay,
     dead_letters: &PartitionSets,
     origin: Position<'_>,
-) -> Option<(HistoryEntry, Option<(i32, i64)>)> {
+) -> Option<(HistoryEntry, Option<DeadLetterId>)> {
     if names(&replay.dismissed, dead_letters, origin) {
         return Some((HistoryEntry::Dismissed(request(replay.start())), None));
     }
@@ -220,7 +221,7 @@ fn send(
     replay: &StartedReplay,
     (partition, offset): (i32, i64),
     target: Option<RecordLocation>,
-) -> (HistoryEntry, Option<(i32, i64)>) {
+) -> (HistoryEntry, Option<DeadLetterId>) {
     let (outcome, processed_at) = match replay.verdict(partition, offset) {
         Verdict::Processed { at } => (SendOutcome::Processed, Some(time(at))),
         Verdict::NoFailureSeen => (SendOutcome::NoFailureSeen, None),
@@ -238,7 +239,10 @@ fn send(
         outcome,
         processed_at,
     };
-    (HistoryEntry::Sent(sent), Some((partition, offset)))
+    (
+        HistoryEntry::Sent(sent),
+        Some(DeadLetterId { partition, offset }),
+    )
 }
 
 fn request(start: &Start) -> Request {

@@ -203,7 +203,7 @@ fn attempts_at(
                     .is_some_and(|end| end.reason.parse() == Ok(Reason::AllSettled)),
                 cut_off: replay
                     .uncertain_moves()
-                    .any(|(sent, ..)| target_of(sent, at).is_some()),
+                    .any(|sent| target_of(sent, at).is_some()),
             }
         })
     };

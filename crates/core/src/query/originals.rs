@@ -6,7 +6,7 @@ use crate::api::dlq_query::DLQQuerySpec;
 use crate::api::{PartitionRanges, Selection};
 use crate::backlog::Backlogs;
 use crate::message::lookups::Lookups;
-use crate::originals::Request;
+use crate::originals::LookupRequest;
 use crate::queue::Queue;
 use crate::scan::select::Matcher;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub async fn find(
     let matcher = &Matcher::new(Some(&selection))?;
     let Snapshot { past, spans, .. } = snapshot;
     let cache = backlogs.originals(queue, past.dlq_id);
-    let update = cache.update(Request {
+    let update = cache.update(LookupRequest {
         queue,
         past,
         spans,

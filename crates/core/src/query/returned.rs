@@ -8,10 +8,7 @@ use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub fn moves(replay: &ReplayHistory) -> impl Iterator<Item = &Move> {
-    replay
-        .sent_moves()
-        .chain(replay.uncertain_moves())
-        .map(|(sent, ..)| sent)
+    replay.sent_moves().chain(replay.uncertain_moves())
 }
 
 /// The dead letter whose message the replay wrote at `target`.

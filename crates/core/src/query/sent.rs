@@ -50,7 +50,7 @@ pub async fn answer(
             .flat_map(|span| {
                 replay
                     .sent_moves()
-                    .flat_map(|(entry, ..)| sent_within(entry, span))
+                    .flat_map(|entry| sent_within(entry, span))
             })
             .collect();
         let answer = SentAnswer {

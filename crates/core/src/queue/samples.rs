@@ -22,7 +22,7 @@ const MAX_READS: usize = 8;
 const TRUSTED_FOR: Duration = Duration::from_secs(300);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Sample {
+pub enum FormatSample {
     Own,
     WithoutCoordinates,
     /// The dead letter of another group or connector, whose name is in quotes.
@@ -42,7 +42,7 @@ pub enum Writer {
 
 /// Newest first within each partition.
 #[derive(Clone, Debug, Default)]
-pub struct Samples(pub Vec<Sample>);
+pub struct Samples(pub Vec<FormatSample>);
 
 impl Samples {
     pub fn all_lack_coordinates(&self) -> bool {
@@ -50,7 +50,7 @@ impl Samples {
             && self
                 .0
                 .iter()
-                .all(|sample| *sample == Sample::WithoutCoordinates)
+                .all(|sample| *sample == FormatSample::WithoutCoordinates)
     }
 
     /// If no record has the format, returns why one of them doesn't, and the format that it has
@@ -58,7 +58,7 @@ impl Samples {
     pub fn mismatch(&self) -> Option<(&str, Option<Writer>)> {
         let mut mismatches = Vec::new();
         for sample in &self.0 {
-            let Sample::Mismatch { cause, writer } = sample else {
+            let FormatSample::Mismatch { cause, writer } = sample else {
                 return None;
             };
             mismatches.push((cause.as_str(), *writer));
@@ -83,7 +83,7 @@ impl Cached {
     fn is_trusted(&self) -> bool {
         let Samples(samples) = &self.samples;
         samples.len() >= 2 * RECORDS_PER_END as usize
-            && samples.iter().all(|sample| *sample == Sample::Own)
+            && samples.iter().all(|sample| *sample == FormatSample::Own)
             && self.read_at.elapsed() < TRUSTED_FOR
     }
 }
@@ -187,32 +187,32 @@ impl<'a> Formats<'a> {
         }
     }
 
-    fn classify(&self, record: &Record) -> Sample {
+    fn classify(&self, record: &Record) -> FormatSample {
         let dead_letter = match self.declared.parse(record) {
             Ok(dead_letter) => dead_letter,
             Err(error) => {
-                return Sample::Mismatch {
+                return FormatSample::Mismatch {
                     cause: error.to_string(),
                     writer: self.writer(record),
                 };
             }
         };
         if dead_letter.group != self.group {
-            return Sample::OtherOwner(dead_letter.group);
+            return FormatSample::OtherOwner(dead_letter.group);
         }
         if dead_letter.source.is_known() {
-            return Sample::Own;
+            return FormatSample::Own;
         }
         // Any record could be from a connector that writes no headers, unless it has those of
         // another format.
         match self.writer(record) {
             Some(writer) if self.declared.name() == Some(DeadLetterFormat::Connect) => {
-                Sample::Mismatch {
+                FormatSample::Mismatch {
                     cause: "it has no headers of Connect".into(),
                     writer: Some(writer),
                 }
             }
-            _ => Sample::WithoutCoordinates,
+            _ => FormatSample::WithoutCoordinates,
         }
     }
 

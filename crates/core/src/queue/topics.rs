@@ -178,8 +178,9 @@ pub async fn dead_letter_log(
 
 pub fn readable(mut log: BTreeMap<i32, LogRange>, isolation: Isolation) -> BTreeMap<i32, LogRange> {
     if isolation == Isolation::ReadCommitted {
-        log.values_mut()
-            .for_each(|range| range.end = range.stable.min(range.end).max(range.start));
+        for range in log.values_mut() {
+            range.end = range.stable.min(range.end).max(range.start);
+        }
     }
     log
 }

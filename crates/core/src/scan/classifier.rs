@@ -263,9 +263,9 @@ impl<'a> Classifier<'a> {
         self.recheck_log_starts(loaded, &messages, originals, fetch)
             .await?;
         let rules = self.rules(loaded);
-        messages
-            .iter_mut()
-            .for_each(|message| rules.decide(message, originals, fetch));
+        for message in messages.iter_mut() {
+            rules.decide(message, originals, fetch);
+        }
         Ok(messages)
     }
 

@@ -47,7 +47,9 @@ pub async fn complete(words: &[String]) -> Result<Exit, Failure> {
         values: BTreeMap::new(),
         pending_flag: None,
     };
-    before.iter().for_each(|word| line.consume(word));
+    for word in before.iter() {
+        line.consume(word);
+    }
     let prefix = match prefix.split_once('=') {
         Some((flag, value)) if flag.starts_with('-') => {
             line.consume(flag);

@@ -99,7 +99,7 @@ impl EditSession<'_> {
             position(row),
             file.path().display()
         ));
-        for warning in edit::warnings(&message) {
+        for warning in edit::warnings(message) {
             page.colored(Tone::Warning, warning);
         }
         Stream::Err.show(&page)?;

@@ -53,9 +53,9 @@ pub async fn log(
     if !entries.is_empty() {
         page.table(table(session, &entries, queues.len() > 1));
         if !session.printer.no_headers {
-            entries
-                .iter()
-                .for_each(|entry| add_review(&mut page, &entry.row));
+            for entry in entries.iter() {
+                add_review(&mut page, &entry.row);
+            }
         }
     } else if exit == Exit::Success {
         page.text(activity::NO_ACTIVITY);

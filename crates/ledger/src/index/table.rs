@@ -118,12 +118,7 @@ impl ActionTable {
             replay.counts_for(sent, target)
                 || (reaches_group && sent.source.topic == start.dead_letter_topic)
         };
-        let sent = || {
-            replay
-                .sent_moves()
-                .map(|(sent, ..)| sent)
-                .filter(|sent| counts(sent))
-        };
+        let sent = || replay.sent_moves().filter(|sent| counts(sent));
 
         for sent in sent() {
             self.add_move(sent, &action(ActionKind::Sent));
@@ -142,10 +137,7 @@ impl ActionTable {
         }
 
         let interrupted = self.without_sent(replay.uncertain_offsets(), replay, archived);
-        for (aborted, ..) in replay
-            .uncertain_moves()
-            .filter(|(aborted, ..)| counts(aborted))
-        {
+        for aborted in replay.uncertain_moves().filter(|aborted| counts(aborted)) {
             self.add_part(
                 aborted,
                 &interrupted,
@@ -173,10 +165,10 @@ impl ActionTable {
             for sent in sent() {
                 self.add_part(sent, &unconfirmed.ambiguous, &action(ActionKind::Ambiguous));
             }
-            for (sent, ..) in replay
+            for sent in replay
                 .sent_moves()
                 .chain(replay.uncertain_moves())
-                .filter(|(sent, ..)| counts(sent))
+                .filter(|sent| counts(sent))
             {
                 self.add_part(
                     sent,

@@ -36,10 +36,8 @@ impl WriteTable {
         let taken_back: Vec<_> = taken_back
             .map(|(partition, set)| (*partition, Arc::new(set.clone())))
             .collect();
-        let aborted = replay.uncertain_moves().map(|(sent, ..)| (sent, false));
-        for (sent, is_committed) in
-            aborted.chain(replay.sent_moves().map(|(sent, ..)| (sent, true)))
-        {
+        let aborted = replay.uncertain_moves().map(|sent| (sent, false));
+        for (sent, is_committed) in aborted.chain(replay.sent_moves().map(|sent| (sent, true))) {
             // Merging the batches of a running replay keeps lookups short.
             let writes = self.0.get_or_default(sent.target_partition());
             let similar = writes.iter_mut().filter(|other| {

@@ -109,7 +109,9 @@ fn without_ends(entries: &[LedgerEntry]) -> Vec<LedgerEntry> {
 
 fn lineage(entries: &[LedgerEntry]) -> Lineage {
     let mut lineage = Lineage::default();
-    entries.iter().for_each(|entry| lineage.add(DLQ, entry));
+    for entry in entries.iter() {
+        lineage.add(DLQ, entry);
+    }
     lineage
 }
 

@@ -69,7 +69,7 @@ fn history_of(steps: &[Step], archived: usize) -> History {
 #[test]
 fn reopening_restores_what_was_in_effect_before_the_dismissal() {
     use Step::*;
-    let cases: [(&[Step], Option<ActionKind>, &[&str]); 8] = [
+    let cases: [(&[Step], _, &[&str]); 8] = [
         (&[Dismiss, Reopen], None, &[]),
         (&[Dismiss, Reopen, Dismiss], Some(WasDismissed), &["2"]),
         (&[Dismiss, Dismiss, Reopen], Some(WasDismissed), &["0"]),
@@ -117,13 +117,13 @@ fn reopened_message_awaits_its_verdict_again() {
         tracks_settlement: true,
         ..start("u", "g")
     }));
-    entries("d", Step::Dismiss)
-        .into_iter()
-        .for_each(|entry| history.add(entry));
+    for entry in entries("d", Step::Dismiss) {
+        history.add(entry);
+    }
     assert!(history.unsettled("g").is_empty());
-    entries("r", Step::Reopen)
-        .into_iter()
-        .for_each(|entry| history.add(entry));
+    for entry in entries("r", Step::Reopen) {
+        history.add(entry);
+    }
     assert_eq!(history.unsettled("g"), sets(0, "0"));
 }
 

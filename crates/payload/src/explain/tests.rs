@@ -19,8 +19,9 @@ const QUIET_SEEDS: u64 = 8;
 type Scenario = fn(&mut [GeneratedOrder], &mut Random);
 
 fn fail_if(log: &mut [GeneratedOrder], is_bad: impl Fn(&GeneratedOrder) -> bool) {
-    log.iter_mut()
-        .for_each(|order| order.has_cause |= is_bad(order));
+    for order in log.iter_mut() {
+        order.has_cause |= is_bad(order);
+    }
 }
 
 fn spoil(
@@ -37,8 +38,9 @@ fn spoil(
 }
 
 fn fail_at_random(log: &mut [GeneratedOrder], random: &mut Random, probability: f64) {
-    log.iter_mut()
-        .for_each(|order| order.is_unlucky |= random.fraction() < probability);
+    for order in log.iter_mut() {
+        order.is_unlucky |= random.fraction() < probability;
+    }
 }
 
 /// The scenarios, each with the beginnings of the findings that it expects.
@@ -224,7 +226,9 @@ fn reports_a_lone_malformed_message() {
 #[test]
 fn undecodable_topic_has_no_finding() {
     let scenario: Scenario = |log, random| {
-        log.iter_mut().for_each(|order| order.is_truncated = true);
+        for order in log.iter_mut() {
+            order.is_truncated = true;
+        }
         fail_at_random(log, random, 0.02);
     };
     let (_, explanation) = run(scenario, 1);

@@ -414,9 +414,9 @@ fn missing_paths_come_with_the_nearest() {
         (".nothing", None, None),
     ] {
         let mut coverage = Coverage::new(&[filter(text), filter(".payment.iban")]);
-        ["{", "{}", ORDER]
-            .into_iter()
-            .for_each(|value| coverage.observe(&message(value)));
+        for value in ["{", "{}", ORDER] {
+            coverage.observe(&message(value));
+        }
         let [missing] = coverage.missing() else {
             panic!("{text}")
         };

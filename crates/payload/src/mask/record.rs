@@ -65,9 +65,9 @@ impl MaskedRecord {
         }
         if !masker.secrets.is_empty() || masks.list.iter().any(Mask::is_pattern) {
             let mut scrubber = Scrubber::new(masks, &masker.secrets);
-            [&mut value, &mut key, &mut headers]
-                .into_iter()
-                .for_each(|part| scrubber.scrub(part, 0));
+            for part in [&mut value, &mut key, &mut headers] {
+                scrubber.scrub(part, 0);
+            }
         }
 
         let raw_value = message

@@ -29,19 +29,22 @@ fn observation(settled: u64, pending: u64) -> Observation {
     }
 }
 
-fn no_request() -> Request {
-    Request::default()
+fn no_request() -> ControlRequest {
+    ControlRequest::default()
 }
 
 /// Passes the same observation twice, because the first poll after a deadline decides nothing.
 fn poll_twice(
     canary: &mut Canary,
     observation: &Observation,
-    request: Request,
+    request: ControlRequest,
     now: Millis,
-) -> Action {
+) -> CanaryAction {
     let first = canary.next(observation, request, now);
-    assert!(matches!(first, Action::Watch | Action::Pause), "{first:?}");
+    assert!(
+        matches!(first, CanaryAction::Watch | CanaryAction::Pause),
+        "{first:?}"
+    );
     canary.next(observation, request, now)
 }
 
@@ -50,7 +53,7 @@ fn after_first_step() -> Canary {
     let mut canary = Canary::new(POLICY, 120, true);
     assert_eq!(
         canary.next(&observation(0, 0), no_request(), 0),
-        Action::BeginStep {
+        CanaryAction::BeginStep {
             number: 1,
             size: 10
         }
@@ -58,7 +61,7 @@ fn after_first_step() -> Canary {
     canary.record_step_started(1, 10, 0);
     assert_eq!(
         canary.next(&observation(0, 0), no_request(), 0),
-        Action::Send { at_most: 10 }
+        CanaryAction::Send { at_most: 10 }
     );
     canary.record_batch(10, 0, 0);
     canary
@@ -68,7 +71,7 @@ fn after_first_step() -> Canary {
 fn steps_double_up_to_the_cap() {
     let mut canary = Canary::new(POLICY, 120, true);
     let mut sizes = Vec::new();
-    while let Action::BeginStep { number, size } = canary.next(
+    while let CanaryAction::BeginStep { number, size } = canary.next(
         &observation(canary.step().map_or(0, |step| step.size), 0),
         no_request(),
         0,
@@ -89,7 +92,7 @@ fn return_stops_even_while_suspended() {
     };
     for request in [
         no_request(),
-        Request {
+        ControlRequest {
             suspend: true,
             cancel: false,
         },
@@ -98,11 +101,11 @@ fn return_stops_even_while_suspended() {
         sending.record_step_started(1, 10, 0);
         assert_eq!(
             sending.next(&returned, request, 1),
-            Action::Finish(ReplayVerdict::Returned)
+            CanaryAction::Finish(ReplayVerdict::Returned)
         );
         assert_eq!(
             after_first_step().next(&returned, request, 1),
-            Action::Finish(ReplayVerdict::Returned)
+            CanaryAction::Finish(ReplayVerdict::Returned)
         );
     }
 }
@@ -120,26 +123,26 @@ fn unsettled_step_stops_at_the_timeout() {
     let mut canary = after_first_step();
     assert_eq!(
         canary.next(&none_processed, no_request(), 59_999),
-        Action::Watch
+        CanaryAction::Watch
     );
     assert_eq!(
         poll_twice(&mut canary, &none_processed, no_request(), 60_000),
-        Action::Finish(ReplayVerdict::NoneSettled)
+        CanaryAction::Finish(ReplayVerdict::NoneSettled)
     );
     let mut undecided = after_first_step();
     let end = poll_twice(&mut undecided, &observation(0, 10), no_request(), 60_000);
     assert_eq!(
         end,
-        Action::Finish(ReplayVerdict::Unsettled(UnsettledCause::Waiting))
+        CanaryAction::Finish(ReplayVerdict::Unsettled(UnsettledCause::Waiting))
     );
     let mut done_in_time = after_first_step();
     assert_eq!(
         done_in_time.next(&observation(0, 10), no_request(), 60_000),
-        Action::Watch
+        CanaryAction::Watch
     );
     assert_eq!(
         done_in_time.next(&observation(10, 0), no_request(), 60_250),
-        Action::BeginStep {
+        CanaryAction::BeginStep {
             number: 2,
             size: 20
         }
@@ -151,15 +154,15 @@ fn partly_settled_step_waits_for_redelivery() {
     let mut canary = after_first_step();
     assert_eq!(
         canary.next(&observation(4, 6), no_request(), 60_000),
-        Action::Watch
+        CanaryAction::Watch
     );
     assert_eq!(
         canary.next(&observation(4, 6), no_request(), 149_999),
-        Action::Watch
+        CanaryAction::Watch
     );
     assert_eq!(
         canary.next(&observation(4, 6), no_request(), 150_000),
-        Action::BeginStep {
+        CanaryAction::BeginStep {
             number: 2,
             size: 20
         }
@@ -191,33 +194,39 @@ fn pending_earlier_step_prevents_success() {
     };
     assert_eq!(
         canary.next(&pending_earlier, no_request(), 1),
-        Action::Finish(ReplayVerdict::Unsettled(UnsettledCause::Waiting))
+        CanaryAction::Finish(ReplayVerdict::Unsettled(UnsettledCause::Waiting))
     );
 }
 
 #[test]
 fn suspend_stops_sending_but_not_the_deadline() {
-    let pause = Request {
+    let pause = ControlRequest {
         suspend: true,
         cancel: false,
     };
     let mut canary = after_first_step();
-    assert_eq!(canary.next(&observation(0, 10), pause, 1), Action::Pause);
+    assert_eq!(
+        canary.next(&observation(0, 10), pause, 1),
+        CanaryAction::Pause
+    );
     assert_eq!(
         canary.next(&observation(10, 0), pause, 2),
-        Action::Pause,
+        CanaryAction::Pause,
         "settled, and the next step waits"
     );
     assert_eq!(
         canary.next(&observation(0, 0), no_request(), 3),
-        Action::BeginStep {
+        CanaryAction::BeginStep {
             number: 2,
             size: 20
         }
     );
     let mut unsettled = after_first_step();
     let end = poll_twice(&mut unsettled, &observation(0, 10), pause, 60_000);
-    assert!(matches!(end, Action::Finish(ReplayVerdict::Unsettled(_))));
+    assert!(matches!(
+        end,
+        CanaryAction::Finish(ReplayVerdict::Unsettled(_))
+    ));
 }
 
 #[test]
@@ -229,24 +238,30 @@ fn unready_dlq_extends_the_deadline() {
     let mut canary = after_first_step();
     assert_eq!(
         canary.next(&observation(0, 10), no_request(), 10_000),
-        Action::Watch
+        CanaryAction::Watch
     );
-    assert_eq!(canary.next(&unready, no_request(), 50_000), Action::Hold);
-    assert_eq!(canary.next(&unready, no_request(), 90_000), Action::Hold);
+    assert_eq!(
+        canary.next(&unready, no_request(), 50_000),
+        CanaryAction::Hold
+    );
+    assert_eq!(
+        canary.next(&unready, no_request(), 90_000),
+        CanaryAction::Hold
+    );
     assert_eq!(
         canary.next(&observation(0, 10), no_request(), 130_000),
-        Action::Watch,
+        CanaryAction::Watch,
         "80 s of 130 did not count"
     );
     assert!(matches!(
         poll_twice(&mut canary, &observation(0, 10), no_request(), 140_000),
-        Action::Finish(_)
+        CanaryAction::Finish(_)
     ));
 }
 
 #[test]
 fn cancel_finishes_in_every_phase() {
-    let cancel = Request {
+    let cancel = ControlRequest {
         suspend: false,
         cancel: true,
     };
@@ -256,11 +271,11 @@ fn cancel_finishes_in_every_phase() {
     for canary in [&mut between, &mut sending, &mut after_first_step()] {
         assert_eq!(
             canary.next(&observation(0, 0), cancel, 0),
-            Action::Finish(ReplayVerdict::Cancelled)
+            CanaryAction::Finish(ReplayVerdict::Cancelled)
         );
         assert_eq!(
             canary.next(&observation(0, 0), no_request(), 0),
-            Action::Finish(ReplayVerdict::Cancelled),
+            CanaryAction::Finish(ReplayVerdict::Cancelled),
             "a cancel is final"
         );
     }
@@ -280,7 +295,7 @@ fn resume_continues_with_the_next_step() {
     let mut canary = Canary::resume(POLICY, 120, true, prior, 0);
     assert_eq!(
         canary.next(&observation(20, 0), no_request(), 1),
-        Action::BeginStep {
+        CanaryAction::BeginStep {
             number: 3,
             size: 40
         }
@@ -301,7 +316,7 @@ fn resume_continues_with_the_next_step() {
     );
     assert_eq!(
         canary.next(&observation(0, 0), no_request(), 1),
-        Action::BeginStep {
+        CanaryAction::BeginStep {
             number: 2,
             size: 20
         }
@@ -317,7 +332,7 @@ fn all_at_once_uses_one_step() {
     let mut canary = Canary::new(policy, 500, true);
     assert_eq!(
         canary.next(&observation(0, 0), no_request(), 0),
-        Action::BeginStep {
+        CanaryAction::BeginStep {
             number: 1,
             size: 500
         }
@@ -326,18 +341,18 @@ fn all_at_once_uses_one_step() {
     canary.record_batch(300, 5, 0);
     assert_eq!(
         canary.next(&observation(100, 200), no_request(), 1),
-        Action::Send { at_most: 195 }
+        CanaryAction::Send { at_most: 195 }
     );
     canary.record_batch(195, 0, 10);
     assert_eq!(
         canary.next(&observation(400, 95), no_request(), 60_009),
-        Action::Watch
+        CanaryAction::Watch
     );
-    let unsettled = Action::Finish(ReplayVerdict::Unsettled(UnsettledCause::Waiting));
+    let unsettled = CanaryAction::Finish(ReplayVerdict::Unsettled(UnsettledCause::Waiting));
     let mut slow = canary.clone();
     assert_eq!(
         poll_twice(&mut slow, &observation(400, 95), no_request(), 60_010),
-        Action::Watch,
+        CanaryAction::Watch,
         "it waits for redelivery like any other step"
     );
     assert_eq!(
@@ -346,7 +361,7 @@ fn all_at_once_uses_one_step() {
     );
     assert_eq!(
         canary.next(&observation(495, 0), no_request(), 60_010),
-        Action::Finish(ReplayVerdict::AllSettled)
+        CanaryAction::Finish(ReplayVerdict::AllSettled)
     );
 }
 
@@ -368,7 +383,7 @@ fn all_at_once_resumes_its_step() {
     let mut canary = Canary::resume(policy, 500, true, prior, 0);
     assert_eq!(
         canary.next(&observation(0, 300), no_request(), 1),
-        Action::Send { at_most: 195 }
+        CanaryAction::Send { at_most: 195 }
     );
     let all = PriorProgress {
         sent: 495,
@@ -377,7 +392,7 @@ fn all_at_once_resumes_its_step() {
     };
     assert_eq!(
         Canary::resume(policy, 500, true, all, 0).next(&observation(0, 495), no_request(), 1),
-        Action::Watch
+        CanaryAction::Watch
     );
 }
 
@@ -395,7 +410,7 @@ fn no_settling_group_finishes_unchecked() {
     canary.record_batch(20, 0, 0);
     assert_eq!(
         canary.next(&observation(0, 0), no_request(), 0),
-        Action::Finish(ReplayVerdict::SentWithoutCheck)
+        CanaryAction::Finish(ReplayVerdict::SentWithoutCheck)
     );
     assert_eq!(
         canary.step().and_then(|step| step.end),
@@ -415,7 +430,7 @@ fn last_step_always_gets_a_verdict() {
     let mut canary = after_first_step();
     assert_eq!(
         canary.next(&expired, no_request(), 1),
-        Action::Finish(ReplayVerdict::Expired)
+        CanaryAction::Finish(ReplayVerdict::Expired)
     );
     assert_eq!(
         canary.step().and_then(|step| step.end),
@@ -446,7 +461,7 @@ fn empty_group_prevents_step_growth() {
             no_request(),
             1
         ),
-        Action::BeginStep {
+        CanaryAction::BeginStep {
             number: 2,
             size: 10
         }
@@ -455,7 +470,7 @@ fn empty_group_prevents_step_growth() {
     canary.record_batch(10, 0, 1);
     assert_eq!(
         canary.next(&observation(10, 0), no_request(), 2),
-        Action::BeginStep {
+        CanaryAction::BeginStep {
             number: 3,
             size: 20
         },
@@ -472,19 +487,19 @@ fn unobserved_time_extends_the_deadline() {
     let mut canary = after_first_step();
     assert_eq!(
         canary.next(&observation(0, 10), no_request(), 10_000),
-        Action::Watch
+        CanaryAction::Watch
     );
     assert_eq!(
         canary.next(&unobserved, no_request(), 70_000),
-        Action::Watch
+        CanaryAction::Watch
     );
     assert_eq!(
         canary.next(&observation(0, 10), no_request(), 119_999),
-        Action::Watch
+        CanaryAction::Watch
     );
     assert!(matches!(
         poll_twice(&mut canary, &observation(0, 10), no_request(), 120_000),
-        Action::Finish(_)
+        CanaryAction::Finish(_)
     ));
 }
 
@@ -493,7 +508,7 @@ fn late_return_stops_the_replay() {
     let mut canary = after_first_step();
     assert_eq!(
         canary.next(&observation(10, 0), no_request(), 1),
-        Action::BeginStep {
+        CanaryAction::BeginStep {
             number: 2,
             size: 20
         }
@@ -506,7 +521,7 @@ fn late_return_stops_the_replay() {
     };
     assert_eq!(
         canary.next(&late, no_request(), 2),
-        Action::Finish(ReplayVerdict::Returned)
+        CanaryAction::Finish(ReplayVerdict::Returned)
     );
 }
 
@@ -517,13 +532,13 @@ fn fully_skipped_step_is_followed_by_the_next() {
     canary.record_batch(0, 10, 0);
     assert_eq!(
         canary.next(&observation(0, 0), no_request(), 1),
-        Action::BeginStep { number: 2, size: 2 }
+        CanaryAction::BeginStep { number: 2, size: 2 }
     );
     canary.record_step_started(2, 2, 1);
     canary.record_batch(0, 2, 1);
     assert_eq!(
         canary.next(&observation(0, 0), no_request(), 2),
-        Action::Finish(ReplayVerdict::AllSettled)
+        CanaryAction::Finish(ReplayVerdict::AllSettled)
     );
 }
 
@@ -534,7 +549,7 @@ fn fully_skipped_step_prevents_step_growth() {
     canary.record_batch(0, 10, 0);
     assert_eq!(
         canary.next(&observation(0, 0), no_request(), 1),
-        Action::BeginStep {
+        CanaryAction::BeginStep {
             number: 2,
             size: 10
         }
@@ -570,9 +585,9 @@ fn tolerated_returns_end_within_tolerance() {
     let mut canary = tolerating("3", 30);
     assert_eq!(
         canary.next(&with_returns(2, 2, observation(3, 5)), no_request(), 1),
-        Action::Watch
+        CanaryAction::Watch
     );
-    let second = Action::BeginStep {
+    let second = CanaryAction::BeginStep {
         number: 2,
         size: 20,
     };
@@ -585,9 +600,9 @@ fn tolerated_returns_end_within_tolerance() {
     let one_more = canary
         .clone()
         .next(&with_returns(4, 2, observation(18, 0)), no_request(), 3);
-    assert_eq!(one_more, Action::Finish(ReplayVerdict::Returned));
+    assert_eq!(one_more, CanaryAction::Finish(ReplayVerdict::Returned));
     let end = canary.next(&with_returns(3, 1, observation(19, 0)), no_request(), 3);
-    assert_eq!(end, Action::Finish(ReplayVerdict::WithinTolerance));
+    assert_eq!(end, CanaryAction::Finish(ReplayVerdict::WithinTolerance));
     assert_eq!(
         canary.step().map(|step| (step.returned, step.end)),
         Some((1, Some(StepVerdict::Settled)))
@@ -599,16 +614,16 @@ fn failed_step_stops_a_percentage_and_halts_growth_with_a_count() {
     let failed = with_returns(10, 10, observation(0, 0));
     assert_eq!(
         tolerating("100%", 50).next(&failed, no_request(), 1),
-        Action::Finish(ReplayVerdict::Returned)
+        CanaryAction::Finish(ReplayVerdict::Returned)
     );
     assert_eq!(
         tolerating("100%", 50).next(&with_returns(9, 9, observation(0, 1)), no_request(), 1),
-        Action::Watch
+        CanaryAction::Watch
     );
     let mut counting = tolerating("20", 50);
     assert_eq!(
         counting.next(&failed, no_request(), 1),
-        Action::BeginStep {
+        CanaryAction::BeginStep {
             number: 2,
             size: 10
         }
@@ -625,7 +640,7 @@ fn live_successes_let_a_step_jump_and_outweigh_fewer_returns() {
         (
             35,
             1,
-            Action::BeginStep {
+            CanaryAction::BeginStep {
                 number: 2,
                 size: 35,
             },
@@ -633,12 +648,12 @@ fn live_successes_let_a_step_jump_and_outweigh_fewer_returns() {
         (
             35,
             0,
-            Action::BeginStep {
+            CanaryAction::BeginStep {
                 number: 2,
                 size: 20,
             },
         ),
-        (9, 0, Action::Finish(ReplayVerdict::Returned)),
+        (9, 0, CanaryAction::Finish(ReplayVerdict::Returned)),
     ] {
         let mut canary = tolerating("100%", 500);
         canary.policy = Policy {
@@ -665,7 +680,7 @@ fn partly_sent_step_has_not_failed() {
     canary.record_batch(6, 0, 0);
     assert_eq!(
         canary.next(&with_returns(6, 6, observation(0, 0)), no_request(), 1),
-        Action::Send { at_most: 4 }
+        CanaryAction::Send { at_most: 4 }
     );
 }
 
@@ -674,19 +689,19 @@ fn tolerance_waits_for_a_message_that_is_being_redelivered() {
     let mut canary = tolerating("5%", 30);
     assert_eq!(
         poll_twice(&mut canary, &observation(0, 10), no_request(), 60_000),
-        Action::Watch
+        CanaryAction::Watch
     );
     let stuck = canary
         .clone()
         .next(&observation(0, 10), no_request(), 150_000);
     assert_eq!(
         stuck,
-        Action::Finish(ReplayVerdict::Unsettled(UnsettledCause::Waiting))
+        CanaryAction::Finish(ReplayVerdict::Unsettled(UnsettledCause::Waiting))
     );
     let returned = with_returns(1, 1, observation(9, 0));
     assert_eq!(
         canary.next(&returned, no_request(), 149_000),
-        Action::BeginStep {
+        CanaryAction::BeginStep {
             number: 2,
             size: 20
         }
@@ -711,7 +726,7 @@ fn skipped_message_stops_despite_tolerance() {
     for observation in [in_step, earlier] {
         assert_eq!(
             tolerating("100%", 30).next(&observation, no_request(), 1),
-            Action::Finish(ReplayVerdict::Unconfirmed)
+            CanaryAction::Finish(ReplayVerdict::Unconfirmed)
         );
     }
 }
@@ -723,7 +738,7 @@ struct Tick {
     returns: bool,
     expires: bool,
     elapsed: Millis,
-    request: Request,
+    request: ControlRequest,
     ready: bool,
     unobserved: bool,
     group_was_empty: bool,
@@ -737,7 +752,7 @@ struct Tick {
 fn tick() -> impl Strategy<Value = Tick> {
     let rarely = || prop::bool::weighted(0.02);
     let request = (prop::bool::weighted(0.1), prop::bool::weighted(0.005));
-    let request = request.prop_map(|(suspend, cancel)| Request { suspend, cancel });
+    let request = request.prop_map(|(suspend, cancel)| ControlRequest { suspend, cancel });
     let events = (
         prop::bool::weighted(0.005),
         prop::bool::weighted(0.003),
@@ -865,13 +880,13 @@ impl Model {
         let action = self.canary.next(&observation, tick.request, self.now);
         self.check(tick, &action)?;
         match action {
-            Action::BeginStep { number, size } => {
+            CanaryAction::BeginStep { number, size } => {
                 self.settled_before += self.settled_in_step;
                 (self.sent_in_step, self.settled_in_step) = (0, 0);
                 self.last_step = Some(StartedStep { number, size });
                 self.canary.record_step_started(number, size, self.now);
             }
-            Action::Send { at_most } => {
+            CanaryAction::Send { at_most } => {
                 let batch = tick.batch.min(at_most);
                 let left_out = batch * tick.left_out / 100;
                 self.canary
@@ -880,34 +895,37 @@ impl Model {
                 self.sent_in_step += batch - left_out;
                 self.left_out += left_out;
             }
-            Action::Finish(verdict) => self.verdict = Some(verdict),
-            Action::Watch | Action::Pause | Action::Hold => {}
+            CanaryAction::Finish(verdict) => self.verdict = Some(verdict),
+            CanaryAction::Watch | CanaryAction::Pause | CanaryAction::Hold => {}
         }
         Ok(())
     }
 
-    fn check(&self, tick: &Tick, action: &Action) -> Result<(), TestCaseError> {
+    fn check(&self, tick: &Tick, action: &CanaryAction) -> Result<(), TestCaseError> {
         if let Some(verdict) = &self.verdict {
             prop_assert_eq!(
                 action,
-                &Action::Finish(verdict.clone()),
+                &CanaryAction::Finish(verdict.clone()),
                 "a verdict is final"
             );
             return Ok(());
         }
-        let ends = matches!(action, Action::Finish(_));
+        let ends = matches!(action, CanaryAction::Finish(_));
         prop_assert!(
             self.returned <= self.policy.max_returned.allowed(self.sent) || ends,
             "too many returns stop it"
         );
         prop_assert!(!tick.request.cancel || ends, "a cancel stops it");
-        let acts = matches!(action, Action::BeginStep { .. } | Action::Send { .. });
+        let acts = matches!(
+            action,
+            CanaryAction::BeginStep { .. } | CanaryAction::Send { .. }
+        );
         prop_assert!(
             !acts || (tick.ready && !tick.request.suspend),
             "{:?}",
             action
         );
-        if let Action::BeginStep { size, .. } = action {
+        if let CanaryAction::BeginStep { size, .. } = action {
             let cap = if self.policy.all_at_once {
                 self.selected
             } else {
@@ -915,7 +933,7 @@ impl Model {
             };
             prop_assert!((1..=cap).contains(size), "a step of {size}");
         }
-        if let Action::Finish(ReplayVerdict::AllSettled) = action {
+        if let CanaryAction::Finish(ReplayVerdict::AllSettled) = action {
             prop_assert_eq!(
                 (self.sent + self.left_out, self.returned),
                 (self.selected, 0)
@@ -975,7 +993,7 @@ proptest! {
             returns: false,
             expires: false,
             elapsed: 1_000,
-            request: Request::default(),
+            request: ControlRequest::default(),
             ready: true,
             unobserved: false,
             group_was_empty: false,
@@ -994,9 +1012,9 @@ proptest! {
         let mut canary = Canary::new(policy, selected, true);
         for _ in 0..5_000 {
             let sent_in_step = canary.step().filter(|step| step.end.is_none()).map_or(0, |step| step.sent);
-            match canary.next(&observation(sent_in_step, 0), Request::default(), 0) {
-                Action::BeginStep { number, size } => canary.record_step_started(number, size, 0),
-                Action::Send { at_most } => canary.record_batch(at_most, 0, 0),
+            match canary.next(&observation(sent_in_step, 0), ControlRequest::default(), 0) {
+                CanaryAction::BeginStep { number, size } => canary.record_step_started(number, size, 0),
+                CanaryAction::Send { at_most } => canary.record_batch(at_most, 0, 0),
                 _ => break,
             }
         }

@@ -329,7 +329,9 @@ impl TargetSearch {
         }
         let mut moves = moves.finish();
         if !has_origins {
-            moves.iter_mut().for_each(|aborted| aborted.origins = None);
+            for aborted in moves.iter_mut() {
+                aborted.origins = None;
+            }
         }
         let mut unlocated = if self.log_is_incomplete {
             unresolved.dlq_offsets

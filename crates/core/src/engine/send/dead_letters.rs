@@ -323,9 +323,9 @@ impl DeadLetterReader {
             self.spare.push(share);
             reorder.grow(REORDER_GROWTH_BYTES);
         }
-        parsed
-            .into_iter()
-            .for_each(|pending| reorder.push(pending, &mut self.buffered));
+        for pending in parsed {
+            reorder.push(pending, &mut self.buffered);
+        }
         Ok(())
     }
 }

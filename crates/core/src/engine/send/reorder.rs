@@ -167,7 +167,9 @@ impl Reorder {
             .flat_map(BTreeMap::values_mut)
             .map(Lane::end_pass)
             .collect();
-        lanes.into_iter().for_each(|lane| self.add_ended(lane));
+        for lane in lanes {
+            self.add_ended(lane);
+        }
         self.waiting_bytes = 0;
         std::mem::take(&mut self.next_pass)
     }

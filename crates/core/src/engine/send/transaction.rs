@@ -7,7 +7,7 @@ use super::unsendable::{Unsendable, UnsendableReason};
 use super::{PIPELINE_RATE, rate, routing};
 use crate::api::text::counted;
 use crate::engine::accounting::target_offsets;
-use crate::engine::canary::Action;
+use crate::engine::canary::CanaryAction;
 use crate::engine::ownership::claim::OwnershipError;
 use crate::engine::settle::sampler::{self, WatchError};
 use crate::engine::steps::{ActiveSteps, RecordedState};
@@ -37,7 +37,7 @@ impl Run {
     ) -> Result<(), RunError> {
         let handled = batch.len();
         self.account.in_doubt = batch.offsets();
-        self.publish_action(&Action::Send {
+        self.publish_action(&CanaryAction::Send {
             at_most: batch.dead_letters.len() as u64,
         });
         let (Some(steps), Some(owner)) = (self.phase.steps_mut(), self.owner.take()) else {

@@ -64,7 +64,9 @@ impl MarkerWait {
                 // the poll.
                 Err(error) => {
                     tracing::warn!(%error, "cannot check whether a transaction marker is blocking the group");
-                    unread.iter().for_each(|at| self.classify(at, false));
+                    for at in unread.iter() {
+                        self.classify(at, false);
+                    }
                 }
             }
         }

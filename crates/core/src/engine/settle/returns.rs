@@ -269,15 +269,15 @@ impl ReturnWatcher {
         let retrying: Vec<_> = returned
             .extract_if(.., |found| self.is_retry_topic(job, &found.at.topic))
             .collect();
-        retrying
-            .into_iter()
-            .for_each(|found| self.retries.add(job, found.at, found.target, now));
+        for found in retrying {
+            self.retries.add(job, found.at, found.target, now);
+        }
         self.retries.remove_finished(&retry_commits, now);
 
         for watched in &mut poll.watched {
-            returned
-                .iter()
-                .for_each(|message| watched.forget(&message.target));
+            for message in returned.iter() {
+                watched.forget(&message.target);
+            }
             self.ambiguous
                 .add(&poll.index.dead_letters_at(&watched.skip(&ambiguous)));
         }

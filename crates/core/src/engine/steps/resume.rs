@@ -31,7 +31,7 @@ impl ActiveSteps {
             job,
             &history
                 .sent_moves()
-                .map(|(sent_move, ..)| sent_move.target.clone())
+                .map(|sent_move| sent_move.target.clone())
                 .collect(),
         )
         .await?;
@@ -77,12 +77,18 @@ impl ActiveSteps {
 /// The dead letters that the steps before the last one sent or may have sent.
 fn before_last_step(history: &ReplayHistory) -> PartitionSets {
     let last = history.intent.as_ref().map(|intent| intent.step);
-    let moves = history.sent_moves().chain(history.uncertain_moves());
-    dead_letters(
-        moves
-            .filter(|(_, step, _)| Some(*step) != last)
-            .map(|(sent_move, ..)| sent_move),
-    )
+    let committed = history
+        .outcomes
+        .iter()
+        .map(|entry| (entry.step, &entry.moves));
+    let aborted = history
+        .uncertain
+        .iter()
+        .map(|entry| (entry.step, &entry.moves));
+    let earlier = committed
+        .chain(aborted)
+        .filter(|(step, _)| Some(*step) != last);
+    dead_letters(earlier.flat_map(|(_, moves)| moves))
 }
 
 /// An invalidation that an earlier owner recorded still applies to the messages that were unsettled

@@ -2,7 +2,7 @@
 //! act.
 
 use crate::api::outcome::Reason;
-use crate::engine::canary::{Action, ReplayVerdict, Request};
+use crate::engine::canary::{CanaryAction, ControlRequest, ReplayVerdict};
 use crate::engine::outcome::Criteria;
 use crate::engine::progress::SUSPENDED_MESSAGE;
 use crate::engine::settle::lag::LagMeter;
@@ -48,29 +48,31 @@ impl Run {
         let Some(steps) = self.phase.steps_mut() else {
             return Ok(());
         };
-        let request = Request {
+        let request = ControlRequest {
             suspend: requests.suspend,
             cancel: requests.cancel,
         };
         let action = steps.canary.next(&observation, request, steps.clock.now());
         let poll_interval = steps.poll_interval();
         steps.archive_ended_step();
-        if !matches!(action, Action::Send { .. }) {
+        if !matches!(action, CanaryAction::Send { .. }) {
             steps.builder.release_memory();
         }
         self.record_watched_topics().await?;
-        self.record_checkpoint(matches!(action, Action::Pause | Action::Hold))
+        self.record_checkpoint(matches!(action, CanaryAction::Pause | CanaryAction::Hold))
             .await?;
         // A replay that finishes records them together with its end.
-        if !matches!(action, Action::Finish(_)) {
+        if !matches!(action, CanaryAction::Finish(_)) {
             self.record_with_unconfirmed(Vec::new()).await?;
         }
         self.publish_action(&action);
         match action {
-            Action::BeginStep { number, size } => self.begin_step(number, size),
-            Action::Send { at_most } => self.send(at_most, requests).await?,
-            Action::Watch | Action::Pause | Action::Hold => self.sleep(poll_interval).await,
-            Action::Finish(verdict) => self.finish(&verdict),
+            CanaryAction::BeginStep { number, size } => self.begin_step(number, size),
+            CanaryAction::Send { at_most } => self.send(at_most, requests).await?,
+            CanaryAction::Watch | CanaryAction::Pause | CanaryAction::Hold => {
+                self.sleep(poll_interval).await
+            }
+            CanaryAction::Finish(verdict) => self.finish(&verdict),
         }
         Ok(())
     }
@@ -142,24 +144,24 @@ impl Run {
         }
     }
 
-    pub fn publish_action(&self, action: &Action) {
+    pub fn publish_action(&self, action: &CanaryAction) {
         let sent = self.account.sent.count();
         let selected = self.account.selected.count();
         let throttled = self.job.queue.throttle_reason().map(String::from);
         let (reason, activity, mut notes) = match action {
-            Action::BeginStep { .. } | Action::Send { .. } => (
+            CanaryAction::BeginStep { .. } | CanaryAction::Send { .. } => (
                 Reason::Sending,
                 "sending".into(),
                 vec![throttled, self.memory_note()],
             ),
-            Action::Watch => (
+            CanaryAction::Watch => (
                 Reason::Settling,
                 SETTLING.into(),
                 vec![throttled, self.unsettled_note()],
             ),
-            Action::Pause => (Reason::Suspended, SUSPENDED_MESSAGE.into(), Vec::new()),
-            Action::Hold => (Reason::DLQNotReady, self.hold_message(), Vec::new()),
-            Action::Finish(_) => return,
+            CanaryAction::Pause => (Reason::Suspended, SUSPENDED_MESSAGE.into(), Vec::new()),
+            CanaryAction::Hold => (Reason::DLQNotReady, self.hold_message(), Vec::new()),
+            CanaryAction::Finish(_) => return,
         };
         let counts = self.step_counts();
         let step = counts.step.as_ref().map_or(0, |step| step.number);

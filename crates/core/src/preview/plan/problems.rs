@@ -37,8 +37,11 @@ pub struct Evaluation {
     pub holds: Holds,
 }
 
+type MessageRule = fn(&RuleInput<'_>) -> Vec<MessageProblem>;
+type ReplayRule = fn(&RuleInput<'_>) -> Vec<Problem>;
+
 /// Rules for problems that can be avoided by skipping the affected messages.
-const MESSAGE_RULES: &[fn(&RuleInput<'_>) -> Vec<MessageProblem>] = &[
+const MESSAGE_RULES: &[MessageRule] = &[
     originals::no_coordinates,
     originals::same_original,
     subjects::encrypted_for_source,
@@ -64,7 +67,7 @@ const MESSAGE_RULES: &[fn(&RuleInput<'_>) -> Vec<MessageProblem>] = &[
 
 /// Rules for warnings about specific messages. A user may send those, but an automatic replay does
 /// not.
-const MESSAGE_WARNINGS: &[fn(&RuleInput<'_>) -> Vec<MessageProblem>] = &[
+const MESSAGE_WARNINGS: &[MessageRule] = &[
     warnings::newer_record_same_key,
     warnings::superseded,
     safety::originals_gone,
@@ -83,7 +86,7 @@ const MESSAGE_WARNINGS: &[fn(&RuleInput<'_>) -> Vec<MessageProblem>] = &[
 
 /// Rules for problems with the replay as a whole. They run only if at least one message is
 /// selected.
-const REPLAY_RULES: &[fn(&RuleInput<'_>) -> Vec<Problem>] = &[
+const REPLAY_RULES: &[ReplayRule] = &[
     safety::target_is_dead_letter_topic,
     readers::other_readers,
     groups::dead_letters_would_be_lost,

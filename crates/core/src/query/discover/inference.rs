@@ -14,7 +14,7 @@ use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
 use crate::message::resolve::KeyDigest;
-use crate::originals::search::Search;
+use crate::originals::search::OriginalSearch;
 use crate::queue::topics::{TopicInfo, look_up};
 use bytes::BytesMut;
 use std::cmp::Reverse;
@@ -246,14 +246,15 @@ impl Inspector<'_> {
         &'s self,
         samples: &[&SampledRecord],
         topics: &'s Topics,
-    ) -> Result<Search<'s>, ScanError> {
+    ) -> Result<OriginalSearch<'s>, ScanError> {
         let failures = Vec::from_iter(
             samples
                 .iter()
                 .map(|sample| (sample.record.timestamp, sample.hashes().collect())),
         );
         let contents = Vec::from_iter(samples.iter().flat_map(|sample| sample.hashes()));
-        let mut search = Search::new(self.admin, self.settings, topics, self.committed, contents);
+        let mut search =
+            OriginalSearch::new(self.admin, self.settings, topics, self.committed, contents);
         search.find_likely(&failures, SEARCH_TIMEOUT).await?;
         Ok(search)
     }

@@ -9,7 +9,7 @@ use super::names::{says_dead_letters, says_retry};
 use crate::api::{ConsumerGroupDLQSpec, DeadLetterFormat, Kafka, RetryTopic};
 use crate::error::ScanError;
 use crate::format::infer::{Located, SampledRecord};
-use crate::originals::search::Search;
+use crate::originals::search::OriginalSearch;
 use crate::queue::samples;
 use crate::queue::settlement::RETRY_SUFFIX;
 use crate::queue::topics::{full_spans, look_up};
@@ -59,7 +59,7 @@ pub async fn of_spring(
             let sampled = samples::read(settings, &spec, &full_spans(&topic.log_ranges))
                 .await?
                 .0;
-            sampled.contains(&samples::Sample::Own)
+            sampled.contains(&samples::FormatSample::Own)
                 || (sampled.is_empty() && !sources.contains(&name))
         };
         found.retain(|retry| retry.name != name || may_be_retry || says_retry(&name));
@@ -130,7 +130,11 @@ pub async fn home_made(
 
 /// The shortest time from a message's first record in the topic to its dead letter. Longer ones
 /// include a backlog.
-fn delay_seconds(search: &Search<'_>, samples: &[&SampledRecord], topic: &str) -> Option<i32> {
+fn delay_seconds(
+    search: &OriginalSearch<'_>,
+    samples: &[&SampledRecord],
+    topic: &str,
+) -> Option<i32> {
     let delays = samples.iter().filter_map(|sample| {
         let failed_at = sample.record.timestamp;
         let copies = sample.hashes().flat_map(|hash| search.candidates(hash));

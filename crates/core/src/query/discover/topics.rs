@@ -10,7 +10,7 @@ use crate::format::Format;
 use crate::kafka::admin::{Admin, AdminError, Topic, TopicLookup, required_acl};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Isolation, Span, TopicPartition};
-use crate::queue::samples::{self, Sample, Writer};
+use crate::queue::samples::{self, FormatSample, Writer};
 use crate::queue::topics::{full_spans, log_ranges, readable};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::{Duration, Instant};
@@ -213,7 +213,7 @@ async fn detect(
             sampled = samples::read(settings, &spec(format), spans).await?;
         }
     }
-    if sampled.0.contains(&Sample::Own) {
+    if sampled.0.contains(&FormatSample::Own) {
         return Ok(TopicContent::DeadLetters(format));
     }
     // The group's own may be anywhere between those of a busier one.

@@ -254,9 +254,9 @@ impl Comparison {
 
 fn offsets(failures: &[LoadedFailure]) -> Vec<PartitionRanges> {
     let mut sets = PartitionSets::new();
-    failures
-        .iter()
-        .for_each(|failure| failure.dead_letter.add_to(&mut sets));
+    for failure in failures.iter() {
+        failure.dead_letter.add_to(&mut sets);
+    }
     sets.iter()
         .map(|(&partition, offsets)| PartitionRanges {
             partition,

@@ -10,7 +10,7 @@ use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::{DeadLetterId, Source};
 use crate::ledger::{Position, PositionSet};
 use crate::message::Message;
-use crate::originals::search::Search;
+use crate::originals::search::OriginalSearch;
 use crate::query::snapshot::Snapshot;
 use crate::queue::scope::Scope;
 use crate::scan::classifier::Sources;
@@ -70,7 +70,7 @@ pub async fn locate(
     let Scope {
         admin, settings, ..
     } = snapshot.scope;
-    let mut search = Search::new(
+    let mut search = OriginalSearch::new(
         admin,
         settings,
         topics,

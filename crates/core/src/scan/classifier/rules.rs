@@ -9,7 +9,7 @@ use crate::message::Answer;
 use crate::message::original::PositionClaim;
 use crate::message::resolve::{self, Fingerprint, PayloadSource, Resolution};
 use crate::message::timeline::Age;
-use crate::message::{Evidence, Facts, Message, Replayed, State, decide};
+use crate::message::{Facts, Message, MessageEvidence, Replayed, State, decide};
 use crate::past::{Loaded, Past};
 use crate::time::Millis;
 use std::sync::Arc;
@@ -212,7 +212,7 @@ impl Rules<'_> {
             .filter(|action| !self.has_returned_since(message, action));
         message.possible_writers = self.possible_writers(message);
 
-        message.state = decide(Evidence {
+        message.state = decide(MessageEvidence {
             is_in_doubt: self.past.index.is_in_doubt(partition, offset),
             action: message.action.as_ref().map(|action| action.kind),
             is_open_elsewhere: self.is_open_elsewhere(message),

@@ -201,9 +201,9 @@ impl<'a> IncrementalScanner<'a> {
     pub async fn classify(&mut self, slots: Vec<OffsetSlot>) -> Result<CandidateBatch, ScanError> {
         let mut candidates = Vec::with_capacity(slots.len());
         candidates.extend(slots.into_iter().filter_map(|slot| Some(*slot.candidate?)));
-        candidates
-            .iter()
-            .for_each(|(dead_letter, _)| self.deny_unless_source(dead_letter));
+        for (dead_letter, _) in candidates.iter() {
+            self.deny_unless_source(dead_letter);
+        }
         let fetch = if self.scanner.matcher.needs_content() {
             Fetch::All
         } else {
@@ -287,9 +287,9 @@ impl<'a> IncrementalScanner<'a> {
             .collect();
         let (dead_letters, embedded): (Vec<_>, Vec<_>) =
             offsets.iter().filter_map(|at| fetched.take(at)?).unzip();
-        dead_letters
-            .iter()
-            .for_each(|dead_letter| self.deny_unless_source(dead_letter));
+        for dead_letter in dead_letters.iter() {
+            self.deny_unless_source(dead_letter);
+        }
         let loaded = self.scanner.classifier.load(&dead_letters).await?;
 
         let sources: Vec<_> = dead_letters

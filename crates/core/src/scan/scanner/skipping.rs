@@ -5,6 +5,7 @@ use super::Scanner;
 use crate::kafka::Span;
 use crate::kafka::offset_set::PartitionSets;
 use crate::message::State;
+use crate::past::closed::Closing;
 use crate::past::closed::{ClosedDeadLetters, offsets_of};
 
 /// Only reading shows how many closed dead letters match a filter. Up to this many, that number is
@@ -55,9 +56,11 @@ impl<'a> Scanner<'a> {
         let latest = closed
             .latest
             .iter()
-            .filter(|(_, partition, offset)| skipped.contains(*partition, *offset))
+            .filter(|closing| skipped.contains(closing.partition, closing.offset))
             .max();
-        if let Some(&(_, partition, offset)) = latest
+        if let Some(&Closing {
+            partition, offset, ..
+        }) = latest
             && let Some(action) = self.classifier.past.closed_by(partition, offset)
             && (sent.remove(partition, offset) || dismissed.remove(partition, offset))
         {

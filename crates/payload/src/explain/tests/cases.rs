@@ -15,8 +15,9 @@ fn run(
 ) -> Explanation {
     let mut random = Random(1);
     let mut log = bookings(&mut random);
-    log.iter_mut()
-        .for_each(|booking| prepare(booking, &mut random));
+    for booking in log.iter_mut() {
+        prepare(booking, &mut random);
+    }
     for index in indexes {
         spoil(&mut log[index], &mut random);
         log[index].has_failed = true;
@@ -100,9 +101,9 @@ fn relations_and_shapes_select_only_the_faulty() {
         ),
         (
             |b, _| {
-                ["start", "end"]
-                    .into_iter()
-                    .for_each(|name| b.set_text(name, &b.text(name)[..10]))
+                for name in ["start", "end"] {
+                    b.set_text(name, &b.text(name)[..10]);
+                }
             },
             |b, _| b.set("end", b.json("start")),
             ".end == .start",

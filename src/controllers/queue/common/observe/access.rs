@@ -45,7 +45,13 @@ type AccessSlot<T> = Arc<Mutex<CachedAccess<T>>>;
 pub struct AccessCache {
     connections: IdleCache<Settings, AccessSlot<Arc<Prerequisites>>>,
     queues: IdleCache<(Settings, TopicId), AccessSlot<TransactionAccess>>,
-    readers: IdleCache<(Settings, BTreeSet<String>), AccessSlot<Vec<Reader>>>,
+    readers: IdleCache<ReadersKey, AccessSlot<Vec<Reader>>>,
+}
+
+#[derive(PartialEq, Eq, Hash)]
+struct ReadersKey {
+    settings: Settings,
+    topics: BTreeSet<String>,
 }
 
 impl AccessCache {
@@ -57,9 +63,13 @@ impl AccessCache {
         settings: &Settings,
         topics: BTreeSet<String>,
     ) -> Result<Vec<Reader>, AdminError> {
-        let slot = self
-            .readers
-            .get_or_insert_with((settings.clone(), topics.clone()), AccessSlot::default);
+        let slot = self.readers.get_or_insert_with(
+            ReadersKey {
+                settings: settings.clone(),
+                topics: topics.clone(),
+            },
+            AccessSlot::default,
+        );
         let CachedAccess {
             checked_at,
             value: readers,

@@ -155,8 +155,12 @@ impl Entries {
             .filter(|key| key.watch == watch)
             .cloned()
             .collect();
-        old_keys.iter().for_each(|key| self.remove(key));
-        objects.iter().for_each(|object| self.put(watch, object));
+        for key in old_keys.iter() {
+            self.remove(key);
+        }
+        for object in objects.iter() {
+            self.put(watch, object);
+        }
     }
 
     fn find(&self, targets: impl IntoIterator<Item = Target>) -> HashSet<Arc<ObjectKey>> {

@@ -59,7 +59,7 @@ mod tests {
 
     #[test]
     fn finds_shortest_cycle_of_any_length() {
-        let rows: [(&str, Vec<Route>, &[&str]); 8] = [
+        let rows: [(_, _, &[&str]); 8] = [
             ("nobody reads them", vec![route("b", &["x"], "orders")], &[]),
             (
                 "straight back",

@@ -232,9 +232,9 @@ mod tests {
 
     fn restored(action: &KafkaAction, minutes: &[i64]) -> Restores {
         let mut restores = Restores::default();
-        minutes
-            .iter()
-            .for_each(|minute| restores.record(action, minute * MINUTE_MS));
+        for minute in minutes.iter() {
+            restores.record(action, minute * MINUTE_MS);
+        }
         restores
     }
 

@@ -33,12 +33,18 @@ impl Digest {
     }
 }
 
+#[derive(Debug)]
+struct KeyedRecord {
+    at: Coordinates,
+    key: Option<KeyDigest>,
+}
+
 #[derive(Debug, Default)]
 pub struct SentContents {
     /// The positions that were asked for. Some may be beyond the limit, or deleted.
     loaded: Offsets,
-    /// Each record's position and the hash of its key, by the hash of its value.
-    by_value: HashMap<ContentHash, Vec<(Coordinates, Option<KeyDigest>)>>,
+    /// The records, by the hash of their value.
+    by_value: HashMap<ContentHash, Vec<KeyedRecord>>,
     is_complete: bool,
 }
 
@@ -73,7 +79,7 @@ impl SentContents {
         }
         let mut known = BTreeMap::new();
         for (value, records) in &self.by_value {
-            for (at, key) in records {
+            for KeyedRecord { at, key } in records {
                 known
                     .entry(at)
                     .or_insert(Digest {
@@ -105,10 +111,10 @@ impl SentContents {
         let mut by_value: HashMap<_, Vec<_>> = HashMap::new();
         for (at, digest) in digests {
             for value in digest.values {
-                by_value
-                    .entry(value)
-                    .or_default()
-                    .push((at.clone(), digest.key));
+                by_value.entry(value).or_default().push(KeyedRecord {
+                    at: at.clone(),
+                    key: digest.key,
+                });
             }
         }
         Self {
@@ -141,8 +147,8 @@ impl SentContents {
             || (record.key.is_none() && !copy.is_some_and(CopyFidelity::is_trusted));
         let equal: Vec<_> = same_value
             .iter()
-            .filter(|(_, key)| may_lack_key || *key == own_key)
-            .map(|(at, _)| at.clone())
+            .filter(|sent| may_lack_key || sent.key == own_key)
+            .map(|sent| sent.at.clone())
             .collect();
         let may_differ =
             copy.is_some_and(|copy| copy == CopyFidelity::Reserialized || !self.is_complete);
