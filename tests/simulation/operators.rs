@@ -1,5 +1,5 @@
 //! Operator processes and their lease. Each process is a tokio runtime that runs a real controller.
-//! It is frozen whenever the simulation does not drive it, and dropping it simulates a crash.
+//! A process is frozen whenever the simulation does not drive it, and crashes when it is dropped.
 
 use super::api_server::ApiServer;
 use super::system::{self, Millis, now, trace};
@@ -24,7 +24,7 @@ const RENEW_INTERVAL: Millis = 500;
 /// The time from SIGTERM until the process is killed.
 const GRACE_PERIOD: Millis = 6000;
 
-type Controller = fn(Arc<Context>, CancellationToken) -> BoxFuture<'static, ()>;
+type ControllerFn = fn(Arc<Context>, CancellationToken) -> BoxFuture<'static, ()>;
 
 pub struct Operator {
     runtime: Runtime,
@@ -46,11 +46,11 @@ pub struct Operators {
     pub config: Config,
     /// How often the controller refreshes the cached state of a connection.
     refresh_interval: Duration,
-    pub controller: Controller,
+    pub controller: ControllerFn,
 }
 
 impl Operators {
-    pub fn new(refresh_interval: Duration, controller: Controller) -> Self {
+    pub fn new(refresh_interval: Duration, controller: ControllerFn) -> Self {
         let flags = Config::augment_args(Command::new("run")).get_matches_from(["run"]);
         let config = Config::from_arg_matches(&flags).expect("the default flags are valid");
         Self {
@@ -67,6 +67,16 @@ impl Operators {
         self.all
             .iter_mut()
             .find(|operator| operator.term() == self.term)
+    }
+
+    /// Returns the current term, unless its leader has crashed, lost the lease or been told to
+    /// stop.
+    pub fn acting_term(&self) -> Option<u64> {
+        self.all
+            .iter()
+            .filter(|operator| operator.ends_at.is_none() && operator.context.leadership.is_held())
+            .map(Operator::term)
+            .find(|term| *term == self.term)
     }
 
     /// Counts the operators whose controller is running.
@@ -146,7 +156,7 @@ impl Operator {
         }
     }
 
-    fn lead(&mut self, term: u64, controller: Controller) {
+    fn lead(&mut self, term: u64, controller: ControllerFn) {
         let previous = &self.context.leadership;
         trace(format!(
             "{} becomes the leader in term {term}",

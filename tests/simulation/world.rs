@@ -2,6 +2,7 @@
 //! and the event loop.
 
 use super::api_server::ApiServer;
+use super::faults::outages::Outages;
 use super::faults::{Fault, FaultPlan};
 use super::kafka::Kafka;
 use super::network::Network;
@@ -51,6 +52,7 @@ pub struct World<W> {
     pub api: ApiServer,
     pub operators: Operators,
     pub faults: FaultPlan,
+    pub outages: Outages,
     pub rng: Rng,
     scheduled: Vec<(Millis, Task<W>)>,
     last_busy: Millis,
@@ -72,6 +74,7 @@ impl<W: Workload> World<W> {
             api,
             operators,
             faults: FaultPlan::default(),
+            outages: Outages::default(),
             rng,
             scheduled: Vec::new(),
             last_busy: 0,
@@ -87,8 +90,11 @@ impl<W: Workload> World<W> {
     }
 
     fn advance_clock(&mut self) {
-        let next_api_response = self.api.is_busy().then(|| now() + self.network.latency);
-        let next_delivery = self.network.due().chain(next_api_response).min();
+        let mut next_delivery = self.network.due().min();
+        if self.api.is_busy() {
+            let response = now() + self.network.latency;
+            next_delivery = Some(next_delivery.map_or(response, |due| due.min(response)));
+        }
         if next_delivery.is_some() {
             self.last_busy = now();
         }
@@ -118,6 +124,7 @@ impl<W: Workload> World<W> {
         self.api.advance();
         W::check_step(self);
         self.operators.advance(&self.api);
+        self.outages.set_leader(self.operators.acting_term());
         self.run_operators();
     }
 

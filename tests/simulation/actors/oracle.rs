@@ -3,18 +3,20 @@
 
 use super::consumer::Consumer;
 use super::dismissal::Dismissal;
+use crate::simulation::faults::outages::{OffsetReset, Outages};
 use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
 use crate::simulation::kafka::{Kafka, OTHER_GROUP, SOURCE};
 use crate::simulation::replays::oracle::WrittenRecord;
 use crate::simulation::system::{EPOCH, Millis, now};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// Redrive compares a dead letter's timestamp with its own clock, so it cannot order events that
 /// are closer than this.
 pub const CLOCK_MARGIN: Millis = 15_000;
 
 /// A message, as the position of the first record that anyone could trace it to.
-pub type Message = RecordPosition;
+pub type MessageOrigin = RecordPosition;
 
 /// What the user and the other actors did.
 #[derive(Default)]
@@ -30,7 +32,7 @@ pub struct Facts {
     /// The dead-letter topic of each queue.
     pub queues: BTreeMap<&'static str, &'static str>,
     /// Every DLQReplay so far, by UID.
-    pub runs: BTreeMap<String, Run>,
+    pub runs: BTreeMap<String, ReplayFacts>,
     pub has_script_run: bool,
     /// For each copy by a script, the record that had failed. Only if a dead letter of the copy
     /// would name that record.
@@ -47,6 +49,9 @@ pub struct Facts {
     pub diverts_failures: bool,
     /// The replayed records that an offset reset skipped.
     pub skipped: BTreeSet<RecordPosition>,
+    pub reset: Option<OffsetReset>,
+    /// When the group had no member because of that reset.
+    pub stopped_for_reset: Range<Millis>,
     /// The newer record of a failed key, and when it was written.
     pub update: Option<(RecordPosition, Millis)>,
     /// Whether Redrive had a reason to give up on messages in flight, and to leave them
@@ -59,7 +64,7 @@ pub struct Facts {
     pub ledger_accepted_at: Option<Millis>,
 }
 
-pub struct Run {
+pub struct ReplayFacts {
     pub created_at: Millis,
     pub warned_of_empty_group: bool,
     /// Whether the other group is not there, or the user has allowed it.
@@ -70,19 +75,26 @@ pub struct Oracle<'w> {
     pub kafka: &'w Kafka,
     pub consumer: &'w Consumer,
     pub facts: &'w Facts,
+    pub outages: &'w Outages,
     pub dead_letters: &'w [DeadLetter],
     /// The records that Redrive wrote, oldest first.
     pub sends: Vec<WrittenRecord<'w>>,
 }
 
 impl<'w> Oracle<'w> {
-    pub fn new(kafka: &'w Kafka, consumer: &'w Consumer, facts: &'w Facts) -> Self {
+    pub fn new(
+        kafka: &'w Kafka,
+        consumer: &'w Consumer,
+        facts: &'w Facts,
+        outages: &'w Outages,
+    ) -> Self {
         let mut sends = kafka.messages();
         sends.sort_by_key(|send| send.origin.at);
         Self {
             kafka,
             consumer,
             facts,
+            outages,
             dead_letters: consumer.dead_letters(kafka),
             sends,
         }
@@ -100,7 +112,7 @@ impl<'w> Oracle<'w> {
         found.expect("right record: a replayed record names a dead letter")
     }
 
-    pub fn message_at(&self, position: RecordPosition) -> Message {
+    pub fn message_at(&self, position: RecordPosition) -> MessageOrigin {
         if let Some(send) = self.sends.iter().find(|send| send.position == position) {
             return self.message_at(self.dead_letter_of(send).source);
         }
@@ -110,7 +122,7 @@ impl<'w> Oracle<'w> {
         }
     }
 
-    pub fn sends_of(&self, message: Message) -> impl Iterator<Item = &WrittenRecord<'w>> {
+    pub fn sends_of(&self, message: MessageOrigin) -> impl Iterator<Item = &WrittenRecord<'w>> {
         self.sends
             .iter()
             .filter(move |send| self.message_at(send.position) == message)
@@ -158,7 +170,7 @@ impl<'w> Oracle<'w> {
     }
 
     /// Whether a script sent the message with another value, and that had failed by this time.
-    pub fn was_corrected(&self, message: Message, by: Millis) -> bool {
+    pub fn was_corrected(&self, message: MessageOrigin, by: Millis) -> bool {
         self.facts.copies.iter().any(|(copy, failed)| {
             self.message_at(*failed) == message
                 && !self.has_same_value(*copy, *failed)
@@ -168,7 +180,7 @@ impl<'w> Oracle<'w> {
 
     /// Returns the messages that have failed into a queue's topic, and whose value the consumer has
     /// never processed.
-    pub fn unprocessed(&self) -> BTreeSet<Message> {
+    pub fn unprocessed(&self) -> BTreeSet<MessageOrigin> {
         let declared = self
             .dead_letters
             .iter()
@@ -194,7 +206,7 @@ impl<'w> Oracle<'w> {
             .partition(|message| self.may_be_held(*message));
         // Automatic replay keeps the order of a key, so it must not overtake a message that it
         // holds.
-        let waits = |message: Message| {
+        let waits = |message: MessageOrigin| {
             self.facts.is_automatic
                 && held
                     .iter()
@@ -204,7 +216,7 @@ impl<'w> Oracle<'w> {
         owed.map(|message| self.describe(message)).collect()
     }
 
-    fn may_be_held(&self, message: Message) -> bool {
+    fn may_be_held(&self, message: MessageOrigin) -> bool {
         let facts = self.facts;
         let may_be_unconfirmed = self.sends_of(message).last().is_some_and(|send| {
             !send.is_committed
@@ -239,7 +251,7 @@ impl<'w> Oracle<'w> {
             || (facts.is_automatic && self.dismissal_of(message).is_some())
     }
 
-    fn was_in_interrupted_batch(&self, message: Message) -> bool {
+    fn was_in_interrupted_batch(&self, message: MessageOrigin) -> bool {
         let mut own = self
             .dead_letters
             .iter()
@@ -261,7 +273,7 @@ impl<'w> Oracle<'w> {
 
     /// If the consumer is already running again when Redrive sees a rewind, that covers the whole
     /// partition.
-    fn predates_quick_rewind(&self, message: Message) -> bool {
+    fn predates_quick_rewind(&self, message: MessageOrigin) -> bool {
         self.facts.was_rewind_quick
             && self
                 .facts
@@ -271,7 +283,7 @@ impl<'w> Oracle<'w> {
 
     /// A dead letter from before a migration names the same position, so Redrive cannot tell the
     /// two messages apart.
-    fn has_position_of_migrated(&self, message: Message) -> bool {
+    fn has_position_of_migrated(&self, message: MessageOrigin) -> bool {
         let copies = self
             .facts
             .copies
@@ -290,7 +302,7 @@ impl<'w> Oracle<'w> {
 
     /// The rewind made the message unconfirmed, and a reset or another dead-letter topic kept it
     /// from failing into a queue again.
-    fn was_lost_after_rewind(&self, message: Message) -> bool {
+    fn was_lost_after_rewind(&self, message: MessageOrigin) -> bool {
         let Some(rewound_at) = self.facts.rewound_at else {
             return false;
         };
@@ -304,7 +316,7 @@ impl<'w> Oracle<'w> {
             })
     }
 
-    pub fn dismissal_of(&self, message: Message) -> Option<&Dismissal> {
+    pub fn dismissal_of(&self, message: MessageOrigin) -> Option<&Dismissal> {
         self.facts
             .dismissal
             .as_ref()
@@ -332,7 +344,7 @@ impl<'w> Oracle<'w> {
     }
 
     /// Whether anything but the message's own replays has followed it under its key.
-    fn has_newer_record(&self, message @ (topic, partition, offset): Message) -> bool {
+    fn has_newer_record(&self, message @ (topic, partition, offset): MessageOrigin) -> bool {
         let end = self.kafka.topic_by_id(topic).partitions[partition].end;
         let mut later = (offset + 1..end).map(|offset| (topic, partition, offset));
         later.any(|newer| {
