@@ -9,7 +9,7 @@ use redrive::ledger::{
     End, History, Intent, LedgerEntry, Move, Outcome, Release, Start, Uncertain,
 };
 use redrive_core::engine::accounting::{Account, next_batch_number};
-use redrive_core::engine::canary::{Action, Canary, Observation, Policy, Request};
+use redrive_core::engine::canary::{Canary, CanaryAction, ControlRequest, Observation, Policy};
 use redrive_core::engine::settle::offsets::Settlement;
 use redrive_core::engine::settle::returns::SentIndex;
 use std::collections::BTreeMap;
@@ -299,20 +299,20 @@ impl World {
         };
         match self.owner.canary.next(
             &observation,
-            Request {
+            ControlRequest {
                 suspend: false,
                 cancel: tick.cancel,
             },
             0,
         ) {
-            Action::BeginStep { number, size } => {
+            CanaryAction::BeginStep { number, size } => {
                 self.owner.canary.record_step_started(number, size, 0);
                 self.owner.intended.clear();
             }
-            Action::Send { .. } if self.owner.intended.is_empty() => self.intend(),
-            Action::Send { at_most } => self.send(at_most, tick),
-            Action::Finish(_) => self.end(),
-            Action::Watch | Action::Pause | Action::Hold => {}
+            CanaryAction::Send { .. } if self.owner.intended.is_empty() => self.intend(),
+            CanaryAction::Send { at_most } => self.send(at_most, tick),
+            CanaryAction::Finish(_) => self.end(),
+            CanaryAction::Watch | CanaryAction::Pause | CanaryAction::Hold => {}
         }
     }
 
