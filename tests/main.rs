@@ -18,4 +18,5 @@ mod query;
 mod queue;
 mod replay;
 mod simulation;
+mod source;
 mod support;

@@ -17,14 +17,14 @@ use regex::bytes::Regex;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-fn read(path: impl AsRef<Path>) -> String {
+pub fn read(path: impl AsRef<Path>) -> String {
     let path = path.as_ref();
     let bytes = std::fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
 /// Lists all files below a directory, or the path itself if it is a file.
-fn files_under(path: impl AsRef<Path>) -> Vec<PathBuf> {
+pub fn files_under(path: impl AsRef<Path>) -> Vec<PathBuf> {
     let path = path.as_ref();
     if !path.is_dir() {
         return vec![path.to_owned()];
@@ -35,7 +35,7 @@ fn files_under(path: impl AsRef<Path>) -> Vec<PathBuf> {
         .collect()
 }
 
-fn has_extension(path: &Path, extension: &str) -> bool {
+pub fn has_extension(path: &Path, extension: &str) -> bool {
     path.extension().is_some_and(|actual| actual == extension)
 }
 
@@ -50,7 +50,7 @@ fn pages() -> Vec<PathBuf> {
 }
 
 /// Returns the first capture group of each match.
-fn captures(pattern: &str, text: &str) -> Vec<String> {
+pub fn captures(pattern: &str, text: &str) -> Vec<String> {
     // Compiling a pattern again for each file would take most of the tests' time.
     static COMPILED: Mutex<BTreeMap<String, Regex>> = Mutex::new(BTreeMap::new());
     let mut compiled = COMPILED.lock();
@@ -113,38 +113,5 @@ fn demo_stop_removes_only_demo_directories() {
             .expect("the script starts");
         assert_eq!(output.status.success(), should_remove, "{output:?}");
         assert_eq!(!directory.path().exists(), should_remove, "{output:?}");
-    }
-}
-
-/// docs/design/architecture.md shows the main modules in this order.
-#[test]
-fn core_modules_depend_in_one_direction() {
-    let layers = "time typos task cache memory leadership resolver message format payload error \
-                  queue past scan originals backlog engine preview query start";
-    let layer = |name: &str| layers.split(' ').position(|other| other == name);
-    let root = Path::new("crates/core/src");
-    for path in files_under(root) {
-        let first = path
-            .strip_prefix(root)
-            .expect("a file of the crate")
-            .iter()
-            .next()
-            .expect("a name")
-            .to_string_lossy();
-        let module = first.trim_end_matches(".rs");
-        if ["lib", "fixtures"].contains(&module) {
-            continue;
-        }
-        assert!(
-            layer(module).is_some(),
-            "give {module} a place in the order"
-        );
-        for used in captures(r"crate::(\w+)", &read(&path)) {
-            assert!(
-                layer(&used) <= layer(module),
-                "{} must not use {used}",
-                path.display()
-            );
-        }
     }
 }
