@@ -48,7 +48,7 @@ pub struct AccessCache {
     readers: IdleCache<ReadersKey, AccessSlot<Vec<Reader>>>,
 }
 
-#[derive(PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 struct ReadersKey {
     settings: Settings,
     topics: BTreeSet<String>,
