@@ -7,7 +7,7 @@ use crate::connect::{ConnectionResolver, KubeResolver};
 use crate::controllers::context::Context;
 use crate::controllers::{query, queue, replay};
 use crate::runtime::health::{self, Health};
-use crate::runtime::lease::{Candidate, Term};
+use crate::runtime::lease::{LeaseCandidate, Term};
 use crate::runtime::memory_limit;
 use crate::runtime::{Config, Events, Metrics, telemetry};
 use futures::FutureExt;
@@ -68,7 +68,10 @@ pub enum RunError {
 
 /// Runs the operator until SIGTERM or SIGINT.
 pub async fn run(config: Config) -> Result<(), RunError> {
-    let (client, watch_client) = clients().await.map_err(RunError::NoApiServer)?;
+    let ApiClients {
+        client,
+        watch_client,
+    } = clients().await.map_err(RunError::NoApiServer)?;
     let shutdown = shutdown_on_signals().map_err(RunError::SignalHandlerFailed)?;
     let address = config.listen;
     let listener = listen(address)
@@ -118,8 +121,14 @@ async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     }
 }
 
-/// Returns a client with a request timeout, and one without it for long-running watches.
-async fn clients() -> kube::Result<(Client, Client)> {
+struct ApiClients {
+    /// The client for requests, which time out.
+    client: Client,
+    /// The client for long-running watches, which have no request timeout.
+    watch_client: Client,
+}
+
+async fn clients() -> kube::Result<ApiClients> {
     let mut config = kube::Config::infer()
         .await
         .map_err(kube::Error::InferConfig)?;
@@ -129,7 +138,10 @@ async fn clients() -> kube::Result<(Client, Client)> {
     config.reset_reader_on_write = true;
     let request_client =
         ClientBuilder::try_from(config.clone())?.with_layer(&TimeoutLayer::new(REQUEST_TIMEOUT));
-    Ok((request_client.build(), Client::try_from(config)?))
+    Ok(ApiClients {
+        client: request_client.build(),
+        watch_client: Client::try_from(config)?,
+    })
 }
 
 fn shutdown_on_signals() -> io::Result<CancellationToken> {
@@ -194,7 +206,7 @@ impl Manager {
         Ok(())
     }
 
-    fn candidate(&self) -> Candidate {
+    fn candidate(&self) -> LeaseCandidate {
         let namespace = self
             .config
             .lease_namespace
@@ -202,7 +214,7 @@ impl Manager {
             .unwrap_or(self.client.default_namespace());
         let name = &self.config.lease_name;
         let duration = self.config.lease_duration();
-        Candidate::new(
+        LeaseCandidate::new(
             self.client.clone(),
             namespace,
             name,
@@ -227,7 +239,7 @@ impl Manager {
             named => named.iter().map(namespaced_api).collect(),
         };
         let params = ListParams::default().limit(1);
-        // This yields the first success, or else the last error.
+        // `select_ok` yields the first success, or else the last error.
         let try_list = || select_ok(apis.iter().map(|api| api.list_metadata(&params).boxed()));
         let kind = K::kind(&());
         let mut logged = String::new();

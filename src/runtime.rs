@@ -15,8 +15,8 @@ pub use backoff::{Backoff, backoff};
 pub use config::{Config, LogFormat};
 pub use events::Events;
 pub use installed::watch_when_installed;
-pub use metrics::{Metrics, Outcome};
-pub use object::{apply_status, set_finalizers};
+pub use metrics::{Metrics, ReconcileOutcome};
+pub use object::{NamespacedName, apply_status, set_finalizers};
 
 use kube::runtime::watcher;
 

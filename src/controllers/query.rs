@@ -51,18 +51,24 @@ type Query = PartialObjectMeta<DLQQuery>;
 /// deleted.
 type UntypedQuery = Object<Value, DLQQueryStatus>;
 
-struct Controller {
+struct QueryController {
     context: Arc<Context>,
     limits: Limits,
     audit: Audit,
-    /// Keyed by the queue's UID, and by whether the filters saw masked values.
-    superseded: IdleCache<(String, bool), Arc<SupersededCache>>,
+    superseded: IdleCache<SupersededKey, Arc<SupersededCache>>,
+}
+
+/// Masked and unmasked queries have separate caches, because their filters see different values.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct SupersededKey {
+    queue_uid: String,
+    is_unmasked: bool,
 }
 
 /// Runs until `shutdown`. The next leader answers the queries that are still pending.
 pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
     let runner = Runner::new(&context);
-    let controller = Controller {
+    let controller = QueryController {
         context,
         limits: Limits::default(),
         audit: Audit::default(),
@@ -83,7 +89,7 @@ impl Supervised for Query {
     }
 }
 
-impl Reconciler for Controller {
+impl Reconciler for QueryController {
     type Object = Query;
 
     const MAX_RECONCILES: u16 = 0;
@@ -104,7 +110,7 @@ impl Reconciler for Controller {
     }
 }
 
-impl Controller {
+impl QueryController {
     async fn answer(&self, query: &Query, spec: Value) -> kube::Result<()> {
         let query_type = QUERY_TYPES
             .into_iter()
@@ -161,9 +167,12 @@ impl Controller {
         let Some(_permits) = self.acquire(query, &limits).await? else {
             return Ok(Err(QueryError::WaitTimeout(WAIT_TIMEOUT.as_secs())));
         };
-        let superseded = self
-            .superseded
-            .get_or_insert_with((uid, spec.unmask.is_some()), Arc::default);
+
+        let key = SupersededKey {
+            queue_uid: uid,
+            is_unmasked: spec.unmask.is_some(),
+        };
+        let superseded = self.superseded.get_or_insert_with(key, Arc::default);
         let page = self
             .read_with_progress(query, &superseded, &*dlq, spec)
             .await?;
@@ -262,7 +271,7 @@ impl Controller {
         )
         .await?;
         let permits = timeout(WAIT_TIMEOUT, permits).await;
-        // This fails if the requester has deleted the query in the meantime.
+        // The read fails if the requester has deleted the query in the meantime.
         self.api(query).get_metadata(&query.name_any()).await?;
         Ok(permits.ok().and_then(Result::ok))
     }

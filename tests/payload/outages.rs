@@ -1,9 +1,10 @@
 //! A registry that is down, slow, behind a login, or missing an ID.
 
 use super::gateway::{Gateway, PASSWORD, PRIVATE_BODY, TOKEN, USERNAME};
-use super::{Shop, with_key};
+use super::{RegistryScenario, with_key};
 use crate::plugin::user::assert_contains;
 use crate::support::registry::{Framing, Registry, Schema, order};
+use crate::support::secured::CertificateAndKey;
 use crate::support::tokens::{CLIENT_ID, CLIENT_SECRET, TokenServer};
 use crate::support::{accept, free_port, until};
 use base64::Engine;
@@ -16,9 +17,12 @@ const UNKNOWN_ID: u32 = 70_000;
 
 /// Starts a queue with three Avro dead letters: one that matches [`FILTER`], one that doesn't, and
 /// one with [`UNKNOWN_ID`].
-async fn start(name: &str) -> (Shop, Gateway) {
-    let (shop, registry, gateway) =
-        tokio::join!(Shop::start(name), Registry::shared(), Gateway::start());
+async fn start(name: &str) -> (RegistryScenario, Gateway) {
+    let (shop, registry, gateway) = tokio::join!(
+        RegistryScenario::start(name),
+        Registry::shared(),
+        Gateway::start()
+    );
     let values = [order(1, "CHF"), order(2, "EUR")];
     let mut records = registry
         .serialize(name, &Schema::avro_order(), Framing::Confluent, &values)
@@ -37,7 +41,7 @@ async fn start(name: &str) -> (Shop, Gateway) {
 async fn outage_fails_filters_but_not_lists_or_plain_replays() {
     let name = "payload-outage";
     let (shop, gateway) = start(name).await;
-    let Shop { scenario, user } = &shop;
+    let RegistryScenario { scenario, user } = &shop;
 
     scenario
         .apply_dlq(json!({"payload": gateway.spec("slow")}))
@@ -127,7 +131,7 @@ async fn outage_fails_filters_but_not_lists_or_plain_replays() {
 async fn login_missing_id_and_wrong_addresses() {
     let name = "payload-login";
     let (shop, gateway) = start(name).await;
-    let Shop { scenario, user } = &shop;
+    let RegistryScenario { scenario, user } = &shop;
     let login = |secret: &str| {
         let mut spec = gateway.spec("login");
         spec["schemaRegistry"]["secret"] = json!({"name": secret});
@@ -246,7 +250,7 @@ async fn contexts_rate_limits_hidden_subjects_and_other_logins() {
         json!({"stringData": {"user.crt": certificate, "user.key": key}}),
     )
     .await;
-    let tokens = TokenServer::start(&(certificate, key)).await;
+    let tokens = TokenServer::start(&CertificateAndKey { certificate, key }).await;
     let mut spec = mutual.spec("oauth");
     let registry = &mut spec["schemaRegistry"];
     registry["caSecret"] = json!({"name": "mutual-ca"});

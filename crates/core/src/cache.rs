@@ -1,6 +1,6 @@
 //! Caches for connections and the data read over them.
 //!
-//! They keep the simulation repeatable: moka starts no thread, and reads only the standard
+//! The caches keep the simulation repeatable: moka starts no thread, and reads only the standard
 //! library's clock and hash keys.
 
 use std::hash::Hash;
@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 
 /// With default settings, an entry that is still needed is used more often than this.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15 * 60);
-/// This is far below the time within which a change must be noticed.
+/// How long a fetched value is reused. The time is far below that within which a change must be
+/// noticed.
 const TTL: Duration = Duration::from_secs(1);
 
 /// A cache whose entries expire when they are idle. Clones share the entries.
@@ -56,7 +57,7 @@ impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + Sync + 'static> Idl
 
 /// Callers queue on this lock. Moka's own asynchronous cache panics a caller after 200 others were
 /// cancelled ahead of it.
-type Slot<V> = Arc<tokio::sync::Mutex<Option<(Instant, V)>>>;
+type FetchSlot<V> = Arc<tokio::sync::Mutex<Option<(Instant, V)>>>;
 
 /// A short-lived cache that merges concurrent requests. Objects are reconciled together, and many
 /// of them name the same Secret.
@@ -64,7 +65,7 @@ type Slot<V> = Arc<tokio::sync::Mutex<Option<(Instant, V)>>>;
 /// Clones share the entries. Errors are cached like any other value.
 #[derive(Clone)]
 pub struct Cache<K, V> {
-    slots: IdleCache<K, Slot<V>>,
+    slots: IdleCache<K, FetchSlot<V>>,
 }
 
 impl<K: Eq + Hash + Send + Sync + 'static, V: Send + 'static> Default for Cache<K, V> {
@@ -79,7 +80,7 @@ impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + 'static> Cache<K, V
     /// Returns the cached value if it is fresh, or else the result of `fetch`. Concurrent callers
     /// wait for that result.
     pub async fn get_or_fetch(&self, key: K, fetch: impl Future<Output = V>) -> V {
-        let slot = self.slots.get_or_insert_with(key, Slot::default);
+        let slot = self.slots.get_or_insert_with(key, FetchSlot::default);
         let mut slot = slot.lock().await;
         if let Some((fetched_at, value)) = &*slot
             && fetched_at.elapsed() < TTL

@@ -1,7 +1,7 @@
 //! The message that a dead letter stands for, and its state. Pure.
 //!
-//! Only [`decide`] produces a [`State`]. Other modules gather its [`Evidence`], or act on its
-//! result.
+//! Only [`decide`] produces a [`State`]. Other modules gather its [`MessageEvidence`], or act on
+//! its result.
 
 pub mod identity;
 pub mod lookups;
@@ -14,7 +14,7 @@ mod state;
 pub mod timeline;
 
 pub use self::retry::Retry;
-pub use self::state::{Doubt, DuplicateOf, Evidence, State, decide};
+pub use self::state::{Doubt, DuplicateOf, MessageEvidence, State, decide};
 use self::timeline::Age;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::{DeadLetter, Source};
@@ -56,8 +56,8 @@ pub struct Facts {
     pub is_lost: bool,
     /// The last thing that a user did with the message was to undo its dismissal.
     pub is_reopened: bool,
-    /// Its position is certainly wrong although the topic is not known to have been recreated, as
-    /// after a migration.
+    /// The source position that the dead letter names is certainly wrong although the topic is not
+    /// known to have been recreated, as after a migration.
     pub is_misplaced: bool,
 }
 

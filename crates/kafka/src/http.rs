@@ -1,9 +1,9 @@
 //! A minimal HTTP client for the services next to a Kafka cluster: token endpoints and schema
 //! registries.
 //!
-//! It uses the transport of broker connections, so it trusts certificates in the same way. It
-//! follows no redirects and uses no proxy, so a request and its credentials reach only the host of
-//! its URL.
+//! The client uses the transport of broker connections, so it trusts certificates in the same way.
+//! It follows no redirects and uses no proxy, so a request and its credentials reach only the host
+//! of its URL.
 
 use crate::transport::tls::Tls;
 use crate::transport::{Address, OpenError, open};
@@ -85,12 +85,13 @@ impl Endpoint {
         let request = request
             .body(Full::new(body))
             .map_err(|error| EndpointError::Unreachable(error.to_string()))?;
-        let stream = open(&self.address(), self.is_secure().then_some(tls))
-            .await
-            .map_err(open_failed)?;
+
+        let tls = if self.is_secure() { Some(tls) } else { None };
+        let stream = open(&self.address(), tls).await.map_err(open_failed)?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
             .await
             .map_err(http_failed)?;
+
         let exchange = async {
             let response = sender.send_request(request).await.map_err(http_failed)?;
             let status = response.status();

@@ -72,7 +72,7 @@ pub struct Token {
 #[derive(Clone, Debug)]
 pub struct TokenProvider {
     pub client_id: String,
-    request: Arc<Request>,
+    request: Arc<TokenRequest>,
     cache: Arc<Mutex<TokenCache>>,
 }
 
@@ -88,7 +88,7 @@ struct TokenCache {
 
 /// The parameters of a token request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Request {
+pub struct TokenRequest {
     pub endpoint: Endpoint,
     /// Used to verify an https endpoint.
     pub tls: Tls,
@@ -121,7 +121,7 @@ impl Hash for TokenProvider {
 }
 
 impl TokenProvider {
-    pub fn new(request: Request) -> Self {
+    pub fn new(request: TokenRequest) -> Self {
         Self {
             client_id: request.client_id.clone(),
             request: Arc::new(request),
@@ -179,7 +179,10 @@ impl TokenProvider {
             ("client_assertion_type", JWT_BEARER),
             ("client_assertion", assertion.reveal()),
         ];
-        form.extend((!self.client_id.is_empty()).then_some(("client_id", self.client_id.as_str())));
+        if !self.client_id.is_empty() {
+            form.push(("client_id", self.client_id.as_str()));
+        }
+
         let client_id_hint = if self.client_id.is_empty() {
             ""
         } else {
@@ -230,7 +233,7 @@ impl TokenProvider {
         credentials: Option<&str>,
         proof: Vec<(&str, &str)>,
     ) -> Result<Token, TokenError> {
-        let Request {
+        let TokenRequest {
             endpoint,
             tls,
             scope,

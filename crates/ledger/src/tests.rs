@@ -122,7 +122,9 @@ fn dismissed(uid: &str, number: u32, dlq_offsets: &str, sources: &str) -> Ledger
 
 fn history(entries: Vec<LedgerEntry>) -> History {
     let mut history = History::default();
-    entries.into_iter().for_each(|entry| history.add(entry));
+    for entry in entries {
+        history.add(entry);
+    }
     history
 }
 
@@ -517,7 +519,7 @@ fn finished_replay_merges_its_outcomes() {
             1,
             vec![sent("4", "58", "107", 1), other_partition.clone()],
         )),
-        // It would not pair up by rank.
+        // Merged with the others, this move would not pair up by rank.
         LedgerEntry::Outcome(outcome("u", 2, 2, vec![sent("2", "59", "108", 1)])),
     ];
     let running = history(entries.clone());

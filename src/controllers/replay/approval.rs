@@ -19,7 +19,7 @@ const DIFF_UNLISTED: &str = "the queue requires an approval, but the preview can
                              preview, of at most 5,000 messages";
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ApprovalDecision {
     /// The status is `None` for an automatic replay, which the queue's spec has approved.
     Proceed(Option<ApprovalStatus>),
     Wait(ApprovalStatus, &'static str),
@@ -36,10 +36,11 @@ pub fn is_required(object: &DLQReplay, dlq: &dyn QueueResource) -> bool {
 
 /// Call it only while the admission policies are in effect, because anyone could write the labels
 /// and annotations otherwise.
-pub fn judge(object: &DLQReplay, preview: &Preview) -> Verdict {
+pub fn judge(object: &DLQReplay, preview: &Preview) -> ApprovalDecision {
     if object.auto_replay_run().is_some() {
-        return Verdict::Proceed(None);
+        return ApprovalDecision::Proceed(None);
     }
+
     let annotation = |name| {
         object
             .annotations()
@@ -52,22 +53,24 @@ pub fn judge(object: &DLQReplay, preview: &Preview) -> Verdict {
         || starter.is_none()
         || (object.spec.edit.is_some() && editor.is_none())
     {
-        return Verdict::Block(NAMES_UNVERIFIED);
+        return ApprovalDecision::Block(NAMES_UNVERIFIED);
     }
-    let edit = preview
-        .edit
-        .as_ref()
-        .filter(|_| object.spec.action == Action::Replay);
-    if edit.is_some_and(|edit| edit.changed > 0 && edit.changed_offsets.is_empty()) {
-        return Verdict::Block(DIFF_UNLISTED);
+
+    if object.spec.action == Action::Replay
+        && let Some(edit) = &preview.edit
+        && edit.changed > 0
+        && edit.changed_offsets.is_empty()
+    {
+        return ApprovalDecision::Block(DIFF_UNLISTED);
     }
+
     let id = id(object, preview);
     if let Some(by) = annotation(DECLINED_BY) {
         let reason = clip(
             annotation(DECLINE_REASON).unwrap_or("no reason given"),
             MAX_DECLINE_REASON_CHARS,
         );
-        return Verdict::Decline(
+        return ApprovalDecision::Decline(
             id,
             Declined {
                 by: by.into(),
@@ -75,7 +78,12 @@ pub fn judge(object: &DLQReplay, preview: &Preview) -> Verdict {
             },
         );
     }
-    let approver = annotation(APPROVED_BY).filter(|_| annotation(APPROVAL_ID) == Some(&id));
+
+    let approver = if annotation(APPROVAL_ID) == Some(&id) {
+        annotation(APPROVED_BY)
+    } else {
+        None
+    };
     let approved_by = approver
         .filter(|name| ![starter, editor].contains(&Some(name)))
         .map(Into::into);
@@ -85,9 +93,9 @@ pub fn judge(object: &DLQReplay, preview: &Preview) -> Verdict {
         declined: None,
     };
     if status.approved_by.is_some() {
-        Verdict::Proceed(Some(status))
+        ApprovalDecision::Proceed(Some(status))
     } else {
-        Verdict::Wait(status, WAITING)
+        ApprovalDecision::Wait(status, WAITING)
     }
 }
 

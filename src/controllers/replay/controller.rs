@@ -38,7 +38,7 @@ use crate::controllers::context::Context;
 use crate::controllers::error::ReconcileError;
 use crate::controllers::runner::{Objects, Reconciler, Runner};
 use crate::controllers::supervisor::{INTERNAL_ERROR, Supervised};
-use crate::runtime::{Outcome, watch_when_installed};
+use crate::runtime::{NamespacedName, ReconcileOutcome, watch_when_installed};
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt};
 use jiff::Timestamp;
@@ -79,7 +79,7 @@ const DLQ_GONE: &str = "the queue, and with it the Kafka connection, was deleted
                         operator was running this replay: nothing more is sent. status.sent is as \
                         last reported; the ledger has the complete record";
 
-pub(super) struct Controller {
+pub(super) struct ReplayController {
     pub context: Arc<Context>,
     pub objects: Arc<Objects<Guarded>>,
     pub runs: Runs,
@@ -90,8 +90,8 @@ pub(super) struct Controller {
     dlq_reads: Semaphore,
     /// The UIDs of objects whose status the current reconcile has written.
     written: Mutex<HashSet<String>>,
-    /// The resource versions that the last reconcile has written over, by namespace and name.
-    replaced_versions: Mutex<HashMap<(String, String), Vec<String>>>,
+    /// The resource versions that the last reconcile has written over.
+    replaced_versions: Mutex<HashMap<NamespacedName, Vec<String>>>,
 }
 
 /// Runs until `shutdown`, at which point running replays hand over to the next owner.
@@ -100,7 +100,7 @@ pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
     let objects = runner.objects();
     context.metrics.watch_replays(objects.stores.clone());
     context.replays.set(objects.stores.clone());
-    let controller = Arc::new(Controller {
+    let controller = Arc::new(ReplayController {
         context,
         objects,
         runs: Runs::default(),
@@ -153,7 +153,7 @@ impl Supervised for Guarded {
     }
 }
 
-impl Reconciler for Controller {
+impl Reconciler for ReplayController {
     type Object = Guarded;
 
     const MAX_RECONCILES: u16 = 0;
@@ -178,9 +178,9 @@ impl Reconciler for Controller {
             self.context.metrics.reconciled(
                 CONTROLLER,
                 if wrote_status {
-                    Outcome::Changed
+                    ReconcileOutcome::Changed
                 } else {
-                    Outcome::Unchanged
+                    ReconcileOutcome::Unchanged
                 },
             );
         }
@@ -208,7 +208,7 @@ impl Reconciler for Controller {
     fn forget(&self, namespace: &str, name: &str) {
         self.replaced_versions
             .lock()
-            .remove(&(namespace.to_owned(), name.to_owned()));
+            .remove(&NamespacedName::new(namespace, name));
     }
 
     fn on_error(&self, object: &Guarded, error: &ReconcileError, backoff: Duration) -> Duration {
@@ -232,7 +232,7 @@ fn referring_to(
     })
 }
 
-impl Controller {
+impl ReplayController {
     /// Runs until it is dropped.
     async fn follow_all_queues(&self) {
         let share_queues = self
@@ -310,7 +310,7 @@ impl Controller {
     /// A change to the queue requests a reconcile that can begin before the cache has the status
     /// that the last one wrote. That would repeat its scan.
     fn is_stale(&self, object: &DLQReplay) -> bool {
-        let key = (object.namespace().unwrap_or_default(), object.name_any());
+        let key = NamespacedName::of(object);
         let mut replaced = self.replaced_versions.lock();
         if replaced.get(&key).is_some_and(|versions| {
             object
@@ -661,7 +661,7 @@ impl Controller {
         }
         self.written.lock().insert(object.uid().unwrap_or_default());
         if written.resource_version() != object.resource_version() {
-            let key = (object.namespace().unwrap_or_default(), object.name_any());
+            let key = NamespacedName::of(object);
             self.replaced_versions
                 .lock()
                 .entry(key)

@@ -1,6 +1,6 @@
 //! Works out what became of each order from the members' logs, without asking Redrive.
 
-use super::traffic::{Iban, Order};
+use super::traffic::{Iban, TrafficOrder};
 use serde::{Deserialize, Serialize};
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -36,7 +36,7 @@ impl Delivery {
 
 /// An order whose original record was delivered, and never succeeded.
 #[derive(Debug)]
-pub struct Failure {
+pub struct FailedOrder {
     pub id: usize,
     /// Oldest first.
     pub deliveries: Vec<Delivery>,
@@ -46,7 +46,7 @@ pub struct Failure {
     first_in_key: i64,
 }
 
-impl Failure {
+impl FailedOrder {
     pub fn wait_millis(&self) -> Option<i64> {
         Some(self.finished? - self.first_in_key)
     }
@@ -60,10 +60,10 @@ impl Failure {
 #[derive(Default)]
 pub struct Recovery {
     /// The failures that are neither poison nor behind it.
-    pub recoverable: Vec<Failure>,
-    /// These failed while earlier poison of their key had attempts left.
-    pub behind_poison: Vec<Failure>,
-    pub poison: Vec<Failure>,
+    pub recoverable: Vec<FailedOrder>,
+    /// The orders that failed while earlier poison of their key had attempts left.
+    pub behind_poison: Vec<FailedOrder>,
+    pub poison: Vec<FailedOrder>,
     /// The number of orders that no member has received.
     pub undelivered: usize,
     /// The orders that succeeded from more than one record, which only a replay can cause.
@@ -74,7 +74,7 @@ pub struct Recovery {
 
 impl Recovery {
     pub(super) fn new(
-        orders: &[Order],
+        orders: &[TrafficOrder],
         mut deliveries: Vec<Delivery>,
         max_attempts: usize,
     ) -> Self {
@@ -107,7 +107,7 @@ impl Recovery {
         recovery
     }
 
-    fn count_repeats(&mut self, order: &Order, deliveries: &[Delivery]) {
+    fn count_repeats(&mut self, order: &TrafficOrder, deliveries: &[Delivery]) {
         let successes = deliveries.iter().filter(|delivery| delivery.succeeded);
         let records: HashSet<_> = successes
             .clone()
@@ -121,7 +121,7 @@ impl Recovery {
 
     fn add_failure(
         &mut self,
-        order: &Order,
+        order: &TrafficOrder,
         deliveries: Vec<Delivery>,
         key: &mut KeyHistory,
         max_attempts: usize,
@@ -140,7 +140,7 @@ impl Recovery {
             .iter()
             .copied()
             .filter(|earlier| finished.is_some_and(|own| *earlier <= own));
-        let failure = Failure {
+        let failure = FailedOrder {
             id: order.id,
             deliveries,
             finished,
@@ -159,7 +159,7 @@ impl Recovery {
     }
 
     /// Returns the recoverable failures that have not been processed.
-    pub fn unprocessed(&self) -> impl Iterator<Item = &Failure> {
+    pub fn unprocessed(&self) -> impl Iterator<Item = &FailedOrder> {
         self.recoverable
             .iter()
             .filter(|failure| failure.finished.is_none())
@@ -192,40 +192,47 @@ fn attempt_time(deliveries: &[Delivery], attempt: usize) -> Option<i64> {
 mod tests {
     use super::*;
 
-    /// All orders have one key and one attempt. Each delivery is a time, an ID, an offset and
-    /// whether it succeeded.
-    fn recovery(ibans: &[Iban], deliveries: &[(i64, usize, i64, bool)]) -> Recovery {
+    fn failed(millis: i64, id: usize, offset: i64) -> Delivery {
+        Delivery {
+            millis,
+            id,
+            partition: 0,
+            offset,
+            replayed: offset != id as i64,
+            succeeded: false,
+        }
+    }
+
+    fn succeeded(millis: i64, id: usize, offset: i64) -> Delivery {
+        Delivery {
+            succeeded: true,
+            ..failed(millis, id, offset)
+        }
+    }
+
+    /// All orders have one key and one attempt.
+    fn recovery(ibans: &[Iban], deliveries: impl Into<Vec<Delivery>>) -> Recovery {
         let orders: Vec<_> = ibans
             .iter()
             .enumerate()
-            .map(|(id, &iban)| Order {
+            .map(|(id, &iban)| TrafficOrder {
                 id,
                 customer: 0,
                 iban,
             })
             .collect();
-        let deliveries = deliveries
-            .iter()
-            .map(|&(millis, id, offset, succeeded)| Delivery {
-                millis,
-                id,
-                partition: 0,
-                offset,
-                replayed: offset != id as i64,
-                succeeded,
-            });
-        Recovery::new(&orders, deliveries.collect(), 1)
+        Recovery::new(&orders, deliveries.into(), 1)
     }
 
     #[test]
     fn only_a_second_record_is_a_duplicate() {
         let result = recovery(
             &[Iban::Valid; 3],
-            &[
-                (1, 0, 0, true),
-                (2, 0, 0, true),
-                (3, 1, 1, true),
-                (4, 1, 9, true),
+            [
+                succeeded(1, 0, 0),
+                succeeded(2, 0, 0),
+                succeeded(3, 1, 1),
+                succeeded(4, 1, 9),
             ],
         );
         assert_eq!(result.duplicates, [1]);
@@ -235,17 +242,17 @@ mod tests {
     #[test]
     fn wait_excludes_the_time_behind_the_key() {
         let deliveries = [
-            (1, 0, 0, false),
-            (2, 1, 1, false),
-            (61, 0, 8, true),
-            (66, 1, 9, true),
+            failed(1, 0, 0),
+            failed(2, 1, 1),
+            succeeded(61, 0, 8),
+            succeeded(66, 1, 9),
         ];
-        let result = recovery(&[Iban::Flaky; 2], &deliveries);
+        let result = recovery(&[Iban::Flaky; 2], deliveries);
         assert_eq!(
             result
                 .recoverable
                 .iter()
-                .filter_map(Failure::wait_millis)
+                .filter_map(FailedOrder::wait_millis)
                 .collect::<Vec<_>>(),
             [60, 5]
         );
@@ -254,12 +261,12 @@ mod tests {
     #[test]
     fn poison_excuses_its_key_until_its_last_attempt() {
         let deliveries = [
-            (1, 0, 0, false),
-            (2, 1, 1, false),
-            (3, 0, 9, false),
-            (4, 2, 2, false),
+            failed(1, 0, 0),
+            failed(2, 1, 1),
+            failed(3, 0, 9),
+            failed(4, 2, 2),
         ];
-        let result = recovery(&[Iban::Poison, Iban::Flaky, Iban::Flaky], &deliveries);
+        let result = recovery(&[Iban::Poison, Iban::Flaky, Iban::Flaky], deliveries);
         assert_eq!(
             result
                 .unprocessed()

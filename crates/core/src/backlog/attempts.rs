@@ -4,7 +4,7 @@ mod failure;
 mod holds;
 mod order;
 
-pub use self::failure::{Candidate, Failure};
+pub use self::failure::{Failure, RecordTraits};
 pub use self::holds::Holds;
 pub use self::order::{Split, WaitingMessage};
 use super::chunk::keep_oldest;
@@ -71,16 +71,14 @@ impl AttemptTally {
     }
 
     /// `message` must be open.
-    pub fn add(&mut self, message: &Message, candidate: Candidate) {
+    pub fn add(&mut self, message: &Message, candidate: RecordTraits) {
         if candidate.may_be_retried(message) {
             self.failures.push(Failure::new(message, candidate));
         } else {
             keep_oldest(&mut self.oldest_other, message.first_failed_at());
-            self.others.extend(
-                candidate
-                    .is_tracked
-                    .then(|| Failure::new(message, candidate)),
-            );
+            if candidate.is_tracked {
+                self.others.push(Failure::new(message, candidate));
+            }
         }
     }
 

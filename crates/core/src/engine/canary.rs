@@ -16,7 +16,7 @@ pub mod tolerance;
 
 use self::step_size::PreviousStep;
 use self::tolerance::Returns;
-use super::settle::offsets::{Cause, Settlement};
+use super::settle::offsets::{Settlement, UnsettledCause};
 use crate::api::{StepVerdict, Tolerance};
 use crate::time::Millis;
 
@@ -48,7 +48,7 @@ pub struct Policy {
 
 /// The user's current controls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Request {
+pub struct ControlRequest {
     pub suspend: bool,
     pub cancel: bool,
 }
@@ -85,12 +85,12 @@ pub enum Phase {
         deadline: Millis,
         last_observation: Millis,
     },
-    Finished(Verdict),
+    Finished(ReplayVerdict),
 }
 
 /// How a replay ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ReplayVerdict {
     AllSettled,
     /// Every message settled or returned, and the returns are tolerated.
     WithinTolerance,
@@ -98,7 +98,7 @@ pub enum Verdict {
     SentWithoutCheck,
     Returned,
     NoneSettled,
-    Unsettled(Cause),
+    Unsettled(UnsettledCause),
     Expired,
     /// The group's offsets passed messages that no consumer is known to have received.
     Unconfirmed,
@@ -145,7 +145,7 @@ impl Step {
 
 /// What the caller must do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Action {
+pub enum CanaryAction {
     /// Start a step of `size` messages.
     BeginStep {
         number: u32,
@@ -161,7 +161,7 @@ pub enum Action {
     Pause,
     /// The dead-letter topic or the group is misconfigured. Send nothing and judge nothing.
     Hold,
-    Finish(Verdict),
+    Finish(ReplayVerdict),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -175,8 +175,8 @@ pub struct Canary {
     step: Option<Step>,
     sent: u64,
     left_out: u64,
-    /// The number and size of a step that an earlier owner started without sending anything.
-    unsent_step: Option<(u32, u64)>,
+    /// A step that an earlier owner started without sending anything.
+    unsent_step: Option<StartedStep>,
     /// The messages of the latest consecutive steps that returned entirely. Small steps count
     /// together.
     returned_in_a_row: u64,
@@ -185,7 +185,7 @@ pub struct Canary {
 impl Canary {
     pub fn new(policy: Policy, selected: u64, has_settling_group: bool) -> Self {
         let phase = if selected == 0 {
-            Phase::Finished(Verdict::AllSettled)
+            Phase::Finished(ReplayVerdict::AllSettled)
         } else {
             Phase::BetweenSteps
         };
@@ -215,7 +215,7 @@ impl Canary {
         let mut canary = Self::new(policy, selected, has_settling_group);
         canary.sent = prior.sent;
         canary.left_out = prior.left_out;
-        let Some((number, size)) = prior.last_step else {
+        let Some(StartedStep { number, size }) = prior.last_step else {
             return canary;
         };
         if selected == 0 || number == 0 {
@@ -243,7 +243,7 @@ impl Canary {
                 last_observation: now,
             };
         } else {
-            canary.unsent_step = Some((number, size));
+            canary.unsent_step = Some(StartedStep { number, size });
         }
         canary
     }
@@ -270,29 +270,34 @@ impl Canary {
     }
 
     /// Decides the next action. The checks are in order of precedence.
-    pub fn next(&mut self, observation: &Observation, request: Request, now: Millis) -> Action {
+    pub fn next(
+        &mut self,
+        observation: &Observation,
+        request: ControlRequest,
+        now: Millis,
+    ) -> CanaryAction {
         if let Phase::Finished(verdict) = &self.phase {
-            return Action::Finish(verdict.clone());
+            return CanaryAction::Finish(verdict.clone());
         }
         self.update_step(observation);
         if self.returns(observation).exceed(self.policy.max_returned) {
-            return self.finish(Verdict::Returned, Some(StepVerdict::Returned));
+            return self.finish(ReplayVerdict::Returned, Some(StepVerdict::Returned));
         }
         if request.cancel {
-            return self.finish(Verdict::Cancelled, Some(StepVerdict::Cancelled));
+            return self.finish(ReplayVerdict::Cancelled, Some(StepVerdict::Cancelled));
         }
         if observation.current.expired + observation.earlier.expired > 0 {
-            return self.finish(Verdict::Expired, Some(StepVerdict::Expired));
+            return self.finish(ReplayVerdict::Expired, Some(StepVerdict::Expired));
         }
         // A replay in one step needs no confirmation to keep sending. A consumer that uses assign()
         // never gives one.
         let needs_confirmation = !self.policy.all_at_once || !matches!(self.phase, Phase::Sending);
         if needs_confirmation && observation.current.skipped + observation.earlier.skipped > 0 {
-            return self.finish(Verdict::Unconfirmed, Some(StepVerdict::Stopped));
+            return self.finish(ReplayVerdict::Unconfirmed, Some(StepVerdict::Stopped));
         }
-        if observation.current.cause == Cause::MembersLeft {
+        if observation.current.cause == UnsettledCause::MembersLeft {
             return self.finish(
-                Verdict::Unsettled(Cause::MembersLeft),
+                ReplayVerdict::Unsettled(UnsettledCause::MembersLeft),
                 Some(StepVerdict::Stopped),
             );
         }
@@ -303,11 +308,11 @@ impl Canary {
                 deadline,
                 last_observation,
             } => self.settling(observation, request, deadline, last_observation, now),
-            Phase::Finished(verdict) => Action::Finish(verdict),
+            Phase::Finished(verdict) => CanaryAction::Finish(verdict),
         }
     }
 
-    /// Starts the step that `Action::BeginStep` asked for.
+    /// Starts the step that `CanaryAction::BeginStep` asked for.
     pub fn record_step_started(&mut self, number: u32, size: u64, now: Millis) {
         self.step = Some(Step::begin(number, size, now));
         self.phase = Phase::Sending;
@@ -374,26 +379,31 @@ impl Canary {
         }
     }
 
-    fn between_steps(&mut self, observation: &Observation, request: Request) -> Action {
+    fn between_steps(
+        &mut self,
+        observation: &Observation,
+        request: ControlRequest,
+    ) -> CanaryAction {
         if self.remaining() == 0 {
             let verdict = match observation.earlier.pending {
-                0 if observation.returned > 0 => Verdict::WithinTolerance,
-                0 => Verdict::AllSettled,
-                _ => Verdict::Unsettled(observation.earlier.cause.clone()),
+                0 if observation.returned > 0 => ReplayVerdict::WithinTolerance,
+                0 => ReplayVerdict::AllSettled,
+                _ => ReplayVerdict::Unsettled(observation.earlier.cause.clone()),
             };
             return self.finish(verdict, None);
         }
         if request.suspend {
-            return Action::Pause;
+            return CanaryAction::Pause;
         }
         if !observation.dlq_ready {
-            return Action::Hold;
+            return CanaryAction::Hold;
         }
         let number = self.step.as_ref().map_or(1, |step| step.number + 1);
-        let (number, size) = self
-            .unsent_step
-            .unwrap_or_else(|| (number, self.next_size()));
-        Action::BeginStep {
+        let StartedStep { number, size } = self.unsent_step.unwrap_or_else(|| StartedStep {
+            number,
+            size: self.next_size(),
+        });
+        CanaryAction::BeginStep {
             number,
             size: size.min(self.remaining()).max(1),
         }
@@ -411,14 +421,14 @@ impl Canary {
         step_size::next(self.step.as_ref().map(previous), &self.policy)
     }
 
-    fn sending(&mut self, observation: &Observation, request: Request) -> Action {
+    fn sending(&mut self, observation: &Observation, request: ControlRequest) -> CanaryAction {
         if request.suspend {
-            return Action::Pause;
+            return CanaryAction::Pause;
         }
         if !observation.dlq_ready {
-            return Action::Hold;
+            return CanaryAction::Hold;
         }
-        Action::Send {
+        CanaryAction::Send {
             at_most: self.step.as_ref().map_or(0, Step::unsent_count),
         }
     }
@@ -426,18 +436,21 @@ impl Canary {
     fn settling(
         &mut self,
         observation: &Observation,
-        request: Request,
+        request: ControlRequest,
         deadline: Millis,
         last_observation: Millis,
         now: Millis,
-    ) -> Action {
+    ) -> CanaryAction {
         if !self.has_settling_group {
-            return self.finish(Verdict::SentWithoutCheck, Some(StepVerdict::Unchecked));
+            return self.finish(
+                ReplayVerdict::SentWithoutCheck,
+                Some(StepVerdict::Unchecked),
+            );
         }
         let watch = if request.suspend {
-            Action::Pause
+            CanaryAction::Pause
         } else {
-            Action::Watch
+            CanaryAction::Watch
         };
         if observation.dlq_ready && observation.current.pending == 0 {
             let has_only_returns =
@@ -455,7 +468,7 @@ impl Canary {
             let action = if observation.dlq_ready {
                 watch
             } else {
-                Action::Hold
+                CanaryAction::Hold
             };
             return self.keep_waiting(deadline + (now - last_observation).max(0), now, action);
         }
@@ -470,10 +483,10 @@ impl Canary {
     fn timed_out(
         &mut self,
         observation: &Observation,
-        request: Request,
+        request: ControlRequest,
         deadline: Millis,
         now: Millis,
-    ) -> Action {
+    ) -> CanaryAction {
         let settlement = &observation.current;
         let trusted_at = deadline - self.policy.step_timeout + self.policy.redelivery_time;
         // A message that keeps being redelivered hides the progress behind it until it returns,
@@ -484,17 +497,17 @@ impl Canary {
             && now < trusted_at;
         if settlement.settled == 0 && !awaits_tolerated_return {
             let verdict = if settlement.none_processed {
-                Verdict::NoneSettled
+                ReplayVerdict::NoneSettled
             } else {
-                Verdict::Unsettled(settlement.cause.clone())
+                ReplayVerdict::Unsettled(settlement.cause.clone())
             };
             return self.finish(verdict, Some(StepVerdict::NoneSettled));
         }
         if now < trusted_at {
             let action = if request.suspend {
-                Action::Pause
+                CanaryAction::Pause
             } else {
-                Action::Watch
+                CanaryAction::Watch
             };
             self.phase = Phase::Settling {
                 deadline,
@@ -507,14 +520,19 @@ impl Canary {
         }
         if self.remaining() == 0 || self.policy.needs_whole_step {
             return self.finish(
-                Verdict::Unsettled(settlement.cause.clone()),
+                ReplayVerdict::Unsettled(settlement.cause.clone()),
                 Some(StepVerdict::PartlySettled),
             );
         }
         self.close_step(StepVerdict::PartlySettled, observation, request)
     }
 
-    fn keep_waiting(&mut self, deadline: Millis, now: Millis, action: Action) -> Action {
+    fn keep_waiting(
+        &mut self,
+        deadline: Millis,
+        now: Millis,
+        action: CanaryAction,
+    ) -> CanaryAction {
         self.phase = Phase::Settling {
             deadline,
             last_observation: now,
@@ -529,8 +547,8 @@ impl Canary {
         &mut self,
         step_verdict: StepVerdict,
         observation: &Observation,
-        request: Request,
-    ) -> Action {
+        request: ControlRequest,
+    ) -> CanaryAction {
         let has_failed = step_verdict == StepVerdict::Returned;
         self.returned_in_a_row = if has_failed {
             self.returned_in_a_row + observation.returned_in_step
@@ -548,12 +566,12 @@ impl Canary {
         }
     }
 
-    fn finish(&mut self, verdict: Verdict, step_end: Option<StepVerdict>) -> Action {
+    fn finish(&mut self, verdict: ReplayVerdict, step_end: Option<StepVerdict>) -> CanaryAction {
         if let Some(step_verdict) = step_end {
             self.end_step(step_verdict);
         }
         self.phase = Phase::Finished(verdict.clone());
-        Action::Finish(verdict)
+        CanaryAction::Finish(verdict)
     }
 }
 
@@ -563,7 +581,14 @@ pub struct PriorProgress {
     pub sent: u64,
     /// The messages that are uncertain or turned out to be unsendable during the replay.
     pub left_out: u64,
-    /// The number and size of the last step that has an intent.
-    pub last_step: Option<(u32, u64)>,
+    /// The last step that has an intent.
+    pub last_step: Option<StartedStep>,
     pub sent_in_last_step: u64,
+}
+
+/// A step as its intent records it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StartedStep {
+    pub number: u32,
+    pub size: u64,
 }

@@ -11,7 +11,7 @@ mod required_headers;
 pub mod samples;
 mod subjects;
 
-pub use self::application::Application;
+pub use self::application::ObservedApplication;
 use self::audience::Audience;
 pub use self::groups::{GroupInfo, dead_letter_topic_of};
 pub use self::required_headers::RequiredHeaders;
@@ -38,7 +38,7 @@ use crate::queue::topics::{
     TopicInfo, find_dead_letter_topic, full_spans, has_original_timestamps, log_ranges, look_up,
     readable,
 };
-use crate::scan::newer_records::{Search, Superseded};
+use crate::scan::newer_records::{NewerRecordSearch, Superseded};
 use crate::scan::result::ScanResult;
 use crate::scan::scanner::Scanner;
 use crate::scan::select::Matcher;
@@ -49,7 +49,7 @@ use std::time::Duration;
 /// How long a preview waits for the number of open messages, which is normally known already.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub struct Request<'a> {
+pub struct PreviewRequest<'a> {
     pub scope: Scope<'a>,
     pub matcher: Matcher,
     /// The offsets of the dead-letter topic to scan, or `None` for all current ones.
@@ -58,7 +58,7 @@ pub struct Request<'a> {
     pub settling_group: Option<&'a str>,
     /// An automatic replay looks for newer records however long that takes.
     pub is_automatic: bool,
-    /// See [`originals::Request::continues`].
+    /// See [`originals::LookupRequest::continues`].
     pub is_first_preview: bool,
     /// An edit to try on the selected messages, and the key that opens its new value.
     pub edit: Option<(&'a api::Edit, &'a EditKey)>,
@@ -72,7 +72,7 @@ pub struct PreviewObservation {
     /// Whether the dead letters' timestamps are those of their original records.
     pub has_original_timestamps: bool,
     /// Set if an application writes the dead letters.
-    pub application: Option<Application>,
+    pub application: Option<ObservedApplication>,
     /// Set if selected messages failed before the queue was declared.
     pub adoption: Option<adoption::Adoption>,
     /// Whether the ledger or some of its entries are lost, and no user has accepted that.
@@ -156,11 +156,11 @@ pub struct OtherMessages {
 }
 
 pub async fn observe(
-    request: Request<'_>,
+    request: PreviewRequest<'_>,
     backlogs: &Backlogs,
     queue: &Queue,
 ) -> Result<PreviewObservation, ScanError> {
-    let Request {
+    let PreviewRequest {
         mut scope,
         matcher,
         bounds,
@@ -191,7 +191,7 @@ pub async fn observe(
     let spans = clip(&bounds, &log);
     let finds_originals = queue.finds_originals && !is_automatic;
     if finds_originals {
-        let request = originals::Request {
+        let request = originals::LookupRequest {
             queue,
             past: &past,
             spans: &spans,
@@ -332,9 +332,9 @@ async fn superseded(
         targets(scope, scan)
     };
     let search = if is_automatic {
-        Search::Automatic(&live_topics)
+        NewerRecordSearch::Automatic(&live_topics)
     } else {
-        Search::Quick(&live_topics)
+        NewerRecordSearch::Quick(&live_topics)
     };
     scan.keys
         .messages

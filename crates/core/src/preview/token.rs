@@ -1,8 +1,8 @@
 //! The preview token, a short identifier for exactly one set of messages. Pure.
 //!
-//! It hashes everything that determines what a replay would send and where. A replay that quotes it
-//! sends that set or nothing. Newer dead letters do not change it, because the verifying scan stays
-//! within the preview's bounds.
+//! The token hashes everything that determines what a replay would send and where. A replay that
+//! quotes it sends that set or nothing. Newer dead letters do not change it, because the verifying
+//! scan stays within the preview's bounds.
 
 use crate::api::Edit;
 use crate::kafka::offset_set::PartitionSets;
@@ -125,8 +125,8 @@ mod tests {
 
     #[test]
     fn every_input_changes_the_token() {
-        type Change = fn(&mut Case);
-        let changes: [(&str, Change); 8] = [
+        type CaseChange = fn(&mut Case);
+        let changes: [(&str, CaseChange); 8] = [
             ("group", |c| c.group = "payments"),
             ("ledger", |c| c.ledger = Some(TopicId::from_u128(9))),
             ("source topic recreated", |c| {

@@ -12,6 +12,7 @@ use crate::api::dlq_query::{
 };
 use crate::api::{MAX_QUOTED_CHARS, Selection, SourceRanges, clip};
 use crate::kafka::offset_set::PartitionSets;
+use crate::ledger::dead_letter::DeadLetterId;
 use crate::ledger::{Dismissed, Position, Start, StartedReplay, Verdict};
 use crate::message::{Message, State};
 use crate::past::Past;
@@ -48,8 +49,8 @@ pub async fn read(
             continue;
         };
         actions.push(entry);
-        if let Some((partition, offset)) = sent {
-            dead_letters.insert(partition, offset);
+        if let Some(sent) = sent {
+            sent.add_to(&mut dead_letters);
             last_send = Some(replay);
         }
     }
@@ -89,10 +90,11 @@ pub async fn read(
 
 /// Returns the send or the dismissal that closed a message.
 pub fn closed_by(past: &Past, message: &Message) -> Option<HistoryEntry> {
-    let closing = message
-        .action
-        .as_ref()
-        .filter(|_| matches!(message.state, State::Sent | State::Dismissed))?;
+    if !matches!(message.state, State::Sent | State::Dismissed) {
+        return None;
+    }
+
+    let closing = message.action.as_ref()?;
     let own =
         PartitionSets::from_pairs([(message.dead_letter.partition, message.dead_letter.offset)]);
     action(
@@ -148,13 +150,14 @@ fn action(
     replay: &StartedReplay,
     dead_letters: &PartitionSets,
     origin: Position<'_>,
-) -> Option<(HistoryEntry, Option<(i32, i64)>)> {
+) -> Option<(HistoryEntry, Option<DeadLetterId>)> {
     if names(&replay.dismissed, dead_letters, origin) {
         return Some((HistoryEntry::Dismissed(request(replay.start())), None));
     }
     if names(&replay.reopened, dead_letters, origin) {
         return Some((HistoryEntry::Reopened(request(replay.start())), None));
     }
+
     for sent in moves(replay) {
         let known = dead_letters.get(&sent.dlq_partition);
         let by_dead_letter = known.and_then(|known| {
@@ -162,7 +165,13 @@ fn action(
                 .iter()
                 .find(|offset| sent.dlq_offsets.contains(*offset))
         });
-        let by_origin = || sent.dead_letter_of(origin).filter(|_| !origin.id.is_nil());
+        let by_origin = || {
+            if origin.id.is_nil() {
+                None
+            } else {
+                sent.dead_letter_of(origin)
+            }
+        };
         let Some(offset) = by_dead_letter.or_else(by_origin) else {
             continue;
         };
@@ -173,6 +182,7 @@ fn action(
         });
         return Some(send(replay, (sent.dlq_partition, offset), target));
     }
+
     let unlocated = replay
         .uncertain
         .iter()
@@ -211,7 +221,7 @@ fn send(
     replay: &StartedReplay,
     (partition, offset): (i32, i64),
     target: Option<RecordLocation>,
-) -> (HistoryEntry, Option<(i32, i64)>) {
+) -> (HistoryEntry, Option<DeadLetterId>) {
     let (outcome, processed_at) = match replay.verdict(partition, offset) {
         Verdict::Processed { at } => (SendOutcome::Processed, Some(time(at))),
         Verdict::NoFailureSeen => (SendOutcome::NoFailureSeen, None),
@@ -229,7 +239,10 @@ fn send(
         outcome,
         processed_at,
     };
-    (HistoryEntry::Sent(sent), Some((partition, offset)))
+    (
+        HistoryEntry::Sent(sent),
+        Some(DeadLetterId { partition, offset }),
+    )
 }
 
 fn request(start: &Start) -> Request {

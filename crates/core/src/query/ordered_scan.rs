@@ -17,7 +17,7 @@ use crate::kafka::offset_set::parse_ranges;
 use crate::kafka::{Isolation, Span, TopicPartition};
 use crate::message::Message;
 use crate::scan::scanner::Audience;
-use crate::scan::scanner::incremental::{CandidateBatch, IncrementalScanner, Slot};
+use crate::scan::scanner::incremental::{CandidateBatch, IncrementalScanner, OffsetSlot};
 use crate::scan::select::Matcher;
 use std::collections::{BinaryHeap, VecDeque};
 use tokio::time::{Duration, Instant, timeout_at};
@@ -45,7 +45,7 @@ pub struct OrderedScan<'a> {
     /// `round`.
     unread: Cursor,
     /// One buffer for each of the cursor's spans.
-    buffers: Vec<VecDeque<Slot>>,
+    buffers: Vec<VecDeque<OffsetSlot>>,
     round: Option<Round>,
     window: usize,
     scanned: i64,
@@ -53,25 +53,32 @@ pub struct OrderedScan<'a> {
     timeout: Duration,
 }
 
-/// A merged run of offsets. Each step gives the offset's buffer and whether it has an entry in
-/// `candidates`.
+/// A merged run of offsets.
 struct Round {
-    steps: VecDeque<(usize, bool)>,
+    steps: VecDeque<MergedOffset>,
     candidates: CandidateBatch,
+}
+
+struct MergedOffset {
+    /// The index of the buffer that the offset came from.
+    buffer: usize,
+    /// Whether the offset has an entry in [`Round::candidates`].
+    has_candidate: bool,
 }
 
 /// The progress of a scan.
 #[derive(Clone)]
-pub struct Position {
+pub struct ScanPosition {
     cursor: Option<String>,
     scanned: i64,
     remaining: i64,
     pub unsearchable: u64,
-    /// Only for a sealed answer, because it can name fields of messages.
+    /// The report on the filters. Only a sealed answer may include it, because it can name fields
+    /// of messages.
     pub filters: Option<FilterReport>,
 }
 
-impl Position {
+impl ScanPosition {
     pub fn page<A>(&self, answer: A) -> Page<A> {
         Page {
             answer,
@@ -170,8 +177,8 @@ impl<'a> OrderedScan<'a> {
         self.cursor.is_finished()
     }
 
-    pub fn position(&self) -> Position {
-        Position {
+    pub fn position(&self) -> ScanPosition {
+        ScanPosition {
             cursor: self.cursor.text(),
             remaining: self.cursor.remaining(),
             scanned: self.scanned,
@@ -182,10 +189,10 @@ impl<'a> OrderedScan<'a> {
 
     fn next_in_round(&mut self) -> Option<Message> {
         let round = self.round.as_mut()?;
-        while let Some((index, has_candidate)) = round.steps.pop_front() {
-            self.cursor.advance(index);
+        while let Some(step) = round.steps.pop_front() {
+            self.cursor.advance(step.buffer);
             self.scanned += 1;
-            if has_candidate
+            if step.has_candidate
                 && let Some(message) = self.scanner.evaluate_next(&mut round.candidates)
             {
                 return Some(message);
@@ -203,7 +210,10 @@ impl<'a> OrderedScan<'a> {
         let merged = self.merge();
         let steps = merged
             .iter()
-            .map(|(index, slot)| (*index, slot.has_candidate()))
+            .map(|(index, slot)| MergedOffset {
+                buffer: *index,
+                has_candidate: slot.has_candidate(),
+            })
             .collect();
         let candidates = self
             .scanner
@@ -222,7 +232,7 @@ impl<'a> OrderedScan<'a> {
     }
 
     fn buffered_bytes(&self) -> usize {
-        self.buffers.iter().flatten().map(Slot::size).sum()
+        self.buffers.iter().flatten().map(OffsetSlot::size).sum()
     }
 
     /// Returns false and keeps nothing if the windows would take too much memory. One record per
@@ -261,7 +271,7 @@ impl<'a> OrderedScan<'a> {
 
     /// Merges the buffers until one runs empty whose partition has unread offsets, because its next
     /// record may come first.
-    fn merge(&mut self) -> Vec<(usize, Slot)> {
+    fn merge(&mut self) -> Vec<(usize, OffsetSlot)> {
         let mut heads: BinaryHeap<_> = (0..self.buffers.len())
             .filter_map(|index| self.head(index))
             .collect();

@@ -4,7 +4,7 @@
 //! read in batches that grow while the records are small, and the page ends early once it is full.
 
 use super::error::QueryError;
-use super::ordered_scan::{OrderedScan, Position};
+use super::ordered_scan::{OrderedScan, ScanPosition};
 use super::page::{Page, fit};
 use super::returned;
 use super::snapshot::Snapshot;
@@ -26,15 +26,21 @@ const MAX_DECODED_BYTES: usize = 32 << 20;
 /// Limits the JSON of all rows. More would rarely fit a page, even after compression.
 const MAX_ROW_BYTES: usize = 2 << 20;
 
-type Batch = Vec<Option<ResolvedMessage<Record>>>;
+type ResolvedBatch = Vec<Option<ResolvedMessage<Record>>>;
 
 pub struct Rows<T> {
-    /// Each row with the scan's position after it. A row is `None` if retention deleted its dead
-    /// letter after the scan, or if it turned out not to have returned.
-    rows: Vec<(Option<T>, Position)>,
+    rows: Vec<ScannedRow<T>>,
     /// The dead letter of each row.
     offsets: Vec<Coordinates>,
-    end: Position,
+    end: ScanPosition,
+}
+
+struct ScannedRow<T> {
+    /// `None` if retention deleted the dead letter after the scan, or if the message turned out not
+    /// to have returned.
+    row: Option<T>,
+    /// The scan's position after the row.
+    position: ScanPosition,
 }
 
 impl<T: Serialize> Rows<T> {
@@ -91,7 +97,11 @@ impl<T: Serialize> Rows<T> {
             scan.position()
         };
         Ok(Self {
-            rows: rows.into_iter().zip(positions).collect(),
+            rows: rows
+                .into_iter()
+                .zip(positions)
+                .map(|(row, position)| ScannedRow { row, position })
+                .collect(),
             offsets,
             end,
         })
@@ -102,25 +112,25 @@ impl<T: Serialize> Rows<T> {
     pub fn page<A: Serialize>(
         &self,
         recipient: &Recipient,
-        answer: impl Fn(Vec<T>, &Position) -> A,
+        answer: impl Fn(Vec<T>, &ScanPosition) -> A,
     ) -> Result<Page, QueryError>
     where
         T: Clone,
     {
         fit(Some(recipient), self.rows.len(), |count| {
             let position = if count < self.rows.len() {
-                &self.rows[count - 1].1
+                &self.rows[count - 1].position
             } else {
                 &self.end
             };
             let rows: Vec<_> = self.rows[..count]
                 .iter()
-                .filter_map(|(row, _)| row.clone())
+                .filter_map(|scanned| scanned.row.clone())
                 .collect();
             let shown = self.rows[..count]
                 .iter()
                 .zip(&self.offsets)
-                .filter(|((row, _), _)| row.is_some());
+                .filter(|(scanned, _)| scanned.row.is_some());
             Page {
                 contents: shown.map(|(_, at)| (at.partition, at.offset)).collect(),
                 ..position.page(answer(rows, position))
@@ -135,7 +145,7 @@ async fn select(
     scan: &mut OrderedScan<'_>,
     limit: usize,
     returned_from: Option<&Start>,
-) -> Result<(Vec<Coordinates>, Vec<Position>), QueryError> {
+) -> Result<(Vec<Coordinates>, Vec<ScanPosition>), QueryError> {
     let mut offsets = Vec::new();
     let mut positions = Vec::new();
     while offsets.len() < limit
@@ -157,7 +167,7 @@ async fn read_batch(
     scanner: &mut IncrementalScanner<'_>,
     offsets: &[Coordinates],
     size: &mut usize,
-) -> Result<Batch, QueryError> {
+) -> Result<ResolvedBatch, QueryError> {
     loop {
         let offsets = &offsets[..offsets.len().min(*size)];
         let max_bytes = if offsets.len() == 1 {

@@ -48,11 +48,18 @@ pub struct EditResult {
     pub paths: Vec<String>,
 }
 
-enum Verdict {
+enum EditVerdict {
     Changed { fits: bool, again: bool },
     Unchanged,
     AlreadyEdited,
     Failed(EditFailure),
+}
+
+/// The originals that the trial has kept of the current batch.
+#[derive(Default)]
+struct BatchOriginals {
+    records: Vec<Record>,
+    bytes: usize,
 }
 
 /// The index of an original record that the trial has kept.
@@ -72,8 +79,7 @@ struct Selected {
 pub struct EditTrial {
     editor: Arc<Editor>,
     fetcher: Fetcher,
-    /// The originals of the current batch, and their size.
-    originals: Mutex<(Vec<Record>, usize)>,
+    originals: Mutex<BatchOriginals>,
     selected: Vec<Selected>,
     findings: SharedFindings,
     pub result: EditResult,
@@ -106,7 +112,7 @@ impl EditTrial {
 
     /// Keeps a copy of an original until [`Self::forget_originals`], if there is room.
     pub fn keep(&self, original: &Record) -> Option<KeptOriginal> {
-        let (records, bytes) = &mut *self.originals.lock();
+        let BatchOriginals { records, bytes } = &mut *self.originals.lock();
         let size = original.size();
         if *bytes + size > MAX_FETCH_BYTES {
             return None;
@@ -121,7 +127,7 @@ impl EditTrial {
     }
 
     pub fn forget_originals(&mut self) {
-        *self.originals.get_mut() = Default::default();
+        *self.originals.get_mut() = BatchOriginals::default();
     }
 
     /// Chooses the record that the engine would send. The scan reports the messages that have none.
@@ -133,7 +139,7 @@ impl EditTrial {
     ) {
         let record = match (message.resolution.payload, original, embedded) {
             (PayloadSource::Original, Some(KeptOriginal(index)), _) => {
-                Ok(self.originals.get_mut().0[index as usize].clone())
+                Ok(self.originals.get_mut().records[index as usize].clone())
             }
             (PayloadSource::Original, None, _) => {
                 Err(message.dead_letter.source.stored_at().clone())
@@ -141,14 +147,15 @@ impl EditTrial {
             (PayloadSource::Embedded, _, Some(embedded)) => Ok(embedded),
             _ => return,
         };
-        let replayed = message
-            .replayed
-            .as_ref()
-            .filter(|_| message.is_source_current);
+
+        let replay = match &message.replayed {
+            Some(replayed) if message.is_source_current => Some(replayed.replay.clone()),
+            _ => None,
+        };
         self.selected.push(Selected {
             dead_letter: (message.dead_letter.partition, message.dead_letter.offset),
             topic: message.main_topic().to_owned(),
-            replay: replayed.map(|replayed| replayed.replay.clone()),
+            replay,
             record,
         });
     }
@@ -251,15 +258,15 @@ impl SizeCheck {
         }
     }
 
-    fn judge(&self, editable: &Editable, applied: Result<Applied, EditFailure>) -> Verdict {
+    fn judge(&self, editable: &Editable, applied: Result<Applied, EditFailure>) -> EditVerdict {
         match applied {
-            Ok(Applied::Changed(record)) => Verdict::Changed {
+            Ok(Applied::Changed(record)) => EditVerdict::Changed {
                 fits: self.fits(&editable.topic, &record),
                 again: editable.is_from_edit(),
             },
-            Ok(Applied::Unchanged) => Verdict::Unchanged,
-            Ok(Applied::AlreadyEdited) => Verdict::AlreadyEdited,
-            Err(failure) => Verdict::Failed(failure),
+            Ok(Applied::Unchanged) => EditVerdict::Unchanged,
+            Ok(Applied::AlreadyEdited) => EditVerdict::AlreadyEdited,
+            Err(failure) => EditVerdict::Failed(failure),
         }
     }
 
@@ -277,10 +284,10 @@ impl SizeCheck {
 }
 
 impl EditResult {
-    fn add(&mut self, (partition, offset): (i32, i64), verdict: Verdict) {
+    fn add(&mut self, (partition, offset): (i32, i64), verdict: EditVerdict) {
         let insert = |offsets: &mut PartitionSets| _ = offsets.insert(partition, offset);
         match verdict {
-            Verdict::Changed { fits, again } => {
+            EditVerdict::Changed { fits, again } => {
                 insert(&mut self.changed);
                 if again {
                     insert(&mut self.changed_again);
@@ -289,9 +296,9 @@ impl EditResult {
                     insert(&mut self.too_large);
                 }
             }
-            Verdict::Unchanged => insert(&mut self.unchanged),
-            Verdict::AlreadyEdited => insert(&mut self.already_edited),
-            Verdict::Failed(failure) => {
+            EditVerdict::Unchanged => insert(&mut self.unchanged),
+            EditVerdict::AlreadyEdited => insert(&mut self.already_edited),
+            EditVerdict::Failed(failure) => {
                 insert(&mut self.failed);
                 let cause = failure.to_string();
                 if self.causes.len() < MAX_CAUSES || self.causes.contains_key(&cause) {

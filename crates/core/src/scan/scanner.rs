@@ -21,7 +21,7 @@ use super::classifier::{Classifier, Fetch, MAX_SOURCE_PARTITIONS, MAX_SOURCE_TOP
 use super::record_summary::{RecordSummary, SummaryOptions};
 use super::republished::CopySearch;
 use super::result::ScanResult;
-use super::select::{Matcher, Verdict};
+use super::select::{ContentVerdict, Matcher};
 use super::shifts::Shifts;
 use crate::error::ScanError;
 use crate::kafka::offset_set::PartitionSets;
@@ -84,7 +84,7 @@ struct Content {
     embedded: Option<Box<Record>>,
     /// What the content filters say about the embedded payload, if there are any and it is what
     /// would be sent.
-    verdict: Option<Verdict>,
+    verdict: Option<ContentVerdict>,
     /// The size of the context headers that a replay would forward.
     context_bytes: usize,
     /// Set if the selection takes only dismissed messages.
@@ -98,11 +98,11 @@ impl Kept for Content {
 }
 
 /// A dead letter that passes every filter that needs only its context headers.
-type Candidate = (DeadLetter, Content);
+type ScanCandidate = (DeadLetter, Content);
 
 /// Classified candidates, and the records that they were classified with.
-struct Batch {
-    /// They are large, so a scan reads them in place.
+struct ClassifiedBatch {
+    /// Messages are large, so a scan reads them in place.
     messages: Vec<Message>,
     contents: Vec<Content>,
     originals: Originals,
@@ -164,8 +164,8 @@ impl<'a> Scanner<'a> {
         if let Some(edit) = self.edit.take() {
             self.result.add_edit(edit.result);
         }
-        // This comes last, so that the unselected records that it reads stay out of the filter
-        // report.
+        // The search for shifts comes last, so that the unselected records that it reads stay out
+        // of the filter report.
         self.find_shifts(&spans).await
     }
 
@@ -217,7 +217,11 @@ impl<'a> Scanner<'a> {
         while (is_small || !self.is_full())
             && let Some(candidates) = stream
                 .next_batch(|record, parsed| {
-                    is_wanted(&record).then(|| self.prefilter_parsed(&record, parsed))?
+                    if is_wanted(&record) {
+                        self.prefilter_parsed(&record, parsed)
+                    } else {
+                        None
+                    }
                 })
                 .await?
         {
@@ -334,12 +338,12 @@ impl<'a> Scanner<'a> {
 
     fn add_to_plan(
         &mut self,
-        Batch {
+        ClassifiedBatch {
             messages,
             contents,
             originals,
             options,
-        }: Batch,
+        }: ClassifiedBatch,
         planner: &mut LimitPlanner,
     ) {
         for (message, content) in messages.iter().zip(contents) {
@@ -361,9 +365,9 @@ impl<'a> Scanner<'a> {
 
     async fn classify(
         &mut self,
-        candidates: Vec<Candidate>,
+        candidates: Vec<ScanCandidate>,
         fetch: Fetch,
-    ) -> Result<Batch, ScanError> {
+    ) -> Result<ClassifiedBatch, ScanError> {
         let (dead_letters, mut contents): (Vec<_>, Vec<_>) = candidates.into_iter().unzip();
         let loaded = self.classifier.load(&dead_letters).await?;
         let options = self.summary_options(&contents);
@@ -391,7 +395,7 @@ impl<'a> Scanner<'a> {
             }
         }
         self.match_embedded(&messages, &mut contents).await?;
-        Ok(Batch {
+        Ok(ClassifiedBatch {
             messages,
             contents,
             originals,
@@ -414,7 +418,7 @@ impl<'a> Scanner<'a> {
         let embedded = content.embedded.as_ref()?;
         Some(RecordSummary::new(
             embedded,
-            content.verdict.as_ref().and_then(Verdict::miss),
+            content.verdict.as_ref().and_then(ContentVerdict::miss),
             options,
         ))
     }
@@ -423,15 +427,15 @@ impl<'a> Scanner<'a> {
     /// others.
     fn add_batch(
         &mut self,
-        Batch {
+        ClassifiedBatch {
             messages,
             contents,
             originals,
             options,
-        }: Batch,
+        }: ClassifiedBatch,
         max_priority: usize,
     ) -> Result<(), ScanError> {
-        let mut limits = self.source_limits(("", ""));
+        let mut limits = self.source_limits("", "");
         for (message, content) in messages.iter().zip(contents) {
             let record = self.record_to_send(message, &content, &originals, options);
             if !self.matches(message, &content, record) {
@@ -440,7 +444,9 @@ impl<'a> Scanner<'a> {
             let DeadLetter {
                 partition, offset, ..
             } = message.dead_letter;
-            if let Some(survey) = self.survey.as_mut().filter(|_| max_priority == 0) {
+            if max_priority == 0
+                && let Some(survey) = &mut self.survey
+            {
                 survey.add(message);
             }
             let priority = if self.was_dismissed_directly(message) {
@@ -461,12 +467,10 @@ impl<'a> Scanner<'a> {
                         self.classifier.scope.routing().fixed_target(),
                     );
                 }
-                let topics = (
-                    message.dead_letter.source.stored_at().topic.as_str(),
-                    message.main_topic(),
-                );
-                if !limits.are_for(topics) {
-                    limits = self.source_limits(topics);
+                let topic = message.dead_letter.source.stored_at().topic.as_str();
+                let main_topic = message.main_topic();
+                if !limits.are_for(topic, main_topic) {
+                    limits = self.source_limits(topic, main_topic);
                 }
                 let findings = self.examine(message, &content, record, &originals, &limits);
                 self.result.add(message, findings);

@@ -1,7 +1,7 @@
 //! Serializes an offset set as base64 of the portable 64-bit Roaring format, with run compression.
 //!
 //! Most sets in the ledger of a busy service have one member, and a restart reads millions of them.
-//! Those are encoded and decoded without building a bitmap.
+//! A set with one member is therefore encoded and decoded without building a bitmap.
 
 use super::OffsetSet;
 use super::members::Members;
@@ -20,7 +20,9 @@ const MEMBER_POSITIONS: [usize; 8] = [28, 29, 20, 21, 8, 9, 10, 11];
 
 impl Serialize for OffsetSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if let Some(member) = self.0.first().filter(|_| self.len() == 1) {
+        if self.len() == 1
+            && let Some(member) = self.0.first()
+        {
             return serializer.serialize_str(&STANDARD.encode(encode_single(member)));
         }
 

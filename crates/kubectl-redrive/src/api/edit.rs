@@ -1,14 +1,10 @@
 //! Reads a message for editing, encrypts its new value, and asks the operator what an edit changes.
 
-use super::{Cluster, Permission, status};
+use super::{Cluster, Permission, sanitize, status};
 use crate::args::{OffsetRange, by_partition};
 use crate::failure::Failure;
-use crate::views::payload::{Part, position};
-use crate::views::text::{ago, sanitize};
-use jiff::Timestamp;
 use redrive_api::dlq_query::{
-    Content, Decoded, Draft, Message, MessageAnswer, MessageQuestion, MessageState,
-    MessagesQuestion, NewValue, Order,
+    Content, Draft, Message, MessageAnswer, MessageQuestion, MessagesQuestion, NewValue, Order,
 };
 use redrive_api::{
     DLQReplay, DLQReplaySpec, DlqRef, Edit, MAX_SEALED_VALUE_BYTES, PartitionRanges, Selection,
@@ -45,64 +41,10 @@ impl MessageToEdit {
         self.answer.message.unconfirmed.is_some()
     }
 
-    /// Fails if the message is closed or being sent, because its original and its edit would then
-    /// both be sent.
-    pub fn ensure_open(&self) -> Result<(), Failure> {
-        let message = &self.answer.message;
-        let (action, remedy) = match message.state {
-            MessageState::Open => return Ok(()),
-            MessageState::Uncertain if self.is_unconfirmed() => return Ok(()),
-            MessageState::Uncertain => ("is being sent", " Wait for that replay to end."),
-            MessageState::Replayed => (
-                "was already sent",
-                " If it failed again, edit its newer dead letter.",
-            ),
-            MessageState::Dismissed => ("was dismissed", ""),
-        };
-        let last = self
-            .answer
-            .attempts
-            .last()
-            .filter(|attempt| !attempt.came_back)
-            .map(|attempt| {
-                let edit = if attempt.edited { " with an edit" } else { "" };
-                let by = attempt
-                    .by
-                    .as_ref()
-                    .map(|by| format!(" by {by}"))
-                    .unwrap_or_default();
-                format!(
-                    "{edit}{by} {} ({})",
-                    ago(attempt.at.0, Timestamp::now()),
-                    attempt.replay
-                )
-            });
-        let cause = format!("{} {action}{}", position(message), last.unwrap_or_default());
-        Err(Failure::new(sanitize(&format!(
-            "{cause}, so it cannot be edited.{remedy}"
-        ))))
-    }
-
     /// Whether the text is the document, apart from what editors add unasked.
     pub fn is_unchanged(&self, text: &str) -> bool {
         self.document()
             .is_ok_and(|original| is_same_text(original, text))
-    }
-
-    /// What the user should know before editing.
-    pub fn warnings(&self) -> Vec<String> {
-        let value = Part::value(&self.answer.message);
-        let mut warnings = value.warnings();
-        let is_partial = |decoded: &Decoded| {
-            decoded.error.is_some() && ["Avro", "Protobuf"].contains(&&*decoded.format)
-        };
-        if value.decoded.is_some_and(is_partial) {
-            warnings.push(
-                "The fields from the defect on are empty or missing. Fill in every one of them."
-                    .into(),
-            );
-        }
-        warnings
     }
 
     fn offsets(&self) -> Vec<PartitionRanges> {
@@ -135,6 +77,13 @@ impl MessageToEdit {
             .seal(&self.draft.key)
             .map_err(|error| Failure::new(format!("Could not encrypt the new value: {error}")))
     }
+}
+
+fn too_large() -> Checked {
+    let limits = "The limits are 4 MiB of text, and 768 KiB once it is compressed";
+    Checked::Invalid(format!(
+        "The new value is too large. {limits}. Shorten it, or use a rule."
+    ))
 }
 
 /// Browsers and some editors end every line with CRLF.
@@ -190,15 +139,14 @@ impl Cluster {
         headers: &Edit,
     ) -> Result<Checked, Failure> {
         let document = with_line_endings_of(message.document().unwrap_or_default(), document);
-        let sealed = (document.len() <= MAX_DOCUMENT_BYTES)
-            .then(|| message.seal(document))
-            .transpose()?;
-        let Some(sealed) = sealed.filter(|sealed| sealed.len() <= MAX_SEALED_VALUE_BYTES) else {
-            let limits = "The limits are 4 MiB of text, and 768 KiB once it is compressed";
-            return Ok(Checked::Invalid(format!(
-                "The new value is too large. {limits}. Shorten it, or use a rule."
-            )));
-        };
+        if document.len() > MAX_DOCUMENT_BYTES {
+            return Ok(too_large());
+        }
+        let sealed = message.seal(document)?;
+        if sealed.len() > MAX_SEALED_VALUE_BYTES {
+            return Ok(too_large());
+        }
+
         let edit = Edit {
             sealed_value: Some(sealed),
             ..headers.clone()
@@ -208,6 +156,7 @@ impl Cluster {
             .into_iter()
             .find_map(|row| row.edit)
             .ok_or_else(Failure::cannot_edit)?;
+
         if let Some(error) = diff.error {
             let lead = if diff.read_only {
                 "The value cannot be replaced"
@@ -222,6 +171,7 @@ impl Cluster {
                     .into(),
             ));
         }
+
         let selection = Selection {
             offsets: message.offsets(),
             unconfirmed: message.is_unconfirmed(),

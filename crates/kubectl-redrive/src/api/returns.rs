@@ -2,10 +2,9 @@
 //! that they share with others.
 
 use super::causes::dead_letters;
-use super::{Cluster, status};
+use super::{Cluster, columns, error_text, status};
 use crate::args::{OffsetRange, by_partition, offset_ranges};
 use crate::failure::Failure;
-use crate::views::{application, columns};
 use futures::future::try_join;
 use redrive_api::dlq_query::{FailureCause, MAX_LIMIT, Message, MessagesQuestion, WhyAnswer};
 use redrive_api::{DLQReplay, DlqRef, PartitionRanges, Selection};
@@ -17,7 +16,8 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 
 #[derive(Default)]
 pub struct Returns {
-    /// Those that the statuses list, and whose new dead letters are in this queue.
+    /// The returned messages that the replays' statuses list, and whose new dead letters are in
+    /// this queue.
     pub messages: Vec<FailedAgain>,
     /// The causes of the queue's open messages.
     pub causes: Vec<FailureCause>,
@@ -41,8 +41,8 @@ pub struct FailedAgain {
 }
 
 impl Cluster {
-    /// The replays must be of one queue. A replay's result does not depend on this, so a failure is
-    /// part of the answer.
+    /// Reads the messages that failed again after these replays, which must be of one queue. A
+    /// replay's result does not depend on the answer, so a failure is reported as a part of it.
     pub async fn returns(&self, replays: &[DLQReplay]) -> Returns {
         let mut attempts = Vec::new();
         for replay in replays {
@@ -55,14 +55,11 @@ impl Cluster {
                 ]
             }));
         }
-        let Some(queue) = replays
-            .first()
-            .map(|replay| &replay.spec.dlq_ref)
-            .filter(|_| !attempts.is_empty())
-        else {
+        if attempts.is_empty() {
             return Returns::default();
-        };
+        }
 
+        let queue = &replays[0].spec.dlq_ref;
         let cluster = self.masked();
         let mut returns = Returns::default();
         let own = Selection {
@@ -168,7 +165,7 @@ fn as_column(cause: &FailureCause) -> Option<Column> {
 
 fn has_cause(message: &Message, tests: &[String], cause: &FailureCause) -> bool {
     let has_error = cause.exception.as_ref().map(|exception| {
-        let text = application::text(message.error_message.as_ref());
+        let text = error_text(message.error_message.as_ref());
         exception.class == message.error
             && exception
                 .wording

@@ -89,7 +89,7 @@ pub struct KafkaFlags {
     /// A Strimzi Kafka resource
     #[arg(long, value_name = "[NAMESPACE/]NAME", group = "kafka_source")]
     strimzi_cluster: Option<String>,
-    /// Its listener [default: the only internal one]
+    /// That resource's listener [default: the only internal one]
     #[arg(long, value_name = "NAME", requires = "strimzi_cluster")]
     listener: Option<String>,
     /// A Secret with all connection settings (servicebinding.io/kafka)
@@ -117,6 +117,11 @@ impl KafkaFlags {
         let needs_tls = sasl
             .as_ref()
             .is_some_and(|sasl| sasl.mechanism == SaslMechanism::AwsMskIam);
+        let tls = match self.tls() {
+            None if needs_tls => Some(Tls::default()),
+            requested => requested,
+        };
+
         let kafka = Kafka {
             bootstrap_servers: self
                 .bootstrap_server
@@ -130,9 +135,10 @@ impl KafkaFlags {
                 .binding_secret
                 .clone()
                 .map(|name| BindingSecret { name }),
-            tls: self.tls().or(needs_tls.then(Tls::default)),
+            tls,
             sasl,
         };
+
         let has_address = kafka.bootstrap_servers.is_some() || kafka.strimzi_cluster.is_some();
         if !has_address && (kafka.tls.is_some() || kafka.sasl.is_some()) {
             return Err("The TLS and SASL flags need --bootstrap-server or --strimzi-cluster.");

@@ -9,8 +9,10 @@ use super::view::{self, Pager};
 use crate::api::{Cluster, QueueId, status};
 use crate::args::TypedName;
 use crate::failure::Failure;
-use crate::views::activity::{self, ActivityRow};
-use crate::views::summary;
+use crate::views::{
+    activity::{self, ActivityRow},
+    summary,
+};
 use askama::Template;
 use futures::{StreamExt, stream};
 use redrive_api::dlq_query::{ActivityQuestion, MAX_LIMIT};
@@ -179,9 +181,12 @@ fn replay_row(cluster: &Cluster, replay: &DLQReplay) -> ActivityRow {
         replay,
         format!("{namespace}/{}", cluster.queue_of(replay).label()),
     );
+
     // A running replay is shown without counts. Each change of the outcome text makes the page
     // reread the ledger.
-    if let Some(reason) = status::reason(replay).filter(|_| status::is_running(replay)) {
+    if status::is_running(replay)
+        && let Some(reason) = status::reason(replay)
+    {
         row.outcome = summary::reason_label(reason).into();
     }
     row

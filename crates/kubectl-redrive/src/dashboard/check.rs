@@ -2,9 +2,8 @@
 
 use super::context::RequestContext;
 use super::page::{Fragment, Page, render};
-use crate::api::Scope;
+use crate::api::{CheckResult, CheckVerdict, Scope};
 use crate::failure::Failure;
-use crate::views::check::{CheckResult, Verdict};
 use askama::Template;
 use axum::response::{IntoResponse, Response};
 
@@ -50,7 +49,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
 }
 
 pub async fn report(context: RequestContext) -> Result<Response, Failure> {
-    let (zip, _) = context.cluster.report(Scope::Namespace).await?;
+    let zip = context.cluster.report(Scope::Namespace).await?.zip;
     Ok((
         [(
             "content-disposition",

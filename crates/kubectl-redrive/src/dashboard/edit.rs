@@ -4,14 +4,16 @@ use super::charts::Bar;
 use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
-use super::view::{self, Tone};
+use super::view;
 use super::{flags, replace};
 use crate::api::{Permission, status};
 use crate::args::EditFlags;
 use crate::failure::Failure;
-use crate::views::edit::{EditSamples, outcomes};
-use crate::views::messages::MessageLabel;
-use crate::views::text::number;
+use crate::views::{
+    edit::{EditOutcome, EditSamples, outcomes},
+    messages::MessageLabel,
+    text::number,
+};
 use askama::Template;
 use redrive_api::{DLQReplay, DLQReplaySpec, Edit, EditPreview, Preview};
 
@@ -21,21 +23,27 @@ pub struct EditPanel {
     /// The URL that previews again.
     url: String,
     is_open: bool,
-    /// The name, label, placeholder and values of each list of fields. The last value is empty, for
-    /// one more.
-    fields: [(&'static str, &'static str, &'static str, Vec<String>); 3],
+    fields: [RepeatedField; 3],
     skip_unchanged: bool,
     /// If the edit replaces a whole value, the URL of the page that changes it.
     replace_url: Option<String>,
-    counts: Option<Counts>,
+    counts: Option<EditOutcomeCounts>,
     /// The URL of the fragment with the diffs. `None` if the user may not read messages.
     changes_url: Option<String>,
     preview_denial: Option<String>,
 }
 
-struct Counts {
-    /// The tone, label, count and consequence of each outcome.
-    outcomes: Vec<(Tone, &'static str, String, &'static str)>,
+/// A form field that is shown once for each of its values.
+struct RepeatedField {
+    name: &'static str,
+    label: &'static str,
+    placeholder: &'static str,
+    /// The last value is empty, so that the user can add one more.
+    values: Vec<String>,
+}
+
+struct EditOutcomeCounts {
+    outcomes: Vec<EditOutcome>,
     bar: Bar,
 }
 
@@ -51,14 +59,17 @@ impl EditPanel {
             context.missing_permission(Permission::Preview, queue),
             context.missing_permission(Permission::ReadMessages, queue)
         )?;
+
         let edit = replay.spec.edit.clone().unwrap_or_default();
         let queue_path = context.queue_path_of(replay);
-        let replaced = preview
-            .sample
-            .first()
-            .filter(|_| edit.sealed_value.is_some());
+        let replaced = if edit.sealed_value.is_some() {
+            preview.sample.first()
+        } else {
+            None
+        };
         let has_diffs = preview.edit.is_some() && read_denial.is_none();
         let changes = format!("{}/changes", view::replay_path(replay));
+
         Ok(Self {
             url,
             is_open: replay.spec.edit.is_some() || context.params.has("editing"),
@@ -72,7 +83,7 @@ impl EditPanel {
             counts: preview
                 .edit
                 .as_ref()
-                .map(|counts| Counts::new(counts, edit.skip_unchanged)),
+                .map(|counts| EditOutcomeCounts::new(counts, edit.skip_unchanged)),
             changes_url: has_diffs.then(|| context.params.only(&["more"]).url(&changes)),
             fields: fields(edit),
             preview_denial,
@@ -80,47 +91,49 @@ impl EditPanel {
     }
 }
 
-fn fields(edit: Edit) -> [(&'static str, &'static str, &'static str, Vec<String>); 3] {
+fn fields(edit: Edit) -> [RepeatedField; 3] {
     let set = edit
         .set_headers
         .iter()
         .map(|header| format!("{}={}", header.name, header.value))
         .collect();
     let mut fields = [
-        (
-            "edit",
-            "Edit rule",
-            "A rule in jq syntax, such as .field |= ascii_upcase",
-            edit.rules,
-        ),
-        ("set-header", "Set header", "name=value", set),
-        (
-            "remove-header",
-            "Remove header",
-            "name",
-            edit.remove_headers,
-        ),
+        RepeatedField {
+            name: "edit",
+            label: "Edit rule",
+            placeholder: "A rule in jq syntax, such as .field |= ascii_upcase",
+            values: edit.rules,
+        },
+        RepeatedField {
+            name: "set-header",
+            label: "Set header",
+            placeholder: "name=value",
+            values: set,
+        },
+        RepeatedField {
+            name: "remove-header",
+            label: "Remove header",
+            placeholder: "name",
+            values: edit.remove_headers,
+        },
     ];
-    fields
-        .iter_mut()
-        .for_each(|(.., values)| values.push(String::new()));
+    for field in &mut fields {
+        field.values.push(String::new());
+    }
     fields
 }
 
-impl Counts {
+impl EditOutcomeCounts {
     fn new(edit: &EditPreview, skip_unchanged: bool) -> Self {
         let outcomes = outcomes(edit, skip_unchanged);
         Self {
             bar: Bar::stacked(
                 outcomes
                     .iter()
-                    .map(|(tone, _, count, _)| (*tone, *count))
+                    .map(|outcome| (outcome.tone, outcome.count))
                     .collect(),
             ),
-            outcomes: outcomes
-                .into_iter()
-                .map(|(tone, label, count, note)| (tone, label, number(count), note))
-                .collect(),
+            outcomes,
         }
     }
 }

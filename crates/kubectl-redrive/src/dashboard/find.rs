@@ -5,12 +5,14 @@ use super::context::RequestContext;
 use super::page::{Fragment, Page, render};
 use super::params::Params;
 use super::{flags, view};
-use crate::api::{QueueView, Search, SearchPage};
+use crate::api::{MessageSearch, QueueView, SearchPage};
 use crate::args::Filters;
 use crate::failure::Failure;
-use crate::views::Words;
-use crate::views::find::{self, FoundMessage};
-use crate::views::text::{counted, number};
+use crate::views::{
+    Words,
+    find::{self, FoundMessage},
+    text::{counted, number},
+};
 use askama::Template;
 use futures::StreamExt;
 use jiff::Timestamp;
@@ -18,7 +20,7 @@ use redrive_api::dlq_query::Message;
 use std::time::Duration;
 
 const QUEUES_PER_FRAGMENT: usize = 12;
-/// For each queue. The plugin's command has no such limit.
+/// How long the search of one queue may take. The plugin's command has no such limit.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Template)]
@@ -34,13 +36,18 @@ struct FindPage<'a> {
 #[template(path = "found.html")]
 struct Results {
     rows: Vec<Row>,
-    /// The queue, and what could not be searched there.
-    gaps: Vec<(String, String)>,
+    gaps: Vec<SearchGap>,
     searched: usize,
     progress: String,
     /// The URL of the next fragment.
     next: Option<String>,
     conclusion: &'static str,
+}
+
+/// What could not be searched in a queue.
+struct SearchGap {
+    queue: String,
+    text: String,
 }
 
 struct Row {
@@ -67,7 +74,8 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
 /// had any.
 pub async fn fragment(context: RequestContext) -> Fragment {
     let params = &context.params;
-    let mut search = Search::new(None, &flags::parse(params)?).map_err(flags::in_form_terms)?;
+    let mut search =
+        MessageSearch::new(None, &flags::parse(params)?).map_err(flags::in_form_terms)?;
     search.timeout = Some(TIMEOUT);
     let mut visible = context.visible().await?;
     visible.queues.sort_by_cached_key(sort_key);
@@ -80,24 +88,29 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         .collect()
         .await;
     pages.sort_by_cached_key(queue_label);
+
     let whole = pages.iter().flat_map(|page| rows(page, &page.messages));
     let rows: Vec<_> = whole
         .chain(pages.iter().flat_map(|page| rows(page, &page.partial)))
         .collect();
+
     let mut gaps = Vec::new();
     for page in &pages {
-        gaps.extend(
-            find::gaps(page)
-                .into_iter()
-                .map(|gap| (queue_label(page), gap)),
-        );
+        gaps.extend(find::gaps(page).into_iter().map(|text| SearchGap {
+            queue: queue_label(page),
+            text,
+        }));
     }
-    if let Some(kind) = visible.forbidden.filter(|_| from == 0) {
-        gaps.push((
-            format!("{kind}s"),
-            "You are not allowed to list all of them, so some may not have been searched.".into(),
-        ));
+    if from == 0
+        && let Some(kind) = visible.forbidden
+    {
+        gaps.push(SearchGap {
+            queue: format!("{kind}s"),
+            text: "You are not allowed to list all of them, so some may not have been searched."
+                .into(),
+        });
     }
+
     let has_matches = params.has("found") || !rows.is_empty();
     let has_gaps = params.has("gaps") || !gaps.is_empty();
     let next = (searched < queues.len()).then(|| {
@@ -111,6 +124,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         .as_ref()
         .map(|names| format!(" in {}", names.join(", ")))
         .unwrap_or_default();
+
     render(&Results {
         rows,
         gaps,

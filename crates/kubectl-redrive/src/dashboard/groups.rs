@@ -6,13 +6,16 @@ use super::page::{Fragment, render};
 use super::params::Params;
 use super::queue::OpenHeadline;
 use super::timeline::{Series, Timeline, Window};
-use super::{export, flags, view};
+use super::view::{self, LinkedNote};
+use super::{export, flags};
 use crate::api::{Permission, QueueView, Scope, status};
 use crate::failure::{Failure, unless_forbidden};
-use crate::views::causes::{self, CauseRow, CauseTable, MAX_CAUSES};
-use crate::views::open::OpenSummary;
-use crate::views::queue::QueueSummary;
-use crate::views::{summary, text, uncertain};
+use crate::views::{
+    causes::{self, CauseRow, CauseTable, MAX_CAUSES},
+    open::OpenSummary,
+    queue::QueueSummary,
+    summary, text, uncertain,
+};
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Bucket, GroupsAnswer, GroupsQuestion};
@@ -31,11 +34,11 @@ struct Groups<'a> {
     causes: Vec<CauseLink<'a>>,
     notes: Vec<String>,
     /// A warning about unconfirmed messages, and the URL that lists them.
-    unconfirmed: Option<(String, String)>,
+    unconfirmed: Option<LinkedNote>,
     lists_unconfirmed: bool,
     lists_dismissed: bool,
     /// A warning about lost messages, and the URL that previews their dismissal.
-    lost: Option<(String, String)>,
+    lost: Option<LinkedNote>,
     /// The count in the filter bar.
     matching: String,
     filter_notes: Vec<String>,
@@ -61,7 +64,7 @@ struct BulkActions {
     export_obstacle: Option<String>,
 }
 
-struct Counts {
+struct MatchCounts {
     answer: GroupsAnswer,
     /// How many records were left when counting stopped. `None` if it finished.
     uncounted: Option<i64>,
@@ -127,16 +130,17 @@ pub async fn fragment(context: RequestContext) -> Fragment {
             cause_links(&table, &params, &path)
         },
         notes: notes(&table, &counts, open.is_none()),
-        unconfirmed: unconfirmed_warning(&selection, answer, open.as_ref()).map(|warning| {
-            (
-                warning,
-                Params::default().with("unconfirmed", "on").url(&path),
-            )
+        unconfirmed: unconfirmed_warning(&selection, answer, open.as_ref()).map(|text| {
+            LinkedNote {
+                text,
+                url: Params::default().with("unconfirmed", "on").url(&path),
+            }
         }),
         lists_unconfirmed: selection.unconfirmed && answer.messages > 0,
-        lost: summary
-            .lost_warning()
-            .map(|warning| (warning, format!("{path}/lost"))),
+        lost: summary.lost_warning().map(|text| LinkedNote {
+            text,
+            url: format!("{path}/lost"),
+        }),
         matching: matching(&selection, &counts, open.as_ref()),
         filter_notes: view::filter_notes(answer.filters.as_ref()),
         lists_dismissed: selection.closed_state() == Some(redrive_api::ClosedState::Dismissed),
@@ -160,14 +164,14 @@ async fn count(
     context: &RequestContext,
     selection: &Selection,
     window: &Window,
-) -> Result<Counts, Failure> {
+) -> Result<MatchCounts, Failure> {
     let question = GroupsQuestion {
         selection: is_filtered(selection).then(|| selection.clone()),
         bucket_seconds: Some(window.bucket_seconds()),
         ..GroupsQuestion::default()
     };
     let search = context.cluster.search(&context.queue, question).await?;
-    Ok(Counts {
+    Ok(MatchCounts {
         uncounted: search.cursor.map(|_| search.remaining),
         answer: search.answer.unwrap_or_default(),
     })
@@ -178,7 +182,7 @@ async fn count_with_background(
     queue: &QueueView,
     selection: &Selection,
     window: &Window,
-) -> Result<(Counts, Background), Failure> {
+) -> Result<(MatchCounts, Background), Failure> {
     let total = queue.backlog().map_or(0, |backlog| backlog.messages);
     let is_affordable = total <= MAX_BACKGROUND_MESSAGES;
     let needs_open = is_affordable && is_filtered(selection) && !selection.may_resend();
@@ -309,7 +313,7 @@ fn unconfirmed_warning(
     }
 }
 
-impl Counts {
+impl MatchCounts {
     fn label(&self) -> String {
         text::number(self.answer.messages.cast_signed())
             + if self.uncounted.is_some() {
@@ -320,7 +324,7 @@ impl Counts {
     }
 }
 
-fn matching(selection: &Selection, counts: &Counts, open: Option<&OpenSummary>) -> String {
+fn matching(selection: &Selection, counts: &MatchCounts, open: Option<&OpenSummary>) -> String {
     match open {
         _ if !is_filtered(selection) => String::new(),
         Some(open)
@@ -333,7 +337,7 @@ fn matching(selection: &Selection, counts: &Counts, open: Option<&OpenSummary>) 
     }
 }
 
-fn bulk_actions(counts: &Counts, params: &Params, path: &str) -> BulkActions {
+fn bulk_actions(counts: &MatchCounts, params: &Params, path: &str) -> BulkActions {
     let filters = params.without(&["range", "columns"]);
     BulkActions {
         count: counts.label(),
@@ -345,7 +349,7 @@ fn bulk_actions(counts: &Counts, params: &Params, path: &str) -> BulkActions {
     }
 }
 
-fn notes(table: &CauseTable<'_>, counts: &Counts, is_open_unknown: bool) -> Vec<String> {
+fn notes(table: &CauseTable<'_>, counts: &MatchCounts, is_open_unknown: bool) -> Vec<String> {
     let mut notes = Vec::from_iter(table.truncation.clone());
     if let Some(left) = counts.uncounted {
         let left = view::messages(left);

@@ -1,6 +1,7 @@
 //! Renders the remedies of a preview's problems as checkboxes and buttons. No I/O.
 
 use super::view;
+use crate::failure::sentence;
 use crate::views::problems::{self, ProblemView};
 use redrive_api::{
     DLQReplaySpec, KeyHash, Preview, Problem, ProblemType, Remedy, Setting, SpecField,
@@ -12,11 +13,16 @@ pub const KEY_HASHES: [KeyHash; 3] = [KeyHash::Murmur2, KeyHash::Crc32, KeyHash:
 pub struct ProblemPanel {
     pub title: String,
     pub message: String,
-    /// The purpose and the text of each command.
-    pub commands: Vec<(String, String)>,
+    pub commands: Vec<RemedyCommand>,
     pub blocks: bool,
     pub acknowledgments: Vec<Acknowledgment>,
     pub fixes: Vec<Fix>,
+}
+
+pub struct RemedyCommand {
+    /// Completes the sentence "To ...".
+    pub purpose: String,
+    pub text: String,
 }
 
 /// A button that previews again with a remedy's settings.
@@ -24,8 +30,13 @@ pub struct Fix {
     pub label: String,
     /// The name and value of each hidden field.
     pub fields: Vec<(&'static str, String)>,
-    /// The name and label of each field for the user to fill in.
-    pub inputs: Vec<(&'static str, &'static str)>,
+    pub inputs: Vec<FixInput>,
+}
+
+/// A field for the user to fill in.
+pub struct FixInput {
+    pub name: &'static str,
+    pub label: &'static str,
 }
 
 /// A checkbox that the user must check before starting.
@@ -64,7 +75,7 @@ impl ProblemPanel {
         let problem = view.problem;
         let mut panel = Self {
             title: title(problem),
-            message: view::sentence(&view.text),
+            message: sentence(&view.text),
             commands: Vec::new(),
             blocks: problem.blocking,
             acknowledgments: Vec::new(),
@@ -74,13 +85,15 @@ impl ProblemPanel {
         let can_skip = settings.any(|setting| setting.field == SpecField::OnUnsendable);
         for remedy in &view.remedies {
             if let Some(command) = &remedy.command {
-                panel
-                    .commands
-                    .push((remedy.description.clone(), command.clone()));
+                panel.commands.push(RemedyCommand {
+                    purpose: remedy.description.clone(),
+                    text: command.clone(),
+                });
                 continue;
             }
             match remedy.settings.as_slice() {
-                // These two do not change what the preview shows, so they can be set at the start.
+                // Allowing readers and skipping unsendable messages do not change what the preview
+                // shows, so they can be set at the start.
                 [setting] if setting.field == SpecField::AllowOtherReaders => {
                     for entry in setting
                         .values
@@ -100,7 +113,7 @@ impl ProblemPanel {
                     );
                     panel.acknowledge(Some(setting.clone()), label);
                 }
-                // That checkbox leaves out the same messages.
+                // The checkbox that skips unsendable messages leaves out the same messages.
                 [setting] if can_skip && setting.field == SpecField::ExcludeOffsets => {}
                 _ => panel.fixes.push(Fix::new(remedy)),
             }
@@ -150,8 +163,10 @@ impl Fix {
             if setting.field.is_switch() {
                 fix.fields.push((name, "on".into()));
             } else if setting.needs_value() {
-                fix.inputs
-                    .push((name, super::flags::field_label(name).unwrap_or(name)));
+                fix.inputs.push(FixInput {
+                    name,
+                    label: super::flags::field_label(name).unwrap_or(name),
+                });
             } else {
                 fix.fields
                     .extend(setting.flag_values().into_iter().map(|value| (name, value)));
@@ -164,14 +179,14 @@ impl Fix {
 /// Turns `NoLiveConsumers` into "No live consumers", so the user can find the problem type in the
 /// docs.
 fn title(problem: &Problem) -> String {
-    let name = problem.name();
-    let spaced = name.chars().flat_map(|c| {
-        c.is_uppercase()
-            .then_some(' ')
-            .into_iter()
-            .chain(c.to_lowercase())
-    });
-    view::capitalize(spaced.collect::<String>().trim())
+    let mut spaced = String::new();
+    for c in problem.name().chars() {
+        if c.is_uppercase() {
+            spaced.push(' ');
+        }
+        spaced.extend(c.to_lowercase());
+    }
+    view::capitalize(spaced.trim())
 }
 
 /// Formats the acknowledgments as plugin flags, each with a leading space.

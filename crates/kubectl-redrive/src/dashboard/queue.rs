@@ -4,15 +4,18 @@ use super::context::RequestContext;
 use super::filter_bar::{self, FilterBar};
 use super::page::Page;
 use super::params::Params;
-use super::{events, flags, view};
+use super::view::{self, LabeledUrl};
+use super::{events, flags};
 use crate::api::{Permission, QueueView, Scope, status};
 use crate::args::Filters;
 use crate::failure::{Failure, unless_forbidden};
-use crate::views::activity::ActivityRow;
-use crate::views::auto_replay::ParkedMessages;
-use crate::views::open::{self, OpenPart};
-use crate::views::queue::{Notice, QueueSummary, notices, subtitle};
-use crate::views::text::shell_quote;
+use crate::views::{
+    activity::ActivityRow,
+    auto_replay::ParkedMessages,
+    open::{self, OpenPart},
+    queue::{Notice, QueueSummary, notices, subtitle},
+    text::shell_quote,
+};
 use askama::Template;
 use axum::response::{IntoResponse, Redirect, Response};
 use jiff::Timestamp;
@@ -29,8 +32,8 @@ struct QueuePage<'a> {
     /// The group and the dead-letter topic.
     subtitle: String,
     open: OpenHeadline,
-    /// Its times are ages, so they belong to the page, which refreshes even when no message
-    /// changes.
+    /// The queue's summary. Its times are ages, so they belong to the page, which refreshes even
+    /// when no message changes.
     summary: &'a QueueSummary<'a>,
     last_failure_label: &'static str,
     /// Set on the view that lists the parked messages.
@@ -67,8 +70,8 @@ pub struct OpenHeadline {
     name: String,
     count: String,
     is_empty: bool,
-    /// The label and URL of each part of the count that needs a decision.
-    parts: Vec<(String, String)>,
+    /// The parts of the count that need a decision.
+    parts: Vec<LabeledUrl>,
     caveat: Option<String>,
 }
 
@@ -168,7 +171,10 @@ impl OpenHeadline {
                 }
                 _ => format!("{path}#{part}"),
             };
-            parts.push((label.clone(), link));
+            parts.push(LabeledUrl {
+                label: label.clone(),
+                url: link,
+            });
         }
         Self {
             is_in_fragment,

@@ -6,13 +6,16 @@ use super::headline::{self, Headline};
 use super::page::Page;
 use super::params::Params;
 use super::progress::{self, StepRow};
-use super::view::{self, Tone};
+use super::view::{self, LiveFragment, Tone};
 use super::{actions, choices, events, messages, preview};
 use crate::api::{OPERATOR_TIMEOUT, Permission, Scope, status};
-use crate::failure::{Failure, unless_forbidden};
-use crate::views::problems::ProblemView;
-use crate::views::text::{duration, number};
-use crate::views::{settlement, summary};
+use crate::failure::{Failure, sentence, unless_forbidden};
+use crate::views::{
+    problems::ProblemView,
+    progress::LabeledCount,
+    settlement, summary,
+    text::{duration, number},
+};
 use askama::Template;
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -39,9 +42,9 @@ struct ReplayPage<'a> {
     ending: Option<Ending>,
     /// The replay that this one continues.
     earlier: Option<DLQReplay>,
-    /// The URL and version of the fragment in which a second person approves.
-    review: Option<(String, &'a str)>,
-    counts: Vec<(Tone, &'static str, String)>,
+    /// The fragment in which a second person approves.
+    review: Option<LiveFragment>,
+    counts: Vec<LabeledCount>,
     stopped_step: Option<String>,
     steps: Vec<StepRow>,
     later_steps: usize,
@@ -49,9 +52,7 @@ struct ReplayPage<'a> {
     controls: Option<Controls>,
     /// The URL that previews the reopening of what a dismissal closed.
     undo: Option<String>,
-    /// The URLs of the fragment with the first messages that a dismissal closed, and of the list of
-    /// all.
-    dismissed: Option<[String; 2]>,
+    dismissed: Option<DismissedUrls>,
     /// Why the controls are disabled.
     denial: Option<String>,
     commands: Vec<String>,
@@ -63,6 +64,13 @@ struct Returned {
     /// `None` if the user may not read messages.
     sample: Option<String>,
     /// The URL of the list of those that are still open.
+    list: String,
+}
+
+/// Where to see the messages that a dismissal closed.
+struct DismissedUrls {
+    /// The fragment with the first of those messages.
+    sample: String,
     list: String,
 }
 
@@ -92,6 +100,7 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         context.missing_permission(Permission::ReadMessages, queue),
         ending::from_objects(context, replay)
     )?;
+
     let is_taken_over = ending.as_ref().is_some_and(|ending| ending.is_taken_over);
     let headline = if is_taken_over {
         Headline::taken_over()
@@ -102,6 +111,14 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
     let awaited = status::awaited_approval(replay);
     let controls = controls(replay);
     let undo = undo_url(replay, &context.queue_path_of(replay));
+    let denial = match denial {
+        _ if controls.is_none() && undo.is_none() => None,
+        Some(_) if awaited.is_some() => {
+            Some("To turn it down, ask a user who may replay to cancel it.".into())
+        }
+        denial => denial,
+    };
+
     let page = ReplayPage {
         context,
         replay,
@@ -119,14 +136,12 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         ),
         ending,
         earlier: earlier(context, replay).await?,
-        review: awaited.map(|id| {
-            (
-                context
-                    .params
-                    .only(&["unmask"])
-                    .url(&format!("{}/approval", view::replay_path(replay))),
-                id,
-            )
+        review: awaited.map(|id| LiveFragment {
+            url: context
+                .params
+                .only(&["unmask"])
+                .url(&format!("{}/approval", view::replay_path(replay))),
+            version: id.into(),
         }),
         counts: if awaited.is_some() {
             Vec::new()
@@ -143,14 +158,12 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
                 Params::default().with("dismissed-by", &context.name),
                 context.queue_path_of(replay),
             );
-            [filter.url(&format!("{path}/sample")), filter.url(&path)]
+            DismissedUrls {
+                sample: filter.url(&format!("{path}/sample")),
+                list: filter.url(&path),
+            }
         }),
-        denial: denial.filter(|_| controls.is_some() || undo.is_some()).map(
-            |denial| match awaited {
-                Some(_) => "To turn it down, ask a user who may replay to cancel it.".into(),
-                None => denial,
-            },
-        ),
+        denial,
         undo,
         controls,
     };
@@ -187,9 +200,9 @@ fn message(context: &RequestContext, replay: &DLQReplay, now: Timestamp) -> Opti
     if !status::is_observed(replay) || headline::explains_ending(replay) {
         return None;
     }
-    let mut lines = vec![view::sentence(status::cause(replay))];
+    let mut lines = vec![sentence(status::cause(replay))];
     for problem in replay.status.iter().flat_map(|status| &status.problems) {
-        lines.push(view::sentence(&ProblemView::new(problem).text));
+        lines.push(sentence(&ProblemView::new(problem).text));
     }
     let lines: Vec<_> = lines
         .iter()

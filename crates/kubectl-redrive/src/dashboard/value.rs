@@ -2,8 +2,10 @@
 
 use super::params::Params;
 use super::syntax::{self, Code, Line};
-use crate::views::payload::{self, Part};
-use crate::views::text;
+use crate::views::{
+    payload::{self, Part},
+    text,
+};
 use askama::Template;
 use redrive_api::dlq_query::Content;
 use redrive_payload::filter::{Path, Root, Step};
@@ -15,7 +17,7 @@ const HEX_BYTES_PER_LINE: usize = 16;
 /// The width of the offset at the start of a hex line, with the gap after it.
 const HEX_OFFSET_WIDTH: usize = 10;
 
-/// It displays as the value of the `as` parameter.
+/// A way to show a value. It displays as the value of the `as` parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
 #[strum(ascii_case_insensitive)]
 pub enum View {
@@ -118,14 +120,19 @@ impl ValueView {
     }
 }
 
-/// An operator that is too old to decode reports no error either.
+/// Returns whether the operator reported no decoding error. An operator that is too old to decode
+/// reports none either.
 fn is_decodable(part: Part<'_>) -> bool {
     part.decoded.is_none_or(|decoded| decoded.error.is_none())
 }
 
 /// Returns the lines to show, and a sentence if they are not the whole value.
 fn lines(view: View, part: Part<'_>, raw: &Content) -> (Vec<Line>, Option<String>) {
-    let decoded = part.json().filter(|_| view == View::Decoded);
+    let decoded = if view == View::Decoded {
+        part.json()
+    } else {
+        None
+    };
     let string = decoded.zip(part.string()).map(|(json, string)| {
         // The length of truncated text is unknown, but it is close to the number of its bytes.
         let size = if json.is_truncated() {
@@ -138,6 +145,7 @@ fn lines(view: View, part: Part<'_>, raw: &Content) -> (Vec<Line>, Option<String
             size,
         }
     });
+
     let whole = string.as_ref().or(decoded).unwrap_or(raw);
     let start = Content::excerpt(&whole.bytes, MAX_BYTES).bytes;
     let is_cut = start.len() < whole.size;
@@ -152,6 +160,7 @@ fn lines(view: View, part: Part<'_>, raw: &Content) -> (Vec<Line>, Option<String
         View::Raw => text_lines(&start, defect),
         View::Hex => hex_lines(&start, defect),
     };
+
     let [max_lines, shown, size] =
         [MAX_LINES, start.len(), whole.size].map(|count| text::number(count as i64));
     if lines.len() > MAX_LINES {
@@ -234,6 +243,7 @@ fn highlight(lines: &mut [Line], highlights: &Highlights) {
         .map(|text| squeeze(text))
         .filter(|text| !text.is_empty())
         .collect();
+
     for line in lines {
         let named = highlights
             .paths
@@ -241,10 +251,11 @@ fn highlight(lines: &mut [Line], highlights: &Highlights) {
             .find(|(path, _)| line.is_at(path))
             .map(|(_, reason)| *reason);
         let own_text = squeeze(&line.code.text());
-        line.highlight = named.or(texts
-            .iter()
-            .any(|text| own_text.contains(text))
-            .then_some("Matches the search"));
+        let is_match = texts.iter().any(|text| own_text.contains(text));
+        line.highlight = match named {
+            None if is_match => Some("Matches the search"),
+            reason => reason,
+        };
     }
 }
 

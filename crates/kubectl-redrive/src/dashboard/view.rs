@@ -2,6 +2,7 @@
 
 use super::params::Params;
 use crate::api::{QueueId, status};
+use crate::failure::sentence;
 use crate::views::{edit, text};
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -12,7 +13,7 @@ pub use crate::views::Tone;
 pub use crate::views::activity::{targets, to_topics};
 pub use crate::views::causes::label as cause;
 pub use crate::views::messages::filter_notes;
-pub use crate::views::text::{capitalize, sentence};
+pub use crate::views::text::capitalize;
 
 /// Rows per page of a list.
 const PAGE_SIZE: usize = 50;
@@ -61,6 +62,30 @@ pub fn tolerance(spec: &DLQReplaySpec) -> String {
     } else {
         format!("Up to {tolerance} may fail again")
     }
+}
+
+pub struct LabeledUrl {
+    pub label: String,
+    pub url: String,
+}
+
+/// One of a row of links, of which one leads to what the page already shows.
+pub struct NavLink {
+    pub label: &'static str,
+    pub url: String,
+    pub is_current: bool,
+}
+
+/// A sentence about some messages, and the URL that lists them or acts on them.
+pub struct LinkedNote {
+    pub text: String,
+    pub url: String,
+}
+
+/// A fragment that the page fetches, and fetches again whenever its version changes.
+pub struct LiveFragment {
+    pub url: String,
+    pub version: String,
 }
 
 #[derive(askama::Template)]

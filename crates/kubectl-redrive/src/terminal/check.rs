@@ -1,11 +1,10 @@
 //! The `check`, `version` and `report` commands.
 
 use super::{Exit, Printer, Session};
-use crate::api::Cluster;
+use crate::api::{BugReport, CheckResult, CheckVerdict, Cluster, VERSION};
 use crate::args::{ConnectionFlags, TypedName};
 use crate::failure::Failure;
 use crate::terminal::{Page, Tone};
-use crate::views::check::{CheckResult, VERSION, Verdict};
 use jiff::Timestamp;
 use serde_json::json;
 use std::{fs::File, io::Write, path::PathBuf};
@@ -19,15 +18,16 @@ pub async fn version(
     printer: Printer,
     connection: Option<&ConnectionFlags>,
 ) -> Result<Exit, Failure> {
-    let plugin = Verdict::Ok.of("plugin", VERSION);
+    let plugin = CheckVerdict::Ok.of("plugin", VERSION);
     let Some(connection) = connection else {
         return print(printer, &[plugin]);
     };
     let all = async { Cluster::connect(connection).await?.versions().await };
     print(
         printer,
-        &all.await
-            .unwrap_or_else(|failure| vec![plugin, Verdict::Failed.of("cluster", failure.message)]),
+        &all.await.unwrap_or_else(|failure| {
+            vec![plugin, CheckVerdict::Failed.of("cluster", failure.message)]
+        }),
     )
 }
 
@@ -40,10 +40,10 @@ fn print(printer: Printer, results: &[CheckResult]) -> Result<Exit, Failure> {
         .unwrap_or(0);
     for result in results {
         let (tone, verdict) = match result.verdict {
-            Verdict::Ok => (Tone::Plain, "ok"),
-            Verdict::Denied => (Tone::Warning, "no"),
-            Verdict::Unknown => (Tone::Warning, "?"),
-            Verdict::Failed => (Tone::Bad, "FAIL"),
+            CheckVerdict::Ok => (Tone::Plain, "ok"),
+            CheckVerdict::Denied => (Tone::Warning, "no"),
+            CheckVerdict::Unknown => (Tone::Warning, "?"),
+            CheckVerdict::Failed => (Tone::Bad, "FAIL"),
         };
         page.colored(
             tone,
@@ -59,7 +59,7 @@ fn print(printer: Printer, results: &[CheckResult]) -> Result<Exit, Failure> {
     Ok(
         if results
             .iter()
-            .any(|result| result.verdict == Verdict::Failed)
+            .any(|result| result.verdict == CheckVerdict::Failed)
         {
             Exit::Error
         } else {
@@ -76,7 +76,10 @@ pub async fn report(session: &Session, file: Option<PathBuf>) -> Result<Exit, Fa
             .into()
     });
     let name = path.display().to_string();
-    let (zip, missing) = session.cluster.report(session.scope).await?;
+    let BugReport {
+        zip,
+        omissions: missing,
+    } = session.cluster.report(session.scope).await?;
     let written = File::create_new(&path).and_then(|mut file| file.write_all(&zip));
     written.map_err(|error| {
         Failure::new(format!(

@@ -6,14 +6,15 @@ mod page;
 
 use super::output::Printer;
 use super::{Exit, Session};
-use crate::api::new_queues::{NewQueue, Plan, Planner, Template};
-use crate::api::{Cluster, QueueView, Scope};
+use crate::api::{
+    Cluster, QueueView, Scope,
+    new_queues::{NewQueue, Plan, Planner, SkippedGroup, Template},
+};
 use crate::args::{CreateArgs, Output};
 use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
 use crate::terminal::{self, Page, Stream, Tone};
-use crate::views::text::counted;
-use crate::views::{queue, yaml};
+use crate::views::{queue, text::counted, yaml};
 use futures::{StreamExt, stream};
 use redrive_api::dlq_query::{
     DiscoverAnswer, DiscoverQuestion, DiscoveredGroup, DiscoveredTopic, TopicContent,
@@ -113,7 +114,7 @@ async fn plan(
         discovered,
     }
     .plan();
-    if let (false, [(group, cause)], []) =
+    if let (false, [SkippedGroup { group, cause }], []) =
         (args.all, plan.skipped.as_slice(), plan.queues.as_slice())
     {
         return Err(Failure::new(format!(
@@ -217,12 +218,13 @@ async fn query_groups(
 /// Describes the named group as far as the flags do. It may be live, so it is not taken for a new
 /// one.
 fn without_kafka(args: &CreateArgs) -> Result<DiscoverAnswer, Failure> {
-    let Some(id) = args.group.clone().filter(|_| !args.all) else {
+    let (Some(id), false) = (args.group.clone(), args.all) else {
         return Err(Failure::new(
             "A dry run can list groups only through an existing queue. Create the first queue for \
              a named group, then run this again.",
         ));
     };
+
     let cause = "a dry run needs an existing queue to reach Kafka";
     let topic = |name: &String| DiscoveredTopic {
         name: name.clone(),
@@ -236,6 +238,7 @@ fn without_kafka(args: &CreateArgs) -> Result<DiscoverAnswer, Failure> {
     } else {
         QueueKind::ConsumerGroupDLQ
     };
+
     Stream::Err.show(Page::new().colored(
         Tone::Warning,
         format!("Group {id} and its topic were not checked: {cause}."),

@@ -2,12 +2,15 @@
 
 use super::{Exit, hints, preview, returns};
 use crate::api::{Cluster, Returns, Scope, Successor, status, successor};
+use crate::failure::sentence;
 use crate::terminal::{Page, Tone};
-use crate::views::messages::MessageLabel;
-use crate::views::open::{Freshness, OpenSummary};
-use crate::views::problems::ProblemView;
-use crate::views::text::{self, counted, number};
-use crate::views::{open, settlement, summary};
+use crate::views::{
+    messages::MessageLabel,
+    open::{self, Freshness, OpenSummary},
+    problems::ProblemView,
+    settlement, summary,
+    text::{self, counted, number},
+};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
@@ -152,7 +155,7 @@ pub fn result(cluster: &Cluster, aftermath: &Aftermath) -> Page {
     for problem in replay.status.iter().flat_map(|status| &status.problems) {
         preview::add_problem(&mut page, cluster, &ProblemView::new(problem));
     }
-    // Those of the earlier replays were listed with the question.
+    // The returned messages of the earlier replays were listed with the question.
     if status::progress(replay).returned > 0 {
         returns::add(
             &mut page,
@@ -162,7 +165,7 @@ pub fn result(cluster: &Cluster, aftermath: &Aftermath) -> Page {
         );
     }
     for note in aftermath.advice(cluster).notes {
-        page.text(format!("{}.", text::sentence(&note)));
+        page.text(format!("{}.", sentence(&note)));
     }
     page
 }
@@ -174,11 +177,9 @@ pub fn advice(cluster: &Cluster, aftermath: &Aftermath) -> Page {
     // The operator's message for a success already says what it proves.
     let has_strength = headline(replay, &aftermath.progress()).is_none()
         && status::reason(replay) == Some(Reason::AllSettled);
-    page.text(
-        settlement::in_result(replay)
-            .filter(|_| !has_strength)
-            .unwrap_or_default(),
-    );
+    if !has_strength {
+        page.text(settlement::in_result(replay).unwrap_or_default());
+    }
 
     let later = successor(replay, &aftermath.replays);
     if let Some(later) = later {
@@ -194,28 +195,30 @@ pub fn advice(cluster: &Cluster, aftermath: &Aftermath) -> Page {
     } = aftermath.progress();
     let is_done =
         settled > 0 && left.unsent + left.unconfirmed == 0 && replay.auto_replay_run().is_none();
-    match returns::closing_hints(
+    let closing_hints = returns::closing_hints(
         &cluster.queue_of(replay),
         &aftermath.chain,
         &aftermath.returns,
         returned,
-    )
-    .filter(|_| is_done)
-    {
-        Some(hints) => hints::add(
+    );
+    match closing_hints {
+        Some(hints) if is_done => hints::add(
             page.text("What failed again stays open, so you can replay it after a fix."),
             cluster,
             &hints,
         ),
         // The last replay's steps would leave out what failed in the earlier ones.
-        None if is_done && aftermath.chain.len() > 1 => {}
-        None if replay.declined().is_some() => {}
-        None => {
+        _ if is_done && aftermath.chain.len() > 1 => {}
+        _ if replay.declined().is_some() => {}
+        _ => {
             hints::add_steps(&mut page, cluster, aftermath.advice(cluster).suggested());
             add_earlier_returns(&mut page, cluster, &aftermath.chain);
         }
     }
-    if let Some(later) = later.filter(|_| page.suggestions == 0) {
+
+    if page.suggestions == 0
+        && let Some(later) = later
+    {
         hints::add(
             &mut page,
             cluster,
@@ -307,7 +310,7 @@ fn add_still_open(page: &mut Page, replay: &DLQReplay) {
     });
 }
 
-/// Returns `None` if only the operator knows the cause.
+/// Returns the headline of a result, or `None` if only the operator knows the cause.
 fn headline(replay: &DLQReplay, progress: &Progress) -> Option<(Tone, String)> {
     let watch = replay
         .status
@@ -359,7 +362,7 @@ fn operator_headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
     } else {
         ""
     };
-    let mut headline = text::sentence(&format!(
+    let mut headline = sentence(&format!(
         "{label}{}",
         cluster.with_connection_flags(status::cause(replay))
     ));
@@ -370,10 +373,7 @@ fn operator_headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
         .and_then(|status| status.watch.as_ref()?.doubt.as_ref())
         && reason != Some(Reason::Unconfirmed)
     {
-        headline += &format!(
-            "\n{}",
-            text::sentence(&cluster.with_connection_flags(doubt))
-        );
+        headline += &format!("\n{}", sentence(&cluster.with_connection_flags(doubt)));
     }
     (
         if Exit::for_replay(replay) == Exit::Success {

@@ -9,11 +9,13 @@ use crate::api::QueueView;
 use crate::args::{ExportArgs, Filters, Output};
 use crate::failure::{Failure, FailureKind};
 use crate::terminal::{Page, Stream, Tone};
-use crate::views::json_lines;
-use crate::views::messages::{self, EmptyColumns};
-use crate::views::open::STATES_UNKNOWN;
-use crate::views::payload::{self, Part, position};
-use crate::views::text::{counted, number};
+use crate::views::{
+    json_lines,
+    messages::{self, EmptyColumns},
+    open::STATES_UNKNOWN,
+    payload::{self, Part, position},
+    text::{counted, number},
+};
 use jiff::Timestamp;
 use progress::Progress;
 use redrive_api::dlq_query::{
@@ -34,12 +36,12 @@ struct Export<'a> {
     is_csv: bool,
     csv_layout: csv::Layout,
     progress: Progress,
-    counts: Counts,
+    counts: ExportCounts,
 }
 
 /// What the user should know besides the number of messages.
 #[derive(Default)]
-struct Counts {
+struct ExportCounts {
     undecodable: i64,
     without_payload: i64,
     unsearchable: u64,
@@ -76,7 +78,7 @@ pub async fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failur
         is_csv,
         csv_layout: csv::Layout::of(&queue),
         progress,
-        counts: Counts::default(),
+        counts: ExportCounts::default(),
     };
     let result = export.run(selection).await;
     export.progress.clear();
@@ -256,7 +258,7 @@ impl Export<'_> {
     }
 
     fn summary(&self) -> Page {
-        let Counts {
+        let ExportCounts {
             undecodable,
             without_payload,
             unsearchable,

@@ -1,11 +1,13 @@
 //! The `find` command, which prints each match as soon as its queue reports it.
 
 use super::{Exit, LiveView, Page, Session, Stream, Tone};
-use crate::api::{QueueList, QueueView, Scope, Search, SearchPage};
+use crate::api::{MessageSearch, QueueList, QueueView, Scope, SearchPage, sanitize};
 use crate::args::FindArgs;
 use crate::failure::Failure;
-use crate::views::find::{self, FoundMessage};
-use crate::views::text::{counted, number, sanitize, without_unknown_times};
+use crate::views::{
+    find::{self, FoundMessage},
+    text::{counted, number, without_unknown_times},
+};
 use futures::StreamExt;
 use jiff::Timestamp;
 use redrive_api::dlq_query::Message;
@@ -16,7 +18,7 @@ const MESSAGE_WIDTH: usize = 24;
 const FAILED_WIDTH: usize = 11;
 
 pub async fn find(session: &Session, args: &FindArgs) -> Result<Exit, Failure> {
-    let search = Search::new(args.text.as_deref(), &args.filters)?;
+    let search = MessageSearch::new(args.text.as_deref(), &args.filters)?;
     let QueueList { queues, forbidden } = session.cluster.queue_list(session.scope).await?;
     if queues.is_empty() && session.scope == Scope::Namespace {
         session.cluster.ensure_namespace_exists().await?;
@@ -55,7 +57,7 @@ struct Results<'a> {
     scanned: i64,
     /// The command that shows the first match.
     first: Option<String>,
-    /// It is filled only for structured output.
+    /// The matches as data, which are collected only for structured output.
     items: Vec<Value>,
     /// What could not be searched, as data and as sentences.
     gaps: Vec<Value>,

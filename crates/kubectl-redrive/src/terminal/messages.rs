@@ -2,14 +2,17 @@
 
 use super::output::Printer;
 use super::{Exit, Session, filter_notes, hints};
-use crate::api::{Cluster, QueueView};
+use crate::api::{Cluster, QueueView, columns};
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Table, Tone};
-use crate::views::messages::{self, MessageList};
-use crate::views::payload::{self, position};
-use crate::views::text::{age, number, shell_quote, without_unknown_times};
-use crate::views::{application, columns, history, uncertain};
+use crate::views::{
+    application, history,
+    messages::{self, MessageList},
+    payload::{self, position},
+    text::{age, number, shell_quote, without_unknown_times},
+    uncertain,
+};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{GroupsQuestion, MessagesAnswer, MessagesQuestion, QueryPager};
 use redrive_api::{DlqRef, Selection};
@@ -36,6 +39,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     session
         .warn_about_addresses(&view, &args.filters.message)
         .await?;
+
     // Scripts get the same columns whatever the queue holds.
     let is_for_person = session.printer.is_text() && !session.printer.no_headers;
     let (requested, columns_problem) = if columns.is_empty() && is_for_person {
@@ -56,6 +60,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
             "The installed Redrive is too old for --columns. Upgrade the operator and its CRDs.",
         ));
     }
+
     let shown = answer.messages.len() as u64;
     let is_complete = before.is_none() && args.before.is_none();
     let matching = if is_complete {
@@ -68,6 +73,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     } else {
         before
     };
+
     // The operator may spell the chosen columns differently.
     let list = MessageList::new(
         &answer,
@@ -93,14 +99,16 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
             session.printer,
         )),
     };
+
     let is_judged = is_complete
         && answer
             .filters
             .as_ref()
             .is_none_or(|report| report.hidden.is_none());
-    if let Some(selection) = selection
-        .as_ref()
-        .filter(|_| shown == 0 && is_judged && session.printer.is_text())
+    if shown == 0
+        && is_judged
+        && session.printer.is_text()
+        && let Some(selection) = &selection
     {
         page.colored(
             Tone::Warning,
@@ -131,6 +139,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     if args.filters.unconfirmed && shown > 0 {
         hints::add_unconfirmed_choice(&mut page, &session.cluster, queue, args);
     }
+
     let data = json!({
         "items": without_unknown_times(json!(answer.messages)),
         "columns": answer.columns,
@@ -326,7 +335,7 @@ fn table(list: &MessageList<'_>, explains_state: bool, now: Timestamp, printer: 
 }
 
 /// Explains why `--header` matches nothing, from the newest messages that the other filters select.
-/// It is only a hint, so an error leaves it out.
+/// The explanation is only a hint, so an error leaves it out.
 async fn header_hint(cluster: &Cluster, queue: &DlqRef, selection: &Selection) -> Option<String> {
     selection.headers.first()?;
     let question = MessagesQuestion {
@@ -346,6 +355,7 @@ async fn header_hint(cluster: &Cluster, queue: &DlqRef, selection: &Selection) -
     let objects =
         cells.filter_map(|cell| serde_json::from_slice::<Map<String, Value>>(&cell.bytes).ok());
     let names: BTreeSet<_> = objects.flatten().map(|(name, _)| name).collect();
+
     let misspelled = selection
         .headers
         .iter()
@@ -363,13 +373,17 @@ async fn header_hint(cluster: &Cluster, queue: &DlqRef, selection: &Selection) -
                 header.name
             ))
         });
+    if misspelled.is_some() {
+        return misspelled;
+    }
+
     let has_all = selection
         .headers
         .iter()
         .all(|header| names.contains(&header.name));
-    misspelled.or(has_all.then(|| {
+    has_all.then(|| {
         "Messages have the header with a different value. --header is case-sensitive.".into()
-    }))
+    })
 }
 
 #[cfg(test)]

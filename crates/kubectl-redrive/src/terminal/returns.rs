@@ -3,10 +3,9 @@
 use super::hints::Hint;
 use crate::api::{QueueId, Returns, status};
 use crate::terminal::{Page, Stream};
-use crate::views::messages::MessageLabel;
-use crate::views::returns::ReturnEvidence;
-use crate::views::text::number;
-use crate::views::{application, causes};
+use crate::views::{
+    application, causes, messages::MessageLabel, returns::ReturnEvidence, text::number,
+};
 use kube::ResourceExt;
 use redrive_api::{DLQReplay, Setting, clip};
 
@@ -15,16 +14,25 @@ const MAX_ERROR_CHARS: usize = 160;
 /// Keeps a command short enough to read before it is pasted.
 const MAX_ADDRESSES: usize = 20;
 
+struct ReturnedRow {
+    address: String,
+    error: String,
+}
+
 /// `count` is the number that failed again in all `replays`.
 pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64) {
-    let Some(replay) = replays.first().filter(|_| count > 0) else {
+    let Some(replay) = replays.first() else {
         return;
     };
+    if count <= 0 {
+        return;
+    }
+
     // Payload data stays out of the logs of unattended runs.
     let shows_payloads = Stream::Out.is_terminal();
     let has_exceptions = !replay.spec.dlq_ref.kind.is_default();
     let evidence = ReturnEvidence::new(returns, shows_payloads);
-    // Those that the commands will name come first, so that a long list does not hide them.
+    // The messages that the commands will name come first, so that a long list does not hide them.
     let mut messages = Vec::from_iter(returns.messages.iter().map(|failed| &failed.message));
     messages.sort_by_key(|message| !evidence.suspects.contains(message));
 
@@ -37,7 +45,10 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
         } else {
             causes::keyword(has_exceptions, message.cause, &message.error).into()
         };
-        rows.push((MessageLabel::new(message).address, error));
+        rows.push(ReturnedRow {
+            address: MessageLabel::new(message).address,
+            error,
+        });
     }
     if rows.is_empty() {
         rows.extend(replays.iter().flat_map(rows_from_status));
@@ -50,12 +61,8 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
             .map(|change| format!("Failed again, {change}:"))
             .unwrap_or_default(),
     );
-    let width = rows
-        .iter()
-        .map(|(address, _)| address.len())
-        .max()
-        .unwrap_or(0);
-    for (address, error) in &rows {
+    let width = rows.iter().map(|row| row.address.len()).max().unwrap_or(0);
+    for ReturnedRow { address, error } in &rows {
         page.verbatim(format!("  {address:width$}   {error}").trim_end());
     }
     if let more @ 1.. = count - rows.len() as i64 {
@@ -64,8 +71,9 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
     page.verbatim(evidence.sentences.join("\n"));
 }
 
-/// A status has neither the origins nor the exceptions.
-fn rows_from_status(replay: &DLQReplay) -> impl Iterator<Item = (String, String)> {
+/// Returns a row for each returned message that the replay's status lists. A status has neither the
+/// origins nor the exceptions.
+fn rows_from_status(replay: &DLQReplay) -> impl Iterator<Item = ReturnedRow> {
     replay
         .status
         .iter()
@@ -79,7 +87,10 @@ fn rows_from_status(replay: &DLQReplay) -> impl Iterator<Item = (String, String)
             } else {
                 ""
             };
-            (format!("{partition}@{offset}"), error.into())
+            ReturnedRow {
+                address: format!("{partition}@{offset}"),
+                error: error.into(),
+            }
         })
 }
 
@@ -100,7 +111,7 @@ pub fn closing_hints(
         return None;
     }
     let replay = replays.last()?;
-    // This links the dismissal with the replay, whose status then stops giving advice.
+    // `--remainder-of` links the dismissal with the replay, whose status then stops giving advice.
     let remainder = if replays.len() == 1 {
         format!(" --remainder-of {}", replay.name_any())
     } else {

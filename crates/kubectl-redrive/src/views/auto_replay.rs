@@ -1,8 +1,9 @@
 //! A queue's automatic replay.
 
 use super::Tone;
-use super::text::{self, counted, duration, number, pluralize, sanitize};
-use crate::api::QueueView;
+use super::text::{self, counted, duration, number, pluralize};
+use crate::api::{QueueView, sanitize};
+use crate::failure::sentence;
 use jiff::Timestamp;
 use redrive_api::{
     AutoReplay, AutoReplayState as State, AutoReplayStatus, Hold, ProblemType, addresses,
@@ -62,7 +63,10 @@ impl AutoReplaySummary {
                 ..summary
             };
         };
-        (summary.value, summary.note) = brief(status, policy.max_attempts, now);
+        AutoReplayBrief {
+            value: summary.value,
+            note: summary.note,
+        } = brief(status, policy.max_attempts, now);
         let [waiting, outside, parked] = [
             status.waiting,
             status.outside_selection,
@@ -136,20 +140,26 @@ fn tone(status: &AutoReplayStatus) -> Tone {
     }
 }
 
-fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, String) {
+/// The state of automatic replay in a word or two, and a note that explains it.
+struct AutoReplayBrief {
+    value: String,
+    note: String,
+}
+
+fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> AutoReplayBrief {
     let replay = sanitize(status.replay.as_deref().unwrap_or_default());
     let (value, note) = match status.state {
         State::Idle if status.held > 0 => {
-            return (
-                format!("{} parked", number(status.parked)),
-                "for you to decide".into(),
-            );
+            return AutoReplayBrief {
+                value: format!("{} parked", number(status.parked)),
+                note: "for you to decide".into(),
+            };
         }
         State::Idle if status.parked > 0 => {
-            return (
-                format!("{} parked", number(status.parked)),
-                format!("after {}", counted(attempts, "attempt")),
-            );
+            return AutoReplayBrief {
+                value: format!("{} parked", number(status.parked)),
+                note: format!("after {}", counted(attempts, "attempt")),
+            };
         }
         State::Scheduled | State::StillFailing | State::BackingOff => {
             return next_run(status, attempts, now);
@@ -177,19 +187,22 @@ fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, S
         State::Suspended => ("suspended", String::new()),
         State::Unknown => ("on", sanitize(&status.message)),
     };
-    (value.into(), note)
+    AutoReplayBrief {
+        value: value.into(),
+        note,
+    }
 }
 
-fn next_run(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, String) {
+fn next_run(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> AutoReplayBrief {
     let value = match &status.next_run_time {
         Some(time) if time.0.duration_since(now).as_secs() > 0 => {
             format!("next run in {}", duration(time.0.duration_since(now)))
         }
         None if status.state == State::StillFailing => {
-            return (
-                "waiting".into(),
-                "most traffic fails, and last attempts are kept for the recovery".into(),
-            );
+            return AutoReplayBrief {
+                value: "waiting".into(),
+                note: "most traffic fails, and last attempts are kept for the recovery".into(),
+            };
         }
         _ => "next run is due".into(),
     };
@@ -198,7 +211,7 @@ fn next_run(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String
         State::BackingOff => "only a probe, because the last messages failed again".into(),
         _ => format!("attempt {} of {attempts}", status.next_attempt.unwrap_or(1)),
     };
-    (value, note)
+    AutoReplayBrief { value, note }
 }
 
 fn blocked(status: &AutoReplayStatus) -> Option<String> {
@@ -213,7 +226,7 @@ fn blocked(status: &AutoReplayStatus) -> Option<String> {
         (State::ReplayPaused, _) => {
             format!("The replay {replay} is paused, and no other can start. Resume or cancel it.")
         }
-        (State::Blocked, _) if status.replay.is_none() => text::sentence(&status.message),
+        (State::Blocked, _) if status.replay.is_none() => sentence(&status.message),
         (_, Some(cause)) if *cause == ProblemType::OtherReaders.to_string() => {
             "Other groups would receive the messages again. The blocked replay names them, and \
              shows how a replay topic avoids that. If duplicates are safe, add them to the queue's \
@@ -292,7 +305,8 @@ fn held(hold: &Hold) -> ParkedMessages {
     }
 }
 
-/// Only a share group's dead letters differ in their cause.
+/// Returns the filters that select the parked messages. Only a share group's dead letters differ in
+/// their cause.
 fn parked_filters(policy: &AutoReplay, has_causes: bool) -> Vec<(&'static str, String)> {
     let selection = policy.parked();
     let mut filters = Vec::new();
@@ -356,7 +370,7 @@ mod tests {
         status["outsideSelection"] = json!(0);
         status["stoppedRuns"] = json!(0);
         let status = serde_json::from_value(status).expect("a status");
-        let (value, note) = brief(&status, 5, Timestamp::UNIX_EPOCH);
+        let AutoReplayBrief { value, note } = brief(&status, 5, Timestamp::UNIX_EPOCH);
         (format!("{value}: {note}"), blocked(&status).is_some())
     }
 

@@ -1,9 +1,13 @@
-//! An edit, and what it changes in a preview's messages.
+//! An edit, whether a message can have one, and what it changes in a preview's messages.
 
 use super::Tone;
 use super::messages::MessageLabel;
-use super::text::{number, shell_quote};
-use redrive_api::dlq_query::{ActivityEdit, EditDiff, Message};
+use super::payload::{Part, position};
+use super::text::{ago, number, shell_quote};
+use crate::api::{MessageToEdit, sanitize};
+use crate::failure::Failure;
+use jiff::Timestamp;
+use redrive_api::dlq_query::{ActivityEdit, Decoded, EditDiff, Message, MessageState};
 use redrive_api::{Edit, EditPreview};
 
 /// How many changed messages are shown at first.
@@ -55,39 +59,54 @@ impl<'a> EditSamples<'a> {
     }
 }
 
-/// Returns the tone, label, count and consequence of each outcome of an edit.
-pub fn outcomes(
-    edit: &EditPreview,
-    skip_unchanged: bool,
-) -> Vec<(Tone, &'static str, i64, &'static str)> {
+/// How many messages an edit affects in one way.
+pub struct EditOutcome {
+    pub tone: Tone,
+    pub label: &'static str,
+    pub count: i64,
+    pub consequence: &'static str,
+}
+
+impl EditOutcome {
+    pub fn count_text(&self) -> String {
+        number(self.count)
+    }
+}
+
+pub fn outcomes(edit: &EditPreview, skip_unchanged: bool) -> Vec<EditOutcome> {
     let mut outcomes = vec![
-        (Tone::Good, "Changed", edit.changed, "to send with the edit"),
-        (
-            Tone::Pending,
-            "Unchanged",
-            edit.unchanged,
-            if skip_unchanged {
+        EditOutcome {
+            tone: Tone::Good,
+            label: "Changed",
+            count: edit.changed,
+            consequence: "to send with the edit",
+        },
+        EditOutcome {
+            tone: Tone::Pending,
+            label: "Unchanged",
+            count: edit.unchanged,
+            consequence: if skip_unchanged {
                 "stay open"
             } else {
                 "to send as they are"
             },
-        ),
-        (
-            Tone::Attention,
-            "Cannot be edited",
-            edit.failed,
-            "never sent unedited",
-        ),
+        },
+        EditOutcome {
+            tone: Tone::Attention,
+            label: "Cannot be edited",
+            count: edit.failed,
+            consequence: "never sent unedited",
+        },
     ];
     if edit.already_edited > 0 {
         outcomes.insert(
             1,
-            (
-                Tone::Running,
-                "Already edited",
-                edit.already_edited,
-                "to send again",
-            ),
+            EditOutcome {
+                tone: Tone::Running,
+                label: "Already edited",
+                count: edit.already_edited,
+                consequence: "to send again",
+            },
         );
     }
     outcomes
@@ -147,4 +166,57 @@ pub fn flags(edit: &Edit) -> String {
         .iter()
         .map(|name| flag("remove-header", name));
     rules.chain(set).chain(remove).collect()
+}
+
+/// Fails if the message is closed or being sent, because its original and its edit would then
+/// both be sent.
+pub fn ensure_open(to_edit: &MessageToEdit) -> Result<(), Failure> {
+    let message = &to_edit.answer.message;
+    let (action, remedy) = match message.state {
+        MessageState::Open => return Ok(()),
+        MessageState::Uncertain if to_edit.is_unconfirmed() => return Ok(()),
+        MessageState::Uncertain => ("is being sent", " Wait for that replay to end."),
+        MessageState::Replayed => (
+            "was already sent",
+            " If it failed again, edit its newer dead letter.",
+        ),
+        MessageState::Dismissed => ("was dismissed", ""),
+    };
+    let last = to_edit
+        .answer
+        .attempts
+        .last()
+        .filter(|attempt| !attempt.came_back)
+        .map(|attempt| {
+            let edit = if attempt.edited { " with an edit" } else { "" };
+            let by = attempt
+                .by
+                .as_ref()
+                .map(|by| format!(" by {by}"))
+                .unwrap_or_default();
+            format!(
+                "{edit}{by} {} ({})",
+                ago(attempt.at.0, Timestamp::now()),
+                attempt.replay
+            )
+        });
+    let cause = format!("{} {action}{}", position(message), last.unwrap_or_default());
+    Err(Failure::new(sanitize(&format!(
+        "{cause}, so it cannot be edited.{remedy}"
+    ))))
+}
+
+/// Returns what the user should know before editing.
+pub fn warnings(to_edit: &MessageToEdit) -> Vec<String> {
+    let value = Part::value(&to_edit.answer.message);
+    let mut warnings = value.warnings();
+    let is_partial = |decoded: &Decoded| {
+        decoded.error.is_some() && ["Avro", "Protobuf"].contains(&&*decoded.format)
+    };
+    if value.decoded.is_some_and(is_partial) {
+        warnings.push(
+            "The fields from the defect on are empty or missing. Fill in every one of them.".into(),
+        );
+    }
+    warnings
 }

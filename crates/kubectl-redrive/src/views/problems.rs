@@ -1,6 +1,7 @@
 //! The problems of a preview with their remedies.
 
-use super::text::{ago, sentence};
+use super::text::ago;
+use crate::failure::sentence;
 use redrive_api::{Operation, Preview, Problem, ProblemType, RECEIVED_SINCE, Remedy, SpecField};
 
 pub struct ProblemView<'a> {
@@ -68,10 +69,11 @@ pub fn of_preview(preview: &Preview) -> impl Iterator<Item = ProblemView<'_>> {
 /// Says how recently the selected messages failed, if that was just before the preview. Nothing
 /// shows whether that has been fixed since.
 pub fn recent_failure(preview: &Preview, operation: Operation) -> Option<String> {
-    let last = preview
-        .last_failure_time
-        .as_ref()
-        .filter(|_| preview.is_failing_now() && preview.edit.is_none())?;
+    let last = preview.last_failure_time.as_ref()?;
+    if !preview.is_failing_now() || preview.edit.is_some() {
+        return None;
+    }
+
     // The warning about returned messages has the same advice.
     let has_returned = preview
         .problems

@@ -1,4 +1,5 @@
 use super::*;
+use crate::dead_letter::DeadLetterId;
 use ActionKind::{Dismissed as WasDismissed, Sent, Skipped};
 
 /// What a replay does with dead letter 0, whose message is `at(10)`.
@@ -68,7 +69,7 @@ fn history_of(steps: &[Step], archived: usize) -> History {
 #[test]
 fn reopening_restores_what_was_in_effect_before_the_dismissal() {
     use Step::*;
-    let cases: [(&[Step], Option<ActionKind>, &[&str]); 8] = [
+    let cases: [(&[Step], _, &[&str]); 8] = [
         (&[Dismiss, Reopen], None, &[]),
         (&[Dismiss, Reopen, Dismiss], Some(WasDismissed), &["2"]),
         (&[Dismiss, Dismiss, Reopen], Some(WasDismissed), &["0"]),
@@ -85,10 +86,14 @@ fn reopening_restores_what_was_in_effect_before_the_dismissal() {
             let of_any_id = index
                 .of_any_id(&redrive_kafka::Coordinates::new("orders", 3, 10))
                 .pop();
+            let duplicate = DeadLetterId {
+                partition: 0,
+                offset: 7,
+            };
             let lookups = [
                 index.of_dead_letter(0, 0),
                 index.of_record(at(10)),
-                index.of_message((0, 7), &[at(10)]).action,
+                index.of_message(duplicate, &[at(10)]).action,
                 of_any_id.map(|(_, action)| action),
             ];
             assert_eq!(
@@ -112,13 +117,13 @@ fn reopened_message_awaits_its_verdict_again() {
         tracks_settlement: true,
         ..start("u", "g")
     }));
-    entries("d", Step::Dismiss)
-        .into_iter()
-        .for_each(|entry| history.add(entry));
+    for entry in entries("d", Step::Dismiss) {
+        history.add(entry);
+    }
     assert!(history.unsettled("g").is_empty());
-    entries("r", Step::Reopen)
-        .into_iter()
-        .for_each(|entry| history.add(entry));
+    for entry in entries("r", Step::Reopen) {
+        history.add(entry);
+    }
     assert_eq!(history.unsettled("g"), sets(0, "0"));
 }
 

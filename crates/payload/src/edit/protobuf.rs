@@ -13,7 +13,9 @@ use crate::decode::cursor::Cursor;
 use crate::decode::limits::Budget;
 use crate::decode::protobuf::accepts;
 use crate::decode::protobuf::wire::{self, WireField, WireType};
-use crate::schema::protobuf::{Field, FieldType, Message, MessageId, ProtobufSchema, WellKnown};
+use crate::schema::protobuf::{
+    Field, FieldType, MessageDefinition, MessageId, ProtobufSchema, WellKnown,
+};
 use crate::{Format, Value};
 use scalar::{write_content, write_number, write_tag};
 
@@ -49,6 +51,13 @@ type Original<'o> = Option<&'o [Occurrence]>;
 struct Writer<'a> {
     schema: &'a ProtobufSchema,
     body: &'a [u8],
+}
+
+/// A field whose original bytes are copied.
+#[derive(PartialEq, Eq, Hash)]
+struct KeptField {
+    number: u32,
+    is_known: bool,
 }
 
 impl Writer<'_> {
@@ -111,7 +120,7 @@ impl Writer<'_> {
 
     fn fields(
         &self,
-        message: &Message,
+        message: &MessageDefinition,
         members: &[Member<'_>],
         original: Original<'_>,
     ) -> Result<Vec<u8>, Failure> {
@@ -130,7 +139,10 @@ impl Writer<'_> {
                 if !is_kept {
                     return Err(Cause::UnknownFieldChanged.in_field(&member.name));
                 }
-                kept.insert((number, false));
+                kept.insert(KeptField {
+                    number,
+                    is_known: false,
+                });
                 continue;
             }
             let field = message
@@ -145,7 +157,10 @@ impl Writer<'_> {
                 .insert(field)
                 .map_err(|cause| cause.in_field(&member.name))?;
             if is_kept {
-                kept.insert((field.number, true));
+                kept.insert(KeptField {
+                    number: field.number,
+                    is_known: true,
+                });
                 continue;
             }
             let own = original.map(|all| occurrences_of(field.number, all));
@@ -170,7 +185,7 @@ impl Writer<'_> {
     fn splice(
         &self,
         original: &[Occurrence],
-        kept: &HashSet<(u32, bool)>,
+        kept: &HashSet<KeptField>,
         mut written: BTreeMap<u32, Vec<u8>>,
     ) -> Vec<u8> {
         let known = original
@@ -191,7 +206,11 @@ impl Writer<'_> {
             while let Some((_, bytes)) = added.next_if(|(number, _)| *number < wire.number) {
                 out.extend(bytes);
             }
-            if kept.contains(&(wire.number, *is_known)) {
+            let field = KeptField {
+                number: wire.number,
+                is_known: *is_known,
+            };
+            if kept.contains(&field) {
                 out.extend(&self.body[span.clone()]);
             } else if *is_known && let Some(bytes) = replaced.remove(&wire.number) {
                 out.extend(bytes);
@@ -211,7 +230,7 @@ impl Writer<'_> {
 
     fn field(
         &self,
-        message: &Message,
+        message: &MessageDefinition,
         field: &Field,
         draft: &Draft<'_>,
         original: Original<'_>,
@@ -301,12 +320,15 @@ impl Writer<'_> {
         let wire_type = WireType::of(field.field_type);
         let mut numbers = Vec::new();
         for Occurrence { wire, .. } in original {
-            numbers.extend((wire.wire_type == wire_type).then_some(wire.bits));
+            if wire.wire_type == wire_type {
+                numbers.push(wire.bits);
+            }
             let mut packed = Cursor::new(Format::Protobuf, self.body, wire.range.clone());
             while packed.remaining() > 0 {
                 numbers.push(wire::read_number(&mut packed, wire_type)?);
             }
         }
+
         let is_packed = original
             .first()
             .map_or(field.is_packed, |first| first.wire.wire_type != wire_type);
@@ -328,6 +350,7 @@ impl Writer<'_> {
                 .map_err(|cause| Failure::from(cause).in_item(index))?,
             }
         }
+
         if is_packed && !items.is_empty() {
             write_tag(field.number, WireType::Bytes, out);
             write_varint(content.len() as u64, out);
@@ -344,10 +367,13 @@ impl Writer<'_> {
         original: Option<&Occurrence>,
         out: &mut Vec<u8>,
     ) -> Result<(), Failure> {
-        if let Some(occurrence) = original.filter(|_| entry.value.is_original()) {
+        if let Some(occurrence) = original
+            && entry.value.is_original()
+        {
             out.extend(&self.body[occurrence.span.clone()]);
             return Ok(());
         }
+
         let [key_field, value_field] = &self.schema.messages[id].fields[..] else {
             return Err(Cause::UnknownField.into());
         };
@@ -397,7 +423,7 @@ fn occurrences_of(number: u32, all: &[Occurrence]) -> Vec<Occurrence> {
 
 /// Serializers omit a field without presence if it has its default, which is encoded as zeros after
 /// the tag.
-fn is_implicit_default(message: &Message, field: &Field, encoded: &[u8]) -> bool {
+fn is_implicit_default(message: &MessageDefinition, field: &Field, encoded: &[u8]) -> bool {
     let mut after_tag = encoded.iter().skip_while(|byte| **byte >= 0x80).skip(1);
     !message.is_map_entry
         && after_tag.all(|byte| *byte == 0)

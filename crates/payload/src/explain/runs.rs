@@ -29,7 +29,13 @@ pub struct Runs {
     positions: Vec<(Position, usize)>,
 }
 
-struct Run {
+/// How many rows or observations match, out of how many.
+pub struct Tally {
+    pub matching: usize,
+    pub all: usize,
+}
+
+struct FailureRun {
     partition: usize,
     /// In the order of their offsets.
     rows: Vec<usize>,
@@ -68,8 +74,9 @@ impl Runs {
     /// clock or a counter are.
     pub fn is_period(&self, rows: &Rows) -> bool {
         let changes = self.positions.windows(2).filter(|pair| {
-            pair[0].0.partition == pair[1].0.partition
-                && rows.contains(pair[0].1) != rows.contains(pair[1].1)
+            let ((before, before_row), (after, after_row)) = (pair[0], pair[1]);
+            before.partition == after.partition
+                && rows.contains(before_row) != rows.contains(after_row)
         });
         let changes = changes.count();
         changes > 0 && changes * MIN_PERIOD_ROWS <= rows.count().min(rows.capacity() - rows.count())
@@ -81,32 +88,30 @@ impl Runs {
 
     /// For each observation with rows in `failed`, returns how many of those are in `matching`, and
     /// how many there are.
-    pub fn tally(&self, failed: &Rows, matching: &Rows) -> Vec<(usize, usize)> {
+    pub fn tally(&self, failed: &Rows, matching: &Rows) -> Vec<Tally> {
         let tally = |rows: &Vec<usize>| {
             let rows = rows.iter().filter(|row| failed.contains(**row));
-            (
-                rows.clone().filter(|row| matching.contains(**row)).count(),
-                rows.count(),
-            )
+            Tally {
+                matching: rows.clone().filter(|row| matching.contains(**row)).count(),
+                all: rows.count(),
+            }
         };
         self.observations
             .iter()
             .map(tally)
-            .filter(|(_, count)| *count > 0)
+            .filter(|tally| tally.all > 0)
             .collect()
     }
 
     /// Returns how many observations with rows in `failed` are in `matching`, counting parts, and
     /// how many there are.
-    pub fn count(&self, failed: &Rows, matching: &Rows) -> (usize, usize) {
-        let tally = self.tally(failed, matching);
-        (
-            tally
-                .iter()
-                .map(|(matching, all)| share(*matching, *all))
-                .sum::<f64>() as usize,
-            tally.len(),
-        )
+    pub fn count(&self, failed: &Rows, matching: &Rows) -> Tally {
+        let tallies = self.tally(failed, matching);
+        let shares = tallies.iter().map(|tally| share(tally.matching, tally.all));
+        Tally {
+            matching: shares.sum::<f64>() as usize,
+            all: tallies.len(),
+        }
     }
 
     /// Returns the nearest other messages of these failed ones.
@@ -120,7 +125,7 @@ impl Runs {
     }
 }
 
-fn runs(sample: &Sample<'_>) -> Vec<Run> {
+fn runs(sample: &Sample<'_>) -> Vec<FailureRun> {
     let position = |row: usize| sample.failed[row].position;
     let mut rows: Vec<_> = (0..sample.failed.len()).collect();
     rows.sort_by_key(|row| position(*row));
@@ -134,7 +139,7 @@ fn runs(sample: &Sample<'_>) -> Vec<Run> {
     };
     let run = |rows: &[usize]| {
         let times = || rows.iter().map(|row| sample.failed[*row].time);
-        Run {
+        FailureRun {
             partition: position(rows[0]).partition,
             rows: rows.to_vec(),
             from: times().min().unwrap_or_default(),
@@ -144,7 +149,7 @@ fn runs(sample: &Sample<'_>) -> Vec<Run> {
     rows.chunk_by(is_unbroken).map(run).collect()
 }
 
-impl Run {
+impl FailureRun {
     /// Whether the run is too long to be chance. Where most messages fail because of their
     /// contents, long runs are normal.
     fn is_improbable(&self, sample: &Sample<'_>) -> bool {
@@ -175,9 +180,9 @@ impl Run {
     }
 }
 
-fn group_by_time(mut runs: Vec<Run>) -> Vec<Vec<Run>> {
+fn group_by_time(mut runs: Vec<FailureRun>) -> Vec<Vec<FailureRun>> {
     runs.sort_by_key(|run| run.from);
-    let mut groups: Vec<Vec<Run>> = Vec::new();
+    let mut groups: Vec<Vec<FailureRun>> = Vec::new();
     let mut until = i64::MIN;
     for run in runs {
         let is_close = run.from <= until.saturating_add(MAX_OUTAGE_GAP_MILLIS);
@@ -192,7 +197,7 @@ fn group_by_time(mut runs: Vec<Run>) -> Vec<Vec<Run>> {
 
 /// An outage hits all partitions at once, so their first runs are one observation, their second
 /// runs another, and so on.
-fn merge_partitions(runs: Vec<Run>) -> Vec<Vec<usize>> {
+fn merge_partitions(runs: Vec<FailureRun>) -> Vec<Vec<usize>> {
     let mut observations: Vec<Vec<usize>> = Vec::new();
     let mut runs_so_far = BTreeMap::<usize, usize>::new();
     for run in runs {

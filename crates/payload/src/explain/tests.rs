@@ -10,20 +10,26 @@ mod orders;
 
 use super::*;
 use log::Random;
-use orders::{Order, explain_log, orders};
+use orders::{GeneratedOrder, explain_log, orders};
 
 const SEEDS: u64 = 6;
 const QUIET_SEEDS: u64 = 8;
 
 /// Changes the orders and marks those that fail.
-type Scenario = fn(&mut [Order], &mut Random);
+type Scenario = fn(&mut [GeneratedOrder], &mut Random);
 
-fn fail_if(log: &mut [Order], is_bad: impl Fn(&Order) -> bool) {
-    log.iter_mut()
-        .for_each(|order| order.has_cause |= is_bad(order));
+fn fail_if(log: &mut [GeneratedOrder], is_bad: impl Fn(&GeneratedOrder) -> bool) {
+    for order in log.iter_mut() {
+        order.has_cause |= is_bad(order);
+    }
 }
 
-fn spoil(log: &mut [Order], random: &mut Random, count: usize, change: impl Fn(&mut Order)) {
+fn spoil(
+    log: &mut [GeneratedOrder],
+    random: &mut Random,
+    count: usize,
+    change: impl Fn(&mut GeneratedOrder),
+) {
     for _ in 0..count {
         let order = &mut log[random.below(log.len())];
         change(order);
@@ -31,12 +37,13 @@ fn spoil(log: &mut [Order], random: &mut Random, count: usize, change: impl Fn(&
     }
 }
 
-fn fail_at_random(log: &mut [Order], random: &mut Random, probability: f64) {
-    log.iter_mut()
-        .for_each(|order| order.is_unlucky |= random.fraction() < probability);
+fn fail_at_random(log: &mut [GeneratedOrder], random: &mut Random, probability: f64) {
+    for order in log.iter_mut() {
+        order.is_unlucky |= random.fraction() < probability;
+    }
 }
 
-/// Each scenario has the beginnings of the findings that it expects.
+/// The scenarios, each with the beginnings of the findings that it expects.
 const CAUSES: [(&[&str], Scenario); 15] = [
     (&[r#".currency == "JPY""#], |log, _| {
         fail_if(log, |order| order.currency == "JPY")
@@ -113,7 +120,7 @@ const NO_CAUSES: [Scenario; 8] = [
     },
 ];
 
-fn run(scenario: Scenario, seed: u64) -> (Vec<Order>, Explanation) {
+fn run(scenario: Scenario, seed: u64) -> (Vec<GeneratedOrder>, Explanation) {
     let mut random = Random(seed);
     let mut log = orders(&mut random);
     scenario(&mut log, &mut random);
@@ -131,7 +138,7 @@ fn expressions(findings: &[Finding]) -> Vec<&str> {
 /// Whether the findings select every message with a planted cause, and no neighbor from the time
 /// when it failed.
 fn is_exact(
-    log: &[Order],
+    log: &[GeneratedOrder],
     Explanation {
         findings, causes, ..
     }: &Explanation,
@@ -140,7 +147,7 @@ fn is_exact(
         .iter()
         .map(|finding| Filter::parse(&finding.expression).unwrap())
         .collect();
-    let is_selected = |order: &Order| {
+    let is_selected = |order: &GeneratedOrder| {
         filters
             .iter()
             .any(|filter| filter.matches(&order.record().message()))
@@ -219,7 +226,9 @@ fn reports_a_lone_malformed_message() {
 #[test]
 fn undecodable_topic_has_no_finding() {
     let scenario: Scenario = |log, random| {
-        log.iter_mut().for_each(|order| order.is_truncated = true);
+        for order in log.iter_mut() {
+            order.is_truncated = true;
+        }
         fail_at_random(log, random, 0.02);
     };
     let (_, explanation) = run(scenario, 1);

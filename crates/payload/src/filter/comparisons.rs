@@ -36,16 +36,18 @@ enum Problem {
 impl Comparisons {
     pub fn new(filters: &[Filter]) -> Self {
         let compared = filters.iter().flat_map(|filter| &filter.0.usage.compared);
-        let scalars = compared.filter(|(.., constant)| {
+        let scalars = compared.filter(|compared| {
             matches!(
-                constant,
+                compared.constant,
                 Value::Bool(_) | Value::Number(_) | Value::String(_)
             )
         });
         Self(
             scalars
                 .take(MAX_COMPARISONS)
-                .map(|(path, operator, constant)| Comparison::new(path, *operator, constant))
+                .map(|compared| {
+                    Comparison::new(&compared.path, compared.operator, &compared.constant)
+                })
                 .collect(),
         )
     }
@@ -58,7 +60,8 @@ impl Comparisons {
             .for_each(|comparison| comparison.observe(message));
     }
 
-    /// They quote neither a message nor a constant.
+    /// Returns warnings about comparisons that probably do not mean what they say. A warning quotes
+    /// neither a message nor a constant.
     pub fn cautions(&self) -> Vec<String> {
         let mut cautions = Vec::from_iter(self.0.iter().filter_map(Comparison::caution));
         cautions.dedup();

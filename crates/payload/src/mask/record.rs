@@ -12,7 +12,7 @@ pub struct MaskedRecord {
     pub(crate) masks: Masks,
     pub(crate) key: Decoded,
     pub(crate) value: Decoded,
-    /// It has every header in order, including those with the same name.
+    /// Every header in order, including those with the same name.
     pub(crate) headers: Value,
     /// The value's true size, unless that would give away the length of a hidden part.
     pub(crate) size: Option<usize>,
@@ -65,9 +65,9 @@ impl MaskedRecord {
         }
         if !masker.secrets.is_empty() || masks.list.iter().any(Mask::is_pattern) {
             let mut scrubber = Scrubber::new(masks, &masker.secrets);
-            [&mut value, &mut key, &mut headers]
-                .into_iter()
-                .for_each(|part| scrubber.scrub(part, 0));
+            for part in [&mut value, &mut key, &mut headers] {
+                scrubber.scrub(part, 0);
+            }
         }
 
         let raw_value = message

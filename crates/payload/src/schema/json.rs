@@ -18,7 +18,7 @@ use crate::filter::{Path, Root, Step};
 pub struct JsonSchema {
     text: String,
     references: Vec<SchemaFile>,
-    /// They are compiled for the first edit, and are `None` if the schema is not valid.
+    /// The validators are compiled for the first edit, and are `None` if the schema is not valid.
     validators: OnceLock<Option<Validators>>,
 }
 
@@ -76,7 +76,7 @@ impl JsonSchema {
         let (sender, unresolved) = mpsc::channel();
         let build = |checks_formats| {
             let mut options = jsonschema::options().should_validate_formats(checks_formats);
-            // This is the default of Confluent's serializers.
+            // Draft 7 is the default of Confluent's serializers.
             if schema.get("$schema").is_none() {
                 options = options.with_draft(Draft::Draft7);
             }
@@ -148,15 +148,24 @@ impl Retrieve for References {
     }
 }
 
-/// Leaves out the position, which changes when an earlier item is removed. A container may change
-/// in other places.
-fn identity(error: &ValidationError<'_>) -> (String, String) {
+/// What makes two validation errors the same. The position is left out, because it changes when an
+/// earlier item is removed. So is the content of a container, which may change in other places.
+#[derive(PartialEq, Eq, Hash)]
+struct ErrorIdentity {
+    schema_path: String,
+    data: String,
+}
+
+fn identity(error: &ValidationError<'_>) -> ErrorIdentity {
     let data = if error.instance().is_object() || error.instance().is_array() {
         error.masked().to_string()
     } else {
         error.instance().to_string()
     };
-    (error.schema_path().to_string(), data)
+    ErrorIdentity {
+        schema_path: error.schema_path().to_string(),
+        data,
+    }
 }
 
 fn describe(error: &ValidationError<'_>) -> Failure {

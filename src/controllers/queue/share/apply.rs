@@ -6,10 +6,10 @@ pub mod error;
 use self::error::ApplyError;
 use super::CONTROLLER;
 use super::observe::Caches;
-use super::plan::{Action, Plan, StatusUpdate, format_changes};
-use crate::api::ShareGroupDLQ;
+use super::plan::{KafkaAction, Plan, StatusUpdate, format_changes};
+use crate::api::{Backlog, ShareGroupDLQ};
+use crate::connect::strimzi::client;
 use crate::controllers::context::Context;
-use crate::controllers::queue::common::strimzi::client;
 use crate::kafka::admin::{Admin, AdminError, ConfigChange};
 use crate::kafka::settings::Settings;
 use crate::kafka::{TopicId, config};
@@ -25,7 +25,7 @@ pub struct Applied {
     pub created: Option<TopicId>,
     /// The ID of the ledger that was written to.
     pub ledger: Option<TopicId>,
-    pub failure: Option<(Action, ApplyError)>,
+    pub failure: Option<(KafkaAction, ApplyError)>,
     /// Whether the lease was lost before all actions ran.
     pub stopped: bool,
 }
@@ -59,7 +59,7 @@ pub async fn apply(
             applied.stopped = true;
             break;
         }
-        if let Action::RecordOwnership { topic, id, adopted } = action {
+        if let KafkaAction::RecordOwnership { topic, id, adopted } = action {
             applied.ledger =
                 record_ownership(context, caches, &settings, topic, *id, *adopted).await;
             applied.completed += 1;
@@ -69,7 +69,7 @@ pub async fn apply(
         match execute(context, &namespace, &admin, action).await {
             Ok(created) => {
                 applied.created = created.or(applied.created);
-                if let Action::CreateTopic(new) = action
+                if let KafkaAction::CreateTopic(new) = action
                     && let Some(id) = created
                     && plan.has_ledger
                 {
@@ -129,15 +129,17 @@ async fn record_ownership(
 
 /// Records drift that made brokers drop dead letters. Once it is reverted, a replay with messages
 /// in flight cannot detect it.
-fn record_correction(context: &Context, object: &ShareGroupDLQ, action: &Action) {
+fn record_correction(context: &Context, object: &ShareGroupDLQ, action: &KafkaAction) {
     let (resource, changes, keys) = match action {
-        Action::AlterGroup { group, changes, .. } => (group, changes, &[config::TOPIC_NAME][..]),
+        KafkaAction::AlterGroup { group, changes, .. } => {
+            (group, changes, &[config::TOPIC_NAME][..])
+        }
         // A spec cannot request compaction, so a change of the cleanup policy means that the topic
         // was compacted.
-        Action::AlterTopic { topic, changes, .. } => {
+        KafkaAction::AlterTopic { topic, changes, .. } => {
             (topic, changes, &[config::DLQ_ENABLED, config::CLEANUP][..])
         }
-        Action::ApplyKafkaTopic(desired) => (
+        KafkaAction::ApplyKafkaTopic(desired) => (
             &desired.topic,
             &desired.config_changes,
             &[config::DLQ_ENABLED, config::CLEANUP][..],
@@ -165,13 +167,13 @@ async fn execute(
     context: &Context,
     namespace: &str,
     admin: &Admin,
-    action: &Action,
+    action: &KafkaAction,
 ) -> Result<Option<TopicId>, ApplyError> {
     match action {
-        Action::ApplyKafkaTopic(desired) => {
+        KafkaAction::ApplyKafkaTopic(desired) => {
             Box::pin(client::apply(&context.client, namespace, desired)).await?
         }
-        Action::DeleteKafkaTopic { version, name, uid } => {
+        KafkaAction::DeleteKafkaTopic { version, name, uid } => {
             Box::pin(client::delete(
                 &context.client,
                 namespace,
@@ -186,46 +188,53 @@ async fn execute(
     Ok(None)
 }
 
-async fn execute_in_kafka(admin: &Admin, action: &Action) -> Result<Option<TopicId>, AdminError> {
+async fn execute_in_kafka(
+    admin: &Admin,
+    action: &KafkaAction,
+) -> Result<Option<TopicId>, AdminError> {
     match action {
-        Action::CreateTopic(new) => admin.create_topic(new).await.map(Some),
-        Action::GrowPartitions { topic, count } => Box::pin(admin.grow_partitions(topic, *count))
-            .await
-            .map(|()| None),
-        Action::AlterTopic { topic, changes, .. } => admin
+        KafkaAction::CreateTopic(new) => admin.create_topic(new).await.map(Some),
+        KafkaAction::GrowPartitions { topic, count } => {
+            Box::pin(admin.grow_partitions(topic, *count))
+                .await
+                .map(|()| None)
+        }
+        KafkaAction::AlterTopic { topic, changes, .. } => admin
             .alter_topic_config(topic, changes)
             .await
             .map(|()| None),
-        Action::AlterGroup { group, changes, .. } => admin
+        KafkaAction::AlterGroup { group, changes, .. } => admin
             .alter_group_config(group, changes)
             .await
             .map(|()| None),
-        Action::DeleteTopic { id, .. } => match Box::pin(admin.delete_topic_by_id(*id)).await {
-            // The topic is already deleted.
-            Err(error) if error.is_unknown() => Ok(None),
-            result => result.map(|()| None),
-        },
-        Action::ApplyKafkaTopic(_)
-        | Action::DeleteKafkaTopic { .. }
-        | Action::RecordOwnership { .. } => Ok(None),
+        KafkaAction::DeleteTopic { id, .. } => {
+            match Box::pin(admin.delete_topic_by_id(*id)).await {
+                // The topic is already deleted.
+                Err(error) if error.is_unknown() => Ok(None),
+                result => result.map(|()| None),
+            }
+        }
+        KafkaAction::ApplyKafkaTopic(_)
+        | KafkaAction::DeleteKafkaTopic { .. }
+        | KafkaAction::RecordOwnership { .. } => Ok(None),
     }
 }
 
 /// Publishes an Event for a completed action. Topics and groups use different Event actions so that
 /// each gets its own series.
-fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action: &Action) {
+fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action: &KafkaAction) {
     let event_action = if action.concerns_topic() {
         "ConfigureTopic"
     } else {
         "ConfigureGroup"
     };
     let (reason, note) = match action {
-        Action::CreateTopic(new) => ("TopicCreated", format!("created topic {}", new.name)),
-        Action::GrowPartitions { topic, count } => (
+        KafkaAction::CreateTopic(new) => ("TopicCreated", format!("created topic {}", new.name)),
+        KafkaAction::GrowPartitions { topic, count } => (
             "PartitionsAdded",
             format!("topic {topic} now has {count} partitions"),
         ),
-        Action::AlterTopic {
+        KafkaAction::AlterTopic {
             topic,
             changes,
             drift: false,
@@ -233,7 +242,7 @@ fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action:
             "TopicChanged",
             format!("set on topic {topic}: {}", format_changes(changes)),
         ),
-        Action::AlterGroup {
+        KafkaAction::AlterGroup {
             group,
             changes,
             drift: false,
@@ -241,7 +250,7 @@ fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action:
             "GroupChanged",
             format!("set on group {group}: {}", format_changes(changes)),
         ),
-        Action::DeleteTopic { topic, .. } => {
+        KafkaAction::DeleteTopic { topic, .. } => {
             return publish_deletion(
                 context,
                 object,
@@ -250,18 +259,18 @@ fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action:
                 format!("deleted topic {topic}"),
             );
         }
-        Action::ApplyKafkaTopic(desired) if desired.uid.is_none() => (
+        KafkaAction::ApplyKafkaTopic(desired) if desired.uid.is_none() => (
             "KafkaTopicCreated",
             format!(
                 "created KafkaTopic {} for topic {}",
                 desired.name, desired.topic
             ),
         ),
-        Action::ApplyKafkaTopic(desired) if !desired.drift => (
+        KafkaAction::ApplyKafkaTopic(desired) if !desired.drift => (
             "KafkaTopicChanged",
             format!("set in KafkaTopic {}: {}", desired.name, desired.changes),
         ),
-        Action::ApplyKafkaTopic(desired) => {
+        KafkaAction::ApplyKafkaTopic(desired) => {
             return publish_drift(
                 context,
                 object,
@@ -270,9 +279,9 @@ fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action:
                 &desired.changes,
             );
         }
-        // This is internal bookkeeping that users do not need to see.
-        Action::RecordOwnership { .. } => return,
-        Action::DeleteKafkaTopic { name, .. } => {
+        // Recording ownership is internal bookkeeping, which users do not need to see.
+        KafkaAction::RecordOwnership { .. } => return,
+        KafkaAction::DeleteKafkaTopic { name, .. } => {
             return publish_deletion(
                 context,
                 object,
@@ -281,12 +290,12 @@ fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action:
                 format!("deleted KafkaTopic {name}"),
             );
         }
-        Action::AlterTopic {
+        KafkaAction::AlterTopic {
             topic: resource,
             changes,
             drift: true,
         }
-        | Action::AlterGroup {
+        | KafkaAction::AlterGroup {
             group: resource,
             changes,
             drift: true,
@@ -322,20 +331,8 @@ fn publish_deletion(
             .and_then(|status| status.backlog.as_ref()),
         StatusUpdate::Clear => None,
     };
-    let lost = match backlog.map(|backlog| {
-        (
-            backlog.messages,
-            backlog.not_replayed.filter(|_| !backlog.provisional),
-        )
-    }) {
-        None | Some((0, _) | (_, Some(0))) => None,
-        Some((_, Some(open))) => Some(format!(
-            "{open} dead letters that were neither replayed nor dismissed"
-        )),
-        Some((total, None)) => Some(format!(
-            "{total} dead letters, an unknown number of which were replayed"
-        )),
-    };
+    let lost = backlog.and_then(describe_lost);
+
     let reference = object.object_ref(&());
     match lost {
         None => context
@@ -369,4 +366,23 @@ fn publish_drift(
         event_action,
         note,
     );
+}
+
+/// Describes the open dead letters that are deleted along with the topic. Returns `None` if there
+/// are none.
+fn describe_lost(backlog: &Backlog) -> Option<String> {
+    let total = backlog.messages;
+    if total == 0 {
+        return None;
+    }
+
+    match backlog.not_replayed {
+        Some(0) if !backlog.provisional => None,
+        Some(open) if !backlog.provisional => Some(format!(
+            "{open} dead letters that were neither replayed nor dismissed"
+        )),
+        _ => Some(format!(
+            "{total} dead letters, an unknown number of which were replayed"
+        )),
+    }
 }

@@ -42,20 +42,20 @@ use crate::api::{
     AutoReplayStatus, Backlog, BrokerStatus, Provisioner, QueueKind, ReplayTopicStatus,
     ShareGroupDLQ, SourceStatus, TopicStatus,
 };
+use crate::connect::strimzi::kafka_topic::DesiredKafkaTopic;
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::identity::{
     accepted_ledger, check_cluster_id, previous_status,
 };
 use crate::controllers::queue::common::plan::{backlog, replayable, schemas, source_ids};
 use crate::controllers::queue::common::replay_topic;
-use crate::controllers::queue::common::strimzi::kafka_topic::DesiredKafkaTopic;
 use crate::kafka::admin::{ConfigChange, NewTopic, TopicLookup};
 use crate::kafka::{TopicId, parse_topic_id, topic_id_text};
 use redrive_core::queue::loss::{LossCause, MIN_SHARE_VERSION};
 
 /// One idempotent change to Kafka or to a KafkaTopic.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Action {
+pub enum KafkaAction {
     CreateTopic(NewTopic),
     GrowPartitions {
         topic: String,
@@ -92,7 +92,7 @@ pub enum Action {
     },
 }
 
-impl Action {
+impl KafkaAction {
     pub fn concerns_topic(&self) -> bool {
         !matches!(self, Self::AlterGroup { .. } | Self::RecordOwnership { .. })
     }
@@ -118,7 +118,7 @@ pub enum Requeue {
 /// The actions to execute and the status to report.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
-    pub actions: Vec<Action>,
+    pub actions: Vec<KafkaAction>,
     pub checks: Checks,
     /// `None` keeps the current value.
     pub broker: Option<BrokerStatus>,
@@ -149,7 +149,7 @@ impl Plan {
     /// Returns the name of the topic that the plan creates.
     pub fn created_topic(&self) -> Option<&str> {
         self.actions.iter().find_map(|action| match action {
-            Action::CreateTopic(new) => Some(new.name.as_str()),
+            KafkaAction::CreateTopic(new) => Some(new.name.as_str()),
             _ => None,
         })
     }
@@ -193,8 +193,8 @@ pub fn assumes_no_kafka_topic(object: &ShareGroupDLQ, observed: &ShareQueueObser
         .actions
         .iter()
         .any(|action| match action {
-            Action::AlterTopic { .. } | Action::GrowPartitions { .. } => true,
-            Action::ApplyKafkaTopic(desired) => desired.uid.is_none(),
+            KafkaAction::AlterTopic { .. } | KafkaAction::GrowPartitions { .. } => true,
+            KafkaAction::ApplyKafkaTopic(desired) => desired.uid.is_none(),
             _ => false,
         })
 }
@@ -242,7 +242,11 @@ fn plan_with_state(
         };
     }
     let hold = hold(object, observed);
-    let (topic, group, mut actions) = check_topic_and_group(object, observed, kafka, hold.as_ref());
+    let TopicAndGroupPlan {
+        topic,
+        group,
+        mut actions,
+    } = check_topic_and_group(object, observed, kafka, hold.as_ref());
     let awaits_external = awaits_external(object, &topic, &actions);
     let deviations: Vec<_> = actions.iter().filter_map(topic::deviation).collect();
     if hold.is_some() {
@@ -273,7 +277,7 @@ fn plan_with_state(
         suspended: object.spec.suspend,
         summary: summary(object, kafka),
     };
-    let changes_topic = actions.iter().any(Action::concerns_topic);
+    let changes_topic = actions.iter().any(KafkaAction::concerns_topic);
     let group_configs = group::configs_to_track(object, kafka, &checks.group, &actions);
     if hold.is_none() {
         actions.extend(topic::record_ownership(object, observed, kafka));
@@ -290,12 +294,12 @@ fn plan_with_state(
         && accepted_ledger(object, &kafka.state()) == kafka.cluster.ledger;
     let checks = reverts::report(checks, object, observed, kafka);
     let count = backlog::count_for_auto_replay(object, &kafka.state());
-    let strimzi = object
-        .spec
-        .kafka
-        .strimzi_cluster
-        .as_ref()
-        .filter(|_| object.spec.topic.provisioner == Provisioner::KafkaTopic);
+    let strimzi = if object.spec.topic.provisioner == Provisioner::KafkaTopic {
+        object.spec.kafka.strimzi_cluster.as_ref()
+    } else {
+        None
+    };
+
     Plan {
         actions,
         checks,
@@ -335,18 +339,28 @@ fn starts_at_latest(kafka: &KafkaState) -> bool {
     })
 }
 
+struct TopicAndGroupPlan {
+    topic: Check,
+    group: Check,
+    actions: Vec<KafkaAction>,
+}
+
 fn check_topic_and_group(
     object: &ShareGroupDLQ,
     observed: &ShareQueueObservation,
     kafka: &KafkaState,
     hold: Option<&Hold>,
-) -> (Check, Check, Vec<Action>) {
+) -> TopicAndGroupPlan {
     let (topic, topic_actions) = provisioner::plan(object, observed, kafka);
     let (group, mut actions) = group::plan(object, observed, kafka, &topic, hold);
-    // Both have actions only when the group has drifted. The group goes first so that a rejected
-    // topic change cannot block it.
+    // The topic and the group both have actions only when the group has drifted. The group goes
+    // first so that a rejected topic change cannot block it.
     actions.extend(topic_actions);
-    (topic, group, actions)
+    TopicAndGroupPlan {
+        topic,
+        group,
+        actions,
+    }
 }
 
 fn requeue(hold: Option<&Hold>, awaits_external: bool, pending: bool) -> Requeue {
@@ -431,12 +445,12 @@ fn summary(object: &ShareGroupDLQ, kafka: &KafkaState) -> String {
 
 /// Returns whether the topic is only waiting for Strimzi's Topic Operator or for brokers to come
 /// back.
-fn awaits_external(object: &ShareGroupDLQ, topic: &Check, actions: &[Action]) -> bool {
+fn awaits_external(object: &ShareGroupDLQ, topic: &Check, actions: &[KafkaAction]) -> bool {
     let is_external = object.spec.topic.provisioner == Provisioner::KafkaTopic
         || topic.reason == Reason::UnderReplicated;
     is_external
         && topic.health == Health::Progressing
-        && !actions.iter().any(Action::concerns_topic)
+        && !actions.iter().any(KafkaAction::concerns_topic)
 }
 
 fn supported(object: &ShareGroupDLQ, kafka: &KafkaState) -> Check {
@@ -469,7 +483,10 @@ fn hold(object: &ShareGroupDLQ, observed: &ShareQueueObservation) -> Option<Hold
             } => Some(Hold::Conflict(name.clone())),
             _ => None,
         });
-    older.or(object.spec.suspend.then_some(Hold::Suspended))
+    if older.is_none() && object.spec.suspend {
+        return Some(Hold::Suspended);
+    }
+    older
 }
 
 fn conflict(hold: &Hold) -> Option<Check> {

@@ -1,6 +1,6 @@
 //! Takes the preview of a DLQReplay and reports how to start the replay.
 
-use super::{Controller, ReconcileError};
+use super::{ReconcileError, ReplayController};
 use crate::api::outcome::Reason;
 use crate::api::{Action as ReplayAction, DLQReplay, DLQReplaySpec, DlqReason, Preview, Progress};
 use crate::controllers::replay::CONTROLLER;
@@ -15,7 +15,7 @@ use redrive_core::queue::Queue;
 use redrive_core::start::{self, PreviewScan, Purpose, StartError};
 use std::time::Duration;
 
-impl Controller {
+impl ReplayController {
     /// `previous` is an earlier preview of the same object, whose bounds the new one keeps.
     pub(super) async fn take_preview(
         &self,
@@ -115,8 +115,11 @@ impl Controller {
                 Err(error) => self.report_start_error(&object, &error).await,
             };
         }
+
         self.write(object, status, reason, &message).await?;
-        if let Some(description) = description.filter(|_| object.auto_replay_run().is_none()) {
+        if let Some(description) = description
+            && object.auto_replay_run().is_none()
+        {
             self.context.events.normal(
                 &object.object_ref(&()),
                 "Previewed",
@@ -124,6 +127,7 @@ impl Controller {
                 format!("{selected} selected: {description}"),
             );
         }
+
         self.objects.backoff.reset(object);
         Ok(if reason == Reason::Previewing {
             Action::requeue(Duration::ZERO)

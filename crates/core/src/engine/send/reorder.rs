@@ -28,12 +28,20 @@ enum Pass {
     Informed,
 }
 
+/// The next dead letter of a lane. The oldest one sorts first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct LaneHead {
+    timestamp: i64,
+    partition: i32,
+    offset: i64,
+}
+
 pub struct Reorder {
     pass: Pass,
     /// By the topic name and partition of the origin.
     lanes: BTreeMap<String, BTreeMap<i32, Lane>>,
-    /// The lanes of the pass that has ended, by the time and position of their next dead letter.
-    ended: BTreeMap<(i64, i32, i64), (PendingDeadLetter, Lane)>,
+    /// The lanes of the pass that has ended, each with its next dead letter.
+    ended: BTreeMap<LaneHead, (PendingDeadLetter, Lane)>,
     waiting_bytes: usize,
     max_bytes: usize,
     next_pass: PartitionSets,
@@ -54,7 +62,10 @@ impl Reorder {
             max_bytes: INITIAL_BYTES,
             next_pass: PartitionSets::new(),
         };
-        if let Some(origins) = origins.filter(|_| reorder.pass == Pass::Survey) {
+
+        if reorder.pass == Pass::Survey
+            && let Some(origins) = origins
+        {
             reorder.pass = Pass::Informed;
             for (at, offsets) in origins.iter() {
                 let lane = reorder
@@ -121,14 +132,18 @@ impl Reorder {
             ready.push_back(pending);
             self.add_ended(lane);
         }
-        // Each lane gets a part, so that a batch can go to all partitions.
+
+        if self.pass == Pass::Informed {
+            self.release_from_lanes(ready);
+        }
+
+        ready.len() > before
+    }
+
+    /// Releases an equal part from each lane, so that a batch can go to all partitions.
+    fn release_from_lanes(&mut self, ready: &mut VecDeque<PendingDeadLetter>) {
         let count: usize = self.lanes.values().map(BTreeMap::len).sum();
-        for lane in self
-            .lanes
-            .values_mut()
-            .flat_map(BTreeMap::values_mut)
-            .filter(|_| self.pass == Pass::Informed)
-        {
+        for lane in self.lanes.values_mut().flat_map(BTreeMap::values_mut) {
             for _ in 0..MAX_RELEASED.div_ceil(count) {
                 let Some((pending, bytes)) = lane.pop_next() else {
                     break;
@@ -137,7 +152,6 @@ impl Reorder {
                 ready.push_back(pending);
             }
         }
-        ready.len() > before
     }
 
     /// Stops all waiting, because any lower origin that has not come was deleted. Returns the
@@ -153,7 +167,9 @@ impl Reorder {
             .flat_map(BTreeMap::values_mut)
             .map(Lane::end_pass)
             .collect();
-        lanes.into_iter().for_each(|lane| self.add_ended(lane));
+        for lane in lanes {
+            self.add_ended(lane);
+        }
         self.waiting_bytes = 0;
         std::mem::take(&mut self.next_pass)
     }
@@ -161,10 +177,12 @@ impl Reorder {
     /// The oldest dead letter at the front of any lane goes first.
     fn add_ended(&mut self, mut lane: Lane) {
         if let Some((pending, _)) = lane.pop_next() {
-            self.ended.insert(
-                (pending.timestamp, pending.partition, pending.offset),
-                (pending, lane),
-            );
+            let head = LaneHead {
+                timestamp: pending.timestamp,
+                partition: pending.partition,
+                offset: pending.offset,
+            };
+            self.ended.insert(head, (pending, lane));
         }
     }
 }

@@ -1,12 +1,13 @@
 //! Commits one batch and its ledger entry in a single transaction. This is the only place where
 //! messages are replayed.
 
-use super::batch::{self, Batch};
+use super::batch::{self, ReplayBatch};
+use super::intent::BuiltIntent;
 use super::unsendable::{Unsendable, UnsendableReason};
 use super::{PIPELINE_RATE, rate, routing};
 use crate::api::text::counted;
 use crate::engine::accounting::target_offsets;
-use crate::engine::canary::Action;
+use crate::engine::canary::CanaryAction;
 use crate::engine::ownership::claim::OwnershipError;
 use crate::engine::settle::sampler::{self, WatchError};
 use crate::engine::steps::{ActiveSteps, RecordedState};
@@ -28,15 +29,15 @@ impl Run {
     /// messages after this batch, and `intent` is the next intent for them, if one was built.
     pub(super) async fn send_batch(
         &mut self,
-        batch: Batch,
+        batch: ReplayBatch,
         replaced: Arc<Replaced>,
         remaining: u64,
-        intent: Option<(Intent, u64)>,
+        intent: Option<BuiltIntent>,
         requests: Requests,
     ) -> Result<(), RunError> {
         let handled = batch.len();
         self.account.in_doubt = batch.offsets();
-        self.publish_action(&Action::Send {
+        self.publish_action(&CanaryAction::Send {
             at_most: batch.dead_letters.len() as u64,
         });
         let (Some(steps), Some(owner)) = (self.phase.steps_mut(), self.owner.take()) else {
@@ -45,7 +46,7 @@ impl Run {
         let started = steps.clock.now();
         let skipped = batch.skipped();
         steps.rate_limiter.begin(handled as u64);
-        let Batch {
+        let ReplayBatch {
             dead_letters,
             records,
             ..
@@ -58,7 +59,8 @@ impl Run {
             skipped: skipped.clone(),
             ..Outcome::default()
         };
-        let (intent, intended) = intent.unzip();
+        let intended = intent.as_ref().map(|built| built.messages);
+        let intent = intent.map(|built| built.intent);
         let committed_moves = Arc::new(OnceLock::new());
         let entries = ledger_entries(
             outcome,

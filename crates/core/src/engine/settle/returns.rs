@@ -16,9 +16,9 @@ use super::compaction;
 
 use self::contents::SentContents;
 use self::other_topics::OtherTopics;
-use self::search::{Findings, Search};
+use self::search::{Findings, ReturnSearch};
 use super::hold::{GracePeriod, Hold};
-use super::offsets::{Offsets, Sample, SettlingKind, WatchedMessages};
+use super::offsets::{Offsets, SettlementSample, SettlingKind, WatchedMessages};
 use super::retries::{self, Retries};
 use super::sampler::WatchError;
 use crate::api::{CommitOrder, DlqRef, SettlementReport};
@@ -56,9 +56,10 @@ pub struct Returned {
 pub enum OpenIn {
     /// The new dead letter is in the replay's own queue.
     SameQueue,
-    /// It is in another queue, which is named only within its namespace.
+    /// The new dead letter is in another queue, which is named only within its namespace.
     OtherQueue(Option<DlqRef>),
-    /// No queue shows it, so the dead letter that was replayed stands for the message.
+    /// No queue shows the new dead letter, so the dead letter that was replayed stands for the
+    /// message.
     ReplayedDeadLetter,
 }
 
@@ -70,8 +71,8 @@ pub struct ReturnPoll<'a> {
     pub watched: Vec<&'a mut WatchedMessages>,
     pub grace_period: &'a GracePeriod,
     /// The samples that the messages are about to be judged by.
-    pub before: &'a Sample,
-    pub current: &'a Sample,
+    pub before: &'a SettlementSample,
+    pub current: &'a SettlementSample,
 }
 
 /// Watches for the failures of one group.
@@ -268,15 +269,15 @@ impl ReturnWatcher {
         let retrying: Vec<_> = returned
             .extract_if(.., |found| self.is_retry_topic(job, &found.at.topic))
             .collect();
-        retrying
-            .into_iter()
-            .for_each(|found| self.retries.add(job, found.at, found.target, now));
+        for found in retrying {
+            self.retries.add(job, found.at, found.target, now);
+        }
         self.retries.remove_finished(&retry_commits, now);
 
         for watched in &mut poll.watched {
-            returned
-                .iter()
-                .for_each(|message| watched.forget(&message.target));
+            for message in returned.iter() {
+                watched.forget(&message.target);
+            }
             self.ambiguous
                 .add(&poll.index.dead_letters_at(&watched.skip(&ambiguous)));
         }
@@ -310,7 +311,7 @@ impl ReturnWatcher {
         // found again.
         let mut cursors = self.cursors.clone();
         let mut others = self.others.clone();
-        let mut search = Search::new(poll, &self.group, &mut self.contents);
+        let mut search = ReturnSearch::new(poll, &self.group, &mut self.contents);
         for cursor in &mut cursors {
             let visitor = search.in_topic(&cursor.start, true);
             cursor.read(&queue.admin, &queue.settings, visitor).await?;
@@ -348,14 +349,16 @@ impl ReturnWatcher {
                 SettlingKind::Consumer => false,
             },
         };
-        let blind_spot = self
-            .others
-            .unread
-            .first()
-            .cloned()
-            .map(BlindSpot::Unread)
-            .or(visibility.blind_spot());
-        let blind_spot = blind_spot.or(self.may_be_compacted.then_some(BlindSpot::Compacted));
+
+        let blind_spot = match self.others.unread.first() {
+            Some(topic) => Some(BlindSpot::Unread(topic.clone())),
+            None => visibility.blind_spot(),
+        };
+        let blind_spot = match blind_spot {
+            None if self.may_be_compacted => Some(BlindSpot::Compacted),
+            other => other,
+        };
+
         let topics = self
             .cursors
             .iter()
@@ -364,15 +367,18 @@ impl ReturnWatcher {
         let topics = topics.filter(|topic| {
             !self.is_retry_topic(job, topic) && !self.others.unread.contains(*topic)
         });
+        let ambiguous_topic = if self.ambiguous.is_empty() {
+            None
+        } else {
+            self.ambiguous_topic.clone()
+        };
+
         Some(SettlementReport {
             strength: (kind != SettlingKind::Share || blind_spot.is_some())
                 .then(|| returns::strength(blind_spot.as_ref())),
             topics: topics.take(MAX_REPORTED_TOPICS).cloned().collect(),
             blind_spot: blind_spot.map(|cause| cause.to_string()),
-            ambiguous_topic: self
-                .ambiguous_topic
-                .clone()
-                .filter(|_| !self.ambiguous.is_empty()),
+            ambiguous_topic,
             by_own_group: job.start.is_settled_by_own_group(),
             lag: None,
         })

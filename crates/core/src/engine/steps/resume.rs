@@ -9,7 +9,7 @@ use crate::engine::clock::Clock;
 use crate::engine::settle::checkpoint::{
     find_unobserved_loss, recorded_settlement, restore_return_watcher,
 };
-use crate::engine::settle::offsets::{Cause, Sample, WatchedMessages};
+use crate::engine::settle::offsets::{SettlementSample, UnsettledCause, WatchedMessages};
 use crate::engine::settle::targets::sample;
 use crate::engine::{Job, RunError};
 use crate::kafka::offset_set::PartitionSets;
@@ -31,11 +31,14 @@ impl ActiveSteps {
             job,
             &history
                 .sent_moves()
-                .map(|(sent_move, ..)| sent_move.target.clone())
+                .map(|sent_move| sent_move.target.clone())
                 .collect(),
         )
         .await?;
-        let (mut watched, mut earlier) = restore_watched(history, &current);
+        let RestoredMessages {
+            last_step: mut watched,
+            mut earlier,
+        } = restore_watched(history, &current);
         let skipped = job.start.skipped.count();
         let selected = account.selected.count() - skipped;
         let prior = account.prior_progress(history, skipped);
@@ -47,8 +50,8 @@ impl ActiveSteps {
             clock.now(),
         );
         restore_invalidation(history, &mut watched, &mut earlier);
-        // This must follow the sample, so that any correction made before the sample has been
-        // registered.
+        // The check for losses must follow the sample, so that any correction made before the
+        // sample has been registered.
         if let Some(cause) = find_unobserved_loss(job, &returns, &current, job.start.at) {
             watched.invalidate(cause.clone());
             earlier.invalidate(cause);
@@ -74,12 +77,18 @@ impl ActiveSteps {
 /// The dead letters that the steps before the last one sent or may have sent.
 fn before_last_step(history: &ReplayHistory) -> PartitionSets {
     let last = history.intent.as_ref().map(|intent| intent.step);
-    let moves = history.sent_moves().chain(history.uncertain_moves());
-    dead_letters(
-        moves
-            .filter(|(_, step, _)| Some(*step) != last)
-            .map(|(sent_move, ..)| sent_move),
-    )
+    let committed = history
+        .outcomes
+        .iter()
+        .map(|entry| (entry.step, &entry.moves));
+    let aborted = history
+        .uncertain
+        .iter()
+        .map(|entry| (entry.step, &entry.moves));
+    let earlier = committed
+        .chain(aborted)
+        .filter(|(step, _)| Some(*step) != last);
+    dead_letters(earlier.flat_map(|(_, moves)| moves))
 }
 
 /// An invalidation that an earlier owner recorded still applies to the messages that were unsettled
@@ -95,17 +104,19 @@ fn restore_invalidation(
     let Some(Invalidation { step, cause }) = &intent.invalidation else {
         return;
     };
-    earlier.invalidate(Cause::Recorded(cause.clone()));
+    earlier.invalidate(UnsettledCause::Recorded(cause.clone()));
     if *step == intent.step {
-        last.invalidate(Cause::Recorded(cause.clone()));
+        last.invalidate(UnsettledCause::Recorded(cause.clone()));
     }
 }
 
-/// The messages that the ledger lists as sent: those of the last step, and those of earlier steps.
-fn restore_watched(
-    history: &ReplayHistory,
-    current: &Sample,
-) -> (WatchedMessages, WatchedMessages) {
+/// The messages that the ledger lists as sent.
+struct RestoredMessages {
+    last_step: WatchedMessages,
+    earlier: WatchedMessages,
+}
+
+fn restore_watched(history: &ReplayHistory, current: &SettlementSample) -> RestoredMessages {
     let last = history.intent.as_ref().map(|intent| intent.step);
     let mut baseline = current.clone();
     // The group may have processed some messages already, so this lag cannot serve as proof that it
@@ -126,7 +137,8 @@ fn restore_watched(
         };
         watch_sent(watched, outcome, recorded_settlement(history));
     }
-    (last_step, earlier)
+
+    RestoredMessages { last_step, earlier }
 }
 
 /// A settled batch stays settled. Retention may have deleted its records since, and its offsets
@@ -144,7 +156,7 @@ fn watch_sent(watched: &mut WatchedMessages, outcome: &Outcome, settled: Option<
 }
 
 /// Reconstructs the steps before the last one from the ledger and the group's offsets.
-fn earlier_steps(history: &ReplayHistory, current: &Sample) -> Vec<Step> {
+fn earlier_steps(history: &ReplayHistory, current: &SettlementSample) -> Vec<Step> {
     let last = history.intent.as_ref().map(|intent| intent.step);
     let mut steps: BTreeMap<u32, (Step, WatchedMessages)> = BTreeMap::new();
     for outcome in history
@@ -247,11 +259,14 @@ mod tests {
             lag: Some(0),
         };
         let partitions = BTreeMap::from([(TopicPartition::new("orders", 0), partition)]);
-        let now = Sample {
+        let now = SettlementSample {
             partitions,
-            ..Sample::default()
+            ..SettlementSample::default()
         };
-        let (mut last, mut earlier) = restore_watched(&history, &now);
+        let RestoredMessages {
+            last_step: mut last,
+            mut earlier,
+        } = restore_watched(&history, &now);
         (last.judge(&now, &now), earlier.judge(&now, &now))
     }
 
@@ -269,7 +284,10 @@ mod tests {
                 ..Intent::default()
             });
             history.outcomes = vec![outcome(1, 0, 100), outcome(2, 1, 110)];
-            let (mut last, mut earlier) = restore_watched(&history, &Sample::default());
+            let RestoredMessages {
+                last_step: mut last,
+                mut earlier,
+            } = restore_watched(&history, &SettlementSample::default());
             restore_invalidation(&history, &mut last, &mut earlier);
             assert_eq!(
                 (
@@ -297,13 +315,16 @@ mod tests {
             ..Intent::default()
         });
         history.outcomes = vec![outcome(1, 0, 100), outcome(2, 1, 110)];
-        let (last, earlier) = restore_watched(&history, &Sample::default());
+        let RestoredMessages {
+            last_step: last,
+            earlier,
+        } = restore_watched(&history, &SettlementSample::default());
         assert_eq!(
             (last.settlement().settled, earlier.settlement().settled),
             (8, 9)
         );
         assert_eq!(before_last_step(&history).count(), 10);
-        let steps = earlier_steps(&history, &Sample::default());
+        let steps = earlier_steps(&history, &SettlementSample::default());
         assert_eq!(
             (steps[0].settled, steps[0].returned, steps[0].end),
             (9, 1, Some(StepVerdict::Settled))

@@ -8,13 +8,14 @@ use crate::queue::topics::{TopicInfo, look_up};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub struct Application {
+pub struct ObservedApplication {
     pub rule: Arc<CommitRule>,
-    /// The topics that it reads.
+    /// The topics that the application reads.
     pub sources: BTreeSet<String>,
     /// Whether `sources` comes from the queue's spec, and so is complete.
     pub are_sources_declared: bool,
-    /// Those that its messages come from, which excludes retry and replay topics.
+    /// The topics that the application's messages come from, which excludes retry and replay
+    /// topics.
     pub main_sources: BTreeSet<String>,
     pub retry_topics: BTreeMap<String, TopicInfo>,
     pub is_format_pending: bool,
@@ -26,7 +27,7 @@ pub async fn observe(
     committed: &ShareOffsets,
     readers: &[Reader],
     targets: &BTreeSet<String>,
-) -> Result<Option<Application>, ScanError> {
+) -> Result<Option<ObservedApplication>, ScanError> {
     let Some(rule) = queue.settlement.commits() else {
         return Ok(None);
     };
@@ -55,7 +56,7 @@ pub async fn observe(
         &retry_topics.into_iter().map(|retry| retry.name).collect(),
     )
     .await?;
-    Ok(Some(Application {
+    Ok(Some(ObservedApplication {
         rule: rule.clone(),
         sources,
         are_sources_declared,

@@ -2,20 +2,20 @@
 
 use super::problems::RuleInput;
 use crate::api::{Problem, ProblemSubtype, ProblemType, SettlementStrength};
-use crate::preview::observe::{Application, PreviewObservation};
+use crate::preview::observe::{ObservedApplication, PreviewObservation};
 use crate::queue::returns::{self, BlindSpot, Visibility};
 use crate::queue::routing::Routing;
 
 /// Whether the selected dead letters show that the group's failures on the target go to the queue's
 /// topic.
 pub fn is_route_known(routing: Routing<'_>, observed: &PreviewObservation) -> bool {
-    let Some(application) = observed
-        .application
-        .as_ref()
-        .filter(|_| routing != Routing::Source)
-    else {
+    let Some(application) = &observed.application else {
         return true;
     };
+    if routing == Routing::Source {
+        return true;
+    }
+
     observed.scan.by_target(routing).keys().all(|target| {
         let is_named = observed
             .scan
@@ -30,7 +30,7 @@ pub fn is_route_known(routing: Routing<'_>, observed: &PreviewObservation) -> bo
 pub(super) fn strength(
     routing: Routing<'_>,
     observed: &PreviewObservation,
-    application: &Application,
+    application: &ObservedApplication,
 ) -> SettlementStrength {
     let visibility = Visibility {
         order: application.rule.order,

@@ -1,7 +1,7 @@
 //! Groups failed messages by the root exception that their application reported, and by the error's
 //! wording.
 
-use super::wording::{self, Error, Group};
+use super::wording::{self, Error, WordingGroup};
 use crate::api::dlq_query::{Content, ExceptionGroup};
 use crate::error::ScanError;
 use crate::kafka::reader::Fetcher;
@@ -21,19 +21,25 @@ const MAX_RARE_WORDINGS: usize = 3;
 pub struct Exceptions {
     /// The largest groups, each with the message of one exception.
     pub groups: Vec<ExceptionGroup>,
-    /// The index of each message's group, unless that says nothing about its cause, and its own
-    /// exception's message.
-    members: BTreeMap<DeadLetterId, (usize, Option<Content>)>,
+    /// A message has no entry if its group says nothing about its cause.
+    members: BTreeMap<DeadLetterId, ExceptionMember>,
+}
+
+struct ExceptionMember {
+    /// An index into [`Exceptions::groups`].
+    group: usize,
+    /// The message of this member's own exception.
+    text: Option<Content>,
 }
 
 impl Exceptions {
     pub fn group_of(&self, dead_letter: DeadLetterId) -> Option<usize> {
-        Some(self.members.get(&dead_letter)?.0)
+        Some(self.members.get(&dead_letter)?.group)
     }
 
     /// Returns the message's group, with that message as its example.
     pub fn example(&self, dead_letter: DeadLetterId) -> Option<ExceptionGroup> {
-        let (group, text) = self.members.get(&dead_letter)?;
+        let ExceptionMember { group, text } = self.members.get(&dead_letter)?;
         Some(ExceptionGroup {
             example: text.clone(),
             ..self.groups[*group].clone()
@@ -69,10 +75,11 @@ pub async fn group(snapshot: &Snapshot<'_>, messages: &[Message]) -> Result<Exce
     let fetcher = format.fetcher(Fetcher::new(snapshot.scope.settings));
     let mut texts = fetcher
         .fetch_as(&Vec::from_iter(messages.iter().map(at)), |record, _| {
-            let text = format
-                .error_message(&record)
-                .filter(|_| snapshot.scope.masks.is_empty());
-            text.map(|text| Content::excerpt(text, MAX_ERROR_MESSAGE_BYTES))
+            if !snapshot.scope.masks.is_empty() {
+                return None;
+            }
+            let text = format.error_message(&record)?;
+            Some(Content::excerpt(text, MAX_ERROR_MESSAGE_BYTES))
         })
         .await?;
     let errors = messages.iter().map(|message| Error {
@@ -84,7 +91,7 @@ pub async fn group(snapshot: &Snapshot<'_>, messages: &[Message]) -> Result<Exce
 
     // A filter also searches the stack trace, in which a word from another group's error may be
     // part of a class name.
-    let example = |group: &Group| at(&messages[group.members[0]]);
+    let example = |group: &WordingGroup| at(&messages[group.members[0]]);
     let mut searched = fetcher
         .fetch_as(&Vec::from_iter(groups.iter().map(example)), |record, _| {
             let bytes = Vec::from_iter(
@@ -103,7 +110,7 @@ pub async fn group(snapshot: &Snapshot<'_>, messages: &[Message]) -> Result<Exce
             .map(|group| searched.take(&example(group)).unwrap_or_default()),
     );
 
-    let is_rare = |group: &Group| {
+    let is_rare = |group: &WordingGroup| {
         group.members.len() < MIN_SUPPORT && errors[group.members[0]].class.is_empty()
     };
     let keeps_rare = groups.iter().filter(|group| is_rare(group)).count() <= MAX_RARE_WORDINGS;
@@ -114,10 +121,11 @@ pub async fn group(snapshot: &Snapshot<'_>, messages: &[Message]) -> Result<Exce
         .filter(|(_, group)| keeps_rare || !is_rare(group))
     {
         members.extend(group.members.iter().map(|row| {
-            (
-                messages[*row].dead_letter.id(),
-                (index, errors[*row].text.clone()),
-            )
+            let member = ExceptionMember {
+                group: index,
+                text: errors[*row].text.clone(),
+            };
+            (messages[*row].dead_letter.id(), member)
         }));
     }
     Ok(Exceptions {

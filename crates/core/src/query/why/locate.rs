@@ -10,7 +10,7 @@ use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::{DeadLetterId, Source};
 use crate::ledger::{Position, PositionSet};
 use crate::message::Message;
-use crate::originals::search::Search;
+use crate::originals::search::OriginalSearch;
 use crate::query::snapshot::Snapshot;
 use crate::queue::scope::Scope;
 use crate::scan::classifier::Sources;
@@ -25,7 +25,7 @@ const MAX_BYTES: usize = 256 << 20;
 
 #[derive(Default)]
 pub struct Located {
-    /// Only for the messages whose original is not certain.
+    /// The located originals. Only a message whose original is not certain has an entry.
     pub originals: BTreeMap<DeadLetterId, Coordinates>,
     /// The source records that have the content of a dead letter.
     pub failed: PositionSet,
@@ -70,7 +70,7 @@ pub async fn locate(
     let Scope {
         admin, settings, ..
     } = snapshot.scope;
-    let mut search = Search::new(
+    let mut search = OriginalSearch::new(
         admin,
         settings,
         topics,

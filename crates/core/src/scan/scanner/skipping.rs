@@ -5,6 +5,7 @@ use super::Scanner;
 use crate::kafka::Span;
 use crate::kafka::offset_set::PartitionSets;
 use crate::message::State;
+use crate::past::closed::Closing;
 use crate::past::closed::{ClosedDeadLetters, offsets_of};
 
 /// Only reading shows how many closed dead letters match a filter. Up to this many, that number is
@@ -36,9 +37,13 @@ impl<'a> Scanner<'a> {
     /// Returns false if the skipped dead letters must be read after all, to explain why the
     /// selection found nothing.
     pub(super) fn count_skipped(&mut self, skipped: &PartitionSets) -> bool {
-        let Some(closed) = self.closed().filter(|_| !skipped.is_empty()) else {
+        let Some(closed) = self.closed() else {
             return true;
         };
+        if skipped.is_empty() {
+            return true;
+        }
+
         let result = &mut self.result;
         result.skipped.from_other_groups += closed.of_other_groups.intersection(skipped).count();
         if self.matcher.filters_headers() {
@@ -51,9 +56,11 @@ impl<'a> Scanner<'a> {
         let latest = closed
             .latest
             .iter()
-            .filter(|(_, partition, offset)| skipped.contains(*partition, *offset))
+            .filter(|closing| skipped.contains(closing.partition, closing.offset))
             .max();
-        if let Some(&(_, partition, offset)) = latest
+        if let Some(&Closing {
+            partition, offset, ..
+        }) = latest
             && let Some(action) = self.classifier.past.closed_by(partition, offset)
             && (sent.remove(partition, offset) || dismissed.remove(partition, offset))
         {

@@ -1,7 +1,8 @@
 //! Plans the queue of a share group.
 
 use super::{
-    Isolation, Names, Plan, Planner, Settings, check_group, full_name, names, new_group_warning,
+    CoveredGroup, Isolation, Names, Plan, Planner, Settings, check_group, full_name, names,
+    new_group_warning,
 };
 use crate::args::Retention;
 use redrive_api::dlq_query::DiscoveredGroup;
@@ -15,11 +16,11 @@ impl Planner<'_> {
         names: &mut Names,
         plan: &mut Plan,
     ) -> Result<(), String> {
-        let named_topic = self
-            .args
-            .dead_letter_topic
-            .as_ref()
-            .filter(|_| self.is_named(group));
+        let named_topic = if self.is_named(group) {
+            self.args.dead_letter_topic.as_ref()
+        } else {
+            None
+        };
         if let Some(queue) = self.existing_queue(&group.id, QueueKind::ShareGroupDLQ, None) {
             if named_topic
                 .is_some_and(|topic| queue.topic().or(queue.declared_topic()) != Some(topic))
@@ -30,9 +31,13 @@ impl Planner<'_> {
                     full_name(queue)
                 ));
             }
-            plan.covered.push((group.id.clone(), full_name(queue)));
+            plan.covered.push(CoveredGroup {
+                group: group.id.clone(),
+                queue: full_name(queue),
+            });
             return Ok(());
         }
+
         self.check_share_group(group)?;
         let prefix = &self.discovered.topic_name_prefix;
         let default_topic = format!("{prefix}{}", group.id);
@@ -47,16 +52,17 @@ impl Planner<'_> {
             _ if group.read_committed => Isolation::AlreadyReadCommitted,
             _ => Isolation::Kept,
         };
+
         let mut spec = json!({"topic": {"create": "Always"}, "copyRecords": copy_records});
         // The default could be shorter than the retention of a topic that already holds dead
         // letters.
         let may_exist = group.configured_topic.is_some()
             || named_topic.is_some()
             || !group.histories.is_empty();
-        let retention = self
-            .args
-            .retention
-            .or((!may_exist).then_some(Retention::DEFAULT));
+        let retention = match self.args.retention {
+            None if !may_exist => Some(Retention::DEFAULT),
+            requested => requested,
+        };
         if let Some(retention) = retention {
             spec["topic"]["config"] = json!({"retention.ms": retention.config()});
         }
@@ -69,6 +75,7 @@ impl Planner<'_> {
         if isolation == Isolation::Set {
             spec["groupConfig"] = json!({"share.isolation.level": "read_committed"});
         }
+
         plan.warnings
             .extend(new_group_warning(group, "share group"));
         let name = self.queue_name(group, &group.id, names)?;

@@ -1,13 +1,16 @@
 //! What `create` prints before and after it creates queues. No I/O.
 
 use super::mapping;
-use crate::api::new_queues::{Isolation, NewQueue, Plan, Settings};
-use crate::api::{Cluster, QueueView};
+use crate::api::{
+    Cluster, QueueView,
+    new_queues::{CoveredGroup, Isolation, NewQueue, Plan, Settings},
+};
 use crate::args::{CreateArgs, distinct};
-use crate::terminal::Column::*;
-use crate::terminal::{Page, Table, Tone, hints};
-use crate::views::queue::notices;
-use crate::views::text::{ago, counted, number};
+use crate::terminal::{Column::*, Page, Table, Tone, hints};
+use crate::views::{
+    queue::notices,
+    text::{ago, counted, number},
+};
 use jiff::Timestamp;
 
 /// Limits each list of groups and of problems.
@@ -62,12 +65,14 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
     for warning in distinct(&plan.warnings) {
         page.colored(Tone::Warning, warning);
     }
-    for cause in distinct(&Vec::from_iter(plan.skipped.iter().map(|(_, cause)| cause))) {
+    for cause in distinct(&Vec::from_iter(
+        plan.skipped.iter().map(|skipped| &skipped.cause),
+    )) {
         let groups = plan
             .skipped
             .iter()
-            .filter(|(_, other)| other == cause)
-            .map(|(group, _)| group.clone());
+            .filter(|skipped| skipped.cause == *cause)
+            .map(|skipped| skipped.group.clone());
         page.colored(
             Tone::Warning,
             format!(
@@ -95,7 +100,7 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
 
 fn nothing_to_create(args: &CreateArgs, plan: &Plan) -> String {
     match plan.covered.first() {
-        Some((group, queue)) if !args.all => format!(
+        Some(CoveredGroup { group, queue }) if !args.all => format!(
             "Group {group} already has the queue {queue}, which stays as it is. To change its \
              settings, use kubectl edit."
         ),
@@ -125,13 +130,20 @@ fn settings(queue: &NewQueue) -> String {
                 }
                 .into(),
             );
-            settings.extend((isolation == Isolation::Set).then(|| "read_committed".into()));
+            if isolation == Isolation::Set {
+                settings.push("read_committed".into());
+            }
             settings.extend(retention.map(|retention| format!("retention {retention}")));
         }
     }
+
     let spec = &queue.manifest["spec"];
-    settings.extend(spec["payload"]["mask"].is_array().then(|| "masks".into()));
-    settings.extend(spec["approval"].is_object().then(|| "approval".into()));
+    if spec["payload"]["mask"].is_array() {
+        settings.push("masks".into());
+    }
+    if spec["approval"].is_object() {
+        settings.push("approval".into());
+    }
     settings.join(", ")
 }
 

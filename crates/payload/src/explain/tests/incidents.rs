@@ -14,7 +14,7 @@ const PLANTED: usize = 0;
 const OTHER: usize = 1;
 
 #[derive(Clone, Copy, Default)]
-struct Order {
+struct ConsumedOrder {
     is_swiss: bool,
     is_voucher: bool,
     error: Option<usize>,
@@ -41,8 +41,8 @@ fn millis(records: usize) -> i64 {
     records as i64 * MILLIS_PER_RECORD
 }
 
-fn record(orders: &[Order], index: usize, has_errors: bool) -> Record {
-    let Order {
+fn record(orders: &[ConsumedOrder], index: usize, has_errors: bool) -> Record {
+    let ConsumedOrder {
         is_swiss,
         is_voucher,
         error,
@@ -63,17 +63,23 @@ fn record(orders: &[Order], index: usize, has_errors: bool) -> Record {
         key: None,
         headers: Vec::new(),
         schema_id: 1,
-        error: error.filter(|_| has_errors),
+        error: if has_errors { error } else { None },
     }
 }
 
-/// Returns each cause with its state, and the errors of its members.
+struct JudgedCause {
+    cause: Cause,
+    state: RecoveryState,
+    /// The errors of the cause's members.
+    errors: Vec<usize>,
+}
+
 fn diagnose(
-    orders: &[Order],
+    orders: &[ConsumedOrder],
     now: i64,
     retry_delay: i64,
     has_errors: bool,
-) -> Vec<(Cause, RecoveryState, Vec<usize>)> {
+) -> Vec<JudgedCause> {
     let failures = Vec::from_iter(
         orders
             .iter()
@@ -118,7 +124,11 @@ fn diagnose(
                     .iter()
                     .filter_map(|row| orders[index_of(sample.failed[*row].position)].error)
                     .collect();
-                (cause, recovery.state, errors)
+                JudgedCause {
+                    cause,
+                    state: recovery.state,
+                    errors,
+                }
             });
         judged.collect()
     })
@@ -169,7 +179,7 @@ impl Trial {
             if applies && consumed >= fixed {
                 avoided += self.failure_rate;
             }
-            orders.push(Order {
+            orders.push(ConsumedOrder {
                 is_swiss: applies && self.prevalence < 1.0,
                 is_voucher: false,
                 error,
@@ -179,10 +189,10 @@ impl Trial {
         }
 
         let causes = diagnose(&orders, now, millis(self.retry_delay), self.has_errors);
-        let planted = causes.iter().find(|(.., errors)| {
+        let planted = causes.iter().find(|JudgedCause { errors, .. }| {
             errors.iter().filter(|error| **error == PLANTED).count() * 2 > errors.len()
         });
-        (planted.map(|(_, state, _)| *state), avoided)
+        (planted.map(|judged| judged.state), avoided)
     }
 }
 
@@ -239,9 +249,14 @@ fn two_causes(has_errors: bool, last_swiss: usize) -> Vec<(String, RecoveryState
             random.below(3) == 0 && index < last_swiss,
             random.below(25) == 0,
         );
-        let error = (is_swiss && (300..400).contains(&index)).then_some(PLANTED);
-        let error = error.or((is_voucher && index >= 300).then_some(OTHER));
-        Order {
+        let error = if is_swiss && (300..400).contains(&index) {
+            Some(PLANTED)
+        } else if is_voucher && index >= 300 {
+            Some(OTHER)
+        } else {
+            None
+        };
+        ConsumedOrder {
             is_swiss,
             is_voucher,
             error,
@@ -254,17 +269,18 @@ fn two_causes(has_errors: bool, last_swiss: usize) -> Vec<(String, RecoveryState
     assert_eq!(
         causes
             .iter()
-            .map(|(cause, ..)| cause.members.len())
+            .map(|judged| judged.cause.members.len())
             .sum::<usize>(),
         failures
     );
 
-    let described = causes
-        .into_iter()
-        .map(|(cause, state, _)| match cause.pattern {
-            Pattern::Condition(finding) if finding.others == 0 => (finding.expression, state),
-            _ => panic!("a cause without an exact condition"),
-        });
+    let described =
+        causes
+            .into_iter()
+            .map(|JudgedCause { cause, state, .. }| match cause.pattern {
+                Pattern::Condition(finding) if finding.others == 0 => (finding.expression, state),
+                _ => panic!("a cause without an exact condition"),
+            });
     described.collect()
 }
 
@@ -292,19 +308,21 @@ fn cause_that_ended_is_told_from_one_that_goes_on() {
 }
 
 /// Every seventh order from 300 to 400 fails with one error, and `change` alters each order.
-fn state_after_a_quiet_time(change: impl Fn(usize, Order) -> Order) -> RecoveryState {
+fn state_after_a_quiet_time(
+    change: impl Fn(usize, ConsumedOrder) -> ConsumedOrder,
+) -> RecoveryState {
     let orders = Vec::from_iter((0..900).map(|index| {
         let error = ((300..400).contains(&index) && index % 7 == 0).then_some(PLANTED);
         change(
             index,
-            Order {
+            ConsumedOrder {
                 error,
                 consumed: millis(index),
-                ..Order::default()
+                ..ConsumedOrder::default()
             },
         )
     }));
-    diagnose(&orders, millis(900), 0, true)[0].1
+    diagnose(&orders, millis(900), 0, true)[0].state
 }
 
 #[test]
@@ -314,7 +332,7 @@ fn other_traffic_proves_nothing_of_poison_or_of_a_stalled_partition() {
         RecoveryState::LooksFixed
     );
     assert_eq!(
-        state_after_a_quiet_time(|_, order| Order {
+        state_after_a_quiet_time(|_, order| ConsumedOrder {
             has_returned: true,
             ..order
         }),
@@ -322,7 +340,7 @@ fn other_traffic_proves_nothing_of_poison_or_of_a_stalled_partition() {
     );
     let stall = |index: usize, order| {
         if index >= 400 && index % PARTITIONS == 1 {
-            Order {
+            ConsumedOrder {
                 consumed: i64::MAX,
                 ..order
             }
@@ -338,21 +356,25 @@ fn error_without_a_condition_does_not_borrow_that_of_another() {
     let mut random = Random(1);
     let orders = Vec::from_iter((0..1500).map(|index| {
         let is_voucher = random.below(8) == 0;
-        let error = (random.below(8) == 0)
-            .then_some(PLANTED)
-            .or(is_voucher.then_some(OTHER));
-        Order {
+        let error = if random.below(8) == 0 {
+            Some(PLANTED)
+        } else if is_voucher {
+            Some(OTHER)
+        } else {
+            None
+        };
+        ConsumedOrder {
             is_voucher,
             error,
             consumed: millis(index),
-            ..Order::default()
+            ..ConsumedOrder::default()
         }
     }));
     let causes = diagnose(&orders, millis(1500), 0, true);
     let sizes = causes
         .iter()
-        .filter(|(cause, ..)| cause.error == Some(PLANTED))
-        .map(|(cause, ..)| cause.members.len());
+        .filter(|judged| judged.cause.error == Some(PLANTED))
+        .map(|judged| judged.cause.members.len());
     assert_eq!(
         Vec::from_iter(sizes),
         [orders

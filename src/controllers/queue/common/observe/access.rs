@@ -22,15 +22,36 @@ const QUEUE_TTL: Duration = Duration::from_secs(600);
 /// the Kafka controller.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// When a check last ran, and its last successful result.
-type Slot<T> = Arc<Mutex<(Option<Instant>, Option<T>)>>;
+struct CachedAccess<T> {
+    /// When the check last ran.
+    checked_at: Option<Instant>,
+    /// The last successful result.
+    value: Option<T>,
+}
+
+impl<T> Default for CachedAccess<T> {
+    fn default() -> Self {
+        Self {
+            checked_at: None,
+            value: None,
+        }
+    }
+}
+
+type AccessSlot<T> = Arc<Mutex<CachedAccess<T>>>;
 
 /// Clones share the results.
 #[derive(Clone, Default)]
 pub struct AccessCache {
-    connections: IdleCache<Settings, Slot<Arc<Prerequisites>>>,
-    queues: IdleCache<(Settings, TopicId), Slot<TransactionAccess>>,
-    readers: IdleCache<(Settings, BTreeSet<String>), Slot<Vec<Reader>>>,
+    connections: IdleCache<Settings, AccessSlot<Arc<Prerequisites>>>,
+    queues: IdleCache<(Settings, TopicId), AccessSlot<TransactionAccess>>,
+    readers: IdleCache<ReadersKey, AccessSlot<Vec<Reader>>>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct ReadersKey {
+    settings: Settings,
+    topics: BTreeSet<String>,
 }
 
 impl AccessCache {
@@ -42,10 +63,17 @@ impl AccessCache {
         settings: &Settings,
         topics: BTreeSet<String>,
     ) -> Result<Vec<Reader>, AdminError> {
-        let slot = self
-            .readers
-            .get_or_insert_with((settings.clone(), topics.clone()), Slot::default);
-        let (checked_at, readers) = &mut *slot.lock().await;
+        let slot = self.readers.get_or_insert_with(
+            ReadersKey {
+                settings: settings.clone(),
+                topics: topics.clone(),
+            },
+            AccessSlot::default,
+        );
+        let CachedAccess {
+            checked_at,
+            value: readers,
+        } = &mut *slot.lock().await;
         if checked_at.is_none_or(|at| at.elapsed() >= SHARED_TTL) {
             *readers = Some(admin.readers(&topics).await?);
             *checked_at = Some(Instant::now());
@@ -65,7 +93,7 @@ impl AccessCache {
         let ledger = context.config.ledger();
         let slot = self
             .connections
-            .get_or_insert_with(settings.clone(), Slot::default);
+            .get_or_insert_with(settings.clone(), AccessSlot::default);
         let read = async {
             Box::pin(Prerequisites::read(
                 &admin.with_retry_time(TIMEOUT),
@@ -82,7 +110,7 @@ impl AccessCache {
         {
             let slot = self
                 .queues
-                .get_or_insert_with((settings.clone(), topic.id), Slot::default);
+                .get_or_insert_with((settings.clone(), topic.id), AccessSlot::default);
             let id = ledger.transactional_id(topic.id);
             if let Some(access) = refresh(
                 &slot,
@@ -110,11 +138,11 @@ impl AccessCache {
 }
 
 async fn refresh<T: Clone>(
-    slot: &Slot<T>,
+    slot: &AccessSlot<T>,
     ttl: Duration,
     read: impl Future<Output = Result<T, AdminError>>,
 ) -> Option<T> {
-    let (checked_at, value) = &mut *slot.lock().await;
+    let CachedAccess { checked_at, value } = &mut *slot.lock().await;
     if checked_at.is_none_or(|at| at.elapsed() >= ttl) {
         match read.await {
             Ok(fresh) => *value = Some(fresh),

@@ -2,16 +2,16 @@
 //! the queue looks healthy, but brokers drop dead letters from each revert until the next
 //! reconcile.
 
-use super::{Action, Check, Checks, Reason};
+use super::{Check, Checks, KafkaAction, Reason};
 use crate::api::{Condition, Provisioner, ShareGroupDLQ, conditions};
-use crate::controllers::queue::common::strimzi::client::KafkaTopicLookup;
+use crate::connect::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::kafka::admin::ConfigChange;
 use crate::kafka::config;
 
 const MINUTE_MS: i64 = 60_000;
-/// This many restores within [`WINDOW_MS`] are a pattern. Two could be a user who tries a change
-/// twice.
+/// The number of restores within [`WINDOW_MS`] that counts as a pattern. Two could be a user who
+/// tries a change twice.
 const THRESHOLD: usize = 3;
 /// The window covers tools that run as rarely as every 30 minutes. Strimzi's Topic Operator runs
 /// every 2 minutes.
@@ -58,14 +58,18 @@ impl Restores {
     }
 
     /// Records a completed action.
-    pub fn record(&mut self, action: &Action, now: i64) {
+    pub fn record(&mut self, action: &KafkaAction, now: i64) {
         match action {
-            Action::AlterTopic { changes, drift, .. } => self.topic.record(changes, *drift, now),
-            Action::ApplyKafkaTopic(desired) => {
+            KafkaAction::AlterTopic { changes, drift, .. } => {
+                self.topic.record(changes, *drift, now)
+            }
+            KafkaAction::ApplyKafkaTopic(desired) => {
                 self.topic
                     .record(&desired.config_changes, desired.drift, now)
             }
-            Action::AlterGroup { changes, drift, .. } => self.group.record(changes, *drift, now),
+            KafkaAction::AlterGroup { changes, drift, .. } => {
+                self.group.record(changes, *drift, now)
+            }
             _ => {}
         }
     }
@@ -133,12 +137,13 @@ pub fn report(
         // A restore in flight must not change the reason, because that would reset the alert's
         // timer.
         let is_replaceable = check.is_true() || check.reason == Reason::Changing;
-        let Some(quiet) = history
-            .unfinished_quiet_period(observed.now)
-            .filter(|_| is_replaceable)
-        else {
+        if !is_replaceable {
+            return check;
+        }
+        let Some(quiet) = history.unfinished_quiet_period(observed.now) else {
             return check;
         };
+
         let message = match (&history.config, reported(object, type_)) {
             (Some(config), _) => message(object, kafka, type_, config, quiet),
             (None, Some(before)) => before.message.clone(),
@@ -217,19 +222,19 @@ mod tests {
     use crate::controllers::queue::common::plan::to_time;
     use crate::controllers::queue::share::plan::{Plan, fixtures, plan};
 
-    fn alter_topic(name: &str, drift: bool) -> Action {
-        Action::AlterTopic {
+    fn alter_topic(name: &str, drift: bool) -> KafkaAction {
+        KafkaAction::AlterTopic {
             topic: "dlq.orders".into(),
             changes: vec![ConfigChange::set(name, "true")],
             drift,
         }
     }
 
-    fn restored(action: &Action, minutes: &[i64]) -> Restores {
+    fn restored(action: &KafkaAction, minutes: &[i64]) -> Restores {
         let mut restores = Restores::default();
-        minutes
-            .iter()
-            .for_each(|minute| restores.record(action, minute * MINUTE_MS));
+        for minute in minutes.iter() {
+            restores.record(action, minute * MINUTE_MS);
+        }
         restores
     }
 
@@ -296,7 +301,7 @@ mod tests {
         let changes = vec![ConfigChange::set(config::TOPIC_NAME, "dlq.orders")];
         let ready = ready_at(
             restored(
-                &Action::AlterGroup {
+                &KafkaAction::AlterGroup {
                     group: "orders".into(),
                     changes,
                     drift: true,
@@ -331,7 +336,7 @@ mod tests {
         );
         assert_eq!(plan.checks.ready().reason, Reason::ConfigReverted);
         assert!(
-            matches!(plan.actions[..], [Action::AlterTopic { .. }]),
+            matches!(plan.actions[..], [KafkaAction::AlterTopic { .. }]),
             "{:?}",
             plan.actions
         );

@@ -14,12 +14,10 @@ use super::topic::{
     in_sync, may_change, not_adopted, partitions, replication_factor_of, stale_configs,
     topic_missing, unreadable, unsupported_change, was_in_sync,
 };
-use super::{Action, Check, Reason, limits, losses};
+use super::{Check, KafkaAction, Reason, limits, losses};
 use crate::api::{CreatePolicy, ShareGroupDLQ, StrimziCluster, conditions};
-use crate::controllers::queue::common::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
-use crate::controllers::queue::common::strimzi::kafka_topic::{
-    DesiredKafkaTopic, KafkaTopic, belongs_to, name_for,
-};
+use crate::connect::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
+use crate::connect::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic, belongs_to, name_for};
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::kafka::admin::{ConfigChange, ConfigEntry, ConfigSource, Configs, Topic, TopicLookup};
 use crate::kafka::config;
@@ -39,7 +37,7 @@ pub fn plan(
     object: &ShareGroupDLQ,
     observed: &ShareQueueObservation,
     kafka: &KafkaState,
-) -> (Check, Vec<Action>) {
+) -> (Check, Vec<KafkaAction>) {
     let Some(cluster) = &object.spec.kafka.strimzi_cluster else {
         return (without_cluster(), vec![]);
     };
@@ -113,7 +111,7 @@ fn lookup_failed(error: &KafkaTopicError) -> Check {
 
 impl Planner<'_> {
     /// Plans for a topic that has no KafkaTopic.
-    fn plan_absent(&self) -> (Check, Vec<Action>) {
+    fn plan_absent(&self) -> (Check, Vec<KafkaAction>) {
         let name = &self.kafka.topic_name;
         let never_create = self.object.spec.topic.create == CreatePolicy::Never;
         let topic = match &self.kafka.topic {
@@ -170,7 +168,7 @@ impl Planner<'_> {
         Some(lookup_failed(error))
     }
 
-    fn plan_existing(&self, existing: &KafkaTopic) -> (Check, Vec<Action>) {
+    fn plan_existing(&self, existing: &KafkaTopic) -> (Check, Vec<KafkaAction>) {
         if existing.deleted_at.is_some() {
             return (
                 topic_operator::check_deleting(self.observed.now, existing),
@@ -274,7 +272,7 @@ impl Planner<'_> {
                 && (self.object.spec.topic.adopt || is_owned_topic()))
     }
 
-    fn write(&self, reason: Reason, desired: DesiredKafkaTopic) -> (Check, Vec<Action>) {
+    fn write(&self, reason: Reason, desired: DesiredKafkaTopic) -> (Check, Vec<KafkaAction>) {
         let message = format!(
             "KafkaTopic {} is being written for topic {}",
             desired.name, desired.topic
@@ -282,7 +280,7 @@ impl Planner<'_> {
         let actions = if self.observed.recent.topic_changed {
             vec![]
         } else {
-            vec![Action::ApplyKafkaTopic(Box::new(desired))]
+            vec![KafkaAction::ApplyKafkaTopic(Box::new(desired))]
         };
         (Check::progressing(reason, message), actions)
     }
@@ -375,16 +373,15 @@ impl Planner<'_> {
     fn describe_changes(&self, existing: &KafkaTopic) -> String {
         let spec = &self.object.spec.topic;
         let topic = self.kafka.topic.found();
+
         let mut differing = vec![];
-        let mut add_if = |differs: bool, text: String| differing.extend(differs.then_some(text));
-        add_if(
-            !belongs_to(existing, self.cluster),
-            format!("label strimzi.io/cluster={}", self.cluster.name),
-        );
-        add_if(
-            existing.topic != self.kafka.topic_name,
-            format!("topicName={}", self.kafka.topic_name),
-        );
+        if !belongs_to(existing, self.cluster) {
+            differing.push(format!("label strimzi.io/cluster={}", self.cluster.name));
+        }
+        if existing.topic != self.kafka.topic_name {
+            differing.push(format!("topicName={}", self.kafka.topic_name));
+        }
+
         // A field that the KafkaTopic omits takes its value from the topic.
         let replicas = topic.map(|topic| replication_factor_of(self.object, topic));
         let numbers = [
@@ -400,14 +397,21 @@ impl Planner<'_> {
             ),
         ];
         for (field, desired, actual) in numbers {
-            let Some(desired) = desired else { continue };
-            add_if(actual != Some(desired), format!("{field}={desired}"));
+            if let Some(desired) = desired
+                && actual != Some(desired)
+            {
+                differing.push(format!("{field}={desired}"));
+            }
         }
+
         let mut changes = self.missing_configs(existing);
         if self.may_write(existing) {
             changes.extend(stale_configs(self.object, self.kafka).map(ConfigChange::delete));
         }
-        add_if(!changes.is_empty(), format_changes(&changes));
+        if !changes.is_empty() {
+            differing.push(format_changes(&changes));
+        }
+
         differing.join(", ")
     }
 
@@ -472,11 +476,12 @@ fn creation_disabled(name: &str) -> Check {
 }
 
 fn describe_diff(differing: &[ConfigChange], growth: Option<i32>) -> String {
-    let growth = growth.map(|count| format!("partitions={count}"));
-    let configs = (!differing.is_empty()).then(|| format_changes(differing));
-    growth
-        .into_iter()
-        .chain(configs)
-        .collect::<Vec<_>>()
-        .join(", ")
+    let mut parts = Vec::new();
+    if let Some(count) = growth {
+        parts.push(format!("partitions={count}"));
+    }
+    if !differing.is_empty() {
+        parts.push(format_changes(differing));
+    }
+    parts.join(", ")
 }

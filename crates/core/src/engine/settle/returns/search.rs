@@ -29,7 +29,7 @@ pub struct Findings {
 }
 
 /// The search of one poll.
-pub struct Search<'a> {
+pub struct ReturnSearch<'a> {
     pub findings: Findings,
     poll: &'a ReturnPoll<'a>,
     group: &'a str,
@@ -40,7 +40,7 @@ pub struct Search<'a> {
 }
 
 pub struct TopicSearch<'s, 'a> {
-    search: &'s mut Search<'a>,
+    search: &'s mut ReturnSearch<'a>,
     name: String,
     is_own: bool,
     is_expected: bool,
@@ -115,9 +115,12 @@ struct WatchedTopic {
 
 impl WatchedTopic {
     fn declared_format(&self) -> Option<&Format> {
-        self.formats
-            .first()
-            .filter(|_| self.is_own || matches!(self.place, Place::Expected | Place::OtherQueue))
+        let is_declared = self.is_own || matches!(self.place, Place::Expected | Place::OtherQueue);
+        if is_declared {
+            self.formats.first()
+        } else {
+            None
+        }
     }
 
     /// Finds the queue that shows the record as one of its dead letters.
@@ -128,12 +131,15 @@ impl WatchedTopic {
         {
             return (OpenIn::SameQueue, Some(parsed));
         }
+
         // A broker's dead letter says nothing but its cause, so that may be shown wherever the
         // group is configured to write it.
-        let brokers = Format::default()
-            .parse(record)
-            .ok()
-            .filter(|_| self.place == Place::Expected);
+        let brokers = if self.place == Place::Expected {
+            Format::default().parse(record).ok()
+        } else {
+            None
+        };
+
         if let Some(queue) = &self.queue
             && let Ok(parsed) = queue.format.parse(record)
             && parsed.group == queue.group
@@ -150,7 +156,7 @@ impl WatchedTopic {
     }
 }
 
-impl<'a> Search<'a> {
+impl<'a> ReturnSearch<'a> {
     pub fn new(poll: &'a ReturnPoll<'a>, group: &'a str, contents: &'a mut SentContents) -> Self {
         Self {
             findings: Findings::default(),
@@ -200,7 +206,8 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    /// Also returns the sent record that the position or the headers name.
+    /// Returns the clues to whether a record is a returned message, and the sent record that its
+    /// position or its headers name.
     fn clues(&self, topic: &WatchedTopic, record: &Record) -> (Clues, Option<Coordinates>) {
         let mut clues = Clues {
             place: topic.place,
