@@ -281,7 +281,7 @@ async fn assert_ledger_matches_statuses(
     assert_eq!(closed, ids_in("dlq", dismissed), "{release:?}");
 
     for replay in history.replays() {
-        for (sent, ..) in replay.sent_moves().filter(|(sent, ..)| sent.is_to(None)) {
+        for sent in replay.sent_moves().filter(|sent| sent.is_to(None)) {
             closed.extend(
                 sent.dlq_offsets
                     .iter()
