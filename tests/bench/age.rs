@@ -1,5 +1,7 @@
 //! Measures installations with a long history of replays.
 
+mod users;
+
 use super::{TIMEOUT, env_number, format_seconds, print_row, start_broker};
 use crate::compat::current_plugin;
 use crate::queue::World;
@@ -8,6 +10,10 @@ use serde_json::json;
 use std::time::{Duration, Instant};
 
 const REPLAYS_PER_DAY: usize = 10;
+/// A busy queue has a run every minute, with as many messages as those of the `busy` benchmark have
+/// on an ordinary day.
+const BUSY_RUNS_PER_DAY: usize = 24 * 60;
+const BUSY_MESSAGES_PER_RUN: usize = 12;
 const RETAINED_DAYS: usize = 7;
 const OPEN: usize = 10;
 const ROUNDS: usize = 7;
@@ -180,14 +186,9 @@ async fn after_a_year() {
     );
 }
 
-/// Each queue has had a run every minute, with as many messages as those of the `busy` benchmark
-/// have on an ordinary day.
 #[tokio::test]
 #[ignore = "benchmark: run with make bench"]
 async fn after_a_busy_month() {
-    const RUNS_PER_DAY: usize = 24 * 60;
-    const MESSAGES: usize = 12;
-
     let (mut scenario, queues) = install(
         start_broker().await,
         "bench-month",
@@ -200,11 +201,19 @@ async fn after_a_busy_month() {
     backfill.is_scattered = true;
     for queue in &queues {
         let expired = backfill
-            .add_replays(queue, (30 - RETAINED_DAYS) * RUNS_PER_DAY, MESSAGES)
+            .add_replays(
+                queue,
+                (30 - RETAINED_DAYS) * BUSY_RUNS_PER_DAY,
+                BUSY_MESSAGES_PER_RUN,
+            )
             .await;
         expire(&scenario, queue, &expired).await;
         backfill
-            .add_replays(queue, RETAINED_DAYS * RUNS_PER_DAY, MESSAGES)
+            .add_replays(
+                queue,
+                RETAINED_DAYS * BUSY_RUNS_PER_DAY,
+                BUSY_MESSAGES_PER_RUN,
+            )
             .await;
     }
 

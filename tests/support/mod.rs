@@ -27,6 +27,7 @@ mod scenario;
 pub mod secured;
 pub mod strimzi;
 mod temp_dir;
+mod tenants;
 pub mod tokens;
 mod until;
 
@@ -45,6 +46,7 @@ pub use rng::SeededRng;
 pub use scenario::{
     Scenario, ScenarioOptions, accept, accept_except, dead_letter_headers, message, reason, reject,
 };
+pub use tenants::Tenant;
 pub use until::{WAIT_TIMEOUT, until, until_within};
 
 use std::env;

@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 // The API keys of the requests that tests hold or measure.
 pub const PRODUCE: i16 = 0;
-const FETCH: i16 = 1;
+pub const FETCH: i16 = 1;
 pub const OFFSET_FETCH: i16 = 9;
 pub const CREATE_TOPICS: i16 = 19;
 pub const INIT_PRODUCER_ID: i16 = 22;
