@@ -106,6 +106,7 @@ fn batch(records: &[&Append]) -> Bytes {
     for record in records {
         batch.push(Some(&record.key), Some(&record.value), &Headers::default());
     }
+    batch.compress();
     batch.finish()
 }
 

@@ -1,11 +1,16 @@
 //! Encodes record batches in record format v2 (KIP-98).
 
 use super::varint::{bytes_size, put_bytes, put_varint, varint_size};
-use super::{BATCH_OVERHEAD, Compressed, Headers};
+use super::{BATCH_OVERHEAD, Codec, Compressed, Headers};
 use bytes::{BufMut, Bytes, BytesMut};
+use std::ops::RangeInclusive;
 
 const MAGIC: u8 = 2;
+const CODEC_BITS: u8 = 0b111;
 const TRANSACTIONAL: u16 = 1 << 4;
+/// The sizes of the records that are worth compressing. Larger ones stay as they are, so that a
+/// broker never accepts a batch that a reader would refuse to decompress.
+const COMPRESSIBLE_BYTES: RangeInclusive<usize> = 256..=1 << 20;
 // Byte positions in the batch header. The length field counts the bytes after it, and the checksum
 // covers everything from the attributes onward.
 const LENGTH_END: usize = 12;
@@ -119,6 +124,27 @@ impl BatchWriter {
         self.count += 1;
     }
 
+    /// Compresses the records if that makes them smaller. No record may be added afterward.
+    ///
+    /// The codec is gzip. Brokers decompress what they receive, and need a native library for every
+    /// other codec.
+    pub fn compress(&mut self) {
+        let records = &self.out[BATCH_OVERHEAD..];
+        let is_compressed = self.out[ATTRIBUTES + 1] & CODEC_BITS != 0;
+        if is_compressed || !COMPRESSIBLE_BYTES.contains(&records.len()) {
+            return;
+        }
+
+        // The batch is just as valid if compression fails.
+        if let Ok(compressed) = Codec::Gzip.compress(records)
+            && compressed.len() < records.len()
+        {
+            self.out[ATTRIBUTES + 1] |= Codec::Gzip as u8;
+            self.out.truncate(BATCH_OVERHEAD);
+            self.out.put_slice(&compressed);
+        }
+    }
+
     pub fn finish(mut self) -> Bytes {
         let length = i32::try_from(self.out.len() - LENGTH_END).unwrap_or(i32::MAX);
         self.set(LENGTH_END - 4, length);
@@ -161,6 +187,25 @@ mod tests {
             value,
             headers,
         })
+    }
+
+    #[test]
+    fn only_batches_of_moderate_size_are_compressed() {
+        for (size, is_compressed) in [(20, false), (2000, true), (1 << 20, false)] {
+            let value = vec![b'v'; size];
+            let mut writer = BatchWriter::new(1_000, Some(PRODUCER), 5);
+            writer.push(Some(b"a"), Some(&value), &Headers::default());
+            writer.push(Some(b"b"), Some(&value), &Headers::default());
+            writer.compress();
+            assert_eq!(writer.size() < 2 * size, is_compressed, "{size} bytes");
+
+            let read = RecordBatchDecoder::decode(&mut writer.finish())
+                .expect("a batch")
+                .records;
+            let values: Vec<_> = read.iter().map(|record| record.value.as_deref()).collect();
+            assert_eq!(values, [Some(&value[..]); 2]);
+            assert!(read[1].transactional);
+        }
     }
 
     proptest! {

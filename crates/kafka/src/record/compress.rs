@@ -48,7 +48,7 @@ impl Codec {
         Self::ALL.into_iter().find(|codec| *codec as u16 == code)
     }
 
-    fn compress(self, uncompressed: &[u8]) -> io::Result<Vec<u8>> {
+    pub(super) fn compress(self, uncompressed: &[u8]) -> io::Result<Vec<u8>> {
         match self {
             Self::Gzip => gzip(uncompressed),
             Self::Snappy => snappy(uncompressed),

@@ -181,7 +181,8 @@ impl Sender {
     }
 
     /// Runs one transaction: sends `records`, passes their acknowledgments in order to `closing`,
-    /// sends the records that `closing` returns, and commits.
+    /// sends the records that `closing` returns, and commits. Only those are compressed, because
+    /// they are not for the consumers.
     ///
     /// Returns the sender and both lists of acknowledgments. An error consumes the sender, and the
     /// records must not be resent until the next owner has determined whether they were committed.
@@ -226,12 +227,14 @@ impl Sender {
             !throttles.produce.remaining().is_zero() || deadline.remaining() < CUT_SHORT_MARGIN
         };
         let sent = self
-            .send(records, &mut registered, deadline, || {
+            .send(Queue::new(records), &mut registered, deadline, || {
                 throttles.as_deref().is_some_and(is_delayed)
             })
             .await?;
+        let closing_records = closing(&sent);
+        let closing_queue = Queue::new(&closing_records).compressed();
         let closing_sent = self
-            .send(&closing(&sent), &mut registered, deadline, || false)
+            .send(closing_queue, &mut registered, deadline, || false)
             .await?;
         self.closing_partitions = closing_sent
             .iter()
@@ -254,12 +257,11 @@ impl Sender {
     /// `registered` holds the partitions that are already part of the open transaction.
     async fn send(
         &mut self,
-        records: &[OutgoingRecord],
+        mut queue: Queue<'_>,
         registered: &mut Partitions,
         deadline: Deadline,
         should_cut_short: impl Fn() -> bool,
     ) -> Result<Vec<Acknowledgment>, SendError> {
-        let mut queue = Queue::new(records);
         let mut new: Partitions = queue
             .partitions()
             .filter(|tp| !registered.contains(*tp))

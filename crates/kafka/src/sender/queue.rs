@@ -40,6 +40,8 @@ pub(super) struct Queue<'r> {
     records: &'r [OutgoingRecord],
     partitions: BTreeMap<Arc<TopicPartition>, Pending>,
     offsets: Vec<i64>,
+    /// Whether the record batches are compressed.
+    compresses: bool,
 }
 
 #[derive(Default)]
@@ -117,6 +119,14 @@ impl<'r> Queue<'r> {
             records,
             partitions,
             offsets: vec![-1; records.len()],
+            compresses: false,
+        }
+    }
+
+    pub(super) fn compressed(self) -> Self {
+        Self {
+            compresses: true,
+            ..self
         }
     }
 
@@ -146,6 +156,9 @@ impl<'r> Queue<'r> {
             let base_timestamp = pending.next(self.records).timestamp.unwrap_or(now);
             let mut writer = BatchWriter::new(base_timestamp, Some(producer), sequences.next(tp));
             pending.fill(&mut writer, self.records, max_bytes, now);
+            if self.compresses {
+                writer.compress();
+            }
             let records = pending.batched..pending.batched + writer.count() as usize;
             pending.batched = records.end;
             size += writer.size();
