@@ -22,7 +22,7 @@ use redrive_core::memory::MemoryBudget;
 use redrive_core::payload::schemas::SchemaStore;
 use redrive_core::queue::corrections::Corrections;
 use redrive_core::queue::observations::Observations;
-use redrive_core::queue::pool::AdminPool;
+use redrive_core::queue::pool::{AdminPool, LedgerPool};
 use redrive_core::task;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -296,6 +296,15 @@ impl Manager {
             client: self.client.clone(),
             connections: self.connections.clone(),
         };
+        let ledgers = LedgerPool::default();
+        self.metrics.watch_ledgers(ledgers.followed.clone());
+        let followed = ledgers.followed.clone();
+        let memory = MemoryBudget::new(
+            memory_limit::read(),
+            self.metrics.waiting_for_memory.clone(),
+        )
+        .with_resident(move || followed.memory_bytes());
+
         Context {
             client: self.client.clone(),
             watch_client: self.watch_client.clone(),
@@ -306,11 +315,8 @@ impl Manager {
             clusters: self.clusters.clone(),
             connections: self.connections.clone(),
             corrections: self.corrections.clone(),
-            ledgers: Default::default(),
-            memory: MemoryBudget::new(
-                memory_limit::read(),
-                self.metrics.waiting_for_memory.clone(),
-            ),
+            ledgers,
+            memory,
             queues: Default::default(),
             replays: Default::default(),
             edit_key: Default::default(),

@@ -1,8 +1,10 @@
 //! The operator's Prometheus metrics.
 
+mod ledgers;
 mod objects;
 
 use crate::api::{ConsumerGroupDLQ, DLQReplay, ShareGroupDLQ};
+use crate::ledger::FollowedLedgers;
 use objects::{Objects, Stores, Watched};
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue, text};
 use prometheus_client::metrics::counter::Counter;
@@ -207,6 +209,11 @@ impl Metrics {
     /// Exports metrics for these replays while this replica is the leader.
     pub fn watch_replays(&self, stores: Stores<DLQReplay>) {
         self.objects.watched().replays = stores;
+    }
+
+    /// Exports metrics for these ledgers while this replica is the leader.
+    pub fn watch_ledgers(&self, ledgers: FollowedLedgers) {
+        self.objects.watched().ledgers = ledgers;
     }
 
     /// A follower drops its per-object metrics. The new leader exports them, and sums would

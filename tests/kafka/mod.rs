@@ -9,3 +9,4 @@ pub mod ledger;
 pub mod quotas;
 pub mod reader;
 pub mod sender;
+pub mod shared_ledger;

@@ -37,6 +37,8 @@ struct BudgetState {
     /// By ID, which is the order of arrival.
     requests: BTreeMap<u64, MemoryRequest>,
     last_progress: Instant,
+    /// Returns the memory that is taken without a share, and that no job can free.
+    resident: Box<dyn Fn() -> usize + Send>,
 }
 
 struct MemoryRequest {
@@ -75,12 +77,20 @@ impl MemoryBudget {
             next_id: 0,
             requests: BTreeMap::new(),
             last_progress: Instant::now(),
+            resident: Box::new(|| 0),
         };
         Self(Arc::new(Shared {
             state: Mutex::new(state),
             granted: Notify::new(),
             waiting,
         }))
+    }
+
+    /// Counts memory that has no share, such as that of the ledgers. Fewer jobs then run at once,
+    /// but one always can.
+    pub fn with_resident(self, bytes: impl Fn() -> usize + Send + 'static) -> Self {
+        self.0.state.lock().resident = Box::new(bytes);
+        self
     }
 
     pub fn of_cluster(&self, cluster_id: &str) -> ClusterMemory {
@@ -122,7 +132,7 @@ impl ClusterMemory {
     /// quarter of the budget.
     pub fn spare(&self, bytes: usize) -> Option<Share> {
         let id = self.budget.update(|state| {
-            let fits = state.held(|_| true) + bytes <= state.total
+            let fits = state.held(|_| true) + (state.resident)() + bytes <= state.total
                 && state.held(Option::is_none) + bytes <= state.total / 4;
             fits.then(|| {
                 state.add(MemoryRequest {
@@ -239,7 +249,8 @@ impl BudgetState {
                 full_clusters.insert(cluster);
                 continue;
             }
-            is_full |= self.held(|_| true) + bytes > self.total;
+            let all_held = self.held(|_| true);
+            is_full |= all_held > 0 && all_held + (self.resident)() + bytes > self.total;
             if !is_full || (held == 0 && now - self.last_progress >= STALL) {
                 self.requests
                     .entry(id)
@@ -294,6 +305,19 @@ mod tests {
             granted(&shares),
             [true, true, true, false, true, true, false, true, false]
         );
+    }
+
+    #[tokio::test]
+    async fn resident_memory_limits_jobs_but_never_stops_the_only_one() {
+        for (resident, expected) in [
+            (100, [true, true]),
+            (250, [true, false]),
+            (900, [true, false]),
+        ] {
+            let budget = MemoryBudget::default().with_resident(move || resident * MIB);
+            let shares = [50, 50].map(|size| budget.of_cluster("a").request(size * MIB));
+            assert_eq!(granted(&shares), expected, "{resident} MiB");
+        }
     }
 
     #[tokio::test]

@@ -1,7 +1,7 @@
 //! Folds the records of the whole ledger, for all queues at once. Pure.
 
 use crate::codec::DecodeError;
-use crate::reread::Connection;
+
 use crate::{History, LedgerEntry, LedgerError, LedgerSummary, Move};
 use redrive_kafka::{Coordinates, Span, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,6 @@ const MAX_UNREADABLE: usize = 100;
 /// What a follower has read from one ledger. Clones share the histories.
 #[derive(Clone, Default)]
 pub struct Contents {
-    connection: Option<Arc<Connection>>,
     pub generation: Option<Generation>,
     /// The history of each dead-letter topic.
     pub histories: BTreeMap<TopicId, Arc<History>>,
@@ -93,12 +92,19 @@ impl From<&UnreadableEntry> for LedgerError {
 }
 
 impl Contents {
-    pub fn new(connection: Connection, generation: Generation) -> Self {
+    pub fn new(generation: Generation) -> Self {
         Self {
-            connection: Some(Arc::new(connection)),
             generation: Some(generation),
             ..Self::default()
         }
+    }
+
+    /// Estimates the memory that the histories take.
+    pub fn memory_bytes(&self) -> usize {
+        self.histories
+            .values()
+            .map(|history| history.memory_bytes())
+            .sum()
     }
 
     /// Notes that the ledger, which now has these `spans`, no longer holds everything that
@@ -131,10 +137,7 @@ impl Contents {
             }
             _ => self.count_moves(dlq, &entry),
         }
-        let history = self
-            .histories
-            .entry(dlq)
-            .or_insert_with(|| Arc::new(History::new(self.connection.clone())));
+        let history = self.histories.entry(dlq).or_default();
         Arc::make_mut(history).add_at(entry, partition, offset);
     }
 

@@ -8,7 +8,7 @@ pub(super) use self::finished::FinishedReplays;
 use super::archive::{BlockId, BlockMap, Checkpoint};
 use super::entry::{Claim, LedgerEntry};
 use super::replay_history::{ReplayHistory, StartedReplay, merged};
-use crate::reread::Connection;
+use crate::reread::EntrySource;
 use crate::{Copied, Loss, PartitionMap, Position, Rewind, RewindSet};
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
@@ -41,13 +41,31 @@ pub struct History {
     pub(super) targets: PartitionMap<Arc<BlockMap>>,
     /// The name of the dead-letter topic. Older versions did not record it.
     pub(super) topic: String,
+    /// Where evicted replays are loaded from. Each caller gets a copy with its own source.
+    pub(super) source: EntrySource,
 }
 
 impl History {
-    pub(super) fn new(connection: Option<Arc<Connection>>) -> Self {
-        let mut history = Self::default();
-        Arc::make_mut(&mut history.finished).locator.connection = connection;
-        history
+    /// Returns a copy that loads evicted replays from this source. What it loads is loaded for all
+    /// copies.
+    pub(super) fn with_source(&self, source: &EntrySource) -> Self {
+        Self {
+            source: source.clone(),
+            ..self.clone()
+        }
+    }
+
+    /// Estimates the memory that the replays take.
+    pub(super) fn memory_bytes(&self) -> usize {
+        /// A small replay takes about this much while it is decoded.
+        const BYTES_PER_RECENT_REPLAY: usize = 8 << 10;
+
+        let archive = &self.finished.archive;
+        let archived: usize = archive
+            .blocks()
+            .map(|block| archive.block(block).memory_bytes())
+            .sum();
+        archived + self.recent.len() * BYTES_PER_RECENT_REPLAY
     }
 
     /// Adds an entry that was not read from Kafka. Entries must be added in ledger order.

@@ -13,6 +13,7 @@ use super::replay_history::StartedReplay;
 use super::replay_ref::ReplayRef;
 use crate::LedgerError;
 use crate::dead_letter::DeadLetterId;
+use crate::reread::EntrySource;
 use redrive_kafka::offset_set::PartitionSets;
 use redrive_kafka::{Coordinates, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,6 +71,7 @@ pub struct ReplayIndex {
     scope: Scope,
     recent: ActionTable,
     finished: Arc<FinishedReplays>,
+    source: EntrySource,
     blocks: BlockCache<ActionTable>,
     /// Dead letters whose send began, and whose outcome no owner has determined yet.
     in_doubt: PartitionSets,
@@ -103,6 +105,7 @@ impl ReplayIndex {
                 target: target.map(str::to_owned),
             },
             finished: history.finished.clone(),
+            source: history.source.clone(),
             in_doubt: history.in_doubt(group),
             ..Self::default()
         };
@@ -125,7 +128,7 @@ impl ReplayIndex {
                 record.offset,
             ));
         }
-        self.finished.load(blocks).await?;
+        self.finished.load(&self.source, blocks).await?;
         Ok(MessageActions(self))
     }
 

@@ -6,7 +6,8 @@
 //!
 //! A replay writes a [`Start`] with its selection, an [`Intent`] before it sends, an [`Outcome`]
 //! with each batch, and an [`End`]. An outcome commits together with its records, so the ledger
-//! never lists a send that did not happen. One [`Follower`] for each connection folds the entries:
+//! never lists a send that did not happen. Each Kafka user has a [`Follower`], and those of one
+//! ledger share its folded entries:
 //!
 //! - A [`History`] holds the replays of one dead-letter topic.
 //! - A [`ReplayIndex`] says what one group's replays last did with a dead letter or a message.
@@ -59,7 +60,7 @@ pub use entry::{
 };
 pub use error::LedgerError;
 pub use evidence::{Copied, Evidence};
-pub use follower::{Follower, LedgerSnapshot};
+pub use follower::{FollowedLedgers, Follower, LedgerSnapshot, LedgerUsage};
 pub use history::History;
 pub use index::{Action, ActionKind, ActionOrder, MessageActions, MessageStatus, ReplayIndex};
 pub use lineage::{Delivery, Lineage, Link, Links, Recipient};

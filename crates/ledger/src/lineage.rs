@@ -12,6 +12,7 @@ use super::entry::LedgerEntry;
 use super::moves::Move;
 use super::position::{Position, PositionSet};
 use super::replay_ref::ReplayRef;
+use crate::reread::EntrySource;
 use crate::{History, LedgerError};
 use redrive_kafka::offset_set::OffsetSet;
 use redrive_kafka::{Coordinates, TopicId};
@@ -25,6 +26,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default)]
 pub struct Lineage {
     contents: Arc<Contents>,
+    source: EntrySource,
     /// By dead-letter topic and block. `None` stands for the replays that are not archived.
     tables: BlockCache<WriteTable, (TopicId, Option<BlockId>)>,
 }
@@ -127,9 +129,10 @@ impl Recipient<'_> {
 }
 
 impl Lineage {
-    pub(super) fn new(contents: Arc<Contents>) -> Self {
+    pub(super) fn new(contents: Arc<Contents>, source: EntrySource) -> Self {
         Self {
             contents,
+            source,
             tables: BlockCache::default(),
         }
     }
@@ -167,7 +170,10 @@ impl Lineage {
             }
         }
         for (dlq, blocks) in blocks {
-            self.contents.histories[&dlq].finished.load(blocks).await?;
+            self.contents.histories[&dlq]
+                .finished
+                .load(&self.source, blocks)
+                .await?;
         }
         Ok(Links(self))
     }
@@ -265,7 +271,7 @@ impl Lineage {
                         .flat_map(|map| map.blocks_from(offsets.first().unwrap_or(0))),
                 );
             }
-            history.finished.load(blocks).await?;
+            history.finished.load(&self.source, blocks).await?;
         }
         Ok(self.deliveries(recipient))
     }

@@ -20,15 +20,25 @@ pub struct Connection {
     pub settings: Settings,
 }
 
+/// The connection through which a caller reads evicted entries again, with its own credentials.
+///
+/// Contents that were not read from Kafka have none, and are never evicted. A source is not a part
+/// of the data, so all sources compare equal.
+#[derive(Clone, Default)]
+pub struct EntrySource(Option<Arc<Connection>>);
+
+impl EntrySource {
+    pub fn new(connection: Arc<Connection>) -> Self {
+        Self(Some(connection))
+    }
+}
+
 /// Maps the entries of one dead-letter topic between positions and ledger offsets.
 ///
 /// Positions start at 1 and rise in the order of reading, even if added partitions move a topic's
 /// entries to another one.
-#[derive(Clone, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EntryLocator {
-    /// Where the entries can be read again. A history that was not read from Kafka has no
-    /// connection, and is never evicted.
-    pub connection: Option<Arc<Connection>>,
     /// The ledger partitions that have held the topic's entries, in order. The high bits of a
     /// position are an index into this list.
     partitions: Vec<i32>,
@@ -51,12 +61,16 @@ impl EntryLocator {
 
     /// Folds the entries at these positions into their replays. An entry that compaction has
     /// removed had a successor among them.
-    pub async fn read(&self, positions: &OffsetSet) -> Result<Vec<ReplayHistory>, LedgerError> {
+    pub async fn read(
+        &self,
+        source: &EntrySource,
+        positions: &OffsetSet,
+    ) -> Result<Vec<ReplayHistory>, LedgerError> {
         let Some(Connection {
             ledger,
             admin,
             settings,
-        }) = self.connection.as_deref()
+        }) = source.0.as_deref()
         else {
             return Ok(Vec::new());
         };
@@ -94,18 +108,16 @@ impl EntryLocator {
     }
 }
 
-impl PartialEq for EntryLocator {
-    fn eq(&self, other: &Self) -> bool {
-        self.partitions == other.partitions
+impl PartialEq for EntrySource {
+    fn eq(&self, _: &Self) -> bool {
+        true
     }
 }
 
-impl Eq for EntryLocator {}
+impl Eq for EntrySource {}
 
-impl fmt::Debug for EntryLocator {
+impl fmt::Debug for EntrySource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("EntryLocator")
-            .field("partitions", &self.partitions)
-            .finish_non_exhaustive()
+        f.debug_struct("EntrySource").finish_non_exhaustive()
     }
 }

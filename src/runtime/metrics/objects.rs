@@ -5,6 +5,7 @@ use crate::api::{
     AutoReplayStatus, Backlog, ConsumerGroupDLQ, DLQReplay, DlqRef, QueueResource, ShareGroupDLQ,
     Time, conditions, outcome,
 };
+use crate::ledger::FollowedLedgers;
 use kube::ResourceExt;
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
@@ -154,12 +155,13 @@ const CONDITION_GAUGES: [(&str, &str, &str); 3] = [
     ),
 ];
 
-/// The controllers' stores.
+/// What the leader's controllers hold.
 #[derive(Debug, Default)]
 pub struct Watched {
     pub queues: Stores<ShareGroupDLQ>,
     pub consumer_queues: Stores<ConsumerGroupDLQ>,
     pub replays: Stores<DLQReplay>,
+    pub ledgers: FollowedLedgers,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -173,6 +175,9 @@ impl Objects {
 
 impl Collector for Objects {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
+        let ledgers = self.watched().ledgers.usage();
+        super::ledgers::encode(&mut encoder, &ledgers)?;
+
         let queues: Vec<_> = self
             .watched()
             .queues

@@ -4,7 +4,7 @@
 use crate::cache::IdleCache;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
-use crate::ledger::Follower;
+use crate::ledger::{FollowedLedgers, Follower};
 use std::sync::Arc;
 
 /// Clones share the pool. Idle connections are closed.
@@ -20,14 +20,20 @@ impl AdminPool {
     }
 }
 
-/// One ledger follower for each connection. Clones share the pool.
+/// One follower for each connection. Those of one ledger share what was read. Clones share the
+/// pool.
 #[derive(Clone, Default)]
-pub struct LedgerPool(IdleCache<Settings, Arc<Follower>>);
+pub struct LedgerPool {
+    /// An idle follower stays for a while and keeps its ledger, so that a rotated Secret starts no
+    /// new read.
+    followers: IdleCache<Settings, Arc<Follower>>,
+    pub followed: FollowedLedgers,
+}
 
 impl LedgerPool {
     pub fn follower(&self, settings: &Settings, admin: &Admin) -> Arc<Follower> {
-        self.0.get_or_insert_with(settings.clone(), || {
-            Arc::new(Follower::new(settings, admin))
+        self.followers.get_or_insert_with(settings.clone(), || {
+            Arc::new(self.followed.follower(settings, admin))
         })
     }
 }

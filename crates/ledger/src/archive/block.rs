@@ -11,6 +11,9 @@ use std::sync::OnceLock;
 /// to decode for one lookup.
 const BLOCK_BYTES: usize = 64 << 10;
 const COMPRESSION_LEVEL: i32 = 1;
+/// Roughly what stays in memory of an evicted block: its summary, and its keys and bounds in the
+/// indexes.
+const INDEX_BYTES: usize = 2 << 10;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Block {
@@ -162,6 +165,16 @@ impl Block {
 
     pub fn is_loaded(&self) -> bool {
         self.body.get().is_some()
+    }
+
+    /// Estimates the memory that the block takes, with its part of the archive's indexes.
+    pub fn memory_bytes(&self) -> usize {
+        let body = match self.body.get() {
+            Some(Body::Plain(json)) => json.capacity(),
+            Some(Body::Compressed { bytes, .. }) => bytes.len(),
+            None => 0,
+        };
+        body + INDEX_BYTES
     }
 
     pub fn is_full(&self) -> bool {

@@ -11,7 +11,7 @@ use tokio::task::{JoinError, JoinHandle, spawn_blocking};
 const MIN_BYTES_FOR_THREAD: usize = 256 << 10;
 
 pub type Decoded = Result<LedgerEntry, DecodeError>;
-type DecodedBatch = Vec<(Record, Decoded)>;
+pub type DecodedBatch = Vec<(Record, Decoded)>;
 
 pub struct EntryReader {
     reader: Reader,

@@ -1,34 +1,83 @@
-//! Keeps a follower's memory small: compresses what was added, and evicts by the log starts of the
-//! dead-letter topics.
+//! Keeps a followed ledger's memory small: compresses what was added, and evicts by the log starts
+//! of the dead-letter topics.
 
 use crate::LedgerEntry;
 use crate::contents::Contents;
-use redrive_kafka::admin::{Admin, AdminError, OffsetSpec};
+use redrive_kafka::admin::{Admin, AdminError, OffsetSpec, TopicLookup};
 use redrive_kafka::{Isolation, TopicId, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Log starts are checked this often, or after this many finished replays. A read that is still
-/// going on waits for more of them.
+/// Each user checks the log starts this often, or after this many finished replays. A read that is
+/// still going on waits for more of them.
 const CHECK_INTERVAL: Duration = Duration::from_secs(600);
-const REPLAYS_PER_CHECK: usize = 100;
-const REPLAYS_PER_CHECK_WHILE_READING: usize = 10_000;
+pub const REPLAYS_PER_CHECK: u64 = 100;
+pub const REPLAYS_PER_CHECK_WHILE_READING: u64 = 10_000;
+/// A topic that no user has seen for this many checks belongs to no queue of this process.
+const MAX_UNSEEN_CHECKS: u32 = 3;
 /// Limits the histories whose last block is not compressed.
 const MAX_UNCOMPRESSED: usize = 256;
 
 #[derive(Default)]
 pub struct Retention {
     uncompressed: BTreeSet<TopicId>,
-    checked_at: Option<Instant>,
-    new_replays: usize,
+    finished_replays: u64,
+    /// When any user last saw each dead-letter topic, or else when the first one failed to.
+    seen: BTreeMap<TopicId, Moment>,
 }
 
-/// The log start of each partition, or `None` if the topic is gone or hidden.
-type LogStarts = Option<BTreeMap<i32, i64>>;
+/// A point in time, and in the number of finished replays that have been read.
+#[derive(Clone, Copy)]
+struct Moment {
+    at: Instant,
+    finished_replays: u64,
+}
+
+/// What one user sees of a dead-letter topic.
+pub enum DeadLetterLog {
+    /// The log start of each partition that is available.
+    Starts(BTreeMap<i32, i64>),
+    /// The topic was deleted or recreated.
+    Gone,
+    /// The user may not describe the topic.
+    Hidden,
+}
+
+/// When one user last checked the log starts.
+#[derive(Default)]
+pub struct CheckSchedule {
+    last: Option<Moment>,
+}
+
+impl CheckSchedule {
+    pub fn replays_since(&self, finished_replays: u64) -> u64 {
+        // The count begins again at zero if the ledger is read again, which makes a check due.
+        finished_replays.abs_diff(self.last.map_or(0, |last| last.finished_replays))
+    }
+
+    /// Returns whether a check is due, and if so, counts it as made.
+    pub fn start_if_due(&mut self, finished_replays: u64, max_replays: u64) -> bool {
+        let is_recent = self
+            .last
+            .is_some_and(|last| last.at.elapsed() < CHECK_INTERVAL);
+        if is_recent && self.replays_since(finished_replays) < max_replays {
+            return false;
+        }
+        self.last = Some(Moment {
+            at: Instant::now(),
+            finished_replays,
+        });
+        true
+    }
+}
 
 impl Retention {
+    pub fn finished_replays(&self) -> u64 {
+        self.finished_replays
+    }
+
     /// Notes an entry that is about to be added, and that may finish a replay.
     pub fn note(&mut self, dlq: TopicId, entry: &LedgerEntry, contents: &mut Arc<Contents>) {
         if matches!(entry, LedgerEntry::End(_) | LedgerEntry::Unconfirmed(_)) {
@@ -36,7 +85,7 @@ impl Retention {
                 self.compress(contents);
             }
             self.uncompressed.insert(dlq);
-            self.new_replays += 1;
+            self.finished_replays += 1;
         }
     }
 
@@ -50,91 +99,103 @@ impl Retention {
         }
     }
 
-    pub async fn evict_while_reading(&mut self, contents: &mut Arc<Contents>, admin: &Admin) {
-        if self.new_replays >= REPLAYS_PER_CHECK_WHILE_READING {
-            self.evict_if_due(contents, admin).await;
-        }
-    }
+    /// Evicts by what one user has seen. A topic that is hidden from this user stays in memory for
+    /// as long as another user sees it, who would otherwise have to read it again.
+    pub fn evict(&mut self, contents: &mut Arc<Contents>, logs: BTreeMap<TopicId, DeadLetterLog>) {
+        let now = Moment {
+            at: Instant::now(),
+            finished_replays: self.finished_replays,
+        };
+        for (dlq, log) in logs {
+            let seen = self.seen.entry(dlq).or_insert(now);
+            let log_starts = match &log {
+                DeadLetterLog::Starts(starts) => {
+                    *seen = now;
+                    Some(starts)
+                }
+                DeadLetterLog::Hidden if !seen.is_long_before(now) => continue,
+                DeadLetterLog::Hidden | DeadLetterLog::Gone => None,
+            };
 
-    pub async fn evict_if_due(&mut self, contents: &mut Arc<Contents>, admin: &Admin) {
-        if self.new_replays < REPLAYS_PER_CHECK
-            && self
-                .checked_at
-                .is_some_and(|at| at.elapsed() < CHECK_INTERVAL)
-        {
-            return;
-        }
-        self.checked_at = Some(Instant::now());
-        self.new_replays = 0;
-        let mut names = BTreeMap::new();
-        for (dlq, history) in &contents.histories {
-            if !history.topic.is_empty() && history.evictable().next().is_some() {
-                names.insert(*dlq, history.topic.clone());
-            }
-        }
-        if names.is_empty() {
-            return;
-        }
-        match Box::pin(log_starts(admin, &names)).await {
-            Ok(log_starts) => evict(Arc::make_mut(contents), log_starts),
-            Err(error) => {
-                tracing::warn!(%error, "cannot check which replays are past retention, so they stay in memory")
+            let contents = Arc::make_mut(contents);
+            if let Some(history) = contents.histories.get_mut(&dlq) {
+                Arc::make_mut(history).evict(log_starts);
+                contents.has_evicted |= history.has_evicted();
             }
         }
     }
 }
 
-fn evict(contents: &mut Contents, log_starts: BTreeMap<TopicId, LogStarts>) {
-    for (dlq, starts) in log_starts {
-        if let Some(history) = contents.histories.get_mut(&dlq) {
-            Arc::make_mut(history).evict(starts.as_ref());
-            contents.has_evicted |= history.has_evicted();
-        }
+impl Moment {
+    /// Whether every user who follows the ledger has had several checks between the two moments.
+    fn is_long_before(self, now: Self) -> bool {
+        let max_replays = u64::from(MAX_UNSEEN_CHECKS) * REPLAYS_PER_CHECK_WHILE_READING;
+        now.at - self.at >= MAX_UNSEEN_CHECKS * CHECK_INTERVAL
+            || now.finished_replays - self.finished_replays >= max_replays
     }
 }
 
-/// A partition that is unavailable has no log start, so nothing of it expires.
-async fn log_starts(
+/// Returns the names of the dead-letter topics whose histories have something to evict.
+pub fn evictable_topics(contents: &Contents) -> BTreeMap<TopicId, String> {
+    let mut names = BTreeMap::new();
+    for (dlq, history) in &contents.histories {
+        if !history.topic.is_empty() && history.evictable().next().is_some() {
+            names.insert(*dlq, history.topic.clone());
+        }
+    }
+    names
+}
+
+/// Returns what the admin's user sees of each topic. A partition that is unavailable has no log
+/// start, so nothing of it expires.
+pub async fn look_up(
     admin: &Admin,
     names: &BTreeMap<TopicId, String>,
-) -> Result<BTreeMap<TopicId, LogStarts>, AdminError> {
-    let all_names = names.values().cloned().collect();
-    let mut partitions = BTreeSet::new();
-    for topic in admin
-        .topics(&all_names)
-        .await?
-        .values()
-        .filter_map(|lookup| lookup.found())
-    {
-        partitions.extend(
-            topic
-                .partitions
-                .iter()
-                .map(|partition| TopicPartition::new(&topic.name, partition.id)),
-        );
+) -> Result<BTreeMap<TopicId, DeadLetterLog>, AdminError> {
+    if names.is_empty() {
+        return Ok(BTreeMap::new());
     }
-    let mut by_name = BTreeMap::<String, BTreeMap<i32, i64>>::new();
-    for (at, start) in admin
+    let lookups = admin.topics(&names.values().cloned().collect()).await?;
+
+    let mut visible = BTreeSet::new();
+    let mut partitions = BTreeSet::new();
+    for topic in lookups.values().filter_map(|lookup| lookup.found()) {
+        visible.insert(topic.name.clone());
+        for partition in &topic.partitions {
+            partitions.insert(TopicPartition::new(&topic.name, partition.id));
+        }
+    }
+    let offsets = admin
         .offsets(
             &partitions,
             OffsetSpec::Earliest,
             Isolation::ReadUncommitted,
         )
-        .await?
-    {
-        by_name
-            .entry(at.topic)
-            .or_default()
-            .extend(start.map(|start| (at.partition, start)));
+        .await?;
+    let mut starts = BTreeMap::<String, BTreeMap<i32, i64>>::new();
+    for (at, start) in offsets {
+        if let Ok(start) = start {
+            starts
+                .entry(at.topic)
+                .or_default()
+                .insert(at.partition, start);
+        }
     }
+
     // The IDs come last, because the offsets of a topic that has been recreated say nothing about
     // its predecessor.
-    let ids = admin.topic_ids(&all_names).await?;
-    let starts = |dlq, name| {
-        (ids.get(name) == Some(dlq)).then(|| by_name.get(name).cloned().unwrap_or_default())
+    let ids = admin.topic_ids(&visible).await?;
+    let log = |dlq, name| {
+        if matches!(lookups.get(name), Some(TopicLookup::NotAuthorized)) {
+            DeadLetterLog::Hidden
+        } else if ids.get(name) == Some(dlq) {
+            DeadLetterLog::Starts(starts.get(name).cloned().unwrap_or_default())
+        } else {
+            DeadLetterLog::Gone
+        }
     };
     Ok(names
         .iter()
-        .map(|(dlq, name)| (*dlq, starts(dlq, name)))
+        .map(|(dlq, name)| (*dlq, log(dlq, name)))
         .collect())
 }

@@ -1,6 +1,7 @@
 //! What a follower had read at one time.
 
 use crate::contents::{Contents, Generation, UnreadableEntry};
+use crate::reread::EntrySource;
 use crate::{History, LedgerError, LedgerSummary, Lineage};
 use redrive_kafka::{Coordinates, TopicId, topic_id_text};
 use std::sync::Arc;
@@ -11,6 +12,7 @@ pub struct LedgerSnapshot {
     pub(super) contents: Arc<Contents>,
     /// The first record of an open transaction that hides later entries.
     pub(super) held_back_at: Option<Coordinates>,
+    pub(super) source: EntrySource,
 }
 
 impl LedgerSnapshot {
@@ -30,14 +32,16 @@ impl LedgerSnapshot {
         if let Some(entry) = self.unreadable(dlq) {
             return Err(entry.into());
         }
-        let history = self
-            .contents
-            .histories
-            .get(&dlq)
-            .cloned()
-            .unwrap_or_default();
+        let Some(history) = self.contents.histories.get(&dlq) else {
+            return Ok(Arc::default());
+        };
+        if !history.has_evicted() {
+            return Ok(history.clone());
+        }
+
+        let history = history.with_source(&self.source);
         history.load_unexpired().await?;
-        Ok(history)
+        Ok(Arc::new(history))
     }
 
     pub fn unreadable(&self, dlq: TopicId) -> Option<&UnreadableEntry> {
@@ -66,7 +70,7 @@ impl LedgerSnapshot {
     }
 
     pub fn lineage(&self) -> Arc<Lineage> {
-        Arc::new(Lineage::new(self.contents.clone()))
+        Arc::new(Lineage::new(self.contents.clone(), self.source.clone()))
     }
 
     pub fn summary(&self) -> &LedgerSummary {
@@ -77,7 +81,9 @@ impl LedgerSnapshot {
     /// no longer exists.
     pub async fn find_start(&self, uid: &str) -> Result<Option<TopicId>, LedgerError> {
         for (dlq, history) in &self.contents.histories {
-            history.load_named(uid).await?;
+            if history.has_evicted() {
+                history.with_source(&self.source).load_named(uid).await?;
+            }
             if history.replay(uid).is_some() {
                 return Ok(Some(*dlq));
             }

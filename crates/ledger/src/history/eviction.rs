@@ -15,7 +15,10 @@ impl History {
     /// Loads the replays with this UID or name.
     pub async fn load_named(&self, name: &str) -> Result<(), LedgerError> {
         self.finished
-            .load(self.finished.archive.blocks_with(name).collect())
+            .load(
+                &self.source,
+                self.finished.archive.blocks_with(name).collect(),
+            )
             .await
     }
 
@@ -26,7 +29,7 @@ impl History {
         let unexpired = archive
             .blocks()
             .filter(|block| !archive.block(*block).is_expired);
-        self.finished.load(unexpired.collect()).await
+        self.finished.load(&self.source, unexpired.collect()).await
     }
 
     pub fn has_evicted(&self) -> bool {

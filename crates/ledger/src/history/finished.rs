@@ -5,7 +5,7 @@ use crate::LedgerError;
 use crate::archive::{Archive, BlockId, BlockMap};
 use crate::position::PartitionMap;
 use crate::replay_history::StartedReplay;
-use crate::reread::EntryLocator;
+use crate::reread::{EntryLocator, EntrySource};
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
 use std::collections::{BTreeMap, BTreeSet};
@@ -95,11 +95,15 @@ impl FinishedReplays {
 
     /// Reads those of the blocks that are evicted from the ledger. They stay until the next
     /// eviction.
-    pub async fn load(&self, blocks: BTreeSet<BlockId>) -> Result<(), LedgerError> {
+    pub async fn load(
+        &self,
+        source: &EntrySource,
+        blocks: BTreeSet<BlockId>,
+    ) -> Result<(), LedgerError> {
         for block in blocks {
             let block = self.archive.block(block);
             if !block.is_loaded() {
-                block.restore(&Box::pin(self.locator.read(&block.entries)).await?);
+                block.restore(&Box::pin(self.locator.read(source, &block.entries)).await?);
             }
         }
         Ok(())

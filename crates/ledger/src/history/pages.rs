@@ -37,7 +37,7 @@ impl History {
                 page.total += block.replays_of(group);
                 continue;
             }
-            self.finished.load([id].into()).await?;
+            self.finished.load(&self.source, [id].into()).await?;
             page.add(
                 self.archived([id].into_iter())
                     .filter_map(StartedReplay::new),

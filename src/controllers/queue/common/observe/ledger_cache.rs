@@ -200,7 +200,7 @@ impl CacheEntry {
         let Some(ledger) = &self.ledger else {
             return Ok(LedgerSnapshot::default());
         };
-        Ok(context.follower(settings).latest(ledger).await)
+        Ok(context.follower(settings).latest(ledger).await?)
     }
 
     async fn catch_up(
@@ -224,7 +224,7 @@ impl CacheEntry {
         if let Some(ledger) = &self.ledger {
             let follower = context.follower(settings);
             follower.poll(ledger).await?;
-            let snapshot = follower.latest(ledger).await;
+            let snapshot = follower.latest(ledger).await?;
             self.recorded
                 .retain(|dlq, owned| snapshot.summary().owned(*dlq) != Some(owned));
         }

@@ -33,7 +33,7 @@ impl CountService {
             Err(error) => {
                 // The next reconcile reports the error if it persists.
                 tracing::debug!(cluster_id, %error, "cannot poll the ledger");
-                counts.suspend_polling(&cluster_id);
+                counts.suspend_polling(&settings);
             }
         }
     }

@@ -326,15 +326,13 @@ impl OpenCounts {
         }
     }
 
-    /// Stops polling a cluster's ledger until a reconcile has read it again.
-    pub fn suspend_polling(&self, cluster_id: &str) {
-        for entry in self
-            .entries
-            .lock()
-            .values_mut()
-            .filter(|entry| entry.is_in_cluster(cluster_id))
-        {
-            entry.ledger_access = None;
+    /// Stops polling with these settings until a reconcile has read the ledger with them again. The
+    /// next poll uses those of another queue.
+    pub fn suspend_polling(&self, failed: &Settings) {
+        for entry in self.entries.lock().values_mut() {
+            entry
+                .ledger_access
+                .take_if(|access| access.settings == *failed);
         }
     }
 

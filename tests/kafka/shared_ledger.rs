@@ -1,0 +1,253 @@
+//! Kafka users share what was read from a ledger, without sharing permissions or failures.
+
+use crate::queue::World;
+use crate::support::proxy::{FETCH, Gate, Side};
+use crate::support::{Backfill, Kafka, KafkaOptions, Operator, Tenant, until};
+use futures::future::join_all;
+use k8s_openapi::api::core::v1::Secret;
+use kube::Api;
+use redrive::kafka::TopicId;
+use redrive::kafka::admin::Admin;
+use redrive::kafka::settings::Settings;
+use redrive::ledger::{FollowedLedgers, Follower, Ledger, LedgerError};
+use serde_json::json;
+use std::sync::Arc;
+
+const QUEUES: [&str; 2] = ["orders", "billing"];
+/// Enough replays to fill several blocks of the archive.
+const REPLAYS: usize = 400;
+
+/// A ledger with the replays of two queues, each of which has its own user.
+struct TenantLedger {
+    kafka: &'static Kafka,
+    backfill: Backfill,
+    ledger: Ledger,
+    tenants: Vec<Tenant>,
+    dlqs: Vec<TopicId>,
+    followed: FollowedLedgers,
+}
+
+impl TenantLedger {
+    async fn start(namespace: &str) -> Self {
+        let kafka = Tenant::start_broker(KafkaOptions::default()).await;
+        let topic = Operator::ledger(namespace);
+        let mut backfill = Backfill::new(kafka, namespace).await;
+
+        let (mut tenants, mut dlqs) = (Vec::new(), Vec::new());
+        for queue in QUEUES {
+            let dlq = format!("dlq.{queue}");
+            kafka.clients().create_topic(queue, 1, json!({})).await;
+            kafka
+                .clients()
+                .create_topic(
+                    &dlq,
+                    1,
+                    json!({"errors.deadletterqueue.group.enable": "true"}),
+                )
+                .await;
+            backfill.add_replays(queue, REPLAYS, 1).await;
+            tenants.push(Tenant::create(kafka, queue, &[queue, &dlq, &topic]).await);
+            dlqs.push(kafka.topic_id(&dlq).await);
+        }
+
+        let ledger = Ledger::find(&Admin::connect(&kafka.settings()), &topic)
+            .await
+            .unwrap()
+            .unwrap();
+        Self {
+            kafka,
+            backfill,
+            ledger,
+            tenants,
+            dlqs,
+            followed: FollowedLedgers::default(),
+        }
+    }
+
+    fn follower(&self, settings: &Settings) -> Follower {
+        self.followed.follower(settings, &Admin::connect(settings))
+    }
+
+    /// Returns the number of entries about the first queue.
+    async fn entries(&self, follower: &Follower) -> Result<usize, LedgerError> {
+        let snapshot = follower.read(&self.ledger).await?;
+        Ok(snapshot.history(self.dlqs[0]).await?.entries)
+    }
+}
+
+#[tokio::test]
+async fn only_users_with_the_read_acl_share_a_ledger() {
+    let world = TenantLedger::start("shared-access").await;
+    let (kafka, ledger) = (world.kafka, &world.ledger);
+    let followers: Vec<_> = world
+        .tenants
+        .iter()
+        .map(|tenant| world.follower(&tenant.settings()))
+        .collect();
+    let snapshots = join_all(followers.iter().map(|follower| follower.read(ledger))).await;
+    let histories = join_all(
+        snapshots
+            .iter()
+            .map(|snapshot| snapshot.as_ref().unwrap().history(world.dlqs[0])),
+    )
+    .await;
+    let [first, second] = [0, 1].map(|index| histories[index].as_ref().unwrap());
+    assert!(Arc::ptr_eq(first, second));
+    assert_eq!(first.entries, 4 * REPLAYS);
+
+    let outsider = Tenant::create(kafka, "outsider", &[]).await;
+    outsider.allow("TOPIC", &ledger.topic, "DESCRIBE").await;
+    let follower = world.follower(&outsider.settings());
+    let poll = async || {
+        follower
+            .poll(ledger)
+            .await
+            .map_err(|error| error.to_string())
+    };
+    until("the ledger to be visible", poll, Result::is_ok)
+        .await
+        .unwrap();
+    for result in [
+        follower.latest(ledger).await,
+        follower.read(ledger).await,
+        follower.latest(ledger).await,
+    ] {
+        let error = result.err().expect("the user has no Read").to_string();
+        assert!(
+            error.contains("could not read the ledger") && error.contains("Read"),
+            "{error}"
+        );
+    }
+    assert_eq!(world.followed.usage().len(), 1);
+
+    // Another address could be another broker that claims the same IDs.
+    let elsewhere = world.follower(&kafka.settings());
+    let history = elsewhere
+        .read(ledger)
+        .await
+        .unwrap()
+        .history(world.dlqs[0])
+        .await
+        .unwrap();
+    assert!(history == *first && !Arc::ptr_eq(&history, first));
+    assert_eq!(world.followed.usage().len(), 2);
+    drop(elsewhere);
+    assert_eq!(world.followed.usage().len(), 1);
+}
+
+#[tokio::test]
+async fn stalled_user_does_not_stop_another() {
+    let mut world = TenantLedger::start("shared-stall").await;
+    let [stalled, other] = [0, 1].map(|index| world.follower(&world.tenants[index].settings()));
+
+    let gate = world.kafka.proxy.hold(Gate {
+        api: FETCH,
+        contains: Vec::new(),
+        nth: 1,
+        side: Side::Response,
+    });
+    let meanwhile = async {
+        gate.reached().await;
+        let entries = world.entries(&other).await.unwrap();
+        gate.release();
+        entries
+    };
+    let (late, early) = tokio::join!(world.entries(&stalled), meanwhile);
+    assert_eq!(
+        (late.unwrap(), early),
+        (4 * REPLAYS, 4 * REPLAYS),
+        "each entry counts once"
+    );
+
+    // The user who fetches first can no longer log in.
+    world.tenants[0].change_password().await;
+    world.backfill.add_replays(QUEUES[0], 1, 1).await;
+    assert!(world.entries(&stalled).await.is_err());
+    assert_eq!(world.entries(&other).await.unwrap(), 4 * REPLAYS + 4);
+}
+
+#[tokio::test]
+async fn each_user_evicts_and_reloads_with_its_own_credentials() {
+    let mut world = TenantLedger::start("shared-eviction").await;
+    for queue in QUEUES {
+        let deletion = json!({"topic": format!("dlq.{queue}"), "partition": 0, "before": REPLAYS});
+        world
+            .kafka
+            .clients()
+            .request("deleteRecords", deletion)
+            .await;
+    }
+    let [first, second] = [0, 1].map(|index| world.follower(&world.tenants[index].settings()));
+    let has_evicted = async |world: &TenantLedger, follower: &Follower| {
+        follower.poll(&world.ledger).await.unwrap();
+        let snapshot = follower.latest(&world.ledger).await.unwrap();
+        let orders = snapshot.history(world.dlqs[0]).await.unwrap();
+        let billing = snapshot.history(world.dlqs[1]).await.unwrap();
+        [orders.has_evicted(), billing.has_evicted()]
+    };
+    assert_eq!(has_evicted(&world, &first).await, [true, false]);
+    assert_eq!(has_evicted(&world, &second).await, [true, true]);
+
+    world.tenants[0].change_password().await;
+    let snapshot = second.read(&world.ledger).await.unwrap();
+    let history = snapshot.history(world.dlqs[1]).await.unwrap();
+    let oldest = format!("past-{}", REPLAYS + 1);
+    assert!(history.find(QUEUES[1], &oldest).is_none());
+    history.load_named(&oldest).await.unwrap();
+    assert!(history.find(QUEUES[1], &oldest).is_some());
+}
+
+#[tokio::test]
+async fn operator_reads_the_ledger_once_for_all_users() {
+    let namespace = "shared-operator";
+    let mut shared = TenantLedger::start(namespace).await;
+    let world = World::new(namespace).await;
+    for (queue, tenant) in QUEUES.iter().zip(&shared.tenants) {
+        let kafka = tenant.store_secret(namespace, queue).await;
+        let spec = json!({"kafka": kafka, "topic": {"adopt": true}});
+        world.apply(queue, &shared.kafka.proxied(), spec).await;
+    }
+    let operator = Operator::start(namespace, &["--resync-seconds", "2"]).await;
+    let mut add_open = async |queue: &str, total: i64| {
+        shared.backfill.add_replays(queue, 1, 1).await;
+        shared.backfill.add_failures(queue, 1).await;
+        let status = async || json!(world.objects().get(queue).await.unwrap().status);
+        until("the open count", status, |status| {
+            status["backlog"]["notReplayed"] == total
+        })
+        .await;
+    };
+    add_open(QUEUES[0], 1).await;
+    add_open(QUEUES[1], 1).await;
+
+    shared.tenants[0].change_password().await;
+    shared.tenants[0].store_secret(namespace, QUEUES[0]).await;
+    add_open(QUEUES[0], 2).await;
+
+    let secrets = Api::<Secret>::namespaced(world.client.clone(), namespace);
+    secrets
+        .delete(QUEUES[0], &Default::default())
+        .await
+        .unwrap();
+    shared.tenants[0].change_password().await;
+    add_open(QUEUES[1], 2).await;
+
+    let log = operator.log();
+    assert_eq!(
+        log.matches("read the ledger from its start").count(),
+        1,
+        "{log}"
+    );
+    let metrics = operator.get("/metrics").await.unwrap();
+    for name in ["size_bytes", "memory_bytes", "full_read_seconds"] {
+        let series = format!("redrive_ledger_{name}{{");
+        let lines = metrics.lines().filter(|line| line.starts_with(&series));
+        let values: Vec<f64> = lines
+            .map(|line| line.rsplit(' ').next().unwrap().parse().unwrap())
+            .collect();
+        assert!(
+            matches!(values[..], [value] if value > 0.0),
+            "{name}: {values:?}"
+        );
+    }
+}
