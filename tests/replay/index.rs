@@ -11,7 +11,7 @@ use redrive::ledger::LedgerSpec;
 use redrive::runtime::Metrics;
 use redrive_core::backlog::Backlogs;
 use redrive_core::payload::schemas::SchemaStore;
-use redrive_core::preview::observe::{PreviewRequest, observe};
+use redrive_core::preview::observe::{ObserveRequest, observe};
 use redrive_core::preview::plan::{PreviewRequest, plan};
 use redrive_core::queue::Queue;
 use redrive_core::queue::handle::Services;
@@ -67,7 +67,7 @@ async fn preview(queue: &Queue, backlogs: &Backlogs, selection: &Value) -> Value
         copies_to: None,
         forwards_error_headers: false,
     };
-    let request = PreviewRequest {
+    let request = ObserveRequest {
         scope: Scope {
             send: Some(send),
             ..Scope::new(queue)

@@ -49,7 +49,7 @@ use std::time::Duration;
 /// How long a preview waits for the number of open messages, which is normally known already.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub struct PreviewRequest<'a> {
+pub struct ObserveRequest<'a> {
     pub scope: Scope<'a>,
     pub matcher: Matcher,
     /// The offsets of the dead-letter topic to scan, or `None` for all current ones.
@@ -156,11 +156,11 @@ pub struct OtherMessages {
 }
 
 pub async fn observe(
-    request: PreviewRequest<'_>,
+    request: ObserveRequest<'_>,
     backlogs: &Backlogs,
     queue: &Queue,
 ) -> Result<PreviewObservation, ScanError> {
-    let PreviewRequest {
+    let ObserveRequest {
         mut scope,
         matcher,
         bounds,

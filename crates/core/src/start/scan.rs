@@ -218,7 +218,7 @@ impl PreviewScan<'_> {
             _ => None,
         };
 
-        let request = observe::PreviewRequest {
+        let request = observe::ObserveRequest {
             scope: Scope {
                 trusted_sources: &spec.trust_sources,
                 send: Some(send),
