@@ -3,7 +3,7 @@
 use crate::queue::World;
 use crate::support::proxy::{FETCH, Gate, Side};
 use crate::support::{Backfill, Kafka, KafkaOptions, Operator, Tenant, until};
-use futures::future::join_all;
+
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
 use redrive::kafka::TopicId;
@@ -84,16 +84,18 @@ async fn only_users_with_the_read_acl_share_a_ledger() {
         .iter()
         .map(|tenant| world.follower(&tenant.settings()))
         .collect();
-    let snapshots = join_all(followers.iter().map(|follower| follower.read(ledger))).await;
-    let histories = join_all(
-        snapshots
-            .iter()
-            .map(|snapshot| snapshot.as_ref().unwrap().history(world.dlqs[0])),
-    )
-    .await;
-    let [first, second] = [0, 1].map(|index| histories[index].as_ref().unwrap());
-    assert!(Arc::ptr_eq(first, second));
-    assert_eq!(first.entries, 4 * REPLAYS);
+    let meter = kafka.meter(&ledger.topic).await;
+    for follower in &followers {
+        assert_eq!(world.entries(follower).await.unwrap(), 4 * REPLAYS);
+    }
+    let (fetched, size) = (meter.take(), kafka.log_bytes(&ledger.topic));
+    assert!(
+        fetched < size * 11 / 10,
+        "{fetched} bytes were read of {size}"
+    );
+
+    let snapshot = followers[1].read(ledger).await.unwrap();
+    let first = snapshot.history(world.dlqs[0]).await.unwrap();
 
     let outsider = Tenant::create(kafka, "outsider", &[]).await;
     outsider.allow("TOPIC", &ledger.topic, "DESCRIBE").await;
@@ -129,7 +131,7 @@ async fn only_users_with_the_read_acl_share_a_ledger() {
         .history(world.dlqs[0])
         .await
         .unwrap();
-    assert!(history == *first && !Arc::ptr_eq(&history, first));
+    assert!(history == first && !Arc::ptr_eq(&history, &first));
     assert_eq!(world.followed.usage().len(), 2);
     drop(elsewhere);
     assert_eq!(world.followed.usage().len(), 1);
