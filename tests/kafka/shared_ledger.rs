@@ -161,6 +161,14 @@ async fn stalled_user_does_not_stop_another() {
         "each entry counts once"
     );
 
+    let memory_before = world.followed.memory_bytes();
+    world.backfill.add_replays(QUEUES[1], 50, 1).await;
+    world.entries(&other).await.unwrap();
+    assert!(
+        world.followed.memory_bytes() > memory_before,
+        "each read updates the estimate"
+    );
+
     // The user who fetches first can no longer log in.
     world.tenants[0].change_password().await;
     world.backfill.add_replays(QUEUES[0], 1, 1).await;

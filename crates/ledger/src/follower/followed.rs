@@ -18,7 +18,7 @@ pub struct FollowedLedger {
     /// No request is made while this lock is held.
     pub state: tokio::sync::Mutex<FollowedState>,
     pub turns: FetchTurns,
-    /// A copy of the state's usage, for callers that cannot wait for its lock.
+    /// Kept apart from the state, for callers that cannot wait for its lock.
     usage: parking_lot::Mutex<LedgerUsage>,
 }
 
@@ -38,7 +38,8 @@ pub struct FollowedState {
     pub contents: Arc<Contents>,
     pub cursor: LedgerCursor,
     pub retention: Retention,
-    pub usage: LedgerUsage,
+    size_bytes: u64,
+    full_read_time: Option<Duration>,
     /// When the read from the ledger's start began, until it is done.
     full_read_since: Option<Instant>,
 }
@@ -48,8 +49,13 @@ impl FollowedLedger {
         *self.usage.lock()
     }
 
+    /// Updates the usage after a change of the state.
     pub fn publish_usage(&self, state: &FollowedState) {
-        *self.usage.lock() = state.usage;
+        *self.usage.lock() = LedgerUsage {
+            size_bytes: state.size_bytes,
+            memory_bytes: state.contents.memory_bytes(),
+            full_read_time: state.full_read_time,
+        };
     }
 }
 
@@ -97,7 +103,7 @@ impl FollowedState {
     pub fn add_batch(&mut self, ledger: &Ledger, batch: DecodedBatch) {
         for (record, entry) in batch {
             self.add(ledger, &record, entry);
-            self.usage.size_bytes += record.size() as u64;
+            self.size_bytes += record.size() as u64;
             self.cursor.advance(record.partition, record.offset + 1);
         }
     }
@@ -111,11 +117,11 @@ impl FollowedState {
 
         if let Some(since) = self.full_read_since.take() {
             let time = since.elapsed();
-            self.usage.full_read_time = Some(time);
-            self.usage.memory_bytes = self.contents.memory_bytes();
+            self.full_read_time = Some(time);
+
             tracing::info!(
                 ledger.topic,
-                bytes = self.usage.size_bytes,
+                bytes = self.size_bytes,
                 seconds = time.as_secs_f64(),
                 "read the ledger from its start"
             );

@@ -278,7 +278,7 @@ impl FollowerSession {
                 tracing::warn!(%error, "cannot check which replays are past retention, so they stay in memory")
             }
         }
-        state.usage.memory_bytes = state.contents.memory_bytes();
+
         self.followed.publish_usage(state);
     }
 
