@@ -395,7 +395,7 @@ fn connection_flags(kafka: &redrive_api::Kafka) -> Vec<&'static str> {
             sasl.is_some_and(|sasl| sasl.oauth.is_some()),
             "--token-endpoint (sasl.oauth)",
         ),
-        (true, "the other Kafka flags in --help"),
+        (true, "and the other Kafka flags in --help"),
     ];
     flags
         .into_iter()

@@ -8,7 +8,7 @@ use crate::views::{
     open,
     problems::{self, ProblemView},
     settlement,
-    text::{ago, counted, number, tolerance_minimum},
+    text::{ago, counted, number, pluralize, tolerance_minimum},
 };
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
@@ -220,8 +220,9 @@ fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
         Some(_) => "",
     };
     format!(
-        "{} would be dismissed{scope}. Later replays skip them.",
-        counted(preview.messages, "message")
+        "{} would be dismissed{scope}. Later replays skip {}.",
+        counted(preview.messages, "message"),
+        pluralize(preview.messages, "<it|them>")
     )
 }
 

@@ -346,7 +346,7 @@ pub fn lead(rows: &[QueueRow<'_>], now: Timestamp) -> String {
     if failing > 0 {
         sentences.push(format!(
             "{} {} failing right now.",
-            number(failing as i64),
+            counted(failing as i64, "queue"),
             pluralize(failing, "<is|are>")
         ));
     }
