@@ -4,9 +4,11 @@
 
 use super::SeededRng;
 use super::ports::free_port;
+use flate2::read::GzDecoder;
+use memchr::memmem;
 use redrive::kafka::TopicId;
 use std::collections::{BTreeMap, HashMap};
-use std::io;
+use std::io::{self, Read};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -49,14 +51,15 @@ struct GateState {
 impl GateState {
     /// Counts the request if it matches, and returns whether it is the one to hold.
     fn should_hold(&self, api: i16, frame: &[u8]) -> bool {
-        let contains = |text: &String| {
-            frame
-                .windows(text.len())
-                .any(|window| window == text.as_bytes())
-        };
-        if api != self.gate.api || !self.gate.contains.iter().all(contains) {
+        if api != self.gate.api {
             return false;
         }
+        let content = with_decompressed(frame);
+        let contains = |text: &String| memmem::find(&content, text.as_bytes()).is_some();
+        if !self.gate.contains.iter().all(contains) {
+            return false;
+        }
+
         let mut match_count = self.match_count.lock().expect("no panic while locked");
         *match_count += 1;
         *match_count == self.gate.nth
@@ -68,6 +71,25 @@ impl GateState {
         // An error means that the test has finished.
         let _ = released.wait_for(|released| *released).await;
     }
+}
+
+/// Returns the frame followed by the content of its gzip batches, which is how ledger entries are
+/// sent.
+fn with_decompressed(frame: &[u8]) -> Vec<u8> {
+    const GZIP_MAGIC: &[u8] = b"\x1f\x8b\x08";
+
+    let mut content = frame.to_vec();
+    for start in memmem::find_iter(frame, GZIP_MAGIC) {
+        let mut records = Vec::new();
+        // Other bytes can look like the start of gzip data by chance.
+        if GzDecoder::new(&frame[start..])
+            .read_to_end(&mut records)
+            .is_ok()
+        {
+            content.extend(records);
+        }
+    }
+    content
 }
 
 /// A handle to an installed gate. Dropping it releases the held request or response.
