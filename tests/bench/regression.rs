@@ -32,7 +32,9 @@ async fn clean_preview() {
                 }
             }
         }
-        times.iter_mut().for_each(|times| times.sort());
+        for times in times.iter_mut() {
+            times.sort();
+        }
         println!("current and released: {times:.2?}");
         print_comparison(
             &format!("previewing {count} of a {kind} vs. the released operator"),

@@ -123,7 +123,7 @@ async fn truncated_message_is_repaired_without_exposing_its_value() {
     let ledger = String::from_utf8(
         ledger
             .into_iter()
-            .flat_map(|record| record.value)
+            .filter_map(|record| record.value)
             .flatten()
             .collect(),
     );

@@ -16,10 +16,12 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
+type Responses = UnboundedSender<Bytes>;
+
 thread_local! {
     /// The broker port and response channel of each connection, indexed by connection ID. A closed
     /// one has no channel.
-    static PEERS: RefCell<Vec<(u16, Option<UnboundedSender<Bytes>>)>> = const { RefCell::new(Vec::new()) };
+    static PEERS: RefCell<Vec<(u16, Option<Responses>)>> = const { RefCell::new(Vec::new()) };
     static WRITTEN: RefCell<Vec<(usize, Bytes)>> = const { RefCell::new(Vec::new()) };
 }
 

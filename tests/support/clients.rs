@@ -76,8 +76,10 @@ pub struct ConsumedRecord {
     pub offset: i64,
     pub key: Option<Vec<u8>>,
     pub value: Option<Vec<u8>>,
-    pub headers: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+    pub headers: Vec<ConsumedHeader>,
 }
+
+type ConsumedHeader = (Vec<u8>, Option<Vec<u8>>);
 
 impl ConsumedRecord {
     /// Returns the value of the last header with this key.

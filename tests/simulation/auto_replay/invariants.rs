@@ -83,9 +83,9 @@ impl World<AutoReplays> {
                 trace(format!("automatic replay is {state}"));
             }
         }
-        std::mem::take(&mut self.api.replays.written)
-            .iter()
-            .for_each(|replay| invariants.record_end(replay));
+        for replay in std::mem::take(&mut self.api.replays.written).iter() {
+            invariants.record_end(replay);
+        }
         for name in self.api.replays.objects.keys() {
             if !invariants.runs.contains_key(name) {
                 trace(format!("the operator creates {name}"));
@@ -200,9 +200,9 @@ impl World<AutoReplays> {
                     else {
                         continue;
                     };
-                    later
-                        .iter()
-                        .for_each(|send| self.check_not_overtaken(earlier, send));
+                    for send in later.iter() {
+                        self.check_not_overtaken(earlier, send);
+                    }
                 }
             }
         }

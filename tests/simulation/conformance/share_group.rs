@@ -256,9 +256,10 @@ impl Pair {
 }
 
 type Payload = Option<Vec<u8>>;
+type NamedPayloads = Vec<(Vec<u8>, Payload)>;
 
 /// Returns the headers and value, with the topic and group renamed to match the real broker.
-fn renamed(dead_letter: &Record, name: &str) -> (Vec<(Vec<u8>, Payload)>, Payload) {
+fn renamed(dead_letter: &Record, name: &str) -> (NamedPayloads, Payload) {
     let rename = |value: &[u8]| {
         if [SOURCE, GROUP].map(str::as_bytes).contains(&value) {
             name.into()

@@ -70,7 +70,9 @@ impl World<Queues> {
         let topic = json!({"name": rng.one_in(3).then(|| rng.pick(&TOPICS))});
         let spec = json!({"kafka": kafka_spec(), "groupId": rng.pick(&GROUPS), "topic": topic});
         let mut spec = serde_json::from_value(spec).expect("a spec");
-        EDITS.iter().for_each(|edit| edit(&mut spec, rng));
+        for edit in EDITS.iter() {
+            edit(&mut spec, rng);
+        }
         trace(format!("the user creates {name}: {}", json!(spec)));
         self.api.queues.create(
             ShareGroupDLQ::new(name, spec),

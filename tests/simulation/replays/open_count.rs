@@ -71,9 +71,9 @@ impl World<Replays> {
             Ok(Ok(counts))
                 if bounds == log_bounds(&self.kafka) && is_ledger_stable(&self.kafka) =>
             {
-                counts
-                    .iter()
-                    .for_each(|(group, open)| self.compare_open_count(group, open));
+                for (group, open) in counts.iter() {
+                    self.compare_open_count(group, open);
+                }
                 self.workload.open_count.checked = bounds;
             }
             Ok(Ok(_)) => trace("the open count may be out of date"),
