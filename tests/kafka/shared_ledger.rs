@@ -115,10 +115,7 @@ async fn only_users_with_the_read_acl_share_a_ledger() {
         follower.latest(ledger).await,
     ] {
         let error = result.err().expect("the user has no Read").to_string();
-        assert!(
-            error.contains("could not read the ledger") && error.contains("Read"),
-            "{error}"
-        );
+        assert!(error.contains("not authorized to read topic"), "{error}");
     }
     assert_eq!(world.followed.usage().len(), 1);
 
