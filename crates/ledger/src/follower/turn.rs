@@ -9,7 +9,11 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
 /// A holder that has added nothing for this long may be throttled, or unable to log in.
-const STALL_TIMEOUT: Duration = Duration::from_secs(1);
+///
+/// The timeout doubles with each takeover, until the turn is free again. On a slow broker or a busy
+/// machine every user looks stalled, and their duplicate fetches would make that worse.
+const FIRST_STALL_TIMEOUT: Duration = Duration::from_secs(1);
+const MAX_STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
 pub struct FetchTurns {
@@ -20,6 +24,7 @@ pub struct FetchTurns {
 #[derive(Clone, Copy)]
 struct TurnHolder {
     id: u64,
+    timeout: Duration,
     stalls_at: Instant,
 }
 
@@ -42,7 +47,15 @@ impl FetchTurns {
                 Some(other) if Instant::now() < other.stalls_at => {
                     busy_until = Some(other.stalls_at)
                 }
-                _ => *holder = Some(TurnHolder::new(id)),
+                Some(stalled) => {
+                    let timeout = MAX_STALL_TIMEOUT.min(2 * stalled.timeout);
+                    tracing::debug!(
+                        ?timeout,
+                        "another user's read of the ledger has stalled, so this user reads too"
+                    );
+                    *holder = Some(TurnHolder::new(id, timeout));
+                }
+                None => *holder = Some(TurnHolder::new(id, FIRST_STALL_TIMEOUT)),
             }
             // Waiters have nothing new to look at.
             false
@@ -58,10 +71,11 @@ impl FetchTurns {
 }
 
 impl TurnHolder {
-    fn new(id: u64) -> Self {
+    fn new(id: u64, timeout: Duration) -> Self {
         Self {
             id,
-            stalls_at: Instant::now() + STALL_TIMEOUT,
+            timeout,
+            stalls_at: Instant::now() + timeout,
         }
     }
 }
@@ -69,9 +83,10 @@ impl TurnHolder {
 impl FetchTurn<'_> {
     /// Notes that this user has added a batch, which also wins the turn back after a stall.
     pub fn renew(&self) {
-        self.turns
-            .holder
-            .send_replace(Some(TurnHolder::new(self.id)));
+        self.turns.holder.send_modify(|holder| {
+            let timeout = holder.map_or(FIRST_STALL_TIMEOUT, |holder| holder.timeout);
+            *holder = Some(TurnHolder::new(self.id, timeout));
+        });
     }
 }
 
@@ -97,6 +112,10 @@ mod tests {
         let stalled = turns.take_or_wait().await.expect("the turn was dropped");
         assert!(turns.take_or_wait().await.is_none());
         let second = turns.take_or_wait().await.expect("the holder has stalled");
+        stalled.renew();
+        second.renew();
+        let timeout = turns.holder.borrow().map(|holder| holder.timeout);
+        assert_eq!(timeout, Some(2 * FIRST_STALL_TIMEOUT));
         drop(stalled);
         assert_eq!(
             turns.holder.borrow().map(|holder| holder.id),
