@@ -1,8 +1,9 @@
-//! One controller for each custom resource. They share a [`context::Context`] and the [`runner`],
-//! and never import each other.
+//! One controller for each custom resource, and one that packs the ledger. They share a
+//! [`context::Context`] and the [`runner`], and never import each other.
 
 pub mod context;
 pub mod error;
+pub mod packing;
 pub mod policies;
 pub mod query;
 pub mod queue;

@@ -5,7 +5,7 @@ use crate::api::{DLQReplay, ShareGroupDLQ};
 use crate::connect::LoginPolicy;
 use crate::connect::{ConnectionResolver, KubeResolver};
 use crate::controllers::context::Context;
-use crate::controllers::{query, queue, replay};
+use crate::controllers::{packing, query, queue, replay};
 use crate::runtime::health::{self, Health};
 use crate::runtime::lease::{LeaseCandidate, Term};
 use crate::runtime::memory_limit;
@@ -342,6 +342,7 @@ fn start_controllers(context: &Arc<Context>, shutdown: &CancellationToken) -> Jo
     controllers.spawn(queue::run(context.clone(), shutdown.clone()));
     controllers.spawn(replay::controller::run(context.clone(), shutdown.clone()));
     controllers.spawn(query::run(context.clone(), shutdown.clone()));
+    controllers.spawn(packing::run(context.clone(), shutdown.clone()));
     controllers
 }
 

@@ -1,9 +1,11 @@
 //! Lets other controllers read the DLQReplay controller's cache, so that they need no second watch.
 
 use crate::api::{DLQReplay, DlqRef};
+use kube::ResourceExt;
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
 use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 type Guarded = DeserializeGuard<DLQReplay>;
@@ -15,6 +17,12 @@ pub struct ReplayCache(Arc<Mutex<Vec<Store<Guarded>>>>);
 impl ReplayCache {
     pub fn set(&self, stores: Vec<Store<Guarded>>) {
         *self.0.lock() = stores;
+    }
+
+    pub fn uids(&self) -> BTreeSet<String> {
+        let stores = self.0.lock().clone();
+        let replays = stores.iter().flat_map(Store::state);
+        replays.filter_map(|replay| replay.uid()).collect()
     }
 
     /// Applies `read` to each DLQReplay of a queue, in no particular order.

@@ -5,7 +5,7 @@ mod namespaces;
 use crate::kafka::http::Endpoint;
 use crate::kafka::reader::DEFAULT_MAX_DECOMPRESSED_MIB;
 use crate::ledger::{DEFAULT_TRANSACTIONAL_ID_PREFIX, LedgerSpec};
-use clap::{Args, ValueEnum};
+use clap::{ArgAction, Args, ValueEnum};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -36,6 +36,12 @@ pub struct Config {
     /// Replication factor, used when the ledger topic is created. Default: the brokers' default
     #[arg(long, env = "REDRIVE_LEDGER_REPLICATION_FACTOR", value_parser = clap::value_parser!(i16).range(1..=100))]
     pub ledger_replication_factor: Option<i16>,
+    /// Pack a ledger that a version before 0.3 has used. Those versions cannot use it afterward
+    #[arg(long, env = "REDRIVE_PACK_EXISTING_LEDGER", action = ArgAction::Set, num_args = 0..=1, default_value_t = false, default_missing_value = "true")]
+    pub pack_existing_ledger: bool,
+    /// Seconds between two packs of a queue, and the age at which a run is packed. For tests
+    #[arg(long, env = "REDRIVE_PACK_SECONDS", hide = true, default_value_t = 3600, value_parser = clap::value_parser!(u32).range(1..=86400))]
+    pub pack_seconds: u32,
     /// Prefix of the transactional IDs that replays use. It cannot change once a queue has replayed
     #[arg(long, env = "REDRIVE_TRANSACTIONAL_ID_PREFIX", default_value = DEFAULT_TRANSACTIONAL_ID_PREFIX, value_parser = topic)]
     pub transactional_id_prefix: String,
@@ -126,6 +132,10 @@ impl Config {
             replication_factor: self.ledger_replication_factor,
             transactional_id_prefix: self.transactional_id_prefix.clone(),
         }
+    }
+
+    pub fn pack_interval(&self) -> Duration {
+        Duration::from_secs(self.pack_seconds.into())
     }
 
     pub fn lease_duration(&self) -> Duration {

@@ -12,6 +12,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Metric, Registry};
 use redrive_core::payload::schemas::RegistryMetrics;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -214,6 +215,11 @@ impl Metrics {
     /// Exports metrics for these ledgers while this replica is the leader.
     pub fn watch_ledgers(&self, ledgers: FollowedLedgers) {
         self.objects.watched().ledgers = ledgers;
+    }
+
+    /// Sets the UIDs of the queues whose part of the ledger cannot be packed.
+    pub fn set_packing_stalled(&self, queues: BTreeSet<String>) {
+        self.objects.watched().packing_stalled = queues;
     }
 
     /// A follower drops its per-object metrics. The new leader exports them, and sums would

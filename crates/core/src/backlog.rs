@@ -31,7 +31,7 @@ use crate::error::ScanError;
 use crate::format::Format;
 use crate::kafka::TopicId;
 use crate::kafka::offset_set::PartitionSets;
-use crate::ledger::{Ledger, PositionSet};
+use crate::ledger::{Ledger, LowestRecords, PositionSet};
 use crate::message::identity::MessageSet;
 use crate::originals::OriginalCache;
 use crate::past::Past;
@@ -72,6 +72,8 @@ pub struct OpenMessages {
     /// The source records that have a dead letter, open or not. Topic IDs are nil, and stand for
     /// the current topic.
     pub failed: PositionSet,
+    /// The lowest sources and origins of the dead letters that no replay has closed itself.
+    pub lowest_records: LowestRecords,
     /// When the oldest open message first failed.
     pub oldest_failure: Option<Millis>,
     pub deadline: Option<Deadline>,

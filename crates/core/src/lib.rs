@@ -11,6 +11,7 @@
 //! - [`start`] checks that a replay would still send that set.
 //! - [`engine`] sends the set in steps, and records each in the ledger so that no message is sent
 //!   twice.
+//! - [`packing`] removes the runs from the ledger that no message depends on any more.
 //!
 //! The operator provides what a spec refers to by name, such as Secrets, through
 //! [`resolver::Resolver`].
@@ -35,6 +36,7 @@ pub mod leadership;
 pub mod memory;
 pub mod message;
 pub mod originals;
+pub mod packing;
 pub mod past;
 pub mod payload;
 pub mod preview;

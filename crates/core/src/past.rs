@@ -10,7 +10,9 @@ pub mod traffic;
 
 use super::message::State;
 use crate::error::ScanError;
-use crate::kafka::{TopicId, parse_topic_id};
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::{Span, TopicId, parse_topic_id};
+use crate::ledger::dead_letter::DeadLetterId;
 use crate::ledger::{
     Action, Generation, History, LedgerSnapshot, Lineage, Links, MessageActions, Position,
     ReplayIndex,
@@ -139,8 +141,28 @@ impl Recorded {
         Ok(())
     }
 
-    /// Returns the action that sent or dismissed this exact dead letter. Nothing else needs to be
-    /// looked up about it.
+    /// Loads the packs that may have handled these dead letters.
+    pub async fn load_dead_letters(&self, ids: &[DeadLetterId]) -> Result<(), ScanError> {
+        if self.history.has_evicted() {
+            let dead_letters =
+                PartitionSets::from_pairs(ids.iter().map(|id| (id.partition, id.offset)));
+            self.history.load_dead_letters(&dead_letters).await?;
+        }
+        Ok(())
+    }
+
+    /// Loads the packs that may have handled any dead letter in these spans.
+    pub async fn load_spans(&self, spans: &[Span]) -> Result<(), ScanError> {
+        if self.history.has_evicted() {
+            self.history
+                .load_dead_letters(&closed::offsets_of(spans))
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the action that sent or dismissed this exact dead letter, which must be
+    /// [loaded](Self::load_dead_letters). Nothing else needs to be looked up about it.
     pub fn closed_by(&self, partition: i32, offset: i64) -> Option<Action> {
         let action = self.index.of_dead_letter(partition, offset)?;
         if State::after(action.kind).is_open() || self.index.is_in_doubt(partition, offset) {

@@ -3,13 +3,19 @@
 
 use super::entry::{LedgerEntry, Loss};
 use super::moves::Move;
+use super::pack::Pack;
 use redrive_kafka::TopicId;
+use redrive_kafka::record::{Header, Headers, Record};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The newest format. Each entry is written in the oldest format that holds it, so that a rollback
 /// stays possible for longer.
-pub const VERSION: u32 = 4;
+pub const VERSION: u32 = 5;
+
+/// The header that names the newest format that an entry's writer can read. Operators that cannot
+/// read packs do not write it.
+pub const READER_HEADER: &str = "redrive.reads";
 
 /// Why a ledger record can't be decoded.
 #[derive(Debug, thiserror::Error)]
@@ -27,6 +33,10 @@ pub enum DecodeError {
     UnknownKind(String),
     #[error("its key \"{key}\" does not match its value, which belongs under \"{value}\"")]
     KeyMismatch { key: String, value: String },
+    #[error("its packed runs are damaged")]
+    DamagedPack,
+    #[error("it deletes an entry for pack {number}, and the entry that replaces it is missing")]
+    MissingPack { number: u64 },
     #[error("its value is malformed: {0}")]
     InvalidValue(#[from] serde_json::Error),
 }
@@ -57,6 +67,14 @@ struct Body<T> {
     entry: T,
 }
 
+/// Returns the headers of every entry.
+pub fn headers() -> Headers {
+    Headers::from_iter([Header::new(
+        READER_HEADER,
+        Some(VERSION.to_string().as_bytes()),
+    )])
+}
+
 /// Returns the record value for an entry.
 pub fn encode(entry: &LedgerEntry) -> Vec<u8> {
     let header = (version_of(entry), entry.kind());
@@ -74,12 +92,21 @@ pub fn encode(entry: &LedgerEntry) -> Vec<u8> {
         LedgerEntry::Rewinds(rewinds) => envelope(header, rewinds),
         LedgerEntry::Evidence(evidence) => envelope(header, evidence),
         LedgerEntry::Loss(loss) => envelope(header, loss),
+        LedgerEntry::Pack(pack) => envelope(header, pack),
+        LedgerEntry::Digest(digest) => envelope(header, digest),
+        LedgerEntry::Format(marker) => envelope(header, marker),
     }
 }
 
 /// A reader of format 1 would pair reordered dead letters with the wrong records, count a tolerated
 /// return as settled, and resume an edited replay without its edit.
 fn version_of(entry: &LedgerEntry) -> u32 {
+    if matches!(
+        entry,
+        LedgerEntry::Pack(_) | LedgerEntry::Digest(_) | LedgerEntry::Format(_)
+    ) {
+        return 5;
+    }
     if needs_format_4(entry) {
         return 4;
     }
@@ -140,6 +167,22 @@ pub fn topic_of(key: &[u8]) -> Option<TopicId> {
     TopicId::try_parse_ascii(key.split(|byte| *byte == b'/').next()?).ok()
 }
 
+/// Returns the UID in the key of a run's entry, or `None` for the key of a pack.
+pub fn uid_of(key: &[u8]) -> Option<&str> {
+    let mut parts = str::from_utf8(key).ok()?.split('/');
+    if parts.nth(1)? == "pack" {
+        return None;
+    }
+    parts.next()
+}
+
+pub fn decode_record(record: &Record) -> Result<LedgerEntry, DecodeError> {
+    decode(
+        record.key.as_deref().unwrap_or_default(),
+        record.value.as_deref(),
+    )
+}
+
 pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<LedgerEntry, DecodeError> {
     let key_text = || String::from_utf8_lossy(key).into_owned();
     let dlq = topic_of(key).ok_or_else(|| DecodeError::InvalidKey(key_text()))?;
@@ -160,7 +203,8 @@ pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<LedgerEntry, DecodeErr
 fn peek_kind(value: &[u8]) -> Option<&str> {
     let rest = value
         .strip_prefix(br#"{"v":1,"kind":""#)
-        .or_else(|| value.strip_prefix(br#"{"v":2,"kind":""#))?;
+        .or_else(|| value.strip_prefix(br#"{"v":2,"kind":""#))
+        .or_else(|| value.strip_prefix(br#"{"v":5,"kind":""#))?;
     let (kind, rest) = rest.split_at(rest.iter().position(|byte| !byte.is_ascii_lowercase())?);
     if !rest.starts_with(b"\"") {
         return None;
@@ -195,6 +239,9 @@ fn decode_kind(kind: &str, value: &[u8]) -> Result<LedgerEntry, DecodeError> {
         "rewinds" => LedgerEntry::Rewinds(body(value)?),
         "evidence" => LedgerEntry::Evidence(body(value)?),
         "loss" => LedgerEntry::Loss(body(value)?),
+        "pack" => LedgerEntry::Pack(body::<Pack>(value)?.verified()?),
+        "digest" => LedgerEntry::Digest(body(value)?),
+        "format" => LedgerEntry::Format(body(value)?),
         _ => return Err(DecodeError::UnknownKind(kind.into())),
     })
 }

@@ -1,9 +1,11 @@
 //! Folds the records of the whole ledger, for all queues at once. Pure.
 
-use crate::codec::DecodeError;
+mod records;
 
-use crate::{History, LedgerEntry, LedgerError, LedgerSummary, Move};
+use crate::codec::DecodeError;
+use crate::{Floors, History, LedgerEntry, LedgerError, LedgerSummary, Move, Pack};
 use redrive_kafka::{Coordinates, Span, TopicId};
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -18,13 +20,18 @@ pub struct Contents {
     /// The history of each dead-letter topic.
     pub histories: BTreeMap<TopicId, Arc<History>>,
     pub summary: LedgerSummary,
-    /// The number of committed moves, by target topic, dead-letter topic and writer.
+    /// A number that rises with the committed moves, by target topic, dead-letter topic and writer.
     pub writers: BTreeMap<String, BTreeMap<TopicId, BTreeMap<Writer, u64>>>,
-    /// The number of all moves.
+    /// A number that rises with all moves.
     pub moves: u64,
     /// Every topic that has served as a replay topic.
     pub replay_topics: BTreeSet<String>,
     pub has_evicted: bool,
+    pub floors: Arc<Floors>,
+    /// The dead-letter topics that have a format marker.
+    pub marked: Arc<BTreeSet<TopicId>>,
+    /// Whether an operator that cannot read packs has written an entry.
+    pub has_older_writer: bool,
     /// The dead-letter topics that had entries when the follower saw the ledger lose some, until a
     /// later entry records that.
     pub unrecorded_losses: BTreeSet<TopicId>,
@@ -32,10 +39,12 @@ pub struct Contents {
     ends_at_loss: BTreeMap<i32, i64>,
     /// The entries that cannot be decoded, by dead-letter topic and key.
     unreadable: BTreeMap<TopicId, BTreeMap<Vec<u8>, UnreadableEntry>>,
+    /// A tombstone of each pack that neither exists nor has expired, by topic and number.
+    missing_packs: BTreeMap<(TopicId, u64), UnreadableEntry>,
 }
 
-/// Changes whenever the ledger has lost entries. Within one generation, a later snapshot only has
-/// more of them.
+/// Changes whenever the ledger is read from its start again, as it is after losing entries. Within
+/// one generation, a later snapshot only continues an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Generation {
     pub(crate) id: TopicId,
@@ -45,7 +54,7 @@ pub struct Generation {
     pub(crate) restarts: u32,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Writer {
     pub group: String,
     pub is_to_source: bool,
@@ -107,6 +116,21 @@ impl Contents {
             .sum()
     }
 
+    pub fn stored_bytes(&self) -> usize {
+        self.histories
+            .values()
+            .map(|history| history.stored_bytes())
+            .sum()
+    }
+
+    /// Keeps the losses that `earlier` has seen, which another read of the ledger may not show.
+    pub fn keep_losses(&mut self, earlier: &Self) {
+        self.unrecorded_losses
+            .clone_from(&earlier.unrecorded_losses);
+        self.ends_at_loss.clone_from(&earlier.ends_at_loss);
+        self.unreadable.clone_from(&earlier.unreadable);
+    }
+
     /// Notes that the ledger, which now has these `spans`, no longer holds everything that
     /// `earlier` was read from.
     pub fn note_loss(&mut self, earlier: &Self, spans: &[Span]) {
@@ -129,6 +153,12 @@ impl Contents {
         match &entry {
             // Most queues of a large installation have only this entry, and need no history.
             LedgerEntry::Owned(_) => return,
+            LedgerEntry::Format(_) => {
+                Arc::make_mut(&mut self.marked).insert(dlq);
+                return;
+            }
+            LedgerEntry::Pack(pack) => self.note_pack(dlq, pack),
+            LedgerEntry::Digest(digest) => Arc::make_mut(&mut self.floors).add(&digest.floors),
             LedgerEntry::Start(start) => self
                 .replay_topics
                 .extend(start.destination.replay_topics.values().cloned()),
@@ -139,6 +169,24 @@ impl Contents {
         }
         let history = self.histories.entry(dlq).or_default();
         Arc::make_mut(history).add_at(entry, partition, offset);
+    }
+
+    fn note_pack(&mut self, dlq: TopicId, pack: &Pack) {
+        self.has_evicted = true;
+        self.moves += 1;
+        self.replay_topics
+            .extend(pack.index.replay_topics.iter().cloned());
+        for (topic, writers) in &pack.index.writers {
+            let counts = self
+                .writers
+                .entry(topic.clone())
+                .or_default()
+                .entry(dlq)
+                .or_default();
+            for writer in writers {
+                *counts.entry(writer.clone()).or_default() += 1;
+            }
+        }
     }
 
     fn count_moves(&mut self, dlq: TopicId, entry: &LedgerEntry) {
@@ -184,6 +232,15 @@ impl Contents {
     /// A readable entry replaces an unreadable one with its key, as it will when the ledger is
     /// compacted. A user can also accept the loss of damaged entries.
     fn repair(&mut self, dlq: TopicId, entry: &LedgerEntry) {
+        match entry {
+            LedgerEntry::Pack(pack) => _ = self.missing_packs.remove(&(dlq, pack.number)),
+            LedgerEntry::Digest(digest) => self
+                .missing_packs
+                .retain(|(topic, number), _| *topic != dlq || *number >= digest.packs),
+            LedgerEntry::Loss(_) => self.missing_packs.retain(|(topic, _), _| *topic != dlq),
+            _ => {}
+        }
+
         let Some(entries) = self.unreadable.get_mut(&dlq) else {
             return;
         };
@@ -195,9 +252,14 @@ impl Contents {
 
     /// Returns the latest unreadable entry, or one of a newer format if there is any.
     pub fn unreadable(&self, dlq: TopicId) -> Option<&UnreadableEntry> {
-        self.unreadable
-            .get(&dlq)?
-            .values()
+        let undecoded = self
+            .unreadable
+            .get(&dlq)
+            .into_iter()
+            .flat_map(BTreeMap::values);
+        let missing = self.missing_packs.range((dlq, 0)..=(dlq, u64::MAX));
+        undecoded
+            .chain(missing.map(|(_, entry)| entry))
             .max_by_key(|entry| (entry.error.needs_upgrade(), entry.at.offset))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::moves::{Move, Origins};
 use super::position::Partition;
-use crate::{Evidence, FoundOriginals, Rewinds};
+use crate::{Digest, Evidence, FormatMarker, FoundOriginals, Pack, Rewinds};
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive_kafka::{TopicId, TopicPartition};
 use serde::{Deserialize, Serialize};
@@ -31,6 +31,9 @@ pub enum LedgerEntry {
     Rewinds(Rewinds),
     Evidence(Evidence),
     Loss(Loss),
+    Pack(Pack),
+    Digest(Digest),
+    Format(FormatMarker),
 }
 
 /// An operator replica has taken over sending for this dead-letter topic.
@@ -146,6 +149,20 @@ impl Start {
             .filter(|(id, _)| !id.is_in(&self.skipped))
             .count() as u64;
         found > 0 && found + self.skipped.count() == self.selected.count()
+    }
+
+    /// Raises the offset of each partition above all dead letters that the replay has seen.
+    pub(crate) fn raise_dead_letter_ends(&self, ends: &mut BTreeMap<i32, i64>) {
+        let handled = self
+            .selected
+            .spans()
+            .into_iter()
+            .chain(self.redundant.spans());
+        let handled_ends = handled.map(|span| (span.partition, span.until));
+        for (partition, end) in handled_ends.chain(self.dead_letter_ends.clone()) {
+            let highest = ends.entry(partition).or_default();
+            *highest = end.max(*highest);
+        }
     }
 
     /// Returns the topics that messages may be sent to.
@@ -493,7 +510,10 @@ impl LedgerEntry {
         match self {
             Self::Evidence(Evidence { id, .. }) => format!("{dlq}/{kind}/{id}"),
             Self::Rewinds(Rewinds { group, .. }) => format!("{dlq}/{kind}/{group}"),
-            Self::Claim(_) | Self::Owned(_) | Self::Loss(_) => format!("{dlq}/{kind}"),
+            Self::Pack(pack) => Pack::key(dlq, pack.number),
+            Self::Claim(_) | Self::Owned(_) | Self::Loss(_) | Self::Digest(_) | Self::Format(_) => {
+                format!("{dlq}/{kind}")
+            }
             Self::Start(Start { uid, .. })
             | Self::Intent(Intent { uid, .. })
             | Self::Unconfirmed(Unconfirmed { uid, .. })
@@ -522,7 +542,10 @@ impl LedgerEntry {
             | Self::Owned(_)
             | Self::Rewinds(_)
             | Self::Evidence(_)
-            | Self::Loss(_) => None,
+            | Self::Loss(_)
+            | Self::Pack(_)
+            | Self::Digest(_)
+            | Self::Format(_) => None,
             Self::Start(Start { uid, .. })
             | Self::Intent(Intent { uid, .. })
             | Self::Outcome(Outcome { uid, .. })
@@ -562,6 +585,9 @@ impl LedgerEntry {
             Self::Rewinds(_) => "rewinds",
             Self::Evidence(_) => "evidence",
             Self::Loss(_) => "loss",
+            Self::Pack(_) => "pack",
+            Self::Digest(_) => "digest",
+            Self::Format(_) => "format",
         }
     }
 }

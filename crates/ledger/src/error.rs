@@ -3,7 +3,7 @@
 use super::codec::DecodeError;
 use redrive_kafka::admin::{AdminError, BrokerError};
 use redrive_kafka::reader::ReadError;
-use redrive_kafka::{Coordinates, TopicPartition};
+use redrive_kafka::{Coordinates, ErrorKind, TopicPartition};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -41,6 +41,8 @@ pub enum LedgerError {
     ListOffsetsFailed { topic: String, source: AdminError },
     #[error("could not write to the ledger topic {topic}: {source}")]
     WriteFailed { topic: String, source: AdminError },
+    #[error("compaction has removed a ledger entry since it was read, so the ledger is read again")]
+    EntryMissing,
     #[error("could not read the ledger: {0}")]
     ReadFailed(#[from] ReadError),
     #[error(
@@ -54,6 +56,15 @@ pub enum LedgerError {
 }
 
 impl LedgerError {
+    /// Returns whether ACLs keep the user from reading the ledger.
+    pub fn is_denied(&self) -> bool {
+        match self {
+            Self::NotAuthorized { .. } => true,
+            Self::ReadFailed(error) => error.kind() == ErrorKind::Denied,
+            _ => false,
+        }
+    }
+
     /// Returns whether the brokers were unreachable, as opposed to rejecting the request.
     pub fn is_unreachable(&self) -> bool {
         match self {

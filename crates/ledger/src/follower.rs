@@ -125,6 +125,14 @@ impl Follower {
         }
     }
 
+    /// Returns the ledger of this user's last call.
+    pub fn ledger(&self) -> Option<Ledger> {
+        self.session
+            .lock()
+            .as_ref()
+            .map(|(ledger, _)| ledger.clone())
+    }
+
     fn session(&self, ledger: &Ledger) -> SharedSession {
         let mut current = self.session.lock();
         if let Some((known, session)) = &*current

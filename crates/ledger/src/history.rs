@@ -1,24 +1,33 @@
 //! Folds the ledger's entries about one dead-letter topic into the history of what was sent.
 
 mod eviction;
+mod expiry;
 mod finished;
+mod packing;
+mod packs;
 mod pages;
 
+pub use self::expiry::ExpiryCandidate;
 pub(super) use self::finished::FinishedReplays;
-use super::archive::{BlockId, BlockMap, Checkpoint};
+pub use self::packing::PackRequest;
+use super::archive::{BlockId, BlockMap};
 use super::entry::{Claim, LedgerEntry};
 use super::replay_history::{ReplayHistory, StartedReplay, merged};
 use crate::reread::EntrySource;
-use crate::{Copied, Loss, PartitionMap, Position, Rewind, RewindSet};
+use crate::{Copied, Digest, Loss, PartitionMap, Position, Rewind, RewindSet};
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// How far a history had been read. It also applies to one that was built again from the ledger.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Checkpoint(usize);
+
 /// All entries of one dead-letter topic. Each replay is either in `recent` or in `finished`.
 ///
-/// Replays whose dead letters Kafka has deleted may be evicted. A lookup by name needs
-/// [`Self::load_named`] first, and one by message needs [`crate::ReplayIndex::load`].
+/// Finished replays may be evicted. A lookup by name needs [`Self::load_named`] first, one by dead
+/// letter needs [`Self::load_dead_letters`], and one by message needs [`crate::ReplayIndex::load`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
     /// The latest claim. Within one installation, the claim with the highest term wins.
@@ -30,6 +39,9 @@ pub struct History {
     /// The rewinds of each group.
     pub rewinds: BTreeMap<String, Arc<RewindSet>>,
     pub copied: Arc<Copied>,
+    pub digest: Arc<Digest>,
+    /// The position of the latest entry that changed a replay.
+    last_position: usize,
     /// The position of the latest claim among the entries. Its owner has recovered every send that
     /// began before it.
     claim_position: usize,
@@ -60,12 +72,18 @@ impl History {
         /// A small replay takes about this much while it is decoded.
         const BYTES_PER_RECENT_REPLAY: usize = 8 << 10;
 
-        let archive = &self.finished.archive;
-        let archived: usize = archive
-            .blocks()
-            .map(|block| archive.block(block).memory_bytes())
-            .sum();
+        let blocks = self.finished.archive.iter();
+        let archived: usize = blocks.map(|(_, block)| block.memory_bytes()).sum();
         archived + self.recent.len() * BYTES_PER_RECENT_REPLAY
+    }
+
+    /// Estimates the uncompressed size of the finished replays in the ledger, once it is compacted.
+    pub(super) fn stored_bytes(&self) -> usize {
+        self.finished
+            .archive
+            .iter()
+            .map(|(_, block)| block.size)
+            .sum()
     }
 
     /// Adds an entry that was not read from Kafka. Entries must be added in ledger order.
@@ -74,13 +92,21 @@ impl History {
     }
 
     pub(super) fn add_at(&mut self, entry: LedgerEntry, partition: i32, offset: i64) {
+        self.entries += 1;
+        match entry {
+            LedgerEntry::Pack(pack) => self.add_pack(&pack, partition, offset),
+            LedgerEntry::Digest(digest) => self.add_digest(digest),
+            entry => self.add_in_order(entry, partition, offset),
+        }
+    }
+
+    fn add_in_order(&mut self, entry: LedgerEntry, partition: i32, offset: i64) {
         let Some(position) = self.finished.locator.position(partition, offset) else {
             Arc::make_mut(&mut self.finished)
                 .locator
                 .switch_to(partition);
-            return self.add_at(entry, partition, offset);
+            return self.add_in_order(entry, partition, offset);
         };
-        self.entries += 1;
 
         for sent in entry.moves() {
             Arc::make_mut(self.targets.get_or_default(sent.target_partition()))
@@ -93,6 +119,7 @@ impl History {
         }
 
         if let Some(uid) = entry.uid().map(str::to_owned) {
+            self.last_position = position;
             let mut replay = self.take(&uid).unwrap_or_default();
             Arc::make_mut(&mut replay).add(entry, position);
             if !self.archive(&replay) {
@@ -138,11 +165,11 @@ impl History {
     /// returns whether it did.
     ///
     /// The state of an interrupted message depends on earlier replays, but each block is indexed on
-    /// its own.
+    /// its own. A packed run that got a later entry cannot be read again by its positions.
     fn archive(&mut self, replay: &Arc<ReplayHistory>) -> bool {
         let is_final =
             replay.end.is_some() && replay.uncertain.is_empty() && replay.unsettled().is_empty();
-        if !is_final {
+        if !is_final || replay.pack.is_some() {
             return false;
         }
         let Some(replay) = StartedReplay::new(replay.clone()) else {
@@ -220,20 +247,32 @@ impl History {
     }
 
     pub fn checkpoint(&self) -> Checkpoint {
-        self.finished.archive.checkpoint()
+        Checkpoint(self.last_position)
     }
 
-    /// Returns every replay that has changed since the checkpoint, and possibly others. Returns
-    /// `None` if some are evicted.
+    /// Returns the replays that are not archived, and those that have changed since the checkpoint.
+    /// Returns `None` if some of those are evicted or packed.
     pub fn candidates_since(
         &self,
         checkpoint: &Checkpoint,
     ) -> Option<impl Iterator<Item = StartedReplay> + use<'_>> {
-        let blocks = self.finished.archive.blocks_since(checkpoint);
-        if !blocks.iter().all(|block| self.finished.is_loaded(*block)) {
-            return None;
+        let since = checkpoint.0;
+        let mut blocks = Vec::new();
+        for (id, block) in self.finished.archive.iter() {
+            if block.last_position <= since {
+                continue;
+            }
+            if !block.is_loaded() || block.pack().is_some() {
+                return None;
+            }
+            blocks.push(id);
         }
-        Some(self.recent_and(blocks.into_iter()))
+
+        let changed = self
+            .archived(blocks.into_iter())
+            .filter(move |replay| replay.last_position() > since);
+        let replays = self.recent.values().cloned().chain(changed);
+        Some(replays.filter_map(StartedReplay::new))
     }
 
     /// Returns the replays without an end, by UID.
@@ -307,8 +346,10 @@ impl History {
     pub fn dismissals(&self, dead_letters: &PartitionSets) -> Vec<(StartedReplay, PartitionSets)> {
         let is_relevant =
             |replay: &StartedReplay| !replay.dismissed.is_empty() || !replay.reopened.is_empty();
+        let mut blocks = self.finished.blocks_at_any(dead_letters);
+        blocks.retain(|block| self.finished.archive.block(*block).pack().is_none());
         let mut replays: Vec<_> = self
-            .candidates_for(dead_letters)
+            .recent_and(blocks.into_iter())
             .filter(is_relevant)
             .collect();
         replays.sort_by_key(|replay| replay.start_position);
@@ -367,8 +408,8 @@ impl History {
                 .map(|(topic, id)| (topic.as_str(), *id, start.at))
         });
         let finished = self.finished.topics.iter();
-        recent.chain(finished.flat_map(|((topic, id), starts)| {
-            [starts.first, starts.last].map(|at| (topic.as_str(), *id, at))
+        recent.chain(finished.flat_map(|period| {
+            [period.first, period.last].map(|at| (period.topic.as_str(), period.id, at))
         }))
     }
 }

@@ -144,6 +144,36 @@ impl ReplayIndex {
             .action
     }
 
+    /// Returns roughly when a dead letter was sent to its source, if the packs' indexes alone show
+    /// that it was and that it stays closed. This needs nothing loaded.
+    pub fn sent_in_pack(
+        &self,
+        id @ DeadLetterId { partition, offset }: DeadLetterId,
+    ) -> Option<i64> {
+        let finished = &self.finished;
+        let has_action =
+            |table: &ActionTable| table.of_dead_letter(partition, offset).next().is_some();
+        if self.scope.target.is_some()
+            || !id.is_in(&finished.sent_in_packs)
+            || id.is_in(&finished.unconfirmed_in_packs)
+            || id.is_in(&self.in_doubt)
+            || has_action(&self.recent)
+        {
+            return None;
+        }
+
+        let mut sent_at = None;
+        for block_id in finished.dead_letters.get(&partition)?.blocks_at(offset) {
+            let block = finished.archive.block(block_id);
+            if block.pack().is_some() {
+                sent_at = sent_at.max(Some(block.last_start));
+            } else if has_action(&self.table(block_id)) {
+                return None;
+            }
+        }
+        sent_at
+    }
+
     /// Returns what is in effect for the message that has this dead letter and these records.
     pub(crate) fn of_message(
         &self,

@@ -13,6 +13,9 @@
 //! - A [`ReplayIndex`] says what one group's replays last did with a dead letter or a message.
 //! - The [`Lineage`] links each replayed record to the record that a producer first wrote.
 //!
+//! Finished automatic runs are later replaced with a [`Pack`]. Once Kafka has deleted their records,
+//! only a [`Digest`] remains, with the [`Floors`] below which a send may be forgotten.
+//!
 //! ```no_run
 //! # use redrive_kafka::{TopicId, admin::Admin};
 //! # use redrive_ledger::{Follower, Ledger, LedgerError, ReplayIndex};
@@ -30,29 +33,33 @@ mod archive;
 mod codec;
 mod contents;
 pub mod dead_letter;
+mod digest;
 mod entry;
 mod error;
 mod evidence;
+mod floors;
 mod follower;
 mod history;
 mod index;
 mod lineage;
 mod moves;
 mod originals;
+mod pack;
 mod position;
 mod replay_history;
 mod replay_ref;
 mod reread;
 mod rewinds;
+mod rewrite;
 mod summary;
 #[cfg(test)]
 mod tests;
 mod topic;
 mod verdict;
 
-pub use archive::Checkpoint;
 pub use codec::{DecodeError, VERSION};
 pub use contents::{Generation, UnreadableEntry};
+pub use digest::{Digest, RunTotals};
 pub use entry::{
     Claim, Declined, Destination, Dismissal, Dismissed, Edit, End, Intent, IntentTarget,
     Invalidation, LedgerEntry, Loss, Outcome, Owned, Release, Settled, Start, Uncertain,
@@ -60,16 +67,19 @@ pub use entry::{
 };
 pub use error::LedgerError;
 pub use evidence::{Copied, Evidence};
+pub use floors::{Floors, LowestRecords};
 pub use follower::{FollowedLedgers, Follower, LedgerSnapshot, LedgerUsage};
-pub use history::History;
+pub use history::{Checkpoint, ExpiryCandidate, History, PackRequest};
 pub use index::{Action, ActionKind, ActionOrder, MessageActions, MessageStatus, ReplayIndex};
 pub use lineage::{Delivery, Lineage, Link, Links, Recipient};
 pub use moves::{Move, Origins};
 pub use originals::{FoundOriginal, FoundOriginals};
+pub use pack::{FormatMarker, Pack};
 pub use position::{Origin, Partition, PartitionMap, Position, PositionSet};
 pub use replay_history::{ReplayHistory, StartedReplay};
 pub use replay_ref::ReplayRef;
 pub use rewinds::{Rewind, RewindSet, Rewinds};
+pub use rewrite::Rewrite;
 pub use summary::LedgerSummary;
 pub use topic::{
     CONFIG_REMEDY, Completeness, DEFAULT_TRANSACTIONAL_ID_PREFIX, Ledger, LedgerProblem,
@@ -80,15 +90,24 @@ pub use verdict::Verdict;
 use redrive_kafka::admin::{Admin, Append};
 use redrive_kafka::sender::OutgoingRecord;
 use redrive_kafka::{TopicId, TopicPartition};
+use std::sync::Arc;
 
 impl LedgerEntry {
     /// Returns the record to send in the same transaction as the messages that the entry describes.
     pub fn outgoing(&self, ledger: &Ledger, dlq: TopicId) -> OutgoingRecord {
-        OutgoingRecord::new(
-            TopicPartition::new(&ledger.topic, ledger.partition_of(dlq)).into(),
-            Some(self.key(dlq).into()),
-            Some(codec::encode(self).into()),
-        )
+        let to = TopicPartition::new(&ledger.topic, ledger.partition_of(dlq));
+        self.record(to.into(), dlq)
+    }
+
+    fn record(&self, to: Arc<TopicPartition>, dlq: TopicId) -> OutgoingRecord {
+        OutgoingRecord {
+            headers: codec::headers(),
+            ..OutgoingRecord::new(
+                to,
+                Some(self.key(dlq).into()),
+                Some(codec::encode(self).into()),
+            )
+        }
     }
 
     /// Returns the record to write outside any transaction, which does not fence a running replay.
@@ -98,6 +117,7 @@ impl LedgerEntry {
             topic_id: ledger.id,
             key: self.key(dlq).into_bytes(),
             value: codec::encode(self),
+            headers: codec::headers(),
             timestamp: now,
         }
     }

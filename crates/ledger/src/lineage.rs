@@ -13,7 +13,7 @@ use super::moves::Move;
 use super::position::{Position, PositionSet};
 use super::replay_ref::ReplayRef;
 use crate::reread::EntrySource;
-use crate::{History, LedgerError};
+use crate::{Floors, History, LedgerError};
 use redrive_kafka::offset_set::OffsetSet;
 use redrive_kafka::{Coordinates, TopicId};
 use std::borrow::Cow;
@@ -151,6 +151,11 @@ impl Lineage {
     /// Returns a number that rises with every write.
     pub fn revision(&self) -> u64 {
         self.contents.moves
+    }
+
+    /// Returns the floors of all queues, because any of them can have sent a message to a group.
+    pub fn floors(&self) -> &Arc<Floors> {
+        &self.contents.floors
     }
 
     /// Loads the replays that may have written these records, in any topic that has had the name.

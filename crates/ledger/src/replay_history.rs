@@ -5,6 +5,7 @@ use super::moves::Move;
 use super::position::Partition;
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ pub struct ReplayHistory {
     pub(super) intent_position: usize,
     /// The positions of the first entry, and of the latest entry that sent or dismissed messages.
     pub(super) start_position: usize,
-    last_action_position: usize,
+    pub(super) last_action_position: usize,
     /// The positions of all entries, by which an evicted replay is read again.
     pub(super) entries: OffsetSet,
     /// Sorted by step and batch.
@@ -34,6 +35,15 @@ pub struct ReplayHistory {
     /// Whether the last owner released the replay gracefully, and nothing was sent since.
     pub released: bool,
     pub end: Option<End>,
+    /// Whether the replay was ever released.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_release: bool,
+    /// The step and batch of each outcome that the end has merged into a later one.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) merged_batches: BTreeSet<(u32, u32)>,
+    /// The number of the pack that the replay was read from.
+    #[serde(skip)]
+    pub(super) pack: Option<u64>,
 }
 
 /// A replay whose start is in the ledger.
@@ -81,7 +91,10 @@ impl ReplayHistory {
             | LedgerEntry::Owned(_)
             | LedgerEntry::Loss(_)
             | LedgerEntry::Rewinds(_)
-            | LedgerEntry::Evidence(_) => {}
+            | LedgerEntry::Evidence(_)
+            | LedgerEntry::Pack(_)
+            | LedgerEntry::Digest(_)
+            | LedgerEntry::Format(_) => {}
             LedgerEntry::Start(start) => self.start = Some(start),
             LedgerEntry::Intent(intent) => self.add_intent(intent, position),
             LedgerEntry::Outcome(outcome) => self.add_outcome(outcome, position),
@@ -92,9 +105,53 @@ impl ReplayHistory {
                 self.released = false;
                 insert_by_number(&mut self.reopened, reopened);
             }
-            LedgerEntry::Release(_) => self.released = true,
+            LedgerEntry::Release(_) => {
+                self.released = true;
+                self.has_release = true;
+            }
             LedgerEntry::End(end) => self.add_end(end),
         }
+    }
+
+    pub(super) fn last_position(&self) -> usize {
+        self.entries.last().unwrap_or(0) as usize
+    }
+
+    /// Returns the keys of a run that can be packed, without the dead-letter topic's ID.
+    pub(super) fn keys(&self, uid: &str) -> Vec<String> {
+        let mut keys: Vec<_> = self
+            .single_kinds()
+            .map(|kind| format!("{kind}/{uid}"))
+            .collect();
+        let unmerged = self
+            .outcomes
+            .iter()
+            .map(|outcome| (outcome.step, outcome.batch));
+        for (step, batch) in self.merged_batches.iter().copied().chain(unmerged) {
+            keys.push(format!("outcome/{uid}/{step}/{batch}"));
+        }
+        keys
+    }
+
+    pub(super) fn key_count(&self) -> u32 {
+        let outcomes = self.outcomes.len() + self.merged_batches.len();
+        let others = self.uncertain.len() + self.dismissed.len() + self.reopened.len();
+        (self.single_kinds().count() + outcomes + others) as u32
+    }
+
+    /// Returns the kinds that the replay has, among those with one key for each replay.
+    fn single_kinds(&self) -> impl Iterator<Item = &'static str> {
+        let kinds = [
+            ("start", self.start.is_some()),
+            ("intent", self.intent.is_some()),
+            ("unconfirmed", self.unconfirmed.is_some()),
+            ("release", self.has_release),
+            ("end", self.end.is_some()),
+        ];
+        kinds
+            .into_iter()
+            .filter(|(_, exists)| *exists)
+            .map(|(kind, _)| kind)
     }
 
     fn add_intent(&mut self, intent: Intent, position: usize) {
@@ -178,6 +235,8 @@ impl ReplayHistory {
             return;
         };
         for outcome in outcomes {
+            self.merged_batches
+                .insert((merged_outcome.step, merged_outcome.batch));
             merged_outcome.extend(outcome);
         }
         merged_outcome.moves.shrink_to_fit();

@@ -16,18 +16,32 @@ impl LedgerSummary {
     pub(super) fn add(&mut self, dlq: TopicId, entry: &LedgerEntry, offset: i64) {
         match entry {
             LedgerEntry::Owned(owned) => _ = self.owned.insert(dlq, owned.clone()),
-            LedgerEntry::Claim(_) | LedgerEntry::Release(_) => {}
+            LedgerEntry::Claim(_) | LedgerEntry::Release(_) | LedgerEntry::Format(_) => {}
             // An outcome follows such an intent.
             LedgerEntry::Intent(intent) if !intent.dlq_offsets.is_empty() => {}
             LedgerEntry::Outcome(outcome) => {
                 for sent in &outcome.moves {
-                    let latest = self.writes.entry(sent.target.topic.clone()).or_default();
-                    *latest = (offset + 1).max(*latest);
+                    self.note_write(&sent.target.topic, offset);
+                }
+                self.note_change(dlq, offset);
+            }
+            LedgerEntry::Pack(pack) => {
+                for topic in pack.index.writers.keys() {
+                    self.note_write(topic, offset);
                 }
                 self.note_change(dlq, offset);
             }
             _ => self.note_change(dlq, offset),
         }
+    }
+
+    fn note_write(&mut self, topic: &str, offset: i64) {
+        let latest = self.writes.entry(topic.into()).or_default();
+        *latest = (offset + 1).max(*latest);
+    }
+
+    pub(super) fn owned_topics(&self) -> impl Iterator<Item = TopicId> {
+        self.owned.keys().copied()
     }
 
     pub(super) fn note_change(&mut self, dlq: TopicId, offset: i64) {

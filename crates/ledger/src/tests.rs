@@ -1,4 +1,5 @@
 mod archive;
+mod packs;
 mod reopening;
 mod verdicts;
 
@@ -259,10 +260,10 @@ fn invalid_record_names_the_cause() {
         decode(&format!("{DLQ}/start/u"), &valid),
         Err(DecodeError::KeyMismatch { .. })
     ));
-    let newer = valid.replace("\"v\":1", "\"v\":5");
+    let newer = valid.replace("\"v\":1", "\"v\":6");
     assert!(matches!(
         decode(&key, &newer),
-        Err(DecodeError::UnsupportedVersion { found: 5 })
+        Err(DecodeError::UnsupportedVersion { found: 6 })
     ));
     let other = valid.replace("\"claim\",", "\"future\",");
     assert!(

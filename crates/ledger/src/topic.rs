@@ -46,6 +46,11 @@ impl LedgerSpec {
         format!("{}{}.{dlq}", self.transactional_id_prefix, self.topic)
     }
 
+    /// Packing has its own ID, so that it neither fences a replay nor waits for one.
+    pub fn packing_transactional_id(&self, dlq: TopicId) -> String {
+        format!("{}.pack", self.transactional_id(dlq))
+    }
+
     /// A producer with another ID would not fence the one that made the claim.
     pub fn prefix_conflict(&self, claim: &Claim) -> Option<String> {
         let recorded = claim

@@ -12,7 +12,7 @@ type UsageValue = fn(&LedgerUsage) -> Option<f64>;
 const GAUGES: [(&str, &str, UsageValue); 3] = [
     (
         "ledger_size_bytes",
-        "Uncompressed size of the entries that were read from a ledger.",
+        "Estimated size of the finished replays and packs in a ledger, before compression.",
         |usage| Some(usage.size_bytes as f64),
     ),
     (

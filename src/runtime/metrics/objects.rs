@@ -13,7 +13,7 @@ use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -162,6 +162,8 @@ pub struct Watched {
     pub consumer_queues: Stores<ConsumerGroupDLQ>,
     pub replays: Stores<DLQReplay>,
     pub ledgers: FollowedLedgers,
+    /// The UIDs of the queues whose packing has stalled.
+    pub packing_stalled: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -208,6 +210,7 @@ impl Collector for Objects {
                 .map(|queue| queue as &dyn QueueResource),
         );
         encode_queues(&mut encoder, &all_queues)?;
+        encode_packing(&mut encoder, &all_queues, &self.watched().packing_stalled)?;
         encode_replays(&mut encoder, &valid_objects(&replays))
     }
 }
@@ -266,6 +269,19 @@ fn encode_queues(encoder: &mut DescriptorEncoder, queues: &[&dyn QueueResource])
         )?;
     }
     Ok(())
+}
+
+fn encode_packing(
+    encoder: &mut DescriptorEncoder,
+    queues: &[&dyn QueueResource],
+    stalled: &BTreeSet<String>,
+) -> fmt::Result {
+    let help = "1 while a queue's old automatic runs cannot be removed from the ledger.";
+    let samples = queues.iter().filter_map(|&queue| {
+        let is_stalled = stalled.contains(queue.object_meta().uid.as_ref()?);
+        Some((queue_labels(queue), is_stalled.into()))
+    });
+    gauge(encoder, "ledger_packing_stalled", help, samples)
 }
 
 /// While Kafka is unreachable, the status keeps stale counts, which must not be exported as

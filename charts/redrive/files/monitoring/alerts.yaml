@@ -226,6 +226,14 @@
     summary: A replay is waiting for Kafka or for its queue.
     description: "It belongs to the queue QUEUE_NAME: kubectl -n {{ $labels.namespace }} get dlqreplay"
 
+- alert: RedrivePackingStalled
+  expr: max by (namespace, name, kind) (redrive_ledger_packing_stalled) == 1
+  for: 3h
+  labels: {severity: warning}
+  annotations:
+    summary: The ledger keeps growing, because a queue's old runs are not removed.
+    description: "Replays still work. The queue's Events have the cause and the remedy: kubectl -n {{ $labels.namespace }} describe QUEUE_KIND {{ $labels.name }}"
+
 - alert: RedriveNoLeader
   expr: absent(redrive_leader == 1)
   for: 5m

@@ -375,9 +375,23 @@ impl Group {
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
 pub struct ActivityAnswer {
     /// Newest first.
     pub replays: Vec<Activity>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expired_runs: Option<ExpiredRuns>,
+}
+
+/// The automatic runs that the ledger no longer lists, because Kafka has deleted their records.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct ExpiredRuns {
+    pub runs: u64,
+    /// A message counts once for each time that it was sent.
+    pub sent: u64,
+    pub first_started_at: Time,
+    pub last_started_at: Time,
 }
 
 /// One replay, dismissal or reopening, as recorded in the ledger.

@@ -262,6 +262,7 @@ impl Question for ActivityQuestion {
 
     fn join(merged: &mut ActivityAnswer, page: ActivityAnswer) {
         merged.replays.extend(page.replays);
+        merged.expired_runs = page.expired_runs;
     }
 }
 

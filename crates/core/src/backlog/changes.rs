@@ -68,7 +68,7 @@ pub struct LedgerChanges<'a> {
     sent: PartitionSets,
     dismissed: PartitionSets,
     /// These include the sent and the dismissed ones.
-    handled_dead_letters: PartitionSets,
+    pub handled_dead_letters: PartitionSets,
     pub handled_messages: PositionSet,
     open_again: PartitionSets,
     /// A chunk does not know the messages of its duplicates, so a reopening may affect any.
@@ -81,7 +81,7 @@ pub struct LedgerChanges<'a> {
 }
 
 impl<'a> LedgerChanges<'a> {
-    /// Returns `None` if so much has happened that some of it is already evicted.
+    /// Returns `None` if so much has happened that some of it is already evicted or packed.
     pub fn new(
         history: &History,
         group: &str,
@@ -184,8 +184,8 @@ impl<'a> LedgerChanges<'a> {
     }
 }
 
-/// Whether Kafka may have deleted a dead letter or a needed original of the chunk since it was
-/// scanned.
+/// Whether Kafka may have deleted an unclosed dead letter or a needed original of the chunk since
+/// it was scanned.
 pub fn has_lost_records(
     chunk: &Chunk,
     dlq: &LogRange,
@@ -193,7 +193,8 @@ pub fn has_lost_records(
     now: Millis,
 ) -> bool {
     if chunk
-        .dead_letters
+        .closed
+        .unclosed
         .first()
         .is_some_and(|first| first < dlq.start)
     {

@@ -5,7 +5,7 @@ use super::changes::LedgerChanges;
 use super::closed::Closed;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::{Coordinates, Span, TopicId};
-use crate::ledger::{Position, PositionSet};
+use crate::ledger::{LowestRecords, Position, PositionSet};
 use crate::message::identity::MessageSet;
 use crate::message::resolve::PayloadSource;
 use crate::message::{Message, State};
@@ -34,6 +34,8 @@ pub struct Chunk {
     /// The sources and origins of the open dead letters and the duplicates, with nil IDs. New
     /// evidence names such records.
     pub watched_records: PositionSet,
+    /// The lowest sources and origins of the unclosed dead letters.
+    pub lowest_records: LowestRecords,
     pub unconfirmed_dead_letters: OffsetSet,
     /// The records without which an open message can't be sent unchanged.
     pub needed_originals: PositionSet,
@@ -62,6 +64,7 @@ impl Chunk {
             lost: MessageSet::default(),
             dead_letters: OffsetSet::new(),
             watched_records: PositionSet::default(),
+            lowest_records: LowestRecords::default(),
             unconfirmed_dead_letters: OffsetSet::new(),
             needed_originals: PositionSet::default(),
             failed: PositionSet::default(),
@@ -83,6 +86,8 @@ impl Chunk {
         if !message.resolution.replaced {
             self.note_failed_record(dead_letter.source.record());
         }
+        self.lowest_records.insert(message.source());
+        self.lowest_records.insert(message.origin());
         if message.state.is_open() || matches!(message.state, State::Duplicate(_)) {
             let origin = message
                 .replayed
@@ -131,6 +136,7 @@ impl Chunk {
         self.has_in_doubt |= next.has_in_doubt;
         self.closed.append(&next.closed);
         self.watched_records.add_all(&next.watched_records);
+        self.lowest_records.add(&next.lowest_records);
         self.pending.add(&next.pending);
         self.unconfirmed.add(&next.unconfirmed);
         self.lost.add(&next.lost);
@@ -170,17 +176,16 @@ impl Chunk {
     pub fn remove_closed(&mut self, changes: &LedgerChanges<'_>) {
         let open = self.dead_letters.intersection(&self.closed.unclosed);
         if open.is_empty() {
-            let has_duplicates = !self.closed.unclosed.is_empty();
-            let watched_records = if has_duplicates {
-                std::mem::take(&mut self.watched_records)
-            } else {
-                PositionSet::default()
-            };
+            if self.closed.unclosed.is_empty() {
+                self.watched_records = PositionSet::default();
+                self.lowest_records = LowestRecords::default();
+            }
             *self = Self {
                 closed: std::mem::take(&mut self.closed),
                 failed: std::mem::take(&mut self.failed),
                 first_unreadable: self.first_unreadable.take(),
-                watched_records,
+                watched_records: std::mem::take(&mut self.watched_records),
+                lowest_records: std::mem::take(&mut self.lowest_records),
                 is_outdated: self.is_outdated,
                 ..Self::new(self.span, self.scanned_at)
             };

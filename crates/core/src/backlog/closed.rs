@@ -31,16 +31,21 @@ struct LatestClosing {
 impl Closed {
     pub fn close(&mut self, offset: i64, action: &Action) {
         if action.kind == ActionKind::Dismissed {
-            &mut self.dismissed
+            self.dismissed.insert(offset);
+            self.note_closing(offset, action.at);
         } else {
-            &mut self.sent
+            self.close_as_sent(offset, action.at);
         }
-        .insert(offset);
-        if self.latest.is_none_or(|latest| latest.at < action.at) {
-            self.latest = Some(LatestClosing {
-                at: action.at,
-                offset,
-            });
+    }
+
+    pub fn close_as_sent(&mut self, offset: i64, at: Millis) {
+        self.sent.insert(offset);
+        self.note_closing(offset, at);
+    }
+
+    fn note_closing(&mut self, offset: i64, at: Millis) {
+        if self.latest.is_none_or(|latest| latest.at < at) {
+            self.latest = Some(LatestClosing { at, offset });
         }
     }
 

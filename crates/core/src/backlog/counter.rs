@@ -12,7 +12,7 @@ use super::uncounted::{OpenTransactions, OtherOwners, held_back};
 use crate::error::ScanError;
 use crate::kafka::LogRange;
 use crate::kafka::{Span, TopicId};
-use crate::ledger::{Generation, Ledger, PositionSet};
+use crate::ledger::{Floors, Generation, Ledger, PositionSet};
 use crate::message::identity::MessageSet;
 use crate::message::redeliveries::{Changes, Redeliveries};
 use crate::past::closed::{ClosedDeadLetters, runs};
@@ -48,6 +48,7 @@ pub struct Counter {
     basis: Basis,
     revisions: Arc<Revisions>,
     lineage_revision: u64,
+    floors: Arc<Floors>,
     redeliveries: Arc<Redeliveries>,
     /// By partition and first offset. A range without a chunk has yet to be read.
     chunks: BTreeMap<(i32, i64), Chunk>,
@@ -151,7 +152,13 @@ impl Counter {
             ledger: past.ledger,
             sources: source_basis(queue, &topics),
         });
-        self.mark_outdated(&past, queue, log, &topics);
+        self.drop_deleted_chunks(log);
+        let changes = self.ledger_changes(&past, &queue.group);
+        past.history
+            .load_dead_letters(&changes.handled_dead_letters)
+            .await?;
+        self.mark_outdated(&past, &changes, queue, log, &topics);
+
         let mut classifier = Classifier::new(&scope, &past);
         classifier.topics = topics;
         classifier.traces_first_failure = true;
@@ -331,14 +338,7 @@ impl Counter {
         }
     }
 
-    fn mark_outdated(
-        &mut self,
-        past: &Past,
-        queue: &Queue,
-        log: &BTreeMap<i32, LogRange>,
-        topics: &BTreeMap<String, TopicInfo>,
-    ) {
-        let group = &queue.group;
+    fn drop_deleted_chunks(&mut self, log: &BTreeMap<i32, LogRange>) {
         self.chunks.retain(|(partition, from), chunk| {
             // The dead letters of other groups are only counted, so a deletion among them needs a
             // new read.
@@ -350,6 +350,11 @@ impl Counter {
             log.get(partition)
                 .is_some_and(|log| log.start < until && chunk.span.until <= log.end)
         });
+    }
+
+    /// Returns what the ledger has changed since the last count, and drops all chunks if that is
+    /// unknown.
+    fn ledger_changes<'p>(&mut self, past: &'p Past, group: &str) -> LedgerChanges<'p> {
         let lineage = (past.lineage.revision() != self.lineage_revision).then_some(&*past.lineage);
         let changes = if self.chunks.is_empty() {
             None
@@ -359,7 +364,19 @@ impl Counter {
         if changes.is_none() {
             self.chunks.clear();
         }
-        let changes = changes.unwrap_or_default();
+        changes.unwrap_or_default()
+    }
+
+    fn mark_outdated(
+        &mut self,
+        past: &Past,
+        changes: &LedgerChanges<'_>,
+        queue: &Queue,
+        log: &BTreeMap<i32, LogRange>,
+        topics: &BTreeMap<String, TopicInfo>,
+    ) {
+        let floors = past.lineage.floors();
+        let have_floors_risen = *floors != self.floors;
         let evidence = Changes::between(&self.redeliveries, &past.redeliveries);
         for chunk in self.chunks.values_mut() {
             let Span {
@@ -367,10 +384,10 @@ impl Counter {
                 from,
                 until,
             } = chunk.span;
-            chunk.is_outdated |= chunk.closed.update(partition, &changes, |offset| {
+            chunk.is_outdated |= chunk.closed.update(partition, changes, |offset| {
                 past.closed_by(partition, offset)
             });
-            chunk.remove_closed(&changes);
+            chunk.remove_closed(changes);
             let log = &log[&partition];
             let has_grown =
                 until - from < MIN_CHUNK_OFFSETS && until % CHUNK_OFFSETS != 0 && until < log.end;
@@ -379,11 +396,13 @@ impl Counter {
                     || (has_grown && queue.auto_replay.is_none())
                     || changes.end_estimate(chunk, now())
                     || changes.affect(chunk)
+                    || (have_floors_risen && floors.covers_any(&chunk.lowest_records))
                     || changes::has_lost_records(chunk, log, topics, now());
         }
         self.other_owners
             .retain(|key, _| self.chunks.contains_key(key));
-        self.revisions = Revisions::new(&past.history, group).into();
+        self.revisions = Revisions::new(&past.history, &queue.group).into();
+        self.floors = floors.clone();
         self.lineage_revision = past.lineage.revision();
         self.redeliveries = past.redeliveries.clone();
     }
@@ -445,9 +464,10 @@ impl Counter {
                 .iter()
                 .for_each(|(at, offsets)| needed.add(at, offsets));
         }
-        chunks()
-            .flat_map(|chunk| chunk.failed.iter())
-            .for_each(|(at, offsets)| open.failed.add(at, offsets));
+        for chunk in chunks() {
+            open.failed.add_all(&chunk.failed);
+            open.lowest_records.add(&chunk.lowest_records);
+        }
         self.other_owners
             .values()
             .for_each(|owners| open.other_owners.merge(owners));

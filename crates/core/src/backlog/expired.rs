@@ -8,7 +8,7 @@ use super::{OpenMessages, parse_offsets, ranges_within};
 use crate::api::{Backlog, OpenRange, PartitionRanges, QueueResource};
 use crate::error::ScanError;
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::{TopicId, parse_topic_id};
+use crate::kafka::{Span, TopicId, parse_topic_id};
 use crate::ledger::Ledger;
 use crate::past::Recorded;
 use crate::queue::Queue;
@@ -112,6 +112,14 @@ impl LastCount {
             queue.read_ledger(ledger.as_ref()).await?,
         )
         .await?;
+        let deleted = self.ranges.iter().map(|range| Span {
+            partition: range.partition,
+            from: range.from,
+            until: log_start(open, range).min(range.until),
+        });
+        past.load_spans(&Vec::from_iter(deleted)).await?;
+        past.history.load_dead_letters(&self.during_replay).await?;
+
         let mut in_replay = PartitionSets::new();
         let starts = past
             .history

@@ -7,9 +7,8 @@ use crate::error::ScanError;
 use crate::kafka::Span;
 use crate::kafka::reader::Order;
 use crate::kafka::record::Record;
-use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::dead_letter::{DeadLetter, DeadLetterId};
 use crate::ledger::{Copied, Links};
-use crate::message::redeliveries::CopyId;
 use crate::message::resolve::fingerprint;
 use crate::message::timeline::Age;
 use crate::message::{DuplicateOf, Message, State};
@@ -50,10 +49,11 @@ pub async fn read_chunks(
     };
     let mut chunks = Chunks(chunks.into_iter().map(keyed).collect());
     let mut stream = DeadLetterStream::new(scope, spans, Order::ByPartition);
-    while let Some(batch) = stream
+    while let Some(mut batch) = stream
         .next_batch(|record, parsed| chunks.keep_own(scope.group, record, parsed))
         .await?
     {
+        batch.retain(|(dead_letter, _)| !chunks.close_if_packed(classifier.sources(), dead_letter));
         let (dead_letters, records): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
         let links = classifier.load_links(&dead_letters).await?;
         let unclosed = dead_letters.into_iter().zip(records);
@@ -82,13 +82,20 @@ pub async fn read_chunks(
         let messages = classifier
             .classify(loaded, dead_letters, embedded, &originals, fetch)
             .await?;
+        let past = classifier.past;
+        let copies: Vec<_> = messages
+            .iter()
+            .filter_map(|message| own_copy(message, past))
+            .collect();
+        past.load_dead_letters(&copies).await?;
+
         for (message, record) in messages.iter().zip(&records) {
             let candidate = auto_replay.map(|selection| {
                 RecordTraits::new(selection, classifier, message, record, &originals)
             });
             if let Some(read) = chunks.at(record.partition, record.offset) {
                 read.chunk.add(message, candidate);
-                note_copied(&mut read.copied, message, classifier.past);
+                note_copied(&mut read.copied, message, past);
             }
         }
     }
@@ -99,19 +106,23 @@ pub async fn read_chunks(
 /// none.
 fn note_copied(copied: &mut Copied, message: &Message, past: &Past) {
     let id = message.dead_letter.id();
-    if let State::Duplicate(DuplicateOf::Copy(CopyId {
-        dlq_id,
-        dead_letter,
-    })) = message.state
-        && dlq_id == past.dlq_id
-        && past
-            .closed_by(dead_letter.partition, dead_letter.offset)
-            .is_some()
+    if let Some(copy) = own_copy(message, past)
+        && past.closed_by(copy.partition, copy.offset).is_some()
     {
         id.add_to(&mut copied.closed);
     }
     if message.state.may_be_corrected() {
         id.add_to(&mut copied.doubted);
+    }
+}
+
+/// Returns the dead letter of the copy that stands for the message, if that is in the same topic.
+fn own_copy(message: &Message, past: &Past) -> Option<DeadLetterId> {
+    match message.state {
+        State::Duplicate(DuplicateOf::Copy(copy)) if copy.dlq_id == past.dlq_id => {
+            Some(copy.dead_letter)
+        }
+        _ => None,
     }
 }
 
@@ -149,6 +160,21 @@ impl Chunks {
             }
         }
         None
+    }
+
+    /// Closes a dead letter if the index of a pack is enough for that, and returns whether it was.
+    /// A restart would otherwise decode every pack.
+    fn close_if_packed(&mut self, sources: Sources<'_>, dead_letter: &DeadLetter) -> bool {
+        if let Some(sent_at) = sources.past.index.sent_in_pack(dead_letter.id())
+            && sources.is_plainly_current(dead_letter)
+            && let Some(ReadChunk { chunk, .. }) =
+                self.at(dead_letter.partition, dead_letter.offset)
+        {
+            chunk.closed.close_as_sent(dead_letter.offset, sent_at);
+            chunk.note_failed_record(dead_letter.source.record());
+            return true;
+        }
+        false
     }
 
     /// Notes whether the dead letter is closed. Only the others have to be classified.

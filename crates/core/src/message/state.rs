@@ -66,6 +66,8 @@ pub struct MessageEvidence {
     /// The record that failed may be a replayed one of an unknown message, which can have other
     /// dead letters.
     pub is_untraceable: bool,
+    /// The message is below a floor, so the ledger may have forgotten that it was sent.
+    pub may_be_forgotten: bool,
     pub is_lost: bool,
     pub need: Need,
 }
@@ -114,7 +116,7 @@ pub fn decide(evidence: MessageEvidence) -> State {
     if evidence.is_lost {
         return State::Pending;
     }
-    if evidence.is_untraceable {
+    if evidence.is_untraceable || evidence.may_be_forgotten {
         return State::Unconfirmed(Doubt::Ambiguous);
     }
     match evidence.need {

@@ -78,6 +78,7 @@ impl OriginalCache {
             request.past.timelines.clone(),
         )
         .await?;
+        request.past.history.load_retained().await?;
         self.state.lock().prepare(&sources, &request);
         let wanted = self.read_wanted(&request).await?;
         if wanted.is_empty() {

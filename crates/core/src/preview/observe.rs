@@ -226,6 +226,7 @@ pub async fn observe(
         Box::pin(scan(&scope, matcher.clone(), editor, &past, spans.clone())).await?;
     let topics = scanner.classifier.topics;
     let scan = scanner.result;
+    past.history.load_dead_letters(&scan.selected).await?;
     let others = if scans_all && scan.skipped.unconfirmed + scan.skipped.in_doubt == 0 {
         Some(OtherMessages::default())
     } else {

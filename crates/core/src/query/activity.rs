@@ -5,11 +5,12 @@ use super::page::{Contents, Page, first_ranges, fit};
 use super::snapshot::Snapshot;
 use super::time;
 use crate::api::dlq_query::{
-    Activity, ActivityAnswer, ActivityEdit, ActivityEnd, ActivityQuestion, DEFAULT_LIMIT, Recipient,
+    Activity, ActivityAnswer, ActivityEdit, ActivityEnd, ActivityQuestion, DEFAULT_LIMIT,
+    ExpiredRuns, Recipient,
 };
 use crate::api::{Action, Declined};
 use crate::error::ScanError;
-use crate::ledger::{Edit, End, StartedReplay};
+use crate::ledger::{Edit, End, RunTotals, StartedReplay};
 use std::collections::BTreeSet;
 
 /// The cursor is the UID of the next replay.
@@ -32,15 +33,31 @@ pub async fn answer(
         .page(snapshot.scope.group, first.as_ref(), limit + 1)
         .await;
     let (replays, total) = page.map_err(ScanError::from)?;
+    let totals = snapshot
+        .past
+        .history
+        .digest
+        .totals
+        .get(snapshot.scope.group);
     fit(recipient, total.min(limit), |rows| Page {
         answer: ActivityAnswer {
             replays: replays[..rows].iter().map(row).collect(),
+            expired_runs: totals.map(expired_runs),
         },
         cursor: replays.get(rows).map(|replay| replay.start().uid.clone()),
         scanned: rows as i64,
         remaining: (total - rows) as i64,
         contents: Contents::default(),
     })
+}
+
+fn expired_runs(totals: &RunTotals) -> ExpiredRuns {
+    ExpiredRuns {
+        runs: totals.runs,
+        sent: totals.sent,
+        first_started_at: time(totals.first_start),
+        last_started_at: time(totals.last_start),
+    }
 }
 
 pub fn edit(

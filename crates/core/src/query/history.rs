@@ -35,6 +35,7 @@ pub async fn read(
     mut dead_letters: PartitionSets,
 ) -> Result<MessageHistory, QueryError> {
     let origin = message.identity();
+    snapshot.past.load(&[origin]).await?;
     let mut actions = Vec::new();
     let mut last_send = None;
     for replay in snapshot

@@ -8,6 +8,7 @@ use super::view::{View, record_location};
 use super::{edit, history, time};
 use crate::api::dlq_query::{Attempt, MessageAnswer, MessageQuestion, Recipient, RecordLocation};
 use crate::api::outcome::Reason;
+use crate::error::ScanError;
 use crate::kafka::Coordinates;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::record::Record;
@@ -143,9 +144,18 @@ async fn attempts(
     let mut current = Some(resolved.message.clone());
     for _ in 0..MAX_RETURNS {
         let Some(message) = current else { break };
+        let last_replay = message.last_return().map(|(replay, _)| replay.uid.as_str());
+        snapshot.past.load_named([last_replay, None]).await?;
         let Some(previous) = previous_dead_letter(snapshot, &message) else {
             break;
         };
+        dead_letters.insert(previous.partition, previous.offset);
+        let history = &snapshot.past.history;
+        history
+            .load_dead_letters(&dead_letters)
+            .await
+            .map_err(ScanError::from)?;
+
         attempts.splice(
             ..0,
             attempts_at(
@@ -157,7 +167,6 @@ async fn attempts(
                     .as_ref(),
             ),
         );
-        dead_letters.insert(previous.partition, previous.offset);
         current = scanner
             .resolve(&[previous], |_| ())
             .await?

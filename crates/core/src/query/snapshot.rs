@@ -11,8 +11,8 @@ use crate::backlog::{Backlogs, LastCount, OpenMessages};
 use crate::error::ScanError;
 use crate::kafka::record::Record;
 use crate::kafka::share_groups::ShareOffsets;
-use crate::kafka::{Coordinates, ErrorKind, Span, TopicId};
-use crate::ledger::{Ledger, LedgerError, LedgerSnapshot, StartedReplay};
+use crate::kafka::{Coordinates, Span, TopicId};
+use crate::ledger::{Ledger, LedgerSnapshot, StartedReplay};
 use crate::past::{Past, Recorded};
 use crate::payload::edit::{self, EditKey, Editor, InvalidEdit};
 use crate::payload::schemas::RecordRef;
@@ -88,19 +88,11 @@ async fn read_past(
         ))
     };
     match read.await {
-        Err(ScanError::ReadLedger(error)) if is_denied(&error) && !needs_ledger => Ok((
+        Err(ScanError::ReadLedger(error)) if error.is_denied() && !needs_ledger => Ok((
             Recorded::read(&scope, dlq_id, LedgerSnapshot::default()).await?,
             LedgerState::Denied,
         )),
         result => result,
-    }
-}
-
-fn is_denied(error: &LedgerError) -> bool {
-    match error {
-        LedgerError::NotAuthorized { .. } => true,
-        LedgerError::ReadFailed(error) => error.kind() == ErrorKind::Denied,
-        _ => false,
     }
 }
 

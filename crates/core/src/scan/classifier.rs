@@ -106,8 +106,11 @@ impl<'a> Classifier<'a> {
         }
     }
 
-    /// Loads only the replays that may have written the records that failed.
+    /// Loads only the replays that may have handled these dead letters, or written the records that
+    /// failed.
     pub async fn load_links(&self, dead_letters: &[DeadLetter]) -> Result<Links<'a>, ScanError> {
+        let ids: Vec<_> = dead_letters.iter().map(DeadLetter::id).collect();
+        self.past.load_dead_letters(&ids).await?;
         Ok(self
             .past
             .lineage
@@ -144,6 +147,8 @@ impl<'a> Classifier<'a> {
 
     /// Loads the past of a batch, and looks up its topics.
     pub async fn load(&mut self, dead_letters: &[DeadLetter]) -> Result<Loaded<'a>, ScanError> {
+        let ids: Vec<_> = dead_letters.iter().map(DeadLetter::id).collect();
+        self.past.load_dead_letters(&ids).await?;
         let loaded = self
             .past
             .load(&Vec::from_iter(dead_letters.iter().map(any_source)))

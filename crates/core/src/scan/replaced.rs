@@ -99,6 +99,7 @@ impl Replaced {
         selected: &BTreeMap<CopyId, DeadLetterId>,
     ) -> Result<(), ScanError> {
         let scope = topic.scope(queue);
+        past.history.load_retained().await?;
         let mut classifier = Classifier::new(&scope, past);
         let mut stream = DeadLetterStream::new(&scope, full_spans(&topic.log), Order::ByPartition);
         let candidate = |record, parsed: Parsed| {

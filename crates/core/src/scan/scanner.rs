@@ -152,7 +152,7 @@ impl<'a> Scanner<'a> {
         } else {
             let skipped = self.skippable(&spans);
             self.select(&spans, &skipped).await?;
-            if !self.count_skipped(&skipped) {
+            if !self.count_skipped(&skipped).await? {
                 self.start_over();
                 self.select(&spans, &PartitionSets::new()).await?;
             }
@@ -210,6 +210,7 @@ impl<'a> Scanner<'a> {
         // A small scan goes on past its limit, so that what it reports as skipped does not depend
         // on where a fetch ends.
         let is_small = max_priority == 0 && length(&spans) as u64 <= skipping::MAX_READ_TO_COUNT;
+        self.classifier.past.load_spans(&spans).await?;
         let mut stream = DeadLetterStream::new(self.classifier.scope, spans, order);
         let is_wanted = |record: &Record| {
             only.is_none_or(|only| only.contains(record.partition, record.offset))
@@ -323,6 +324,7 @@ impl<'a> Scanner<'a> {
             Fetch::Needed
         };
         let mut planner = LimitPlanner::new(limit);
+        self.classifier.past.load_spans(&spans).await?;
         let mut stream = DeadLetterStream::new(self.classifier.scope, spans, Order::ByTime);
         while let Some(candidates) = stream
             .next_batch(|record, parsed| self.prefilter_parsed(&record, parsed))

@@ -178,6 +178,7 @@ pub async fn resumed_job(
     let Some(mut start) = history.started(uid).map(|replay| replay.start().clone()) else {
         return Ok(None);
     };
+    history.load_dead_letters(&start.selected).await?;
     if start.destination.is_source() {
         start.destination = destination(spec);
     }

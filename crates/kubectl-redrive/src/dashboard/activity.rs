@@ -142,15 +142,19 @@ async fn ledger(cluster: Cluster, id: QueueId, limit: i32) -> (Vec<ActivityRow>,
         .await
     {
         Ok(answer) => {
-            let truncation_note = (answer.replays.len() >= limit as usize)
-                .then(|| format!("Showing the last {limit} entries of {queue}."));
+            let note = if answer.replays.len() >= limit as usize {
+                Some(format!("Showing the last {limit} entries of {queue}."))
+            } else {
+                let expired = answer.expired_runs.as_ref();
+                expired.map(|expired| activity::expired_note(&queue, expired))
+            };
             (
                 answer
                     .replays
                     .iter()
                     .map(|entry| ActivityRow::from_ledger(entry, queue.clone(), &[]))
                     .collect(),
-                truncation_note,
+                note,
             )
         }
         Err(failure) => (

@@ -13,7 +13,7 @@ use crate::views::{
 };
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
-use redrive_api::dlq_query::{Activity, ActivityQuestion};
+use redrive_api::dlq_query::{Activity, ActivityAnswer, ActivityQuestion, ExpiredRuns};
 use serde_json::{Value, json};
 
 const MAX_CONCURRENT_QUERIES: usize = 8;
@@ -36,19 +36,22 @@ pub async fn log(
     if queues.is_empty() && session.scope == Scope::Namespace {
         session.cluster.ensure_namespace_exists().await?;
     }
-    let (ledger, exit) = read_ledgers(&session.cluster, &queues, i32::from(limit) + 1).await?;
+    let (answers, exit) = read_ledgers(&session.cluster, &queues, i32::from(limit) + 1).await?;
     let replays = session.cluster.replays(session.scope).await?;
     let mut entries = Vec::new();
-    for (queue, recorded) in ledger {
-        entries.push(LogEntry {
-            row: ActivityRow::from_ledger(&recorded, queue.label(), &replays),
-            queue,
+    let mut expired = Vec::new();
+    for (queue, answer) in answers {
+        entries.extend(answer.replays.into_iter().map(|recorded| LogEntry {
+            row: ActivityRow::from_ledger(&recorded, queue.id().label(), &replays),
+            queue: queue.id().clone(),
             recorded,
-        });
+        }));
+        expired.extend(answer.expired_runs.map(|runs| (queue, runs)));
     }
     activity::arrange(&mut entries, |entry| &entry.row);
     let has_more = entries.len() > limit.into();
     entries.truncate(limit.into());
+
     let mut page = Page::new();
     if !entries.is_empty() {
         page.table(table(session, &entries, queues.len() > 1));
@@ -57,36 +60,53 @@ pub async fn log(
                 add_review(&mut page, &entry.row);
             }
         }
-    } else if exit == Exit::Success {
+    } else if exit == Exit::Success && expired.is_empty() {
         page.text(activity::NO_ACTIVITY);
     }
     if has_more {
         page.text("To see older entries, increase --limit.");
+    } else if !session.printer.no_headers {
+        for (queue, runs) in &expired {
+            page.text(activity::expired_note(&queue.id().label(), runs));
+        }
+    }
+
+    let mut data =
+        json!({"items": entries.iter().map(LogEntry::data).collect::<Value>(), "more": has_more});
+    if !expired.is_empty() {
+        data["expiredRuns"] = expired
+            .iter()
+            .map(|(queue, runs)| expired_data(queue, runs))
+            .collect();
     }
     let names = entries
         .iter()
         .map(|entry| format!("dlqreplay.redrive.dev/{}", entry.row.name));
-    session.printer.print(
-        &page,
-        &json!({"items": entries.iter().map(LogEntry::data).collect::<Value>(), "more": has_more}),
-        names,
-    )?;
+    session.printer.print(&page, &data, names)?;
     Ok(exit)
 }
 
+fn expired_data(queue: &QueueView, runs: &ExpiredRuns) -> Value {
+    let mut data = json!(runs);
+    data["namespace"] = queue.namespace().into();
+    data["queue"] = json!(queue.id().name);
+    data["queueKind"] = json!(queue.id().kind);
+    data
+}
+
 /// Reads each queue's ledger. A failing queue is reported on stderr and does not hide the others.
-async fn read_ledgers(
+async fn read_ledgers<'q>(
     cluster: &Cluster,
-    queues: &[QueueView],
+    queues: &'q [QueueView],
     limit: i32,
-) -> Result<(Vec<(QueueId, Activity)>, Exit), Failure> {
-    let query = async |queue: &QueueView| {
+) -> Result<(Vec<(&'q QueueView, ActivityAnswer)>, Exit), Failure> {
+    let query = async |queue: &'q QueueView| {
         let question = ActivityQuestion {
             limit: Some(limit),
             ..ActivityQuestion::default()
         };
         (
-            queue.id().clone(),
+            queue,
             cluster
                 .in_namespace(queue.namespace())
                 .query(queue.id(), question)
@@ -98,16 +118,12 @@ async fn read_ledgers(
     let mut exit = Exit::Success;
     while let Some((queue, answer)) = answers.next().await {
         match answer {
-            Ok(answer) => entries.extend(
-                answer
-                    .replays
-                    .into_iter()
-                    .map(|entry| (queue.clone(), entry)),
-            ),
+            Ok(answer) => entries.push((queue, answer)),
             Err(failure) => {
-                Stream::Err.show(
-                    Page::new().text(format!("Could not read the log of {queue}. {failure}")),
-                )?;
+                Stream::Err.show(Page::new().text(format!(
+                    "Could not read the log of {}. {failure}",
+                    queue.id()
+                )))?;
                 exit = Exit::Error;
             }
         }

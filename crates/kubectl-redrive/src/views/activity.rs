@@ -1,16 +1,27 @@
 //! Who replayed or dismissed what, from DLQReplays and from the ledger.
 
-use super::text::counted;
+use super::text::{counted, exact_time};
 use super::{Tone, Words, edit, summary};
 use crate::api::status;
 use jiff::Timestamp;
 use kube::ResourceExt;
-use redrive_api::dlq_query::Activity;
+use redrive_api::dlq_query::{Activity, ExpiredRuns};
 use redrive_api::{DLQReplay, Declined, Operation};
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
 pub const NO_ACTIVITY: &str = "No replays or dismissals found.";
+
+/// Describes the runs that the ledger has only as totals.
+pub fn expired_note(queue: &str, expired: &ExpiredRuns) -> String {
+    format!(
+        "Past retention and no longer listed: {} of {queue} that sent {}, from {} to {}.",
+        counted(expired.runs, "automatic run"),
+        counted(expired.sent, "message"),
+        exact_time(expired.first_started_at.0),
+        exact_time(expired.last_started_at.0),
+    )
+}
 
 pub struct ActivityRow {
     pub uid: String,

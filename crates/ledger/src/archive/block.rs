@@ -1,8 +1,9 @@
 //! A few dozen finished replays, and what must be known about them while they are evicted.
 
-use super::hash;
+use super::storage::{ArchivedReplay, Storage, StoredEntries, StoredPack};
+use super::{hash, key_hash};
+use crate::pack::{self, Pack};
 use crate::replay_history::{ReplayHistory, StartedReplay};
-use redrive_kafka::offset_set::OffsetSet;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -14,27 +15,28 @@ const COMPRESSION_LEVEL: i32 = 1;
 /// Roughly what stays in memory of an evicted block: its summary, and its keys and bounds in the
 /// indexes.
 const INDEX_BYTES: usize = 2 << 10;
+/// The same for a pack, which has more runs, and whose exact offsets are in the indexes.
+const PACK_INDEX_BYTES: usize = 4 << 10;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Block {
     /// The replays. The cell is empty while the block is evicted.
     body: OnceLock<Body>,
-    /// The bytes of JSON that were added.
-    size: usize,
-    /// A hash of the additions and removals, which tells whether the block has changed.
-    checksum: u64,
-    /// The positions of the replays' entries in the ledger.
-    pub entries: OffsetSet,
+    /// The bytes of JSON that were added, or the size of the pack.
+    pub size: usize,
+    pub storage: Storage,
+    /// The position of the replays' latest entry.
+    pub last_position: usize,
     /// The number of replays of each group.
     replays_by_group: Vec<(String, usize)>,
     /// The times of the earliest and the latest start.
     pub first_start: i64,
     pub last_start: i64,
     /// For each dead-letter partition, an offset above all that the replays have seen. It is
-    /// cleared when the block expires.
+    /// cleared once the block is past retention.
     pub dead_letter_ends: BTreeMap<i32, i64>,
     /// Whether Kafka has deleted those dead letters.
-    pub is_expired: bool,
+    pub is_past_retention: bool,
 }
 
 /// A sequence of JSON values.
@@ -42,6 +44,7 @@ pub struct Block {
 enum Body {
     Plain(Vec<u8>),
     Compressed { bytes: Box<[u8]>, size: usize },
+    Packed(Box<[u8]>),
 }
 
 impl Default for Block {
@@ -49,32 +52,49 @@ impl Default for Block {
         Self {
             body: Body::Plain(Vec::new()).into(),
             size: 0,
-            checksum: 0,
-            entries: OffsetSet::new(),
+            storage: Storage::Entries(StoredEntries::default()),
+            last_position: 0,
             replays_by_group: Vec::new(),
             first_start: i64::MAX,
             last_start: i64::MIN,
             dead_letter_ends: BTreeMap::new(),
-            is_expired: false,
+            is_past_retention: false,
         }
     }
 }
 
 impl Block {
+    pub fn of_pack(pack: &Pack, position: usize, last_position: usize) -> Self {
+        let mut block = Self {
+            body: OnceLock::new(),
+            size: pack.size(),
+            storage: Storage::Pack(StoredPack::new(pack, position)),
+            last_position,
+            first_start: pack.index.first_start,
+            last_start: pack.index.last_start,
+            dead_letter_ends: pack.index.dead_letter_ends.clone(),
+            ..Self::default()
+        };
+        for run in &pack.index.runs {
+            block.count_replay(&run.group);
+        }
+        block
+    }
+
     pub fn add(&mut self, replay: &StartedReplay) {
-        self.append(to_json(replay));
-        self.summarize(replay);
+        let json = to_json(replay);
+        self.summarize(replay, json.len());
+        self.append(json);
     }
 
     /// Appends to the body, which stays plain text until the block is full.
     fn append(&mut self, added: Vec<u8>) {
         self.size += added.len();
-        self.checksum = hash((self.checksum, &added));
 
         let mut json = match self.body.take() {
             Some(Body::Plain(json)) => json,
             body => body
-                .expect("only full blocks are evicted")
+                .expect("the open block is never evicted")
                 .json()
                 .into_owned(),
         };
@@ -89,32 +109,38 @@ impl Block {
     }
 
     /// Updates what stays known about the block while it is evicted.
-    fn summarize(&mut self, replay: &StartedReplay) {
+    fn summarize(&mut self, replay: &StartedReplay, size: usize) {
         let start = replay.start();
-        self.entries.union_with(&replay.entries);
-        match self
-            .replays_by_group
-            .iter_mut()
-            .find(|(group, _)| *group == start.group)
-        {
-            Some((_, count)) => *count += 1,
-            None => self.replays_by_group.push((start.group.clone(), 1)),
+        let group = self.count_replay(&start.group);
+        if let Storage::Entries(stored) = &mut self.storage {
+            stored.positions.union_with(&replay.entries);
+            stored.members.reserve_exact(1);
+            stored.members.push(ArchivedReplay {
+                uid_hash: hash(&start.uid),
+                name_hash: key_hash(&start.name),
+                group,
+                keys: replay.key_count(),
+                is_packable: size <= pack::MAX_RUN_BYTES && replay.is_packable(),
+            });
         }
+        self.last_position = self.last_position.max(replay.last_position());
         self.first_start = self.first_start.min(start.at);
         self.last_start = self.last_start.max(start.at);
-
-        let handled = start
-            .selected
-            .spans()
-            .into_iter()
-            .chain(start.redundant.spans());
-        let handled_ends = handled.map(|span| (span.partition, span.until));
-        for (partition, end) in handled_ends.chain(start.dead_letter_ends.clone()) {
-            let highest = self.dead_letter_ends.entry(partition).or_default();
-            *highest = end.max(*highest);
-        }
+        start.raise_dead_letter_ends(&mut self.dead_letter_ends);
     }
 
+    /// Counts one more replay of the group, and returns the group's index.
+    fn count_replay(&mut self, group: &str) -> u32 {
+        let groups = &mut self.replays_by_group;
+        let known = groups.iter().position(|(name, _)| name == group);
+        match known {
+            Some(index) => groups[index].1 += 1,
+            None => groups.push((group.into(), 1)),
+        }
+        known.unwrap_or(groups.len() - 1) as u32
+    }
+
+    /// Takes a replay out of the body. Unless this is a pack, [`Self::forget`] must follow.
     pub fn remove(&mut self, uid: &str) -> Option<ReplayHistory> {
         let mut replays = self.read();
         let index = replays
@@ -122,13 +148,29 @@ impl Block {
             .position(|replay| replay.start.as_ref().is_some_and(|start| start.uid == uid))?;
         let replay = replays.remove(index);
 
-        self.body = Body::of(&replays).into();
-        self.checksum = hash((self.checksum, uid));
-        self.entries.subtract(&replay.entries);
-        for (group, count) in &mut self.replays_by_group {
-            *count -= usize::from(replay.is_for_group(group));
+        match &mut self.storage {
+            Storage::Entries(stored) => {
+                stored.positions.subtract(&replay.entries);
+                self.body = Body::of(&replays).into();
+            }
+            Storage::Pack(pack) => {
+                pack.removed.push(uid.into());
+                for (group, count) in &mut self.replays_by_group {
+                    *count -= usize::from(replay.is_for_group(group));
+                }
+            }
         }
         Some(replay)
+    }
+
+    /// Removes a replay from the members, after which reading the block leaves it out.
+    pub fn forget(&mut self, uid: &str) -> Option<ArchivedReplay> {
+        let Storage::Entries(stored) = &mut self.storage else {
+            return None;
+        };
+        let member = stored.members.remove(stored.index_of(uid)?);
+        self.replays_by_group[member.group as usize].1 -= 1;
+        Some(member)
     }
 
     /// Decodes the replays.
@@ -137,15 +179,20 @@ impl Block {
     ///
     /// If the block is evicted. Answering without it could send a message twice.
     pub fn read(&self) -> Vec<ReplayHistory> {
-        let json = self
-            .body
-            .get()
-            .expect("an evicted block is loaded before a lookup needs it")
-            .json();
-        let replays = serde_json::Deserializer::from_slice(&json).into_iter();
+        let body = self.body.get();
+        let body = body.expect("an evicted block is loaded before a lookup needs it");
+        let mut replays: Vec<ReplayHistory> = match (body, self.pack()) {
+            (Body::Packed(bytes), Some(pack)) => {
+                pack::body::decode(bytes, pack.number, pack.position)
+                    .expect("a pack with a valid checksum holds what was serialized into it")
+            }
+            _ => serde_json::Deserializer::from_slice(&body.json())
+                .into_iter()
+                .map(|replay| replay.expect("a block holds what was serialized into it"))
+                .collect(),
+        };
+        replays.retain(|replay| self.storage.holds(replay));
         replays
-            .map(|replay| replay.expect("a block holds what was serialized into it"))
-            .collect()
     }
 
     pub fn compress(&mut self) {
@@ -163,26 +210,80 @@ impl Block {
         self.body.get_or_init(|| Body::of(replays));
     }
 
+    pub fn restore_pack(&self, compressed_runs: Vec<u8>) {
+        self.body
+            .get_or_init(|| Body::Packed(compressed_runs.into()));
+    }
+
     pub fn is_loaded(&self) -> bool {
         self.body.get().is_some()
     }
 
     /// Estimates the memory that the block takes, with its part of the archive's indexes.
     pub fn memory_bytes(&self) -> usize {
-        let body = match self.body.get() {
-            Some(Body::Plain(json)) => json.capacity(),
-            Some(Body::Compressed { bytes, .. }) => bytes.len(),
-            None => 0,
+        let index = if self.pack().is_some() {
+            PACK_INDEX_BYTES
+        } else {
+            INDEX_BYTES
         };
-        body + INDEX_BYTES
+        self.body_bytes() + index
+    }
+
+    pub fn body_bytes(&self) -> usize {
+        match self.body.get() {
+            Some(Body::Plain(json)) => json.capacity(),
+            Some(Body::Compressed { bytes, .. } | Body::Packed(bytes)) => bytes.len(),
+            None => 0,
+        }
     }
 
     pub fn is_full(&self) -> bool {
         self.size >= BLOCK_BYTES
     }
 
-    pub fn checksum(&self) -> u64 {
-        self.checksum
+    /// Whether all dead letters that the replays have seen are below these log starts.
+    pub fn is_below(&self, log_starts: &BTreeMap<i32, i64>) -> bool {
+        let mut ends = self.dead_letter_ends.iter();
+        ends.all(|(partition, end)| log_starts.get(partition) >= Some(end))
+    }
+
+    /// Returns the positions of the records from which the block is loaded.
+    pub fn positions(&self) -> Vec<usize> {
+        match &self.storage {
+            Storage::Entries(stored) => stored.positions.iter().map(|at| at as usize).collect(),
+            Storage::Pack(pack) => vec![pack.position],
+        }
+    }
+
+    pub fn pack(&self) -> Option<&StoredPack> {
+        match &self.storage {
+            Storage::Pack(pack) => Some(pack),
+            Storage::Entries(_) => None,
+        }
+    }
+
+    /// Returns the replays of a block that is not a pack.
+    pub fn members(&self) -> &[ArchivedReplay] {
+        match &self.storage {
+            Storage::Entries(stored) => &stored.members,
+            Storage::Pack(_) => &[],
+        }
+    }
+
+    pub fn packable_runs(&self) -> usize {
+        self.members()
+            .iter()
+            .filter(|member| member.is_packable)
+            .count()
+    }
+
+    pub fn is_packable(&self, replay: &ReplayHistory) -> bool {
+        match &self.storage {
+            Storage::Entries(stored) => stored
+                .member(replay)
+                .is_some_and(|member| member.is_packable),
+            Storage::Pack(_) => false,
+        }
     }
 
     pub fn replays_of(&self, group: &str) -> usize {
@@ -211,6 +312,9 @@ impl Body {
     fn json(&self) -> Cow<'_, [u8]> {
         match self {
             Self::Plain(json) => json.into(),
+            Self::Packed(_) => {
+                unreachable!("a pack has its own encoding, and takes no more replays")
+            }
             Self::Compressed { bytes, size } => zstd::bulk::decompress(bytes, *size)
                 .expect("a block holds what was compressed into it")
                 .into(),

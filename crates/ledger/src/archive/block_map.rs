@@ -15,7 +15,7 @@ pub struct BlockMap {
     /// The offsets that were added, from `exact_from` on. Most lookups are for other offsets, and
     /// end here.
     offsets: OffsetSet,
-    /// The offset below which only the bounds are kept. It rises when blocks expire.
+    /// The offset below which only the bounds are kept. It rises as blocks pass retention.
     exact_from: i64,
     blocks: Vec<(BlockId, Bounds)>,
     /// The joint bounds of every [`GROUP_SIZE`] consecutive blocks.
@@ -39,7 +39,7 @@ impl Bounds {
 }
 
 impl BlockMap {
-    /// Adds offsets that a block mentions. Blocks must be added in ascending order.
+    /// Adds offsets that a block mentions.
     pub fn add(&mut self, block: BlockId, offsets: &OffsetSet) {
         let Some((first, last)) = offsets.first().zip(offsets.last()) else {
             return;
@@ -65,11 +65,11 @@ impl BlockMap {
     }
 
     /// Forgets the exact offsets of these blocks, and keeps their bounds.
-    pub fn expire(&mut self, expired: &BTreeSet<BlockId>) {
+    pub fn forget_offsets(&mut self, blocks: &BTreeSet<BlockId>) {
         let ends = self
             .blocks
             .iter()
-            .filter(|(block, _)| expired.contains(block))
+            .filter(|(block, _)| blocks.contains(block))
             .map(|(_, bounds)| bounds.last + 1);
         if let Some(end) = ends.max().filter(|end| *end > self.exact_from) {
             self.exact_from = end;
@@ -79,7 +79,6 @@ impl BlockMap {
 
     /// Forgets these blocks, so that lookups no longer find them.
     pub fn remove(&mut self, removed: &BTreeSet<BlockId>) {
-        self.expire(removed);
         self.groups.clear();
         for (block, bounds) in std::mem::take(&mut self.blocks) {
             if !removed.contains(&block) {
@@ -88,9 +87,16 @@ impl BlockMap {
         }
     }
 
-    /// Returns the offsets after those of the expired blocks.
+    /// Returns the offsets after those of the blocks that are past retention.
     pub fn offsets(&self) -> &OffsetSet {
         &self.offsets
+    }
+
+    /// Returns the lowest offset that each block mentions.
+    pub fn first_offsets(&self) -> impl Iterator<Item = (BlockId, i64)> {
+        self.blocks
+            .iter()
+            .map(|(block, bounds)| (*block, bounds.first))
     }
 
     pub fn may_contain(&self, offset: i64) -> bool {

@@ -57,6 +57,12 @@ impl LedgerCursor {
         })
     }
 
+    pub fn has_read(&self, partition: i32, offset: i64) -> bool {
+        self.read
+            .get(&partition)
+            .is_some_and(|read| offset < read.until)
+    }
+
     /// Returns the parts of the spans that have not been read.
     pub fn unread(&self, spans: &[Span]) -> Vec<Span> {
         let mut unread = Vec::new();

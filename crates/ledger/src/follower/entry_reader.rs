@@ -5,13 +5,14 @@ use crate::LedgerEntry;
 use crate::codec::{self, DecodeError};
 use redrive_kafka::reader::{ReadError, Reader};
 use redrive_kafka::record::Record;
+use std::collections::VecDeque;
 use tokio::task::{JoinError, JoinHandle, spawn_blocking};
 
 /// A smaller batch is not worth another thread.
 const MIN_BYTES_FOR_THREAD: usize = 256 << 10;
 
 pub type Decoded = Result<LedgerEntry, DecodeError>;
-pub type DecodedBatch = Vec<(Record, Decoded)>;
+pub type DecodedBatch = VecDeque<(Record, Decoded)>;
 
 pub struct EntryReader {
     reader: Reader,
@@ -47,13 +48,10 @@ impl EntryReader {
 }
 
 fn decode(records: Vec<Record>) -> DecodedBatch {
-    let mut batch = Vec::with_capacity(records.len());
+    let mut batch = VecDeque::with_capacity(records.len());
     for record in records {
-        let entry = codec::decode(
-            record.key.as_deref().unwrap_or_default(),
-            record.value.as_deref(),
-        );
-        batch.push((record, entry));
+        let entry = codec::decode_record(&record);
+        batch.push_back((record, entry));
     }
     batch
 }

@@ -5,11 +5,12 @@ use super::cursor::LedgerCursor;
 use super::entry_reader::{Decoded, DecodedBatch};
 use super::retention::Retention;
 use super::turn::FetchTurns;
-use crate::contents::{Contents, Generation, UnreadableEntry};
+use crate::contents::{Contents, Generation};
 use crate::{History, Ledger, codec};
+use redrive_kafka::Span;
 use redrive_kafka::record::Record;
-use redrive_kafka::{Coordinates, Span};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -25,7 +26,7 @@ pub struct FollowedLedger {
 /// What following a ledger costs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LedgerUsage {
-    /// The uncompressed size of the records that were read.
+    /// An estimate of the uncompressed size of the finished replays and packs.
     pub size_bytes: u64,
     /// An estimate of the memory that the contents take.
     pub memory_bytes: usize,
@@ -37,8 +38,12 @@ pub struct LedgerUsage {
 pub struct FollowedState {
     pub contents: Arc<Contents>,
     pub cursor: LedgerCursor,
+    /// The entries before this cursor were read, or else those that have replaced them.
+    pub complete: LedgerCursor,
     pub retention: Retention,
-    size_bytes: u64,
+    /// Is set by a caller that could not load evicted entries of these contents.
+    pub has_missed: Arc<AtomicBool>,
+    bytes_read: u64,
     full_read_time: Option<Duration>,
     /// When the read from the ledger's start began, until it is done.
     full_read_since: Option<Instant>,
@@ -52,7 +57,7 @@ impl FollowedLedger {
     /// Updates the usage after a change of the state.
     pub fn publish_usage(&self, state: &FollowedState) {
         *self.usage.lock() = LedgerUsage {
-            size_bytes: state.size_bytes,
+            size_bytes: state.contents.stored_bytes() as u64,
             memory_bytes: state.contents.memory_bytes(),
             full_read_time: state.full_read_time,
         };
@@ -62,6 +67,32 @@ impl FollowedLedger {
 impl FollowedState {
     /// Empties the state, for a ledger that is new to this process or has lost entries.
     pub fn start_over(&mut self, ledger: &Ledger, spans: &[Span]) {
+        let earlier = self.contents.clone();
+        self.reset(ledger, spans);
+        if earlier.generation.is_some() {
+            tracing::warn!(
+                ledger.topic,
+                "the ledger no longer holds all entries that were read from it"
+            );
+            Arc::make_mut(&mut self.contents).note_loss(&earlier, spans);
+        }
+    }
+
+    /// Empties the state if compaction has removed an entry that the contents depend on.
+    pub fn start_over_after_miss(&mut self, ledger: &Ledger, spans: &[Span]) {
+        if !self.has_missed.load(Ordering::Relaxed) {
+            return;
+        }
+        tracing::info!(
+            ledger.topic,
+            "reading the ledger again, because an evicted entry is gone"
+        );
+        let earlier = self.contents.clone();
+        self.reset(ledger, spans);
+        Arc::make_mut(&mut self.contents).keep_losses(&earlier);
+    }
+
+    fn reset(&mut self, ledger: &Ledger, spans: &[Span]) {
         let earlier = self.cursor.generation;
         let generation = Generation {
             id: ledger.id,
@@ -69,43 +100,39 @@ impl FollowedState {
             restarts: earlier.map_or(0, |earlier| earlier.restarts + 1),
         };
 
-        let mut contents = Contents::new(generation);
-        if earlier.is_some() {
-            tracing::warn!(
-                ledger.topic,
-                "the ledger no longer holds all entries that were read from it"
-            );
-            contents.note_loss(&self.contents, spans);
-        }
-
         let has_records = spans.iter().any(|span| span.from < span.until);
         *self = Self {
-            contents: contents.into(),
+            contents: Contents::new(generation).into(),
             cursor: LedgerCursor::new(generation),
             full_read_since: has_records.then(Instant::now),
             ..Self::default()
         };
     }
 
-    /// Returns an evicted replay that the batch has an entry for, with its history. The batch can
-    /// be added only once there is none.
-    pub fn evicted_replay(&self, batch: &DecodedBatch) -> Option<(Arc<History>, String)> {
-        batch.iter().find_map(|(record, entry)| {
-            let uid = entry.as_ref().ok()?.uid()?;
-            let history = self
-                .contents
-                .histories
-                .get(&codec::topic_of(record.key.as_deref()?)?)?;
-            (!history.can_add(uid)).then(|| (history.clone(), uid.to_owned()))
-        })
-    }
-
-    pub fn add_batch(&mut self, ledger: &Ledger, batch: DecodedBatch) {
-        for (record, entry) in batch {
+    /// Moves the records of a batch into the contents. It stops before an entry of an evicted
+    /// replay, and returns the history and the UID to load.
+    pub fn add_batch(
+        &mut self,
+        ledger: &Ledger,
+        batch: &mut DecodedBatch,
+    ) -> Option<(Arc<History>, String)> {
+        while let Some((record, entry)) = batch.pop_front() {
+            if let Some(evicted) = self.evicted_replay(&record, &entry) {
+                batch.push_front((record, entry));
+                return Some(evicted);
+            }
             self.add(ledger, &record, entry);
-            self.size_bytes += record.size() as u64;
+            self.bytes_read += record.size() as u64;
             self.cursor.advance(record.partition, record.offset + 1);
         }
+        None
+    }
+
+    fn evicted_replay(&self, record: &Record, entry: &Decoded) -> Option<(Arc<History>, String)> {
+        let uid = entry.as_ref().ok()?.uid()?;
+        let dlq = codec::topic_of(record.key.as_deref()?)?;
+        let history = self.contents.histories.get(&dlq)?;
+        (!history.can_add(uid)).then(|| (history.clone(), uid.to_owned()))
     }
 
     /// Notes that the spans have been read to their ends, which may hold only transaction markers.
@@ -121,7 +148,7 @@ impl FollowedState {
 
             tracing::info!(
                 ledger.topic,
-                bytes = self.size_bytes,
+                bytes = self.bytes_read,
                 seconds = time.as_secs_f64(),
                 "read the ledger from its start"
             );
@@ -129,28 +156,11 @@ impl FollowedState {
     }
 
     fn add(&mut self, ledger: &Ledger, record: &Record, entry: Decoded) {
-        let key = record.key.as_deref().unwrap_or_default();
-        let Some(dlq) = codec::topic_of(key) else {
-            // This record cannot have replaced an entry, because every entry has another key.
-            tracing::warn!(
-                record.partition,
-                record.offset,
-                "ignoring a record in the ledger that is not an entry"
-            );
-            return;
-        };
-
-        match entry {
-            Ok(entry) => {
-                self.retention.note(dlq, &entry, &mut self.contents);
-                Arc::make_mut(&mut self.contents).add(dlq, entry, record.partition, record.offset);
-            }
-            Err(error) => {
-                tracing::warn!(record.partition, record.offset, %error, "cannot decode a ledger entry");
-                let at = Coordinates::new(&ledger.topic, record.partition, record.offset);
-                let entry = UnreadableEntry::new(at, key, error);
-                Arc::make_mut(&mut self.contents).add_unreadable(dlq, key, entry);
-            }
+        if let Ok(entry) = &entry
+            && let Some(dlq) = record.key.as_deref().and_then(codec::topic_of)
+        {
+            self.retention.note(dlq, entry, &mut self.contents);
         }
+        Arc::make_mut(&mut self.contents).add_record(&ledger.topic, record, entry);
     }
 }

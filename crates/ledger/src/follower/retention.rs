@@ -19,9 +19,15 @@ pub const REPLAYS_PER_CHECK_WHILE_READING: u64 = 10_000;
 const MAX_UNSEEN_CHECKS: u32 = 3;
 /// Limits the histories whose last block is not compressed.
 const MAX_UNCOMPRESSED: usize = 256;
+/// Loaded packs are evicted once they take this much memory, and otherwise after each
+/// [`CHECK_INTERVAL`].
+const MAX_LOADED_PACK_BYTES: usize = 32 << 20;
+const PACK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub struct Retention {
+    packs_checked_at: Option<Instant>,
+    packs_evicted_at: Option<Instant>,
     uncompressed: BTreeSet<TopicId>,
     finished_replays: u64,
     /// When any user last saw each dead-letter topic, or else when the first one failed to.
@@ -99,6 +105,31 @@ impl Retention {
         }
     }
 
+    /// Evicts the loaded packs if that is due. A caller that has loaded one keeps it.
+    pub fn evict_packs(&mut self, contents: &mut Arc<Contents>) {
+        let now = Instant::now();
+        if self
+            .packs_checked_at
+            .is_some_and(|at| now - at < PACK_CHECK_INTERVAL)
+        {
+            return;
+        }
+        self.packs_checked_at = Some(now);
+
+        let histories = contents.histories.values();
+        let loaded: usize = histories.map(|history| history.loaded_pack_bytes()).sum();
+        let evicted_at = self.packs_evicted_at.get_or_insert(now);
+        if loaded < MAX_LOADED_PACK_BYTES && now - *evicted_at < CHECK_INTERVAL {
+            return;
+        }
+        *evicted_at = now;
+        for history in Arc::make_mut(contents).histories.values_mut() {
+            if history.loaded_pack_bytes() > 0 {
+                Arc::make_mut(history).evict_packs();
+            }
+        }
+    }
+
     /// Evicts by what one user has seen. A topic that is hidden from this user stays in memory for
     /// as long as another user sees it, who would otherwise have to read it again.
     pub fn evict(&mut self, contents: &mut Arc<Contents>, logs: BTreeMap<TopicId, DeadLetterLog>) {
@@ -147,7 +178,7 @@ pub fn evictable_topics(contents: &Contents) -> BTreeMap<TopicId, String> {
 }
 
 /// Returns what the admin's user sees of each topic. A partition that is unavailable has no log
-/// start, so nothing of it expires.
+/// start, so nothing of it is past retention.
 pub async fn look_up(
     admin: &Admin,
     names: &BTreeMap<TopicId, String>,

@@ -1,7 +1,7 @@
 //! One user's requests to a followed ledger, and the proof that this user may read it.
 
 use super::cursor::LedgerCursor;
-use super::entry_reader::{DecodedBatch, EntryReader};
+use super::entry_reader::EntryReader;
 use super::followed::{FollowedLedger, FollowedState};
 use super::retention::{self, CheckSchedule, REPLAYS_PER_CHECK, REPLAYS_PER_CHECK_WHILE_READING};
 use super::snapshot::LedgerSnapshot;
@@ -14,7 +14,6 @@ use redrive_kafka::{Coordinates, Isolation, Span};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::MutexGuard;
 use tokio::time::Instant;
 
 /// A user who loses Read on the ledger can see what others fetch for at most this long.
@@ -69,6 +68,7 @@ impl FollowerSession {
                 self.read_stable(cursor.generation, &spans).await?;
                 self.evict_if_due(REPLAYS_PER_CHECK).await;
             }
+            self.read_replacements(cursor.generation, &spans).await?;
             self.generation = cursor.generation;
 
             // The log may have been cut short since the caller asked for its end.
@@ -81,6 +81,34 @@ impl FollowerSession {
                 return Ok(snapshot);
             }
         }
+    }
+
+    /// While the spans were being read, compaction may have removed entries whose pack was written
+    /// after their ends. That pack is before any end that is listed afterward.
+    async fn read_replacements(
+        &mut self,
+        generation: Option<Generation>,
+        spans: &[Span],
+    ) -> Result<(), LedgerError> {
+        let read = {
+            let state = self.followed.state.lock().await;
+            if state.complete == state.cursor || state.complete.unread(spans).is_empty() {
+                return Ok(());
+            }
+            state.cursor.clone()
+        };
+        let unbounded = spans.iter().map(|span| Span {
+            until: i64::MAX,
+            ..*span
+        });
+        self.read_stable(generation, &Vec::from_iter(unbounded))
+            .await?;
+
+        let mut state = self.followed.state.lock().await;
+        if state.cursor.generation == generation {
+            state.complete = read;
+        }
+        Ok(())
     }
 
     /// Returns whether the ledger has been read up to these ends, and if so, evicts what is due.
@@ -101,9 +129,14 @@ impl FollowerSession {
         &mut self,
         wanted: &[Span],
     ) -> Result<Option<LedgerSnapshot>, LedgerError> {
-        let (contents, cursor) = {
-            let state = self.followed.state.lock().await;
-            (state.contents.clone(), state.cursor.clone())
+        let (contents, cursor, source) = {
+            let state = &mut *self.followed.state.lock().await;
+            state.retention.evict_packs(&mut state.contents);
+            (
+                state.contents.clone(),
+                state.cursor.clone(),
+                self.source(state),
+            )
         };
         if self.generation.is_none() || self.generation != cursor.generation {
             return Ok(None);
@@ -118,7 +151,8 @@ impl FollowerSession {
         Ok(Some(LedgerSnapshot {
             contents,
             held_back_at,
-            source: self.source(),
+            cursor,
+            source,
         }))
     }
 
@@ -169,6 +203,7 @@ impl FollowerSession {
                 break;
             }
         }
+        state.start_over_after_miss(ledger, &spans);
         state.cursor.add_partitions(&spans);
         Ok((state.cursor.clone(), spans))
     }
@@ -217,29 +252,36 @@ impl FollowerSession {
     ) -> Result<(), LedgerError> {
         let (connection, followed) = (self.connection.clone(), self.followed.clone());
         let mut entries = EntryReader::new(self.reader(unread.clone()));
+        let mut batch = entries.next_batch().await?;
         loop {
-            let batch = entries.next_batch().await?;
-            let mut state = lock_to_add(&followed, batch.as_ref(), &self.source()).await?;
+            let mut state = followed.state.lock().await;
             if state.cursor != cursor {
                 return Ok(());
             }
 
-            let is_done = batch.is_none();
-            match batch {
-                Some(batch) => state.add_batch(&connection.ledger, batch),
+            let mut evicted = None;
+            match &mut batch {
+                Some(batch) => evicted = state.add_batch(&connection.ledger, batch),
                 None => state.finish_read(&connection.ledger, &unread),
             }
+            let source = self.source(&state);
             cursor = state.cursor.clone();
             self.proof = Some(ReadProof::new(&cursor));
             followed.publish_usage(&state);
             turn.renew();
             drop(state);
-            if is_done {
+
+            if batch.is_none() {
                 return Ok(());
+            }
+            if let Some((history, uid)) = evicted {
+                history.with_source(&source).load_named(&uid).await?;
+                continue;
             }
 
             self.evict_while_reading().await;
             tokio::task::yield_now().await;
+            batch = entries.next_batch().await?;
         }
     }
 
@@ -297,23 +339,10 @@ impl FollowerSession {
         )
     }
 
-    fn source(&self) -> EntrySource {
-        EntrySource::new(self.connection.clone())
-    }
-}
-
-/// Locks the state, after loading the evicted replays that the batch has entries for.
-async fn lock_to_add<'a>(
-    followed: &'a FollowedLedger,
-    batch: Option<&DecodedBatch>,
-    source: &EntrySource,
-) -> Result<MutexGuard<'a, FollowedState>, LedgerError> {
-    loop {
-        let state = followed.state.lock().await;
-        let Some((history, uid)) = batch.and_then(|batch| state.evicted_replay(batch)) else {
-            return Ok(state);
-        };
-        drop(state);
-        history.with_source(source).load_named(&uid).await?;
+    fn source(&self, state: &FollowedState) -> EntrySource {
+        EntrySource {
+            connection: Some(self.connection.clone()),
+            has_missed: state.has_missed.clone(),
+        }
     }
 }

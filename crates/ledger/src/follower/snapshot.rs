@@ -1,9 +1,11 @@
 //! What a follower had read at one time.
 
+use super::cursor::LedgerCursor;
 use crate::contents::{Contents, Generation, UnreadableEntry};
 use crate::reread::EntrySource;
 use crate::{History, LedgerError, LedgerSummary, Lineage};
 use redrive_kafka::{Coordinates, TopicId, topic_id_text};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The contents of a ledger at one time. The default is that of a cluster without a ledger.
@@ -12,6 +14,7 @@ pub struct LedgerSnapshot {
     pub(super) contents: Arc<Contents>,
     /// The first record of an open transaction that hides later entries.
     pub(super) held_back_at: Option<Coordinates>,
+    pub(super) cursor: LedgerCursor,
     pub(super) source: EntrySource,
 }
 
@@ -19,6 +22,10 @@ impl LedgerSnapshot {
     /// Whether committed entries may be missing. Nothing may be sent from such a snapshot.
     pub fn is_provisional(&self) -> bool {
         self.held_back_at.is_some()
+    }
+
+    pub fn has_read(&self, partition: i32, offset: i64) -> bool {
+        self.cursor.has_read(partition, offset)
     }
 
     /// Returns the ledger's generation, or `None` without a ledger.
@@ -40,7 +47,7 @@ impl LedgerSnapshot {
         }
 
         let history = history.with_source(&self.source);
-        history.load_unexpired().await?;
+        history.load_essentials().await?;
         Ok(Arc::new(history))
     }
 
@@ -67,6 +74,25 @@ impl LedgerSnapshot {
             .generation()
             .filter(|generation| generation.deleted > 0);
         recorded.or(truncated.map(|generation| topic_id_text(generation.id)))
+    }
+
+    /// Whether packing would shut out an operator that may still use the ledger.
+    pub fn packing_needs_consent(&self) -> bool {
+        self.contents.has_older_writer && !self.has_format_marker()
+    }
+
+    pub fn has_format_marker(&self) -> bool {
+        !self.contents.marked.is_empty()
+    }
+
+    pub fn is_marked(&self, dlq: TopicId) -> bool {
+        self.contents.marked.contains(&dlq)
+    }
+
+    /// Returns every dead-letter topic that has an entry.
+    pub fn dead_letter_topics(&self) -> BTreeSet<TopicId> {
+        let with_history = self.contents.histories.keys().copied();
+        with_history.chain(self.summary().owned_topics()).collect()
     }
 
     pub fn lineage(&self) -> Arc<Lineage> {

@@ -3,11 +3,12 @@
 //!
 //! Such a replay can still matter, because a message that it sent may have returned as a newer dead
 //! letter, or may fail again at any time. So eviction only saves memory, and never changes an
-//! answer.
+//! answer. Packs are evicted whatever their age.
 
 use super::History;
 use crate::LedgerError;
 use crate::archive::BlockId;
+use redrive_kafka::offset_set::PartitionSets;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -22,14 +23,36 @@ impl History {
             .await
     }
 
-    /// Loads the replays whose dead letters may still exist. They were evicted if the topic could
-    /// not be seen.
-    pub(crate) async fn load_unexpired(&self) -> Result<(), LedgerError> {
-        let archive = &self.finished.archive;
-        let unexpired = archive
-            .blocks()
-            .filter(|block| !archive.block(*block).is_expired);
-        self.finished.load(&self.source, unexpired.collect()).await
+    /// Loads the replays that may have selected or handled these dead letters.
+    pub async fn load_dead_letters(&self, dead_letters: &PartitionSets) -> Result<(), LedgerError> {
+        if !self.has_evicted() {
+            return Ok(());
+        }
+        let blocks = self.finished.blocks_at_any(dead_letters);
+        self.finished.load(&self.source, blocks).await
+    }
+
+    /// Loads the replays that may have selected or handled any dead letter that still exists.
+    pub async fn load_retained(&self) -> Result<(), LedgerError> {
+        let blocks = self.finished.archive.iter();
+        let retained = blocks.filter(|(_, block)| !block.is_past_retention);
+        let retained = retained.map(|(id, _)| id).collect();
+        self.finished.load(&self.source, retained).await
+    }
+
+    /// Loads what every caller can rely on: the unpacked replays whose dead letters may still
+    /// exist, and the packs that the state of an interrupted message depends on.
+    pub(crate) async fn load_essentials(&self) -> Result<(), LedgerError> {
+        let mut blocks = BTreeSet::new();
+        for (id, block) in self.finished.archive.iter() {
+            if !block.is_loaded() && !block.is_past_retention && block.pack().is_none() {
+                blocks.insert(id);
+            }
+        }
+        for replay in self.recent.values() {
+            blocks.extend(self.finished.blocks_at_any(&replay.uncertain_offsets()));
+        }
+        self.finished.load(&self.source, blocks).await
     }
 
     pub fn has_evicted(&self) -> bool {
@@ -38,39 +61,55 @@ impl History {
 
     /// Whether an entry of this replay can be added without loading its earlier ones.
     pub(crate) fn can_add(&self, uid: &str) -> bool {
-        if !self.has_evicted() {
+        if !self.has_evicted() || self.recent.contains_key(uid) {
             return true;
         }
         let mut blocks = self.finished.archive.blocks_with(uid);
         blocks.all(|block| self.finished.is_loaded(block))
     }
 
-    /// Returns the blocks that an eviction could free. The last block is never among them, because
-    /// it still grows.
-    pub(crate) fn evictable(&self) -> impl Iterator<Item = BlockId> {
-        self.finished
-            .archive
-            .blocks()
-            .rev()
-            .skip(1)
-            .filter(|block| self.finished.is_loaded(*block))
+    pub(crate) fn loaded_pack_bytes(&self) -> usize {
+        let blocks = self.finished.archive.iter();
+        let packs = blocks.filter(|(_, block)| block.pack().is_some());
+        packs.map(|(_, block)| block.body_bytes()).sum()
     }
 
-    /// Evicts the blocks whose dead letters Kafka has deleted, and marks them as expired.
+    pub(crate) fn evict_packs(&mut self) {
+        let archive = &mut Arc::make_mut(&mut self.finished).archive;
+        for block in archive.packs().clone().into_values() {
+            if archive.block(block).is_loaded() {
+                archive.block_mut(block).evict();
+            }
+        }
+    }
+
+    /// Returns the blocks whose body or exact offsets an eviction could free. The open block is
+    /// never among them, because it still grows.
+    pub(crate) fn evictable(&self) -> impl Iterator<Item = BlockId> {
+        let archive = &self.finished.archive;
+        let blocks = archive.iter().filter(|(id, block)| match block.pack() {
+            Some(_) => !block.is_past_retention,
+            None => block.is_loaded() && !archive.is_open(*id),
+        });
+        blocks.map(|(id, _)| id)
+    }
+
+    /// Evicts the blocks whose dead letters Kafka has deleted, and marks them as past retention.
     ///
     /// `log_starts` are those of the dead-letter topic, or `None` if it is gone or hidden. In that
-    /// case every block is evicted, but none expires.
+    /// case every block is evicted, but none is marked.
     pub(crate) fn evict(&mut self, log_starts: Option<&BTreeMap<i32, i64>>) {
-        let expired = log_starts
-            .map(|log_starts| self.newly_expired(log_starts))
+        let passed = log_starts
+            .map(|log_starts| self.newly_past_retention(log_starts))
             .unwrap_or_default();
-        let archive = &self.finished.archive;
-        let is_unneeded =
-            |block: &BlockId| log_starts.is_none() || archive.block(*block).is_expired;
+        let is_unneeded = |id: &BlockId| {
+            let block = self.finished.archive.block(*id);
+            block.is_loaded() && (log_starts.is_none() || block.is_past_retention)
+        };
         let evicted: Vec<_> = self
             .evictable()
             .filter(is_unneeded)
-            .chain(expired.iter().copied())
+            .chain(passed.iter().copied())
             .collect();
         if evicted.is_empty() {
             return;
@@ -85,42 +124,53 @@ impl History {
         let finished = Arc::make_mut(&mut self.finished);
         finished.has_evicted = true;
         for id in evicted {
-            let block = finished.archive.block_mut(id);
-            block.evict();
-            if expired.contains(&id) {
-                block.is_expired = true;
-                block.dead_letter_ends.clear();
-            }
+            finished.archive.block_mut(id).evict();
+        }
+        self.forget_dead_letters(&passed);
+    }
+
+    /// Marks blocks as past retention, and removes their exact offsets from the indexes.
+    pub(super) fn forget_dead_letters(&mut self, blocks: &BTreeSet<BlockId>) {
+        let finished = Arc::make_mut(&mut self.finished);
+        for id in blocks {
+            let block = finished.archive.block_mut(*id);
+            block.is_past_retention = true;
+            block.dead_letter_ends.clear();
         }
 
         // A deleted dead letter is never looked up again, but its message can still fail.
-        for map in finished.dead_letters.values_mut() {
-            map.remove(&expired);
+        for (partition, map) in &mut finished.dead_letters {
+            map.forget_offsets(blocks);
+            map.remove(blocks);
+            for packed in [
+                &mut finished.sent_in_packs,
+                &mut finished.unconfirmed_in_packs,
+            ] {
+                let offsets = packed.partition_mut(*partition);
+                *offsets = offsets.intersection(map.offsets());
+            }
         }
         for map in finished.messages.values_mut() {
-            map.expire(&expired);
+            map.forget_offsets(blocks);
         }
         for map in self.targets.values_mut() {
-            Arc::make_mut(map).expire(&expired);
+            Arc::make_mut(map).forget_offsets(blocks);
         }
     }
 
-    /// Returns the blocks that expire now.
-    ///
-    /// A block expires once Kafka has deleted its dead letters and those of the next block. By
-    /// then, the dead letters that returned from its replays are usually gone too.
-    fn newly_expired(&self, log_starts: &BTreeMap<i32, i64>) -> BTreeSet<BlockId> {
+    /// A block is past retention once Kafka has deleted its dead letters and those of the next
+    /// block. By then, the dead letters that returned from its replays are usually gone too.
+    fn newly_past_retention(&self, log_starts: &BTreeMap<i32, i64>) -> BTreeSet<BlockId> {
         let archive = &self.finished.archive;
-        let is_deleted = |block: BlockId| {
-            let mut ends = archive.block(block).dead_letter_ends.iter();
-            ends.all(|(partition, end)| log_starts.get(partition) >= Some(end))
+        let has_passed = |id: &BlockId| {
+            let block = archive.block(*id);
+            !block.is_past_retention
+                && block.is_below(log_starts)
+                && archive
+                    .block_after(*id)
+                    .is_some_and(|next| next.is_below(log_starts))
         };
-        let mut expired: BTreeSet<_> = self
-            .evictable()
-            .filter(|block| {
-                !archive.block(*block).is_expired && is_deleted(*block) && is_deleted(block + 1)
-            })
-            .collect();
+        let mut passed: BTreeSet<_> = self.evictable().filter(has_passed).collect();
 
         // The state of a replay that is not archived depends on others that handled its dead
         // letters.
@@ -129,8 +179,8 @@ impl History {
             .values()
             .filter_map(|replay| replay.start.as_ref())
         {
-            expired = &expired - &self.finished.blocks_at_any(&start.selected);
+            passed = &passed - &self.finished.blocks_at_any(&start.selected);
         }
-        expired
+        passed
     }
 }

@@ -3,32 +3,29 @@
 
 use crate::LedgerError;
 use crate::archive::{Archive, BlockId, BlockMap};
+use crate::pack::{Pack, TopicPeriod};
 use crate::position::PartitionMap;
 use crate::replay_history::StartedReplay;
 use crate::reread::{EntryLocator, EntrySource};
-use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FinishedReplays {
     pub archive: Archive,
-    /// The blocks that mention each dead letter, by partition. Expired blocks are left out.
+    /// The blocks that mention each dead letter, by partition. Those past retention are left out.
     pub dead_letters: BTreeMap<i32, BlockMap>,
     /// The source and origin positions of the messages that were sent or dismissed.
     pub messages: PartitionMap<BlockMap>,
     /// When replays recorded each topic name with each ID.
-    pub topics: BTreeMap<(String, TopicId), StartTimes>,
+    pub topics: Vec<TopicPeriod>,
+    /// The dead letters that packed runs have sent.
+    pub sent_in_packs: PartitionSets,
+    /// The dead letters that the verdict of a packed run has opened again.
+    pub unconfirmed_in_packs: PartitionSets,
     /// Whether any block was ever evicted. Until then, nothing needs to be loaded.
     pub has_evicted: bool,
     pub locator: EntryLocator,
-}
-
-/// The times at which the earliest and the latest of some replays started.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StartTimes {
-    pub first: i64,
-    pub last: i64,
 }
 
 impl FinishedReplays {
@@ -52,17 +49,33 @@ impl FinishedReplays {
         for (partition, offsets) in replay.messages() {
             self.messages.get_or_default(partition).add(block, offsets);
         }
-        for (topic, id) in &start.topics {
-            let starts = self
-                .topics
-                .entry((topic.clone(), *id))
-                .or_insert(StartTimes {
-                    first: start.at,
-                    last: start.at,
-                });
-            starts.first = starts.first.min(start.at);
-            starts.last = starts.last.max(start.at);
+        for period in TopicPeriod::of(replay) {
+            period.add_to(&mut self.topics);
         }
+        block
+    }
+
+    pub fn add_pack(&mut self, pack: &Pack, position: usize, last_position: usize) -> BlockId {
+        let index = &pack.index;
+        let block = self.archive.add_pack(pack, position, last_position);
+        self.has_evicted = true;
+
+        for (partition, offsets) in &index.dead_letters {
+            self.dead_letters
+                .entry(*partition)
+                .or_default()
+                .add(block, offsets);
+        }
+        for records in &index.messages {
+            self.messages
+                .get_or_default(records.partition())
+                .add(block, &records.offsets);
+        }
+        for period in &index.topics {
+            period.clone().add_to(&mut self.topics);
+        }
+        self.sent_in_packs.add(&index.sent);
+        self.unconfirmed_in_packs.add(&index.unconfirmed);
         block
     }
 
@@ -100,12 +113,11 @@ impl FinishedReplays {
         source: &EntrySource,
         blocks: BTreeSet<BlockId>,
     ) -> Result<(), LedgerError> {
-        for block in blocks {
-            let block = self.archive.block(block);
-            if !block.is_loaded() {
-                block.restore(&Box::pin(self.locator.read(source, &block.entries)).await?);
-            }
+        let blocks = blocks.into_iter().map(|block| self.archive.block(block));
+        let evicted: Vec<_> = blocks.filter(|block| !block.is_loaded()).collect();
+        if evicted.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        Box::pin(self.locator.load(source, &evicted)).await
     }
 }

@@ -25,7 +25,7 @@ impl History {
         page.add(self.recent_and(std::iter::empty()));
 
         let archive = &self.finished.archive;
-        let mut blocks: Vec<_> = archive.blocks().map(|id| (id, archive.block(id))).collect();
+        let mut blocks: Vec<_> = archive.iter().collect();
         blocks.sort_by_key(|(_, block)| Reverse(block.last_start));
         for (id, block) in blocks {
             if block.replays_of(group) == 0

@@ -5,8 +5,8 @@ use redrive_kafka::Coordinates;
 use redrive_kafka::offset_set::PartitionSets;
 use std::collections::BTreeSet;
 
-const OFFSETS: i64 = 60;
-const GROUPS: [&str; 2] = ["billing", "mail"];
+pub const OFFSETS: i64 = 60;
+pub const GROUPS: [&str; 2] = ["billing", "mail"];
 
 /// Returns the entries of one replay, except for its end. `number` is its position among the
 /// replays.
@@ -58,7 +58,7 @@ fn replay_entries(
 
 /// Returns a ledger whose replays end in any order, and some of which get more entries after their
 /// end.
-fn any_ledger() -> impl Strategy<Value = Vec<LedgerEntry>> {
+pub fn any_ledger() -> impl Strategy<Value = Vec<LedgerEntry>> {
     let replay = (0..GROUPS.len(), 0..6u8, 0..OFFSETS - 6, 1..5i64);
     vec(
         (replay, 0..4usize, option::weighted(0.3, 4..20usize)),
@@ -115,13 +115,13 @@ fn lineage(entries: &[LedgerEntry]) -> Lineage {
     lineage
 }
 
-fn uids(replays: impl Iterator<Item = StartedReplay>) -> Vec<String> {
+pub fn uids(replays: impl Iterator<Item = StartedReplay>) -> Vec<String> {
     let mut uids: Vec<_> = replays.map(|replay| replay.start().uid.clone()).collect();
     uids.sort();
     uids
 }
 
-fn id_periods(history: &History) -> BTreeMap<TopicId, (i64, i64)> {
+pub fn id_periods(history: &History) -> BTreeMap<TopicId, (i64, i64)> {
     let mut periods = BTreeMap::new();
     for (_, id, at) in history.topic_ids() {
         let (first, last) = *periods.get(&id).unwrap_or(&(at, at));
@@ -131,7 +131,7 @@ fn id_periods(history: &History) -> BTreeMap<TopicId, (i64, i64)> {
 }
 
 /// Describes everything that the index knows about the dead letter and the record at this offset.
-fn describe(index: &ReplayIndex, offset: i64) -> String {
+pub fn describe(index: &ReplayIndex, offset: i64) -> String {
     let brief = |action: &Action| {
         let uid = &action.replay.uid;
         let is_followed = index.is_at_or_after("u15", action);
@@ -147,6 +147,37 @@ fn describe(index: &ReplayIndex, offset: i64) -> String {
     let latest = [index.of_dead_letter(0, offset), index.of_record(at(offset))]
         .map(|action| action.as_ref().map(brief));
     format!("{latest:?} {all:?} {}", index.is_redundant(0, offset))
+}
+
+fn mail() -> Recipient<'static> {
+    Recipient {
+        dlq_id: DLQ,
+        group: "mail",
+        topics: ["orders"].into(),
+    }
+}
+
+/// Describes the link of each record, and the deliveries to the second group.
+pub fn describe_links(lineage: &Lineage) -> String {
+    let link = |offset| {
+        let link = lineage.link(at(offset))?;
+        Some((
+            link.replay.uid.clone(),
+            link.is_committed(),
+            link.dead_letter(),
+            link.origin()?.offset,
+        ))
+    };
+    let links: Vec<_> = (0..OFFSETS + 200).map(link).collect();
+    let mut by_others = BTreeMap::new();
+    for delivery in lineage.deliveries(&mail()) {
+        assert!(
+            by_others
+                .insert(delivery.replay.uid.clone(), delivery.sent)
+                .is_none()
+        );
+    }
+    serde_json::json!([links, by_others]).to_string()
 }
 
 proptest! {
@@ -176,6 +207,7 @@ proptest! {
             let mut found = ReplayHistory::clone(&archived.replay(&start.uid).unwrap());
             prop_assert!(found.end.take().is_some());
             found.released = expected.released;
+            found.has_release = expected.has_release;
             prop_assert!(found == *expected, "{} differs", start.uid);
             prop_assert!(!start.selected.contains(0, offset) || candidates.contains(&start.uid));
         }
@@ -192,19 +224,7 @@ proptest! {
 
     #[test]
     fn archiving_changes_no_link(entries in any_ledger()) {
-        let describe = |lineage: Lineage| {
-            let link = |offset| {
-                let link = lineage.link(at(offset))?;
-                Some((link.replay.uid.clone(), link.is_committed(), link.dead_letter(), link.origin()?.offset))
-            };
-            let links: Vec<_> = (0..OFFSETS + 200).map(link).collect();
-            let mut by_others = BTreeMap::new();
-            let mail = crate::Recipient { dlq_id: DLQ, group: "mail", topics: ["orders"].into() };
-            for delivery in lineage.deliveries(&mail) {
-                assert!(by_others.insert(delivery.replay.uid.clone(), delivery.sent).is_none());
-            }
-            (links, by_others, lineage.delivery_count(&mail))
-        };
+        let describe = |lineage: Lineage| (describe_links(&lineage), lineage.delivery_count(&mail()));
         prop_assert_eq!(describe(lineage(&entries)), describe(lineage(&without_ends(&entries))));
     }
 }

@@ -14,6 +14,11 @@ const LOG_SEGMENT: &str = "log.segment.bytes";
 /// The most that hosted services commonly allow.
 const HOSTED_MAX_BATCH_BYTES: usize = 8 << 20;
 const SEGMENT: &str = "segment.bytes";
+const MAX_COMPACTION_LAG: &str = "max.compaction.lag.ms";
+const BROKER_MAX_COMPACTION_LAG: &str = "log.cleaner.max.compaction.lag.ms";
+/// A restart reads the packed entries that are not compacted yet. Some hosted services allow no
+/// less than these six hours.
+const COMPACTION_LAG_MILLIS: u32 = 6 * 3_600_000;
 /// INVALID_CONFIG, INVALID_REQUEST and POLICY_VIOLATION.
 const REFUSED_CONFIG_CODES: [i16; 3] = [40, 42, 44];
 
@@ -101,6 +106,7 @@ async fn accepted_topic(
             UNCLEAN_ELECTION,
             BROKER_MAX_MESSAGE,
             LOG_SEGMENT,
+            BROKER_MAX_COMPACTION_LAG,
             MIN_IN_SYNC,
         ])
         .await?;
@@ -152,10 +158,16 @@ fn fallbacks(
     let mut all = Vec::new();
     for dropped_election in election {
         for size in [Some(MAX_BATCH_BYTES), Some(HOSTED_MAX_BATCH_BYTES), None] {
-            for dropped_segment in [None, Some(SEGMENT)] {
+            for dropped in [
+                &[][..],
+                &[SEGMENT],
+                &[MAX_COMPACTION_LAG],
+                &[SEGMENT, MAX_COMPACTION_LAG],
+            ] {
                 let mut configs = ideal.clone();
-                configs
-                    .retain(|name, _| ![dropped_election, dropped_segment].contains(&Some(name)));
+                configs.retain(|name, _| {
+                    dropped_election != Some(name) && !dropped.contains(&name.as_str())
+                });
                 if configs.remove(MAX_MESSAGE).is_some() {
                     configs.extend(size.map(|size| (MAX_MESSAGE.into(), size.to_string())));
                 }
@@ -181,6 +193,11 @@ fn configs(
         // Only closed segments are compacted; the default of 1 GiB would keep superseded entries
         // for very long.
         (SEGMENT, LOG_SEGMENT, (64 << 20).to_string()),
+        (
+            MAX_COMPACTION_LAG,
+            BROKER_MAX_COMPACTION_LAG,
+            COMPACTION_LAG_MILLIS.to_string(),
+        ),
     ];
     // With three replicas, losing one broker neither loses an entry nor blocks writes.
     let min_in_sync = replication_factor.map(|replicas| if replicas >= 3 { 2 } else { 1 });

@@ -13,7 +13,7 @@ use crate::engine::settle::sampler;
 use crate::engine::state::Phase;
 use crate::engine::steps::{ActiveSteps, POLL_INTERVAL};
 use crate::engine::{Requests, Run, RunError, outcome};
-use crate::ledger::{Claim, History, LedgerEntry, ReplayHistory};
+use crate::ledger::{Claim, History, LedgerEntry, ReplayHistory, Start};
 
 impl Run {
     /// Fences earlier owners, then starts, continues or ends the replay according to the ledger.
@@ -36,12 +36,7 @@ impl Run {
             self.limits.smallest(),
         )
         .await?;
-        for name in [&self.job.start.uid, &self.job.start.name] {
-            history
-                .load_named(name)
-                .await
-                .map_err(OwnershipError::from)?;
-        }
+        load_related(&history, &self.job.start).await?;
         self.owner = Some(owner);
         let replay = history.started(&self.job.start.uid);
         let replay = replay.as_deref();
@@ -258,4 +253,11 @@ impl Run {
     fn left_out(&self) -> u64 {
         self.account.uncertain.count() + self.account.skipped.count()
     }
+}
+
+/// Loads the replays that the decision about this one depends on.
+async fn load_related(history: &History, start: &Start) -> Result<(), OwnershipError> {
+    history.load_named(&start.uid).await?;
+    history.load_named(&start.name).await?;
+    Ok(history.load_dead_letters(&start.selected).await?)
 }

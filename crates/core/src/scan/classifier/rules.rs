@@ -221,6 +221,7 @@ impl Rules<'_> {
             was_redundant: self.past.index.is_redundant(partition, offset),
             collision: self.collision(message).map(|action| action.kind),
             is_untraceable: self.is_untraceable(message),
+            may_be_forgotten: self.may_be_forgotten(message),
             is_lost,
             need: self.past.redeliveries.need(message),
         });
@@ -313,6 +314,19 @@ impl Rules<'_> {
                     && !has_closed_earlier
                     && !self.sources.predates(dead_letter, &link)
             })
+    }
+
+    /// Whether an expired run may have sent the message since the last send that is known to have failed.
+    fn may_be_forgotten(&self, message: &Message) -> bool {
+        let floors = self.past.lineage.floors();
+        let returned_from = message.returned_from().map(|replay| replay.started_at);
+        let taken_back_by = message
+            .taken_back_by()
+            .map(|action| action.replay.started_at);
+        let last_sent_at = returned_from.max(taken_back_by).unwrap_or(Millis::MIN);
+        [message.source(), message.origin()]
+            .into_iter()
+            .any(|record| floors.covers_since(record, last_sent_at))
     }
 
     fn status(&self, message: &Message) -> MessageStatus {

@@ -33,6 +33,15 @@ impl<'a> Sources<'a> {
             .unwrap_or_else(by_time)
     }
 
+    /// Whether its time and its offset alone place the dead letter in the current source topic.
+    pub fn is_plainly_current(&self, dead_letter: &DeadLetter) -> bool {
+        let source = dead_letter.source.record();
+        let age = self
+            .timeline(source)
+            .map(|timeline| timeline.age(dead_letter.timestamp));
+        age == Some(Age::Current) && !self.is_past_end(source)
+    }
+
     pub fn is_misplaced(&self, message: &Message) -> bool {
         let source = message.dead_letter.source.record();
         let is_wrong = message.resolution.is_original == Answer::No || self.is_past_end(source);

@@ -12,7 +12,7 @@ use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
 use crate::ledger::PositionSet;
-use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::dead_letter::{DeadLetter, DeadLetterId};
 use crate::message::Message;
 use crate::message::identity::MessageSet;
 use crate::message::resolve::{PayloadSource, fingerprint};
@@ -162,6 +162,13 @@ impl<'a> IncrementalScanner<'a> {
         offsets: &[Coordinates],
         max_bytes: usize,
     ) -> Result<Option<Vec<OffsetSlot>>, ScanError> {
+        let id = |at: &Coordinates| DeadLetterId {
+            partition: at.partition,
+            offset: at.offset,
+        };
+        let ids: Vec<_> = offsets.iter().map(id).collect();
+        self.scanner.classifier.past.load_dead_letters(&ids).await?;
+
         let shared = Mutex::new((&mut self.scanner, 0));
         let over_budget = Notify::new();
         let to_slot = |record: Record, buffer: &mut BytesMut| {

@@ -1,9 +1,10 @@
 //! Decides which closed dead letters a scan leaves unread, and counts them as if it had read them.
-//! Pure.
 
 use super::Scanner;
+use crate::error::ScanError;
 use crate::kafka::Span;
 use crate::kafka::offset_set::PartitionSets;
+use crate::ledger::dead_letter::DeadLetterId;
 use crate::message::State;
 use crate::past::closed::Closing;
 use crate::past::closed::{ClosedDeadLetters, offsets_of};
@@ -36,18 +37,21 @@ impl<'a> Scanner<'a> {
 
     /// Returns false if the skipped dead letters must be read after all, to explain why the
     /// selection found nothing.
-    pub(super) fn count_skipped(&mut self, skipped: &PartitionSets) -> bool {
+    pub(super) async fn count_skipped(
+        &mut self,
+        skipped: &PartitionSets,
+    ) -> Result<bool, ScanError> {
         let Some(closed) = self.closed() else {
-            return true;
+            return Ok(true);
         };
         if skipped.is_empty() {
-            return true;
+            return Ok(true);
         }
 
         let result = &mut self.result;
         result.skipped.from_other_groups += closed.of_other_groups.intersection(skipped).count();
         if self.matcher.filters_headers() {
-            return result.messages > 0 && result.matching.unmatched_addresses.is_empty();
+            return Ok(result.messages > 0 && result.matching.unmatched_addresses.is_empty());
         }
         let (mut sent, mut dismissed) = (
             closed.sent.intersection(skipped),
@@ -61,13 +65,18 @@ impl<'a> Scanner<'a> {
         if let Some(&Closing {
             partition, offset, ..
         }) = latest
-            && let Some(action) = self.classifier.past.closed_by(partition, offset)
-            && (sent.remove(partition, offset) || dismissed.remove(partition, offset))
         {
-            result.skip_handled(&State::after(action.kind), Some(&action));
+            let past = self.classifier.past;
+            past.load_dead_letters(&[DeadLetterId { partition, offset }])
+                .await?;
+            if let Some(action) = past.closed_by(partition, offset)
+                && (sent.remove(partition, offset) || dismissed.remove(partition, offset))
+            {
+                result.skip_handled(&State::after(action.kind), Some(&action));
+            }
         }
         result.skipped.replayed += sent.count();
         result.skipped.dismissed += dismissed.count();
-        true
+        Ok(true)
     }
 }

@@ -9,7 +9,7 @@ use crate::kafka::offset_set::PartitionSets;
 use kube::ResourceExt;
 use redrive_core::backlog::{Holds, parse_offsets};
 
-/// How many finished automatic replays are kept. The ledger has them all.
+/// How many finished automatic replays are kept. The ledger has the others.
 const KEPT_RUNS: usize = 3;
 
 /// A run can select nothing because the count was just out of date, but not this often in a row.

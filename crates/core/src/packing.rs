@@ -1,0 +1,230 @@
+//! Keeps a queue's part of the ledger as small as its retention: packs finished automatic runs, and
+//! expires the packs that nothing depends on any more. See docs/design/ledger.md.
+//!
+//! A packer fences earlier ones before it reads what it will replace. No replay writes to a
+//! finished run, so packers and replays need not fence each other.
+
+mod expiry;
+
+use crate::backlog::Backlogs;
+use crate::error::ScanError;
+use crate::kafka::TopicId;
+use crate::kafka::sender::{OutgoingRecord, SendError, Sender};
+use crate::ledger::{
+    FormatMarker, History, Ledger, LedgerEntry, LedgerError, LedgerSnapshot, PackRequest, Rewrite,
+};
+use crate::queue::Queue;
+use crate::time::{Millis, now};
+use futures::future::try_join_all;
+use std::collections::BTreeSet;
+
+#[derive(Debug, thiserror::Error)]
+pub enum PackingError {
+    #[error(transparent)]
+    Ledger(#[from] LedgerError),
+    #[error(transparent)]
+    Scan(#[from] ScanError),
+    #[error(transparent)]
+    Send(#[from] SendError),
+    #[error("the ledger does not yet show what was just written to it")]
+    WriteNotVisible,
+    #[error(
+        "old runs name the topic {topic}, which the queue's Kafka user may not describe. Grant it \
+         Describe on that topic"
+    )]
+    TopicHidden { topic: String },
+    #[error(
+        "the queue {name} may still need old runs, and its messages cannot be counted. Fix what \
+         its conditions report, or delete it"
+    )]
+    QueueNotCounted { name: String },
+}
+
+/// How a round of packing has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PackingOutcome {
+    /// Nothing more is due.
+    Done,
+    /// The caller stopped the round, and more may be due.
+    Stopped,
+    /// An older operator has written to the ledger, and may still need to read it.
+    NeedsConsent { runs: usize },
+}
+
+/// A queue that this operator serves.
+pub struct ServedQueue {
+    /// The queue's `namespace/name`.
+    pub name: String,
+    pub dlq_id: TopicId,
+    /// The topics that its dead letters can name.
+    pub topics: BTreeSet<String>,
+    /// `None` if its connection is not known.
+    pub queue: Option<Queue>,
+}
+
+pub struct Packer<'a> {
+    pub queue: &'a Queue,
+    pub dlq_id: TopicId,
+    /// All queues of the Kafka cluster, including this one.
+    pub served: &'a [ServedQueue],
+    pub backlogs: &'a Backlogs,
+    /// Runs that have ended by this time are due.
+    pub ended_by: Millis,
+    /// The UIDs of the existing DLQReplays.
+    pub in_use: &'a BTreeSet<String>,
+    /// Whether a user has said that every operator on the ledger can read packs.
+    pub has_consent: bool,
+}
+
+impl Packer<'_> {
+    /// Commits one transaction after another, until nothing is due or `should_stop` says so. A
+    /// queue without packs or due runs makes no request.
+    pub async fn run(
+        &self,
+        should_stop: impl Fn() -> bool,
+    ) -> Result<PackingOutcome, PackingError> {
+        let queue = self.queue;
+        let follower = queue
+            .services()
+            .ledgers
+            .follower(&queue.settings, &queue.admin);
+        let Some(ledger) = follower.ledger().filter(Ledger::is_writable) else {
+            return Ok(PackingOutcome::Done);
+        };
+        let snapshot = follower.latest(&ledger).await?;
+        if self.awaits_repair(&ledger, &snapshot) {
+            return Ok(PackingOutcome::Done);
+        }
+
+        let history = snapshot.history(self.dlq_id).await?;
+        if snapshot.packing_needs_consent() && !self.has_consent {
+            let runs = history.unpacked_runs();
+            return Ok(PackingOutcome::NeedsConsent { runs });
+        }
+        if snapshot.has_format_marker() {
+            self.mark(&ledger, &snapshot, [self.dlq_id].into()).await?;
+        }
+        if self.plan(&ledger, &history).await?.is_none() {
+            return Ok(PackingOutcome::Done);
+        }
+
+        let mut topics = snapshot.dead_letter_topics();
+        topics.extend(self.served.iter().map(|served| served.dlq_id));
+        self.mark(&ledger, &snapshot, topics).await?;
+        drop((snapshot, history));
+        self.rewrite(&ledger, should_stop).await
+    }
+
+    async fn rewrite(
+        &self,
+        ledger: &Ledger,
+        should_stop: impl Fn() -> bool,
+    ) -> Result<PackingOutcome, PackingError> {
+        let id = self
+            .queue
+            .services()
+            .ledger
+            .packing_transactional_id(self.dlq_id);
+        let sender = Sender::take_over(&self.queue.settings, &id).await?;
+        // Reading this marker back shows that the broker has every pack of the fenced packers.
+        let marker = format_marker().outgoing(ledger, self.dlq_id);
+        let (mut sender, mut snapshot) = self.commit(sender, ledger, vec![marker]).await?;
+
+        while !self.awaits_repair(ledger, &snapshot) {
+            let history = snapshot.history(self.dlq_id).await?;
+            let Some(rewrite) = self.plan(ledger, &history).await? else {
+                break;
+            };
+            drop((snapshot, history));
+
+            let records = rewrite.records(&ledger.topic, self.dlq_id);
+            (sender, snapshot) = self.commit(sender, ledger, records).await?;
+            log_rewrite(&self.queue.dead_letter_topic, &rewrite);
+            if should_stop() {
+                return Ok(PackingOutcome::Stopped);
+            }
+        }
+        Ok(PackingOutcome::Done)
+    }
+
+    /// The queue's conditions report a damaged ledger, and a repair may need the entries as they
+    /// are.
+    fn awaits_repair(&self, ledger: &Ledger, snapshot: &LedgerSnapshot) -> bool {
+        self.queue.has_lost_ledger(Some(ledger))
+            || self.queue.has_lost_entries(snapshot, self.dlq_id)
+            || snapshot.unreadable(self.dlq_id).is_some()
+    }
+
+    async fn plan(
+        &self,
+        ledger: &Ledger,
+        history: &History,
+    ) -> Result<Option<Rewrite>, PackingError> {
+        let request = PackRequest {
+            ended_by: self.ended_by,
+            in_use: self.in_use,
+            now: now(),
+        };
+        match history.plan_packs(&request).await? {
+            Some(packs) => Ok(Some(packs)),
+            None => Box::pin(expiry::plan(self, ledger, history)).await,
+        }
+    }
+
+    /// Commits the records, and returns a snapshot that has them.
+    async fn commit(
+        &self,
+        sender: Sender,
+        ledger: &Ledger,
+        records: Vec<OutgoingRecord>,
+    ) -> Result<(Sender, LedgerSnapshot), PackingError> {
+        let (sender, _, written) = sender.transact(Vec::new(), |_| records).await?;
+        let snapshot = self.queue.read_ledger(Some(ledger)).await?;
+        if !written
+            .iter()
+            .all(|at| snapshot.has_read(at.to.partition, at.offset))
+        {
+            return Err(PackingError::WriteNotVisible);
+        }
+        Ok((sender, snapshot))
+    }
+
+    /// Writes a format marker for each of these dead-letter topics that has none.
+    async fn mark(
+        &self,
+        ledger: &Ledger,
+        snapshot: &LedgerSnapshot,
+        topics: BTreeSet<TopicId>,
+    ) -> Result<(), LedgerError> {
+        let marker = format_marker();
+        let mut writes = Vec::new();
+        for dlq in topics {
+            if !snapshot.is_marked(dlq) {
+                writes.push(ledger.append(&self.queue.admin, dlq, &marker, now()));
+            }
+        }
+        try_join_all(writes).await.map(drop)
+    }
+}
+
+fn format_marker() -> LedgerEntry {
+    LedgerEntry::Format(FormatMarker { at: now() })
+}
+
+fn log_rewrite(topic: &str, rewrite: &Rewrite) {
+    let replaced = rewrite.replaced_entries();
+    if let [LedgerEntry::Digest(_)] = rewrite.entries.as_slice() {
+        tracing::info!(
+            topic,
+            packs = replaced,
+            "expired packs, because Kafka has deleted their records"
+        );
+    } else {
+        tracing::info!(
+            topic,
+            packs = rewrite.entries.len(),
+            entries = replaced,
+            "packed finished automatic runs"
+        );
+    }
+}
