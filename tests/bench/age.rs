@@ -10,10 +10,6 @@ use serde_json::json;
 use std::time::{Duration, Instant};
 
 const REPLAYS_PER_DAY: usize = 10;
-/// A busy queue has a run every minute, with as many messages as those of the `busy` benchmark have
-/// on an ordinary day.
-const BUSY_RUNS_PER_DAY: usize = 24 * 60;
-const BUSY_MESSAGES_PER_RUN: usize = 12;
 const RETAINED_DAYS: usize = 7;
 const OPEN: usize = 10;
 const ROUNDS: usize = 7;
@@ -183,43 +179,5 @@ async fn after_a_year() {
         "peak memory of the operator: {} MiB, and {} MiB in the new installation",
         old.operator.peak_memory() >> 20,
         new.operator.peak_memory() >> 20
-    );
-}
-
-#[tokio::test]
-#[ignore = "benchmark: run with make bench"]
-async fn after_a_busy_month() {
-    let (mut scenario, queues) = install(
-        start_broker().await,
-        "bench-month",
-        env_number("BENCH_QUEUES", 10),
-    )
-    .await;
-    scenario.operator.terminate();
-    scenario.operator.until_exited().await;
-    let mut backfill = Backfill::new(scenario.kafka, &scenario.namespace).await;
-    backfill.is_scattered = true;
-    for queue in &queues {
-        let expired = backfill
-            .add_replays(
-                queue,
-                (30 - RETAINED_DAYS) * BUSY_RUNS_PER_DAY,
-                BUSY_MESSAGES_PER_RUN,
-            )
-            .await;
-        expire(&scenario, queue, &expired).await;
-        backfill
-            .add_replays(
-                queue,
-                RETAINED_DAYS * BUSY_RUNS_PER_DAY,
-                BUSY_MESSAGES_PER_RUN,
-            )
-            .await;
-    }
-
-    measure_restart(&mut scenario).await;
-    println!(
-        "peak memory of the operator: {} MiB",
-        scenario.operator.peak_memory() >> 20
     );
 }

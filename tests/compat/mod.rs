@@ -4,7 +4,8 @@
 pub mod dashboard;
 mod interface;
 pub mod mixed_versions;
-mod plugin;
+mod packs;
+pub mod plugin;
 pub mod queue;
 #[rustfmt::skip]
 mod released_api;

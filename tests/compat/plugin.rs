@@ -271,7 +271,7 @@ async fn observed_names(scenario: &Scenario) -> BTreeSet<String> {
     names
 }
 
-pub async fn until_names_appear(release: Release, scenario: &Scenario) {
+pub(super) async fn until_names_appear(release: Release, scenario: &Scenario) {
     let expected: BTreeSet<_> = release
         .read("names.txt")
         .lines()

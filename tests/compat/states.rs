@@ -1,6 +1,7 @@
 //! Every message keeps the state and history that 675e2ee2 or c810515b gave it, and unfinished
 //! replays continue. fixtures/README.md says what happened to each offset.
 
+use super::packs::assert_packing_changes_nothing;
 use super::plugin::{Session, current_plugin};
 use super::queue::Queue;
 use super::snapshot::Snapshot;
@@ -356,6 +357,7 @@ async fn consumer_group_keeps_its_states_and_its_ledger_loss() {
     ]);
     assert_preserved(&holds, &status["holds"], "holds");
     upgraded.assert_answers_match("continued.tsv").await;
+    assert_packing_changes_nothing(&mut upgraded.queue).await;
 }
 
 #[tokio::test]
@@ -391,6 +393,7 @@ async fn share_group_keeps_its_mask_patterns_and_automatic_runs() {
     // The parked message stays open.
     upgraded.assert_next_run_sends("11,14-16", 1).await;
     upgraded.assert_continued_like_the_release().await;
+    assert_packing_changes_nothing(&mut upgraded.queue).await;
 }
 
 #[tokio::test]
@@ -420,6 +423,7 @@ async fn consumer_group_keeps_its_evidence_and_automatic_runs() {
     // Two messages are held, one is parked, and two are unconfirmed.
     upgraded.assert_next_run_sends("15,18", 5).await;
     upgraded.assert_continued_like_the_release().await;
+    assert_packing_changes_nothing(&mut upgraded.queue).await;
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! Objects and ledger entries that a released version stored are still read completely and with the
 //! same meaning.
 
+use super::packs::assert_packing_changes_nothing;
 use super::plugin::until_names_appear;
 use super::queue::{Queue, order};
 use super::{
@@ -895,6 +896,7 @@ async fn automatic_replay_continues_and_skips_parked_messages() {
         "2"
     );
     until_names_appear(AUTOMATIC, &queue.scenario).await;
+    assert_packing_changes_nothing(&mut restored.queue).await;
 }
 
 /// The fixture's replay `returned` sent the message at source offset 0 to offset 100, where it

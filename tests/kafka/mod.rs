@@ -4,6 +4,7 @@ pub mod acls;
 pub mod admin;
 pub mod behavior;
 pub mod connections;
+pub mod epochs;
 pub mod helpers;
 pub mod ledger;
 pub mod quotas;

@@ -25,7 +25,7 @@ use std::time::Duration;
 const STEPS: u64 = 16;
 
 /// Resolves the queue in the test's own process, which can then preview with and without an index.
-async fn resolve(scenario: &Scenario) -> Queue {
+pub async fn resolve(scenario: &Scenario) -> Queue {
     let connections = ConnectionResolver::new(Duration::from_secs(60));
     let resolver = Arc::new(KubeResolver {
         client: scenario.dlqs().into_client(),

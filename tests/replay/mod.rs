@@ -22,6 +22,7 @@ pub mod messages;
 pub mod order;
 pub mod ordinary;
 pub mod outages;
+pub mod packs;
 pub mod preview;
 pub mod records;
 pub mod recreated;

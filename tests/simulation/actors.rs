@@ -19,13 +19,12 @@ use self::consumer::Consumer;
 use self::oracle::{Facts, Oracle};
 use super::faults::{Fault, FaultPlan};
 use super::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
-use super::operators::Operators;
+use super::operators::{Operators, all_controllers};
 use super::rng::Rng;
 use super::system::{self, Millis, now, trace};
 use super::world::{Workload, World};
 use kafka_protocol::messages::ApiKey::{self, AddPartitionsToTxn, EndTxn, InitProducerId, Produce};
 use redrive::api::{QueueKind, ReplayTopic};
-use redrive::controllers::{queue, replay};
 use redrive::kafka::config::CLEANUP;
 use std::marker::PhantomData;
 use std::ops::Range;
@@ -113,15 +112,10 @@ impl<K: Kind> Actors<K> {
         if self.facts.is_compacted {
             kafka.configure_topic(SOURCE, CLEANUP, "compact");
         }
-        let mut operators =
-            Operators::new(Duration::from_millis(RESYNC as u64), |context, shutdown| {
-                Box::pin(async move {
-                    let queues = queue::run(context.clone(), shutdown.clone());
-                    tokio::join!(queues, replay::controller::run(context, shutdown));
-                })
-            });
+        let mut operators = Operators::new(Duration::from_millis(RESYNC as u64), all_controllers);
         operators.config.resync_seconds = (RESYNC / 1000) as u32;
         operators.config.ledger_partitions = 1;
+        operators.config.pack_seconds = 10;
         let mut world = World::new(self, kafka, operators, rng);
         world.network.latency = world.rng.pick(&[10, 30, 30]);
         world

@@ -13,7 +13,7 @@ use self::invariants::Report;
 use super::api_server::kafka_spec;
 use super::faults::{Fault, FaultPlan};
 use super::kafka::{DEAD_LETTERS, GROUP, Kafka};
-use super::operators::Operators;
+use super::operators::{Operators, all_controllers};
 use super::rng::Rng;
 use super::system::{self, Millis, now, trace};
 use super::world::{Workload, World};
@@ -23,7 +23,6 @@ use kafka_protocol::messages::ApiKey::{
 };
 use redrive::api::ConsumerGroupDLQ;
 use redrive::api::outcome::Reason;
-use redrive::controllers::{queue, replay};
 use serde_json::json;
 use std::ops::Range;
 use std::time::Duration;
@@ -57,13 +56,7 @@ impl Applications {
             json!({"kafka": kafka_spec(), "groupId": GROUP, "topic": {"name": DEAD_LETTERS}});
         let spec = serde_json::from_value(merge_patch(&spec, application.framework.spec()))
             .expect("a spec");
-        let operators =
-            Operators::new(Duration::from_millis(RESYNC as u64), |context, shutdown| {
-                Box::pin(async move {
-                    let queues = queue::run(context.clone(), shutdown.clone());
-                    tokio::join!(queues, replay::controller::run(context, shutdown));
-                })
-            });
+        let operators = Operators::new(Duration::from_millis(RESYNC as u64), all_controllers);
         let mut world = World::new(
             Self {
                 application,

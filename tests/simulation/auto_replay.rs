@@ -8,14 +8,13 @@ use super::faults::{Fault, FaultPlan};
 use super::kafka::log::record;
 use super::kafka::share_group::ConsumerBehavior::{Accepts, AcceptsLate, Releases};
 use super::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
-use super::operators::Operators;
+use super::operators::{Operators, all_controllers};
 use super::rng::Rng;
 use super::system::{Millis, now, trace};
 use super::world::{Workload, World};
 use kafka_protocol::messages::ApiKey::{self, AddPartitionsToTxn, EndTxn, InitProducerId, Produce};
 use kafka_protocol::records::Record;
 use redrive::api::{AutoReplay, AutoReplayState, ShareGroupDLQ};
-use redrive::controllers::{queue, replay};
 use serde_json::json;
 use std::ops::Range;
 use std::time::Duration;
@@ -53,12 +52,8 @@ impl AutoReplays {
             invariants: Invariants::default(),
             produced: 0,
         };
-        let operators = Operators::new(Duration::from_secs(60), |context, shutdown| {
-            Box::pin(async move {
-                let queues = queue::run(context.clone(), shutdown.clone());
-                tokio::join!(queues, replay::controller::run(context, shutdown));
-            })
-        });
+        let mut operators = Operators::new(Duration::from_secs(60), all_controllers);
+        operators.config.pack_seconds = 10;
         let mut world = World::new(workload, kafka, operators, rng);
         world.api.queues.create(
             ShareGroupDLQ::new(GROUP, serde_json::from_value(spec).expect("a spec")),
@@ -76,6 +71,7 @@ impl Workload for AutoReplays {
         "a message was parked",
         "a run waited for its turn",
         "an old run was deleted",
+        "a run was packed",
         "a key was replayed across runs",
     ];
     const FAULTS: &[Fault<Self>] = &[

@@ -7,6 +7,7 @@ use clap::{Args, Command, FromArgMatches};
 use futures::future::BoxFuture;
 use redrive::connect::{ConnectionResolver, KubeResolver};
 use redrive::controllers::context::Context;
+use redrive::controllers::{packing, queue, replay};
 use redrive::runtime::{Config, Events, Metrics};
 use redrive_core::leadership::Leadership;
 use std::sync::Arc;
@@ -25,6 +26,20 @@ const RENEW_INTERVAL: Millis = 500;
 const GRACE_PERIOD: Millis = 6000;
 
 type ControllerFn = fn(Arc<Context>, CancellationToken) -> BoxFuture<'static, ()>;
+
+/// Runs the controllers of queues and replays, and packs the ledger.
+pub fn all_controllers(
+    context: Arc<Context>,
+    shutdown: CancellationToken,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        tokio::join!(
+            queue::run(context.clone(), shutdown.clone()),
+            replay::controller::run(context.clone(), shutdown.clone()),
+            packing::run(context, shutdown),
+        );
+    })
+}
 
 pub struct Operator {
     runtime: Runtime,

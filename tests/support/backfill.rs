@@ -29,6 +29,7 @@ pub struct Backfill {
     /// Whether a replay lists each message on its own, as it does when they come from many
     /// partitions.
     pub is_scattered: bool,
+    pub is_automatic: bool,
     records: usize,
     replays: usize,
 }
@@ -86,6 +87,7 @@ impl Backfill {
             started_at,
             value_bytes: 100,
             is_scattered: false,
+            is_automatic: false,
             records: 0,
             replays: 0,
         }
@@ -172,6 +174,7 @@ impl Backfill {
             settling_group: queue.into(),
             dead_letter_ends: [(0, offsets.dead_letters[offsets.dead_letters.len() - 1] + 1)]
                 .into(),
+            automatic: self.is_automatic,
             tracks_settlement: true,
             at,
             ..Start::default()
@@ -188,7 +191,8 @@ impl Backfill {
         } else {
             offsets.sent.len()
         };
-        let firsts = (0..offsets.sent.len()).step_by(length);
+        // Readers would merge moves whose offsets ascend.
+        let firsts = (0..offsets.sent.len()).step_by(length).rev();
         let moves = firsts
             .map(|first| offsets.to_move(first..first + length, queue, source_id))
             .collect();

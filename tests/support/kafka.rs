@@ -458,6 +458,7 @@ fn default_properties(
         ("metadata.max.idle.interval.ms", "0".into()),
         ("num.network.threads", "2".into()),
         ("num.io.threads", "4".into()),
+        ("log.cleaner.backoff.ms", "500".into()),
         ("log.cleaner.dedupe.buffer.size", "4194304".into()),
         ("default.replication.factor", replicas.to_string()),
         ("min.insync.replicas", in_sync.to_string()),

@@ -17,6 +17,7 @@ mod group_scenario;
 mod kafka;
 mod librdkafka;
 mod operator;
+pub mod packing;
 mod ports;
 mod process;
 pub mod proxy;

@@ -137,12 +137,10 @@ impl Operator {
         if !arguments.contains(&"--resync-seconds") {
             command.args(["--resync-seconds", "2"]);
         }
-        command.args([
-            "--ledger-topic",
-            &Self::ledger(namespace),
-            "--ledger-partitions",
-            "1",
-        ]);
+        if !arguments.contains(&"--ledger-topic") {
+            command.args(["--ledger-topic", &Self::ledger(namespace)]);
+        }
+        command.args(["--ledger-partitions", "1"]);
         command
             .args(["--listen", &format!("127.0.0.1:{port}")])
             .args(arguments)

@@ -1,30 +1,45 @@
-//! Measures a restart against the age of an installation and the number of its Kafka users.
+//! Measures a restart of busy queues, each with its own Kafka user, on day 30 and on day 365.
+//!
+//! The runs are written while no operator is running. An operator then packs and expires them, and
+//! the broker compacts the ledger.
 
-use super::super::{TIMEOUT, env_number, format_seconds};
-use super::{ARGUMENTS, BUSY_MESSAGES_PER_RUN, BUSY_RUNS_PER_DAY, RETAINED_DAYS};
+use super::super::{env_number, format_seconds};
+use super::{ARGUMENTS, RETAINED_DAYS};
+use crate::docs::captures;
 use crate::queue::World;
+use crate::support::packing::{PACK_AT_ONCE, compact, delete_all_records};
 use crate::support::{
     Backfill, DEFAULT_JVM_OPTIONS, Kafka, KafkaOptions, Operator, Tenant, until_within,
 };
 use serde_json::json;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 const NAMESPACE: &str = "bench-users";
+const TIMEOUT: Duration = Duration::from_secs(3600);
+const QUEUES_PER_BUSY_QUEUE: usize = 3;
+/// A busy queue has a run every minute, with as many messages as those of the `busy` benchmark have
+/// on an ordinary day.
+const RUNS_PER_HOUR: usize = 60;
+const MESSAGES_PER_RUN: usize = 12;
+const ENTRIES_PER_RUN: usize = 4;
+/// The days before the retained week have fewer runs, because a full year takes hours to write.
+const RUNS_PER_EXPIRED_DAY: usize = 4;
+/// A run waits up to two hours for its pack, and then up to six for compaction.
+const UNCOMPACTED_HOURS: usize = 8;
 
-/// Busy queues whose past is written while the operator is stopped.
 struct BusyInstallation {
     kafka: &'static Kafka,
     world: World,
     backfill: Backfill,
     queues: Vec<String>,
-    /// The offset after each day's dead letters, which is the same in every queue.
-    day_ends: Vec<i64>,
-    /// The offsets of the dead letters that are open.
-    open: Vec<i64>,
+    busy: Vec<String>,
+    /// The number of runs that are in no pack yet, in all queues.
+    unpacked_runs: usize,
+    packs: usize,
 }
 
 impl BusyInstallation {
-    async fn start(queues: usize) -> Self {
+    async fn start(busy: usize) -> Self {
         let options = KafkaOptions {
             jvm: &DEFAULT_JVM_OPTIONS,
             ..KafkaOptions::default()
@@ -32,111 +47,139 @@ impl BusyInstallation {
         let kafka = Tenant::start_broker(options).await;
         let mut backfill = Backfill::new(kafka, NAMESPACE).await;
         backfill.is_scattered = true;
+        backfill.is_automatic = true;
+        let queues: Vec<_> = (0..busy * QUEUES_PER_BUSY_QUEUE)
+            .map(|index| format!("queue-{index}"))
+            .collect();
         Self {
             kafka,
             world: World::new(NAMESPACE).await,
             backfill,
-            queues: (0..queues).map(|index| format!("busy-{index}")).collect(),
-            day_ends: Vec::new(),
-            open: Vec::new(),
+            busy: queues[..busy].to_vec(),
+            queues,
+            unpacked_runs: 0,
+            packs: 0,
         }
     }
 
-    /// Creates a user who may use the ledger and the topics of these queues.
-    async fn add_user(&self, name: &str, queues: &[String]) -> Tenant {
-        let mut topics = vec![Operator::ledger(NAMESPACE)];
-        for queue in queues {
-            topics.extend([queue.clone(), format!("dlq.{queue}")]);
-        }
-        let topics: Vec<_> = topics.iter().map(String::as_str).collect();
-        Tenant::create(self.kafka, name, &topics).await
-    }
-
-    /// Declares each queue with its user, and lets an operator create the dead-letter topics.
-    async fn declare(&self, tenants: &[Tenant]) {
+    /// Declares each queue with its own user, and lets an operator create the dead-letter topics.
+    async fn declare(&self) {
         let operator = Operator::start(NAMESPACE, &ARGUMENTS).await;
-        for (queue, tenant) in self.queues.iter().zip(tenants) {
+        for queue in &self.queues {
+            let topics = [
+                &Operator::ledger(NAMESPACE),
+                queue.as_str(),
+                &format!("dlq.{queue}"),
+            ];
+            let tenant = Tenant::create(self.kafka, queue, &topics).await;
             self.kafka.clients().create_topic(queue, 1, json!({})).await;
             let kafka = tenant.store_secret(NAMESPACE, queue).await;
             let spec = json!({"kafka": kafka, "topic": {"create": "Always"}});
             self.world.apply(queue, &self.kafka.proxied(), spec).await;
             self.world.reaches(queue, "Ready").await;
         }
-        operator.terminate();
-        operator.until_exited().await;
+        stop(operator).await;
     }
 
-    /// Adds a day of runs to every queue, and deletes the dead letters that are past retention.
-    async fn add_day(&mut self) {
-        let mut end = 0;
-        for queue in &self.queues {
-            let dead_letters = self
-                .backfill
-                .add_replays(queue, BUSY_RUNS_PER_DAY, BUSY_MESSAGES_PER_RUN)
+    async fn add_runs(&mut self, runs: usize) {
+        for queue in &self.busy {
+            self.backfill
+                .add_replays(queue, runs, MESSAGES_PER_RUN)
                 .await;
-            end = dead_letters[dead_letters.len() - 1] + 1;
+            self.unpacked_runs += runs;
         }
-        self.day_ends.push(end);
-
-        let Some(&before) = self.day_ends.iter().rev().nth(RETAINED_DAYS) else {
-            return;
-        };
-        for queue in &self.queues {
-            let deletion =
-                json!({"topic": format!("dlq.{queue}"), "partition": 0, "before": before});
-            self.kafka
-                .clients()
-                .request("deleteRecords", deletion)
-                .await;
-        }
-        self.open.retain(|offset| *offset >= before);
     }
 
-    async fn measure_restart(&mut self, users: usize) {
-        // Each restart finds a count that no earlier status had.
-        let added = self
-            .world
-            .objects()
-            .get(&self.queues[0])
-            .await
-            .map(open_count)
-            .unwrap()
-            + 1;
-        let mut offsets = Vec::new();
+    /// Returns an operator that has packed every run.
+    async fn pack(&mut self) -> Operator {
+        let start = Instant::now();
+        let operator = Operator::start(NAMESPACE, &[ARGUMENTS, PACK_AT_ONCE].concat()).await;
+        let runs = std::mem::take(&mut self.unpacked_runs);
+        let packed = async || logged_sum(&operator, "packed finished", "entries");
+        until_within(TIMEOUT, "the packs", packed, |entries| {
+            *entries == runs * ENTRIES_PER_RUN
+        })
+        .await;
+
+        self.packs += logged_sum(&operator, "packed finished", "packs");
+        println!(
+            "reading and packing {runs} runs took {} and {} MiB",
+            format_seconds(start.elapsed()),
+            operator.peak_memory() >> 20,
+        );
+        operator
+    }
+
+    /// Adds days that are past retention, and lets all runs so far expire.
+    async fn add_expired_days(&mut self, days: usize) {
+        self.add_runs(days * RUNS_PER_EXPIRED_DAY).await;
         for queue in &self.queues {
-            offsets = self.backfill.add_failures(queue, added).await;
+            delete_all_records(self.kafka, queue).await;
+            delete_all_records(self.kafka, &format!("dlq.{queue}")).await;
         }
-        self.open.extend(offsets);
+
+        let operator = self.pack().await;
+        let packs = std::mem::take(&mut self.packs);
+        let expired = async || logged_sum(&operator, "expired packs", "packs");
+        until_within(TIMEOUT, "the expiry", expired, |expired| *expired == packs).await;
+        stop(operator).await;
+    }
+
+    async fn add_retained_week(&mut self) {
+        let hours = 24 * env_number("BENCH_DAYS", RETAINED_DAYS) - UNCOMPACTED_HOURS;
+        self.add_runs(hours * RUNS_PER_HOUR).await;
+        stop(self.pack().await).await;
+
+        let ledger = Operator::ledger(NAMESPACE);
+        compact(self.kafka, &ledger, TIMEOUT).await;
+        let size = self.kafka.log_bytes(&ledger);
+        println!("{} packs take {} KiB", self.packs, size >> 10);
+        self.add_runs(UNCOMPACTED_HOURS * RUNS_PER_HOUR).await;
+    }
+
+    async fn measure_restart(&mut self, day: usize) {
+        // The restart must find a count that no earlier status had.
+        for queue in &self.queues {
+            self.backfill.add_failures(queue, day).await;
+        }
 
         let ledger = Operator::ledger(NAMESPACE);
         let meter = self.kafka.meter(&ledger).await;
         let start = Instant::now();
         let operator = Operator::start(NAMESPACE, &ARGUMENTS).await;
         let counts = async || {
-            let queues = self
-                .world
-                .objects()
-                .list(&Default::default())
-                .await
-                .unwrap();
-            Vec::from_iter(queues.into_iter().map(open_count))
+            let queues = self.world.objects().list(&Default::default()).await;
+            Vec::from_iter(queues.unwrap().into_iter().map(open_count))
         };
-        let is_counted = |counts: &Vec<usize>| counts.iter().all(|count| *count == self.open.len());
+        let is_counted = |counts: &Vec<usize>| counts.iter().all(|count| *count == day);
         until_within(TIMEOUT, "the open counts", counts, is_counted).await;
 
         let size = self.kafka.log_bytes(&ledger);
         println!(
-            "day {}, {users} users: a restart counted {} queues in {}, read the ledger of {} MiB {:.1} times, and took {} MiB",
-            self.day_ends.len(),
+            "day {day}: a restart counted {} queues in {} ({} of CPU), read the ledger of {} MiB {:.1} times, and took {} MiB",
             self.queues.len(),
             format_seconds(start.elapsed()),
+            format_seconds(operator.cpu_time()),
             size >> 20,
             meter.take() as f64 / size as f64,
             operator.peak_memory() >> 20,
         );
-        operator.terminate();
-        operator.until_exited().await;
+        stop(operator).await;
     }
+}
+
+async fn stop(operator: Operator) {
+    operator.terminate();
+    operator.until_exited().await;
+}
+
+/// Adds up a field of the log lines that have this message.
+fn logged_sum(operator: &Operator, message: &str, field: &str) -> usize {
+    let values = captures(&format!("{message}.* {field}=([0-9]+)"), &operator.log());
+    values
+        .iter()
+        .map(|value| value.parse::<usize>().unwrap())
+        .sum()
 }
 
 fn open_count(queue: redrive::api::ShareGroupDLQ) -> usize {
@@ -147,34 +190,17 @@ fn open_count(queue: redrive::api::ShareGroupDLQ) -> usize {
 
 #[tokio::test]
 #[ignore = "benchmark: run with make bench"]
-async fn with_one_user_and_with_one_for_each_queue() {
+async fn after_a_busy_month_and_a_busy_year() {
     let mut installation = BusyInstallation::start(env_number("BENCH_QUEUES", 10)).await;
-    let queues = installation.queues.clone();
-    let common = installation.add_user("common", &queues).await;
-    let mut tenants = Vec::new();
-    for queue in &queues {
-        tenants.push(
-            installation
-                .add_user(queue, std::slice::from_ref(queue))
-                .await,
-        );
-    }
-    installation.declare(&tenants).await;
+    installation.declare().await;
 
-    let last_day = env_number("BENCH_DAYS", 14);
-    for day in 1..=last_day {
-        installation.add_day().await;
-        if ![1, RETAINED_DAYS, last_day].contains(&day) {
-            continue;
-        }
-
-        for queue in &queues {
-            common.store_secret(NAMESPACE, queue).await;
-        }
-        installation.measure_restart(1).await;
-        for (queue, tenant) in queues.iter().zip(&tenants) {
-            tenant.store_secret(NAMESPACE, queue).await;
-        }
-        installation.measure_restart(tenants.len()).await;
+    let mut today = 0;
+    for day in [30, 365] {
+        installation
+            .add_expired_days(day - RETAINED_DAYS - today)
+            .await;
+        installation.add_retained_week().await;
+        installation.measure_restart(day).await;
+        today = day;
     }
 }

@@ -261,3 +261,16 @@ tests:
     - {value: 1, labels: '{alertname="RedriveDeadLettersUnowned",name="shared"}'}
     - {value: 1, labels: '{alertname="RedriveQueueNotReplayable",name="denied"}'}
     - {value: 1, labels: '{alertname="RedriveAutoReplayOverdue",name="late"}'}
+
+- name: packing alerts only once it has stalled for hours
+  interval: 1m
+  input_series:
+  - {series: redrive_leader, values: 1x200}
+  - {series: 'redrive_ledger_packing_stalled{name="stalled"}', values: 1x200}
+  - {series: 'redrive_ledger_packing_stalled{name="retried"}', values: 1x20 0x120 1x60}
+  - {series: 'redrive_ledger_packing_stalled{name="packed"}', values: 0x200}
+  promql_expr_test:
+  - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+    eval_time: 190m
+    exp_samples:
+    - {value: 1, labels: '{alertname="RedrivePackingStalled",name="stalled"}'}

@@ -3,6 +3,7 @@
 
 mod cases;
 mod events;
+mod packs;
 mod views;
 
 use super::consumer::Consumer;
@@ -147,8 +148,13 @@ impl<K: Kind> History<K> {
             .filter(move |(_, message)| message.state == state && !message.dead_letters.is_empty())
     }
 
-    /// Automatic replay must deliver exactly the pending messages, except for reopened ones.
     fn finish(mut self) -> World<Actors<K>> {
+        self.replay_automatically();
+        self.world
+    }
+
+    /// Automatic replay must deliver exactly the pending messages, except for reopened ones.
+    fn replay_automatically(&mut self) {
         let due = self
             .in_state(ExpectedState::Pending)
             .filter(|(id, message)| message.reopened != Some(self.latest(*id).location));
@@ -169,7 +175,6 @@ impl<K: Kind> History<K> {
         });
         assert_eq!(self.processed(), expected, "automatic replay");
         self.check();
-        self.world
     }
 
     /// Returns the values that the consumer has processed, sorted.

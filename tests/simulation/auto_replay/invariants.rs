@@ -11,6 +11,7 @@ use bytes::Bytes;
 use kube::ResourceExt;
 use redrive::api::outcome;
 use redrive::api::{AutoReplay, DLQReplay};
+use redrive::ledger::Pack;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The finished runs that the operator keeps, and a running one.
@@ -166,6 +167,10 @@ impl World<AutoReplays> {
                     .iter()
                     .any(|value| self.sends().contains_key(value)),
                 "a message was delivered",
+            ),
+            (
+                !self.kafka.entries::<Pack>("pack").is_empty(),
+                "a run was packed",
             ),
             (!parked.is_empty(), "a message was parked"),
             (

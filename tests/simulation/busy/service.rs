@@ -7,7 +7,7 @@ use crate::simulation::applications::framework::Framework;
 use crate::simulation::faults::Fault;
 use crate::simulation::kafka::log::record;
 use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, REPLAY_TOPIC, SOURCE};
-use crate::simulation::operators::Operators;
+use crate::simulation::operators::{Operators, all_controllers};
 use crate::simulation::rng::Rng;
 use crate::simulation::system::{EPOCH, Millis, now, trace};
 use crate::simulation::world::{Workload, World};
@@ -16,7 +16,6 @@ use bytes::Bytes;
 use kafka_protocol::messages::ApiKey;
 use kafka_protocol::records::Record;
 use redrive::api::{AutoReplayStatus, ConsumerGroupDLQ, QueueResource, ShareGroupDLQ};
-use redrive::controllers::{queue, replay};
 use redrive::kafka::config::RETENTION;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -80,12 +79,8 @@ impl Service {
                 Consumer::deploy_application(Framework::SpringRetryTopics, &mut kafka, rng.fork())
             }
         };
-        let operators = Operators::new(Duration::from_secs(60), |context, shutdown| {
-            Box::pin(async move {
-                let queues = queue::run(context.clone(), shutdown.clone());
-                tokio::join!(queues, replay::controller::run(context, shutdown));
-            })
-        });
+        let mut operators = Operators::new(Duration::from_secs(60), all_controllers);
+        operators.config.pack_seconds = 120;
         let service = Self {
             // A retry topic handles about one record a second.
             interval: if client == Client::RetryTopics {

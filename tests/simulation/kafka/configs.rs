@@ -48,6 +48,7 @@ impl Resource {
             Self::Topic => &[
                 (CLEANUP, "delete"),
                 (DLQ_ENABLED, "false"),
+                ("max.compaction.lag.ms", "9223372036854775807"),
                 (MAX_MESSAGE, "1048588"),
                 (RETENTION, "604800000"),
                 (SEGMENT_BYTES, "1073741824"),

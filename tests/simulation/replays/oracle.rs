@@ -140,7 +140,10 @@ impl Kafka {
             for record in batch.records.iter().filter(|record| !record.control) {
                 let key = str::from_utf8(record.key.as_deref().expect("a key")).expect("text");
                 let parts: Vec<_> = key.split('/').collect();
-                if parts[1] != kind || parts[2] == EARLIER_REPLAY {
+                if parts[1] != kind
+                    || parts.get(2) == Some(&EARLIER_REPLAY)
+                    || record.value.is_none()
+                {
                     continue;
                 }
                 let mut json: Value =
@@ -158,7 +161,7 @@ impl Kafka {
         entries
     }
 
-    /// Returns the entries of one kind that would survive compaction.
+    /// Returns the latest value of each key of one kind, even if a pack has replaced it.
     pub fn latest_entries<T: DeserializeOwned>(&self, kind: &str) -> Vec<T> {
         let latest: BTreeMap<_, _> = self
             .entries(kind)
