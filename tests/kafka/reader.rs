@@ -2,6 +2,7 @@
 //! records.
 
 mod decompression;
+mod reuse;
 
 use super::helpers::{TestTopic, collect, groups, in_transaction, offsets, values};
 use crate::replay::failover::three_brokers;

@@ -333,6 +333,11 @@ impl Connection {
         self.0.pool.close_throttled(longer_than);
     }
 
+    /// Whether a new user would find no connection failed, throttled or awaiting a response.
+    pub(crate) fn is_reusable(&self) -> bool {
+        self.0.pool.is_reusable()
+    }
+
     pub fn invalidate_brokers(&self) {
         let mut cache = self.cache();
         cache.brokers.clear();

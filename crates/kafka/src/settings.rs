@@ -6,6 +6,7 @@ pub use crate::transport::tls::{Identity, Tls};
 use crate::aws::IamLogin;
 use crate::connection::ConnectionError;
 use crate::oauth::TokenProvider;
+use crate::reader::Reuse;
 use crate::throttle::Throttles;
 use crate::transport::Address;
 use parking_lot::Mutex;
@@ -39,6 +40,7 @@ pub struct ClusterState {
     /// Set while the latest login has failed.
     pub(crate) login_failure: Arc<Mutex<Option<(Instant, ConnectionError)>>>,
     last_slow_response: Arc<Mutex<Option<tokio::time::Instant>>>,
+    pub(crate) reuse: Reuse,
 }
 
 impl ClusterState {

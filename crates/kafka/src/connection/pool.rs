@@ -135,6 +135,11 @@ impl Pool {
         }
     }
 
+    pub fn is_reusable(&self) -> bool {
+        let slots = self.slots.lock();
+        !slots.is_empty() && slots.values().all(|slot| slot.is_reusable())
+    }
+
     /// Picks the address to try first, preferring one without a failure, then one with an open
     /// connection.
     pub fn best_address(&self, addresses: impl Iterator<Item = Address>) -> Option<Address> {
@@ -191,6 +196,14 @@ impl ConnectionSlot {
             .broker
             .clone()
             .filter(|broker| broker.is_open())
+    }
+
+    fn is_reusable(&self) -> bool {
+        let state = self.state.lock();
+        let is_idle = |broker: &BrokerConnection| {
+            broker.in_flight_count() == 0 && broker.throttle_time().is_zero()
+        };
+        state.failure.is_none() && state.broker.as_deref().is_none_or(is_idle)
     }
 
     fn failure_since(&self, requested_at: Instant) -> Option<ConnectionError> {

@@ -88,6 +88,10 @@ impl Batch {
         MAGIC_POSITION + 1 + size_of_val(&self.checksum) + self.checksummed.len()
     }
 
+    pub(super) fn is_intact(&self) -> bool {
+        crc32c::crc32c(&self.checksummed) == self.checksum
+    }
+
     pub(super) fn is_transactional(&self) -> bool {
         self.attributes & TRANSACTIONAL != 0
     }
@@ -104,7 +108,7 @@ impl Batch {
         is_wanted: impl Fn(i64) -> bool,
         mut emit: impl FnMut(Record),
     ) -> Result<(), BatchError> {
-        if crc32c::crc32c(&self.checksummed) != self.checksum {
+        if !self.is_intact() {
             return Err(BatchError::ChecksumMismatch);
         }
         let decompressed = codec::decompress(

@@ -3,6 +3,7 @@
 
 use super::ReadError;
 use super::aborted::AbortedTransaction;
+use super::tail::Tail;
 use crate::admin::{Admin, BrokerError, OffsetSpec, Topic, TopicLookup};
 use crate::connection::{Deadline, Route};
 use crate::settings::Settings;
@@ -13,7 +14,7 @@ use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::OnceCell;
 
@@ -24,11 +25,18 @@ const OFFSET_OUT_OF_RANGE: i16 = 1;
 const INCONSISTENT_TOPIC_ID: i16 = 103;
 /// The fetch session epoch that neither continues nor creates a session.
 const SESSIONLESS: i32 = -1;
+const ANY_LEADER_EPOCH: i32 = -1;
+const CONFIRMATION_LIMITS: FetchLimits = FetchLimits {
+    max_bytes: 1,
+    wait: Duration::ZERO,
+};
 
 /// Fetches from a cluster's logs. Each topic name stays bound to the ID it had when this client
 /// first looked it up.
 pub(super) struct LogClient {
-    admin: Admin,
+    settings: Settings,
+    /// Taken at the first request, because many fetchers never make one.
+    admin: OnceLock<Admin>,
     isolation: Isolation,
     cache: Mutex<TopicCache>,
     /// The readers of all partitions start at once, and wait for the first one's lookup.
@@ -81,7 +89,8 @@ pub(super) enum FetchError {
 impl LogClient {
     pub(super) fn new(settings: &Settings, isolation: Isolation) -> Self {
         Self {
-            admin: Admin::connect(settings),
+            settings: settings.clone(),
+            admin: OnceLock::new(),
             isolation,
             cache: Mutex::default(),
             first_lookup: OnceCell::new(),
@@ -90,15 +99,14 @@ impl LogClient {
 
     /// Returns a client with new connection settings and the same pinned topic IDs.
     pub(super) fn with_settings(&self, settings: &Settings) -> Self {
-        let ids = self.cache.lock().ids.clone();
-        let cache = Mutex::new(TopicCache {
-            ids,
-            ..TopicCache::default()
-        });
-        Self {
-            cache,
-            ..Self::new(settings, self.isolation)
-        }
+        let mut client = Self::new(settings, self.isolation);
+        client.cache.get_mut().ids = self.cache.lock().ids.clone();
+        client
+    }
+
+    fn admin(&self) -> &Admin {
+        let reuse = &self.settings.cluster_state.reuse;
+        self.admin.get_or_init(|| reuse.take_client(&self.settings))
     }
 
     pub(super) async fn fetch(
@@ -122,7 +130,62 @@ impl LogClient {
         let leader = partition.ok_or(FetchError::Missing)?.leader;
         let leader =
             leader.ok_or_else(|| FetchError::Transient("the partition has no leader".into()))?;
-        let request = self.request(topic.id, at, limits);
+        let request = self.request(topic.id, at, limits, ANY_LEADER_EPOCH);
+        let Some(tail) = self.settings.cluster_state.reuse.tail(topic.id, at) else {
+            return self.attempt_at_leader(leader, &request, at).await;
+        };
+
+        if let Some(data) = Box::pin(self.read_cached(&tail, leader, topic.id, at, limits)).await {
+            return Ok(data);
+        }
+        let data = self.attempt_at_leader(leader, &request, at).await?;
+        tail.lock().add(&data.log, data.end);
+        Ok(data)
+    }
+
+    /// Returns cached batches if a fetch at the end of the log confirms them. That fetch is usually
+    /// empty, but fails if this user may not read the topic, if the topic was recreated, or if
+    /// another leader may have truncated the log. The caller's own fetch then reports any error.
+    async fn read_cached(
+        &self,
+        tail: &Mutex<Tail>,
+        leader: i32,
+        id: TopicId,
+        at: &Coordinates,
+        limits: FetchLimits,
+    ) -> Option<LogData> {
+        let hit = tail.lock().get(at.offset, limits.max_bytes)?;
+        let end = Coordinates::new(&at.topic, at.partition, hit.end);
+        let request = self.request(id, &end, CONFIRMATION_LIMITS, hit.leader_epoch);
+        let partition = match self.fetch_from(leader, &request, &end).await {
+            Ok(partition) => partition,
+            Err(error) => {
+                tracing::debug!(?at, ?error, "dropping unconfirmed records from the cache");
+                tail.lock().remove_epoch(hit.leader_epoch);
+                return None;
+            }
+        };
+
+        let is_retained = (0..=at.offset).contains(&partition.log_start_offset);
+        let newer = self.to_log_data(partition);
+        tail.lock().add(&newer.log, newer.end);
+        if !is_retained || newer.end < hit.until {
+            return None;
+        }
+        Some(LogData {
+            log: hit.log,
+            aborted: Vec::new(),
+            end: newer.end,
+        })
+    }
+
+    /// Fetches from the leader, or from the replica that it prefers.
+    async fn attempt_at_leader(
+        &self,
+        leader: i32,
+        request: &FetchRequest,
+        at: &Coordinates,
+    ) -> Result<LogData, FetchError> {
         let known_replica = self
             .cache
             .lock()
@@ -130,14 +193,14 @@ impl LogClient {
             .remove(&at.topic_partition());
         let replica = match known_replica {
             Some(replica) => replica,
-            None => match self.fetch_from(leader, &request, at).await? {
+            None => match self.fetch_from(leader, request, at).await? {
                 redirect if redirect.preferred_read_replica.0 >= 0 => {
                     redirect.preferred_read_replica.0
                 }
                 partition => return Ok(self.to_log_data(partition)),
             },
         };
-        self.attempt_at_replica(replica, &request, at).await
+        self.attempt_at_replica(replica, request, at).await
     }
 
     /// A follower may lag, so only the leader can tell that an offset or a topic does not exist.
@@ -172,7 +235,7 @@ impl LogClient {
     ) -> Result<PartitionData, FetchError> {
         let deadline = Deadline::patient(FETCH_TIMEOUT);
         let response = self
-            .admin
+            .admin()
             .connection
             .attempt(Route::Broker(broker), request, deadline)
             .await;
@@ -197,7 +260,10 @@ impl LogClient {
         if let Some(topic) = self.cache.lock().topics.get(&at.topic) {
             return Ok(Arc::clone(topic));
         }
-        let lookups = self.admin.topics(&BTreeSet::from([at.topic.clone()])).await;
+        let lookups = self
+            .admin()
+            .topics(&BTreeSet::from([at.topic.clone()]))
+            .await;
         let topic = match lookups
             .map_err(|error| FetchError::Transient(error.to_string()))?
             .remove(&at.topic)
@@ -220,10 +286,17 @@ impl LogClient {
         Ok(topic)
     }
 
-    fn request(&self, id: TopicId, at: &Coordinates, limits: FetchLimits) -> FetchRequest {
+    fn request(
+        &self,
+        id: TopicId,
+        at: &Coordinates,
+        limits: FetchLimits,
+        leader_epoch: i32,
+    ) -> FetchRequest {
         let max_bytes = i32::try_from(limits.max_bytes).unwrap_or(i32::MAX);
         let partition = FetchPartition::default()
             .with_partition(at.partition)
+            .with_current_leader_epoch(leader_epoch)
             .with_fetch_offset(at.offset)
             .with_partition_max_bytes(max_bytes);
         FetchRequest::default()
@@ -264,11 +337,11 @@ impl LogClient {
         let partition = BTreeSet::from([at.topic_partition()]);
         // Callers use this to confirm that offsets are missing, which a deposed leader could
         // confirm wrongly.
-        self.admin
+        self.admin()
             .connection
             .invalidate_leader(&at.topic_partition());
         let list_offsets = |spec| {
-            self.admin
+            self.admin()
                 .offsets(&partition, spec, Isolation::ReadUncommitted)
         };
         let (start, end) = tokio::try_join!(
@@ -286,6 +359,15 @@ impl LogClient {
                 None => Err(ReadError::TopicGone { at: at.clone() }),
             };
         Ok((offset(start)?, offset(end)?))
+    }
+}
+
+impl Drop for LogClient {
+    fn drop(&mut self) {
+        if let Some(admin) = self.admin.get() {
+            let reuse = &self.settings.cluster_state.reuse;
+            reuse.return_client(&self.settings, admin);
+        }
     }
 }
 

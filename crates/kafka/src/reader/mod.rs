@@ -13,11 +13,15 @@ mod fetcher;
 mod limit;
 mod log_client;
 mod partition;
+mod reuse;
+mod tail;
 
 pub use batch_error::BatchError;
 pub use error::ReadError;
 pub use fetcher::{Fetched, Fetcher};
 pub use limit::{DEFAULT_MAX_DECOMPRESSED_MIB, set_max_decompressed_mib};
+pub(crate) use reuse::Reuse;
+pub use reuse::expect_rereads;
 
 use crate::record::Record;
 use crate::settings::Settings;

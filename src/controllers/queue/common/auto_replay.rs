@@ -41,6 +41,13 @@ pub fn applies_to(object: &dyn QueueResource) -> bool {
     object.auto_replay().is_some() || previous_status(object).is_some()
 }
 
+/// Whether a run is under way or planned, according to the stored status.
+pub fn is_busy(object: &dyn QueueResource) -> bool {
+    previous_status(object).is_some_and(|status| {
+        status.state == AutoReplayState::Running || status.next_run_time.is_some()
+    })
+}
+
 /// Returns how often to check for new dead letters. A delay below the resync interval would
 /// otherwise have no effect.
 pub fn resync_interval(object: &dyn QueueResource, resync: Duration) -> Duration {

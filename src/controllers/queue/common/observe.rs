@@ -26,6 +26,7 @@ use super::auto_replay::ledger_loss::LedgerLosses;
 use super::plan::masks;
 use crate::api::QueueResource;
 use crate::controllers::context::Context;
+use crate::kafka::reader::expect_rereads;
 use crate::kafka::settings::Settings;
 use redrive_core::backlog::LastCount;
 use redrive_core::payload::schemas::SchemaHealth;
@@ -115,6 +116,9 @@ impl CountService {
             name: object.queue_name().into(),
             group: object.group_id().into(),
         };
+        if super::auto_replay::is_busy(object) {
+            expect_rereads(&settings, &topic.name);
+        }
         self.arrivals
             .record(name.clone(), &settings, &topic.name, &stats.spans);
         if let Some(entry) = &view.unreadable {
