@@ -1,5 +1,5 @@
 //! Decides whether a DLQReplay may start. The queue is scanned again, and only what the preview
-//! showed is run.
+//! showed is run. An automatic run that starts at once needs no second scan.
 
 mod decline;
 mod edit;
@@ -34,7 +34,7 @@ use crate::leadership::Leadership;
 use crate::ledger::{End, Ledger, LedgerEntry, LedgerError, Start};
 use crate::payload::edit::EditKey;
 use crate::preview::observe::PreviewObservation;
-use crate::preview::plan::{self};
+use crate::preview::plan::{self, PreviewPlan};
 use crate::preview::token;
 use crate::queue::Queue;
 use crate::queue::corrections::Corrections;
@@ -58,18 +58,27 @@ pub enum Decision {
     Block(String, Vec<Problem>),
 }
 
-/// Decides from the current state of Kafka whether the replay may start.
+/// The scan behind a preview that was taken just now, with recovery. No other replay of the queue
+/// may have run in this process since the scan began.
+pub struct FreshScan {
+    pub observed: PreviewObservation,
+    pub planned: PreviewPlan,
+}
+
+/// Decides from the current state of Kafka whether the replay may start. Without a `fresh` scan,
+/// the queue is scanned again.
 pub async fn decide(
     env: &Environment,
     queue: &Queue,
     object: &DLQReplay,
     referenced: &ReferencedPreview,
+    fresh: Option<Box<FreshScan>>,
 ) -> Result<Decision, StartError> {
     let run = |job| Decision::Run(Box::new(job));
     if let Some(job) = unfinished_job(env, queue, object, referenced).await? {
         return Ok(run(job));
     }
-    match decide_first_start(env, queue, object, referenced).await? {
+    match decide_first_start(env, queue, object, referenced, fresh).await? {
         // A previous owner that has not yet noticed losing its lease may have started the replay
         // during the scan.
         finish @ Decision::Finish(..) if has_started(object) => {
@@ -87,6 +96,7 @@ async fn decide_first_start(
     queue: &Queue,
     object: &DLQReplay,
     referenced: &ReferencedPreview,
+    fresh: Option<Box<FreshScan>>,
 ) -> Result<Decision, StartError> {
     let mut spec = effective_spec(&object.spec, Some(referenced));
     // An approver has reviewed the preview, even if the user who started the replay has not.
@@ -110,7 +120,11 @@ async fn decide_first_start(
         running_replay: None,
         is_automatic: object.auto_replay_run().is_some(),
     };
-    let (observed, planned) = match scan.with_recovery().await {
+    let scanned = match fresh {
+        Some(fresh) => Ok((fresh.observed, fresh.planned)),
+        None => scan.with_recovery().await,
+    };
+    let (observed, planned) = match scanned {
         Err(error) if error.is_terminal() => {
             // The preview succeeded, so the ledger may have lost the replay that `remainderOf`
             // names.

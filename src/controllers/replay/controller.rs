@@ -496,16 +496,16 @@ impl ReplayController {
             return self.wait(object, Reason::WaitingForDLQ, &message).await;
         };
         match preview_of(object) {
-            None => self.take_preview(object, &queue, None).await,
+            None => self.take_preview(object, dlq, &queue, None).await,
             Some(preview) if object.spec.action == ReplayAction::Preview => {
                 // The spec has changed, for example its allowed readers, so the preview's problems
                 // may have changed too.
                 if !is_previewed(object) {
-                    return self.take_preview(object, &queue, Some(preview)).await;
+                    return self.take_preview(object, dlq, &queue, Some(preview)).await;
                 }
                 self.await_replay(object, preview).await
             }
-            Some(_) => self.start(object, dlq, &queue).await,
+            Some(_) => self.start(object, dlq, &queue, None).await,
         }
     }
 

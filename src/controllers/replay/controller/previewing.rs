@@ -1,18 +1,21 @@
 //! Takes the preview of a DLQReplay and reports how to start the replay.
 
+use super::runs::RunSlot;
 use super::{ReconcileError, ReplayController};
 use crate::api::outcome::Reason;
-use crate::api::{Action as ReplayAction, DLQReplay, DLQReplaySpec, DlqReason, Preview, Progress};
+use crate::api::{
+    Action as ReplayAction, DLQReplay, DLQReplaySpec, DlqReason, Preview, Progress, QueueResource,
+};
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::reference;
 use crate::controllers::replay::status::report;
 use crate::controllers::replay::status::state::{after_preview, start_instructions};
-use kube::Resource;
 use kube::runtime::controller::Action;
+use kube::{Resource, ResourceExt};
 use redrive_core::preview::observe::PreviewObservation;
 use redrive_core::preview::plan::PreviewPlan;
 use redrive_core::queue::Queue;
-use redrive_core::start::{self, PreviewScan, Purpose, StartError};
+use redrive_core::start::{self, FreshScan, PreviewScan, Purpose, StartError};
 use std::time::Duration;
 
 impl ReplayController {
@@ -20,6 +23,7 @@ impl ReplayController {
     pub(super) async fn take_preview(
         &self,
         object: &DLQReplay,
+        dlq: &dyn QueueResource,
         queue: &Queue,
         previous: Option<&Preview>,
     ) -> Result<Action, ReconcileError> {
@@ -41,7 +45,7 @@ impl ReplayController {
             (None, Some(preview)) => Purpose::Refresh(preview),
             (None, None) => Purpose::FirstPreview,
         };
-        let (observed, planned) = match self.scan(object, queue, &spec, purpose).await {
+        let (observed, planned, slot) = match self.scan(object, queue, &spec, purpose).await {
             Ok(result) => result,
             Err(error) if error.is_terminal() => {
                 return self
@@ -55,7 +59,7 @@ impl ReplayController {
             .and_then(|referenced| referenced.name.clone());
         let preview = Preview {
             quotes,
-            ..planned.preview
+            ..planned.preview.clone()
         };
         let running = self
             .runs
@@ -93,6 +97,18 @@ impl ReplayController {
         };
         status.preview = Some(preview.clone());
         report::refresh_previewed(&mut status, object.metadata.generation);
+        if let Some(slot) = slot
+            && reason == Reason::Previewing
+        {
+            // No user reviews an automatic run's preview, so it is stored with the next status.
+            tracing::debug!(replay = %object.name_any(), "starting from the preview's own scan");
+            let object = Box::new(DLQReplay {
+                status: Some(status),
+                ..object.clone()
+            });
+            let previewed = (slot, Box::new(FreshScan { observed, planned }));
+            return Box::pin(self.start(&object, dlq, queue, Some(previewed))).await;
+        }
         if reason == Reason::NothingSelected && start::could_run_again(object) {
             // The preview is stored first, because a retry would otherwise take a new one that the
             // ledger contradicts.
@@ -137,14 +153,15 @@ impl ReplayController {
     }
 
     /// A plain preview changes nothing. An object that is about to run may first recover what
-    /// earlier owners left in doubt, provided that no other replay is running.
+    /// earlier owners left in doubt, provided that no other replay is running. An automatic run
+    /// then keeps its slot for the start.
     async fn scan(
         &self,
         object: &DLQReplay,
         queue: &Queue,
         spec: &DLQReplaySpec,
         purpose: Purpose<'_>,
-    ) -> Result<(PreviewObservation, PreviewPlan), StartError> {
+    ) -> Result<(PreviewObservation, PreviewPlan, Option<RunSlot>), StartError> {
         let replay = &start::qualified_name(object);
         let running = self
             .runs
@@ -160,18 +177,19 @@ impl ReplayController {
         };
         let is_starting =
             spec.action != ReplayAction::Preview && !spec.suspend && !self.runs.is_stopping();
-        // The slot is held until the scan ends.
         if is_starting
-            && let Ok(_slot) = self.runs.claim(
+            && let Ok(slot) = self.runs.claim(
                 object,
                 &queue.cluster_id,
                 &queue.dead_letter_topic,
                 &queue.group,
             )
         {
-            return scan.with_recovery().await;
+            let (observed, planned) = scan.with_recovery().await?;
+            return Ok((observed, planned, scan.is_automatic.then_some(slot)));
         }
-        scan.read_only().await
+        let (observed, planned) = scan.read_only().await?;
+        Ok((observed, planned, None))
     }
 
     async fn report_preview_error(

@@ -18,15 +18,18 @@ use kube::runtime::controller::Action;
 use kube::{Resource, ResourceExt};
 use redrive_core::engine::{self, requests};
 use redrive_core::queue::Queue;
-use redrive_core::start::{self, Decision, StartError};
+use redrive_core::start::{self, Decision, FreshScan, StartError};
 use std::ops::ControlFlow;
 
 impl ReplayController {
+    /// `previewed` is the scan of a preview that this reconcile took, with the slot that was held
+    /// throughout. A replay that has to wait drops both, and scans again later.
     pub(super) async fn start(
         &self,
         object: &DLQReplay,
         dlq: &dyn QueueResource,
         queue: &Queue,
+        previewed: Option<(RunSlot, Box<FreshScan>)>,
     ) -> Result<Action, ReconcileError> {
         if self.runs.is_stopping() {
             return Ok(Action::await_change());
@@ -59,9 +62,11 @@ impl ReplayController {
         } else {
             self.find_unfinished(object)
         };
-        let claimed = match unfinished {
-            Some(other) => Err(other),
-            None => self.runs.claim(
+        let (held_slot, fresh) = previewed.unzip();
+        let claimed = match (unfinished, held_slot) {
+            (Some(other), _) => Err(other),
+            (None, Some(slot)) => Ok(slot),
+            (None, None) => self.runs.claim(
                 object,
                 &queue.cluster_id,
                 &queue.dead_letter_topic,
@@ -79,9 +84,15 @@ impl ReplayController {
                 return self.wait(object, Reason::WaitingForReplay, &message).await;
             }
         };
-        match start::decide(&self.context.environment(), queue, object, &referenced)
-            .boxed()
-            .await
+        match start::decide(
+            &self.context.environment(),
+            queue,
+            object,
+            &referenced,
+            fresh,
+        )
+        .boxed()
+        .await
         {
             Ok(Decision::Run(job)) => {
                 self.launch(object, dlq, queue, slot, *job, referenced)
