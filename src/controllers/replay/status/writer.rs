@@ -26,6 +26,8 @@ const MIN_WRITE_INTERVAL: Duration = Duration::from_secs(1);
 /// The minimum interval for an automatic run. It also covers the changes between sending and
 /// settling.
 const AUTOMATIC_WRITE_INTERVAL: Duration = Duration::from_secs(4);
+/// An automatic run that ends within this time reports no progress, only its result.
+const SHORT_RUN: Duration = Duration::from_secs(15);
 /// The delay after a failed write.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The cap on the backoff after repeated rejections.
@@ -79,7 +81,7 @@ impl StatusWriter {
         };
         let mut next_write = Instant::now()
             + if is_automatic {
-                interval
+                SHORT_RUN
             } else {
                 Duration::ZERO
             };
