@@ -133,4 +133,31 @@ fn print_api_requests(requests: &[String], seconds: f64) {
             .count();
         println!("    {resource}: {:.2}/s", count as f64 / seconds);
     }
+    print_writes_per_run(&writes);
+}
+
+/// The lease is left out, because its renewals do not depend on runs.
+fn print_writes_per_run(writes: &[&String]) {
+    let count = |method: &str, resource: &str| {
+        writes
+            .iter()
+            .filter(|request| request.starts_with(method) && request.contains(resource))
+            .count()
+    };
+    let runs = count("POST ", "/dlqreplays");
+    if runs == 0 {
+        println!("  API writes per run: there was no run");
+        return;
+    }
+
+    let per_run = |count: usize| count as f64 / runs as f64;
+    let total = per_run(writes.len() - count("", "/leases"));
+    println!("  API writes per run: {total:.1}, over {runs} runs");
+    for (label, resource) in [
+        ("its DLQReplay", "/dlqreplays"),
+        ("Events", "/events"),
+        ("the queue's status, also between runs", "groupdlqs/"),
+    ] {
+        println!("    {label}: {:.1}", per_run(count("", resource)));
+    }
 }
