@@ -6,8 +6,9 @@ mod outcome;
 mod service;
 
 use self::service::{Client, Service};
-use super::system::{Millis, now};
+use super::system::{Millis, now, trace};
 use super::world::World;
+use kafka_protocol::messages::ApiKey;
 use serde_json::json;
 
 const MINUTE: Millis = 60_000;
@@ -54,6 +55,58 @@ fn ordinary_day(world: &mut World<Service>) {
     );
     assert!(outcome.median_wait < 2 * DELAY, "{outcome:?}");
     assert!(world.status().parked >= outcome.parked as i64);
+}
+
+scenario!(cost_of_a_run, []);
+fn cost_of_a_run(world: &mut World<Service>) {
+    world.declare(json!({}));
+    world.run_for(3 * MINUTE);
+    finish_next_run(world);
+
+    let opened_before = world.network.connections_opened();
+    assert_eq!(finish_next_run(world), ["Sending", "AllSettled"]);
+    let opened = world.network.connections_opened() - opened_before;
+    trace(format!("RESULT {opened} connections were opened"));
+    // The sender has one connection for its coordinator, one for metadata and three for records.
+    assert!(opened <= 5, "{opened} connections were opened");
+}
+
+scenario!(run_scans_once, []);
+fn run_scans_once(world: &mut World<Service>) {
+    world.declare(json!({}));
+    let deadline = now() + 5 * MINUTE;
+    while world.workload.run_reasons.is_empty() {
+        assert!(now() < deadline, "no run has started");
+        if world.api.replays.objects.is_empty() {
+            world.network.request_counts.clear();
+        }
+        world.step();
+    }
+
+    assert_eq!(world.workload.run_reasons, ["Sending"]);
+    // A scan lists the groups twice: to find the target's readers, and the settling group.
+    let counts = &world.network.request_counts;
+    assert_eq!(counts[&(ApiKey::ListGroups as i16)], 2, "{counts:?}");
+}
+
+scenario!(only_a_long_run_reports_progress, []);
+fn only_a_long_run_reports_progress(world: &mut World<Service>) {
+    world.declare(json!({}));
+    world.kafka.lag = Some(6000);
+    assert_eq!(finish_next_run(world), ["Sending", "AllSettled"]);
+
+    world.kafka.lag = Some(20_000);
+    let reasons = finish_next_run(world);
+    assert!(reasons.contains(&"Settling".into()), "{reasons:?}");
+}
+
+/// Returns the reasons of the statuses that are written until a run has settled.
+fn finish_next_run(world: &mut World<Service>) -> Vec<String> {
+    world.workload.run_reasons.clear();
+    world.run_until("a run has settled", 5 * MINUTE, |world| {
+        world.workload.run_reasons.contains(&"AllSettled".into())
+    });
+    world.workload.run_reasons.clone()
 }
 
 // Poison and whatever waits behind it do outlive this retention. Only an application's dead letter

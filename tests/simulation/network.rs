@@ -9,7 +9,7 @@ use bytes::Bytes;
 use kafka_protocol::messages::ApiKey::{EndTxn, Produce};
 use redrive::kafka::connection::{NETWORK, Transport};
 use std::cell::RefCell;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -71,6 +71,8 @@ pub struct Network {
     busy: Vec<usize>,
     pub latency: Millis,
     pub requests: u64,
+    /// The number of requests, by API key.
+    pub request_counts: BTreeMap<i16, usize>,
     /// When a fault last delayed a request.
     pub last_delayed_at: Millis,
     /// A checksum of every request and response, and of when each request was served.
@@ -89,11 +91,16 @@ impl Network {
             busy: Vec::new(),
             latency,
             requests: 0,
+            request_counts: BTreeMap::new(),
             last_delayed_at: -1,
             checksum: 0,
             orphaned_commit: OrphanedCommit::None,
             rng,
         }
+    }
+
+    pub fn connections_opened(&self) -> usize {
+        self.connections.len()
     }
 
     pub fn hold_next_commit(&mut self) {
@@ -209,6 +216,10 @@ impl Network {
         let response = kafka.handle(broker, term, &frame);
         let connection = &mut self.connections[id];
         self.requests += 1;
+        *self
+            .request_counts
+            .entry(api_key(&frame) as i16)
+            .or_default() += 1;
         self.checksum = crc32c::crc32c_append(
             self.checksum,
             &[&now().to_be_bytes()[..], &frame, &response].concat(),

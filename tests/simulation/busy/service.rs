@@ -57,6 +57,8 @@ pub struct Service {
     pub poison_per_mille: i64,
     pub messages: Vec<LoggedMessage>,
     pub in_flight_at_restarts: usize,
+    /// The reason in each status that was written to a run.
+    pub run_reasons: Vec<String>,
     incident_per_mille: i64,
     consumer: Consumer,
     retention: Option<Millis>,
@@ -92,6 +94,7 @@ impl Service {
             poison_per_mille: 0,
             messages: Vec::new(),
             in_flight_at_restarts: 0,
+            run_reasons: Vec::new(),
             incident_per_mille: 0,
             consumer,
             retention: None,
@@ -345,6 +348,7 @@ impl World<Service> {
                 .iter()
                 .find(|condition| condition.type_ == "Succeeded")
                 .expect("an outcome");
+            self.workload.run_reasons.push(outcome.reason.clone());
             trace(format!(
                 "RUN {}: {}: {}",
                 replay.metadata.name.expect("a name"),
