@@ -12,16 +12,13 @@ use serde_json::{Value, json};
 async fn states_and_log(queue: &Queue) -> Vec<Value> {
     let mut session = Session::new(current_plugin(), &queue.scenario.name);
     let mut answers = Vec::new();
-    for (command, field) in [
-        (
-            "messages {queue} --limit 500 --include-replayed",
-            "messages",
-        ),
-        ("log {queue} --limit 100", "items"),
+    for command in [
+        "messages {queue} --limit 500 --include-replayed",
+        "log {queue} --limit 100",
     ] {
         let (output, mut printed) = session.run_json(command).await;
-        assert!(printed[field][0].is_object(), "{command}: {output:?}");
-        answers.push(printed[field].take());
+        assert!(printed["items"][0].is_object(), "{command}: {output:?}");
+        answers.push(printed["items"].take());
     }
     answers
 }

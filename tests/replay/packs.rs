@@ -378,6 +378,10 @@ async fn pack_expires_once_nothing_depends_on_it_and_late_failures_are_unconfirm
     }
 
     let mut session = Session::new(current_plugin(), name);
+    for run in ["{queue}-auto-1", "{queue}-auto-cg-1"] {
+        let error = String::from_utf8(session.run(&format!("cancel {run}")).await.stderr).unwrap();
+        assert!(error.contains("log packs-expiry"), "{error}");
+    }
     let log = String::from_utf8(session.run("log {queue}").await.stdout).unwrap();
     let page = Dashboard::local(name).await.page("/activity/ledger").await;
     for text in [log, page] {

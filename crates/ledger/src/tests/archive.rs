@@ -158,7 +158,7 @@ fn mail() -> Recipient<'static> {
 }
 
 /// Describes the link of each record, and the deliveries to the second group.
-pub fn describe_links(lineage: &Lineage) -> String {
+pub fn describe_links(lineage: &Lineage) -> (String, BTreeMap<String, Move>) {
     let link = |offset| {
         let link = lineage.link(at(offset))?;
         Some((
@@ -177,7 +177,7 @@ pub fn describe_links(lineage: &Lineage) -> String {
                 .is_none()
         );
     }
-    serde_json::json!([links, by_others]).to_string()
+    (format!("{links:?}"), by_others)
 }
 
 proptest! {

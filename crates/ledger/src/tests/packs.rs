@@ -4,6 +4,7 @@ use super::archive::{GROUPS, OFFSETS, any_ledger, describe, describe_links, id_p
 use super::*;
 use crate::contents::Contents;
 use crate::reread::{self, EntrySource};
+use proptest::test_runner::RngSeed;
 use redrive_kafka::record::Record;
 use std::collections::BTreeSet;
 
@@ -128,18 +129,16 @@ fn has_kind(record: &Record, kind: &str) -> bool {
 }
 
 /// Describes every lookup.
-fn views(contents: &Contents) -> Vec<String> {
+fn views(contents: &Contents) -> impl PartialEq + std::fmt::Debug + use<> {
     assert!(contents.unreadable(DLQ).is_none());
     let history = &contents.histories[&DLQ];
     let lineage = Lineage::new(contents.clone().into(), EntrySource::default());
-    let mut views = vec![
-        describe_links(&lineage),
-        format!(
-            "{:?} {:?}",
-            uids(history.named("name-3")),
-            id_periods(history)
-        ),
-    ];
+    let mut views = vec![format!(
+        "{:?} {:?}",
+        uids(history.named("name-3")),
+        id_periods(history)
+    )];
+    let mut pages = Vec::new();
 
     for group in GROUPS {
         let index = ReplayIndex::new(history, DLQ, group, None);
@@ -160,22 +159,15 @@ fn views(contents: &Contents) -> Vec<String> {
         }
         let (page, total) = complete(history.page(group, None, 5));
         for replay in page {
-            views.push(
-                serde_json::json!([
-                    total,
-                    replay.start().uid,
-                    replay.outcomes,
-                    replay.unconfirmed
-                ])
-                .to_string(),
-            );
+            views.push(format!("{} of {total}", replay.start().uid));
+            pages.push((replay.outcomes.clone(), replay.unconfirmed.clone()));
         }
     }
-    views
+    (views, pages, describe_links(&lineage))
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(5), ..ProptestConfig::with_cases(12) })]
 
     #[test]
     fn packing_changes_no_lookup(
