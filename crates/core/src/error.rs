@@ -59,7 +59,7 @@ pub enum ScanError {
     #[error(
         "the selection asks for the remainder of {0}, but the ledger has no replay of this queue \
          with that name or UID. Check the name in the log of replays; one that never started has \
-         no remainder"
+         no remainder, and neither has an automatic run that is past retention"
     )]
     ReplayNotFound(String),
     #[error(

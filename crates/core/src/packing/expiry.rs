@@ -43,7 +43,8 @@ pub async fn plan(
     if candidates.is_empty() {
         tracing::info!(
             topic,
-            "the oldest pack stays, because Kafka still has records that it names"
+            sources = ?topics.keys(),
+            "the oldest pack stays, because Kafka still has records that it names in its sources"
         );
         return Ok(None);
     }
@@ -57,7 +58,7 @@ pub async fn plan(
             tracing::info!(
                 topic,
                 queue = served.name,
-                "the oldest pack stays, because dead letters of this queue may depend on it"
+                "the oldest pack stays until retention deletes the dead letters of this queue that may depend on it"
             );
             break;
         }

@@ -74,8 +74,8 @@ pub enum QueryError {
     )]
     MessageChanged,
     #[error(
-        "the ledger has no replay {0} for this queue. List the replays that were started: kubectl \
-         redrive log"
+        "the ledger has no replay {0} for this queue, or it was an automatic run that is past \
+         retention. List the replays that were started: kubectl redrive log"
     )]
     ReplayNotFound(String),
     #[error("cannot read from Kafka: {0}")]

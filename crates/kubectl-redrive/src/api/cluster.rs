@@ -242,7 +242,7 @@ impl Cluster {
     async fn replay_hint(&self, name: &str) -> Option<String> {
         if let Some((queue, _)) = name
             .rsplit_once("-auto-")
-            .filter(|(_, run)| run.parse::<u32>().is_ok())
+            .filter(|(_, run)| run.trim_start_matches("cg-").parse::<u32>().is_ok())
         {
             let log = self.command(&format!("log {}", shell_quote(queue)));
             return Some(format!(

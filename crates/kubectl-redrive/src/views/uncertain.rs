@@ -75,8 +75,9 @@ pub fn cause(message: &Message, kind: QueueKind) -> &'static str {
              received it."
         }
         Some(UnconfirmedCause::Ambiguous) => {
-            "This may be the same message as another dead letter. That one does not identify its \
-             message, or a recreated source topic or retention has removed the evidence."
+            "This may be the same message as another dead letter, so it may have been sent already. \
+             That one does not identify its message, or a recreated source topic or retention has \
+             removed the evidence."
         }
     }
 }

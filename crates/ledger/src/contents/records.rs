@@ -34,8 +34,10 @@ impl Contents {
             }
             (Err(_), Some(pack)) => self.add_tombstone(dlq, key, pack, at()),
             (Err(error), None) => {
-                tracing::warn!(record.partition, record.offset, %error, "cannot decode a ledger entry");
-                self.add_unreadable(dlq, key, UnreadableEntry::new(at(), key, error));
+                let entry = UnreadableEntry::new(at(), key, error);
+                // The caller that happens to read the record may work on another queue.
+                tracing::warn!(parent: None, %entry.at, entry.key, %entry.error, "cannot decode a ledger entry");
+                self.add_unreadable(dlq, key, entry);
             }
         }
     }
