@@ -11,10 +11,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// One entry about one dead-letter topic. Later entries with the same [key](LedgerEntry::key)
 /// replace earlier ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(
-    clippy::large_enum_variant,
-    reason = "entries are held only until they are written or applied"
-)]
 pub enum LedgerEntry {
     Claim(Claim),
     Start(Start),
