@@ -92,6 +92,13 @@ impl BusyInstallation {
 
     /// Returns an operator that has packed every run.
     async fn pack(&mut self) -> Operator {
+        // The broker may clean a full segment at any time, and then fixes how long its tombstones
+        // stay.
+        let ledger = Operator::ledger(NAMESPACE);
+        let config =
+            json!({"resource": "TOPIC", "name": ledger, "set": {"delete.retention.ms": "0"}});
+        self.kafka.clients().request("alterConfigs", config).await;
+
         let start = Instant::now();
         let operator = Operator::start(NAMESPACE, &[ARGUMENTS, PACK_AT_ONCE].concat()).await;
         let runs = std::mem::take(&mut self.unpacked_runs);
@@ -145,6 +152,7 @@ impl BusyInstallation {
 
         let ledger = Operator::ledger(NAMESPACE);
         let meter = self.kafka.meter(&ledger).await;
+        meter.take();
         let start = Instant::now();
         let operator = Operator::start(NAMESPACE, &ARGUMENTS).await;
         let counts = async || {
