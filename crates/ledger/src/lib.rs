@@ -13,8 +13,8 @@
 //! - A [`ReplayIndex`] says what one group's replays last did with a dead letter or a message.
 //! - The [`Lineage`] links each replayed record to the record that a producer first wrote.
 //!
-//! Finished automatic runs are later replaced with a [`Pack`]. Once Kafka has deleted their records,
-//! only a [`Digest`] remains, with the [`Floors`] below which a send may be forgotten.
+//! Finished automatic runs are later replaced with a [`Pack`]. Once Kafka has deleted their
+//! records, only a [`Digest`] remains, with the [`Floors`] below which a send may be forgotten.
 //!
 //! ```no_run
 //! # use redrive_kafka::{TopicId, admin::Admin};

@@ -316,7 +316,8 @@ impl Rules<'_> {
             })
     }
 
-    /// Whether an expired run may have sent the message since the last send that is known to have failed.
+    /// Whether an expired run may have sent the message since the last send that is known to have
+    /// failed.
     fn may_be_forgotten(&self, message: &Message) -> bool {
         let floors = self.past.lineage.floors();
         let returned_from = message.returned_from().map(|replay| replay.started_at);
