@@ -22,6 +22,7 @@ const LOAD: Load = Load {
     records_per_second: 10,
     flaky_per_thousand: 10,
     poison_per_thousand: 2,
+    capacity: None,
 };
 const MINUTE: Duration = Duration::from_secs(60);
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_secs(15);

@@ -13,6 +13,7 @@ const LOAD: Load = Load {
     records_per_second: 40,
     flaky_per_thousand: 20,
     poison_per_thousand: 4,
+    capacity: None,
 };
 const ORDERS: usize = 800;
 /// Parking poison takes several replays in a row.

@@ -6,6 +6,7 @@ use crate::support::{LibrdkafkaConsumer, Scenario, ScenarioOptions, message, unt
 use redrive::api::{Preview, ProblemType};
 use redrive::kafka::admin::Admin;
 use serde_json::{Value, json};
+use std::time::Duration;
 
 const MESSAGES: usize = 120;
 
@@ -17,7 +18,7 @@ async fn replay_to_librdkafka(name: &str, group_config: Value, canary: Value) ->
         dlq: json!({"groupConfig": group_config}),
     };
     let scenario = Scenario::with_options(name, MESSAGES, options).await;
-    let consumer = LibrdkafkaConsumer::start(scenario.kafka, name, name);
+    let consumer = LibrdkafkaConsumer::start(scenario.kafka, name, name, Duration::ZERO);
     let admin = Admin::connect(&scenario.kafka.settings());
     let topics = [name.to_owned()].into();
     let has_member = async || {

@@ -2,7 +2,9 @@
 //! user acts.
 
 mod alerts;
+mod capacity;
 mod outcome;
+mod pace;
 mod service;
 
 use self::service::{Client, Service};

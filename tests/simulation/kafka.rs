@@ -3,6 +3,7 @@
 pub mod configs;
 pub mod consumer_group;
 mod describe;
+pub mod downstream;
 mod fetch;
 pub mod headers;
 pub mod log;
@@ -80,6 +81,8 @@ pub struct Kafka {
     pub processed: Vec<(RecordPosition, Millis)>,
     /// Consumers receive a record only this long after its timestamp.
     pub lag: Option<Millis>,
+    /// What the consumer of [`GROUP`] calls for each record. Only some runs have it.
+    pub downstream: Option<downstream::Downstream>,
     pub group_configs: BTreeMap<String, Configs>,
     pub broker_configs: Configs,
     pub changes: Vec<AdminChange>,
@@ -105,6 +108,7 @@ impl Kafka {
             consumer_groups: BTreeMap::new(),
             processed: Vec::new(),
             lag: None,
+            downstream: None,
             group_configs: BTreeMap::new(),
             broker_configs: Configs::new(),
             changes: Vec::new(),

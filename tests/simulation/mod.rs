@@ -229,12 +229,16 @@ fn seeds_or(default: Range<u64>) -> Range<u64> {
     env::var("REDRIVE_SEEDS").map_or(default, |seeds| parse_seeds(&seeds))
 }
 
+/// Returns the seed that this process simulates, or `None` in the parent.
+fn child_seed() -> Option<u64> {
+    Some(env::var(CHILD_SEED).ok()?.parse().expect("a numeric seed"))
+}
+
 /// In a child process, runs the workload and exits. In the parent, does nothing.
 fn run_if_child<W: Workload>(run: fn(Rng) -> World<W>) {
-    let Ok(seed) = env::var(CHILD_SEED) else {
+    let Some(seed) = child_seed() else {
         return;
     };
-    let seed = seed.parse().expect("a numeric seed");
     system::limit_cpu_time(W::MAX_CPU_SECONDS);
     system::simulate(seed);
     // The hook also fails the run on a panic in an operator task, which tokio would otherwise

@@ -57,6 +57,7 @@ pub struct Service {
     /// The name of the source topic, the group and the queue.
     pub name: String,
     kind: ClientKind,
+    capacity: Option<u32>,
     bootstrap: String,
     folder: PathBuf,
     queues: Api<DynamicObject>,
@@ -96,6 +97,7 @@ impl Service {
         let mut service = Self {
             name,
             kind,
+            capacity: load.capacity,
             bootstrap,
             folder,
             queues,
@@ -115,6 +117,7 @@ impl Service {
         }
         service.until_members_receive().await;
         service.until_ready().await;
+        std::fs::write(service.folder.join("started"), "").expect("the downstream starts");
         service.traffic.start_failures();
         service
     }
@@ -200,7 +203,11 @@ impl Service {
 
     fn deploy_java(&self, name: &str, style: &str, log: &Path) -> JavaApplication {
         let outage = self.outage_file();
+        let started = self.folder.join("started");
+        let capacity = self.capacity.unwrap_or(u32::MAX).to_string();
         let settings = [
+            ("capacity", capacity.as_str()),
+            ("started", started.to_str().expect("a UTF-8 path")),
             ("style", style),
             ("bootstrap", self.bootstrap.as_str()),
             ("topic", self.name.as_str()),

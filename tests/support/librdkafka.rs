@@ -1,16 +1,22 @@
 //! A share consumer on librdkafka, the library behind most clients other than Java's.
 
 use super::{Kafka, Python};
+use std::time::Duration;
 
 /// A consumer that accepts every record. It is killed on drop.
 pub struct LibrdkafkaConsumer(Python);
 
 impl LibrdkafkaConsumer {
-    pub fn start(kafka: &Kafka, group: &str, topic: &str) -> Self {
+    pub fn start(kafka: &Kafka, group: &str, topic: &str, job_time: Duration) -> Self {
         Self(Python::start(
             "confluent-kafka",
             "librdkafka_consumer.py",
-            &[&kafka.direct(), group, topic],
+            &[
+                &kafka.direct(),
+                group,
+                topic,
+                &job_time.as_secs_f64().to_string(),
+            ],
         ))
     }
 

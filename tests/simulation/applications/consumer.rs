@@ -3,6 +3,7 @@
 
 use super::framework::Framework;
 use crate::simulation::kafka::consumer_group::{CLASSIC, CONSUMER, ConsumerGroup};
+use crate::simulation::kafka::downstream::Call;
 use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
 use crate::simulation::kafka::transactions::Producer;
 use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
@@ -81,6 +82,8 @@ struct Task {
     finished: i64,
     /// When the current record is done.
     due: Option<Millis>,
+    /// The calls to the downstream for the unfinished records, by offset.
+    calls: BTreeMap<i64, Call>,
     next_commit: Millis,
 }
 
@@ -181,7 +184,8 @@ impl ConsumerApp {
         let mut tasks = std::mem::take(&mut self.tasks);
         for task in &mut tasks {
             if !kafka.consumer_groups[&self.stages[task.stage].group].is_empty {
-                self.consume(kafka, task);
+                self.call_downstream(kafka, task);
+                while self.consume(kafka, task) && kafka.downstream.is_some() {}
                 self.commit(kafka, task);
             }
         }
@@ -210,7 +214,8 @@ impl ConsumerApp {
     /// Whether every record has been finished and committed, and every write has arrived.
     pub fn is_idle(&self, kafka: &Kafka) -> bool {
         let is_done = |task: &Task| {
-            self.next_record(kafka, task).is_none() && self.committed(kafka, task) == task.finished
+            self.next_record(kafka, task, task.finished).is_none()
+                && self.committed(kafka, task) == task.finished
         };
         self.in_flight.is_empty() && self.tasks.iter().all(is_done)
     }
@@ -232,9 +237,9 @@ impl ConsumerApp {
             .unwrap_or(0)
     }
 
-    fn next_record(&self, kafka: &Kafka, task: &Task) -> Option<Record> {
+    fn next_record(&self, kafka: &Kafka, task: &Task, from: i64) -> Option<Record> {
         let log = &kafka.topics[&task.topic].partitions[task.partition];
-        let offsets = task.finished.max(log.start)..log.end_for(self.read_committed);
+        let offsets = from.max(log.start)..log.end_for(self.read_committed);
         let is_hidden = |record: &Record| {
             record.control
                 || log.is_compacted(record)
@@ -245,20 +250,39 @@ impl ConsumerApp {
             .cloned()
     }
 
-    fn consume(&mut self, kafka: &mut Kafka, task: &mut Task) {
+    /// Like a reactive application, calls for each record as it arrives, and finishes them in order.
+    fn call_downstream(&self, kafka: &mut Kafka, task: &mut Task) {
+        let mut from = task
+            .calls
+            .last_key_value()
+            .map_or(task.finished, |(offset, _)| offset + 1);
+        while kafka.downstream.is_some()
+            && let Some(record) = self.next_record(kafka, task, from)
+        {
+            let call = kafka.downstream.as_mut().expect("a downstream").call(now());
+            task.calls.insert(record.offset, call);
+            from = record.offset + 1;
+        }
+    }
+
+    /// Returns whether it has finished a record.
+    fn consume(&mut self, kafka: &mut Kafka, task: &mut Task) -> bool {
         let Some(record) = self
-            .next_record(kafka, task)
+            .next_record(kafka, task, task.finished)
             .filter(|record| !kafka.is_behind_lag(record))
         else {
             task.due = None;
-            return;
+            return false;
         };
         let is_slow = task.stage > 0 || self.behavior == Behavior::AcceptsSlowly;
-        let due = *task.due.get_or_insert_with(|| {
-            now() + self.pace + self.rng.within(0..if is_slow { 2000 } else { 200 })
-        });
+        let due = *task
+            .due
+            .get_or_insert_with(|| match task.calls.get(&record.offset) {
+                Some(call) => call.ends_at.max(now() + self.pace),
+                None => now() + self.pace + self.rng.within(0..if is_slow { 2000 } else { 200 }),
+            });
         if now() < due || (self.stall.stage == task.stage && now() < self.stall.until) {
-            return;
+            return false;
         }
         task.due = None;
         task.finished = record.offset + 1;
@@ -269,7 +293,9 @@ impl ConsumerApp {
             .value
             .as_ref()
             .is_some_and(|value| self.poison.contains(value));
+        let call = task.calls.remove(&record.offset);
         let fails = is_poison
+            || call.is_some_and(|call| !call.succeeds)
             || self.behavior == Behavior::Fails
             || (self.behavior == Behavior::Flaky && self.rng.one_in(2));
         let outcome = if fails { "fails" } else { "accepts" };
@@ -280,7 +306,7 @@ impl ConsumerApp {
         if !fails {
             self.accepted.entry(source).or_insert(now());
             kafka.processed.push((source, now()));
-            return;
+            return true;
         }
         let record =
             self.framework
@@ -298,6 +324,7 @@ impl ConsumerApp {
         } else {
             self.write_failure(kafka, task.stage, source, record);
         }
+        true
     }
 
     fn commit(&mut self, kafka: &mut Kafka, task: &mut Task) {

@@ -42,7 +42,7 @@ impl World<Service> {
         let mut waits = Vec::new();
         for message in self.workload.messages[..count]
             .iter()
-            .filter(|message| message.fails != Fails::Never)
+            .filter(|message| message.fails != Fails::Never || !message.failed_at.is_empty())
         {
             assert!(
                 message.failed_at.len() <= MAX_FAILURES,

@@ -5,7 +5,9 @@ use crate::simulation::actors::consumer::Consumer;
 use crate::simulation::api_server::kafka_spec;
 use crate::simulation::applications::framework::Framework;
 use crate::simulation::faults::Fault;
+use crate::simulation::kafka::configs::{DELIVERY_COUNT_LIMIT, LOCK_DURATION};
 use crate::simulation::kafka::log::record;
+use crate::simulation::kafka::share_group::workers::{DEFAULT_DELIVERY_LIMIT, DEFAULT_LOCK};
 use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, REPLAY_TOPIC, SOURCE};
 use crate::simulation::operators::{Operators, all_controllers};
 use crate::simulation::rng::Rng;
@@ -25,11 +27,12 @@ use std::time::Duration;
 const KEYS: usize = 2000;
 const PARTITIONS: usize = 6;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Client {
     Share,
     PeriodicCommits,
     RetryTopics,
+    CommitsFirst,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -55,12 +58,14 @@ pub struct Service {
     pub interval: Millis,
     pub transient_per_mille: i64,
     pub poison_per_mille: i64,
+    /// The share of the traffic that one key has in addition.
+    pub busy_key_per_mille: i64,
     pub messages: Vec<LoggedMessage>,
     pub in_flight_at_restarts: usize,
     /// The reason in each status that was written to a run.
     pub run_reasons: Vec<String>,
     incident_per_mille: i64,
-    consumer: Consumer,
+    pub consumer: Consumer,
     retention: Option<Millis>,
     /// `None` until the traffic starts.
     produced_at: Option<Millis>,
@@ -69,11 +74,23 @@ pub struct Service {
 }
 
 impl Service {
-    pub fn deploy(client: Client, mut rng: Rng) -> World<Self> {
+    pub fn deploy(client: Client, rng: Rng) -> World<Self> {
+        Self::deploy_on(PARTITIONS, client, rng)
+    }
+
+    pub fn deploy_on(partitions: usize, client: Client, mut rng: Rng) -> World<Self> {
         let mut kafka = Kafka::new(1, rng.fork());
-        kafka.create_topic(SOURCE, PARTITIONS);
+        kafka.create_topic(SOURCE, partitions);
         let consumer = match client {
-            Client::Share => Consumer::deploy_share(&mut kafka, false, false),
+            Client::Share => {
+                let consumer = Consumer::deploy_share(&mut kafka, false, false);
+                kafka.configure_group(GROUP, LOCK_DURATION, DEFAULT_LOCK);
+                kafka.configure_group(GROUP, DELIVERY_COUNT_LIMIT, DEFAULT_DELIVERY_LIMIT);
+                consumer
+            }
+            Client::CommitsFirst => {
+                Consumer::deploy_application(Framework::Connect, &mut kafka, rng.fork())
+            }
             Client::PeriodicCommits => {
                 Consumer::deploy_application(Framework::SmallRye, &mut kafka, rng.fork())
             }
@@ -92,6 +109,7 @@ impl Service {
             },
             transient_per_mille: 10,
             poison_per_mille: 0,
+            busy_key_per_mille: 0,
             messages: Vec::new(),
             in_flight_at_restarts: 0,
             run_reasons: Vec::new(),
@@ -151,7 +169,7 @@ impl World<Service> {
         );
         if let Some(framework) = self.workload.consumer.framework() {
             let spec = merge_patch(
-                &merge_patch(&spec, framework.spec()),
+                &merge_patch(&framework.spec(), spec),
                 json!({"topic": {"name": DEAD_LETTERS}}),
             );
             let queue = ConsumerGroupDLQ::new(GROUP, serde_json::from_value(spec).expect("a spec"));
@@ -271,14 +289,14 @@ impl World<Service> {
         backlog.expect("a backlog").unconfirmed.unwrap_or(0) as usize
     }
 
-    fn queue(&self) -> &dyn QueueResource {
+    pub fn queue(&self) -> &dyn QueueResource {
         match self.workload.consumer {
             Consumer::Share { .. } => &self.api.queues.objects[GROUP],
             Consumer::Application(_) => &self.api.consumer_queues.objects[GROUP],
         }
     }
 
-    fn produce(&mut self) {
+    pub fn produce(&mut self) {
         let service = &mut self.workload;
         let causes = [
             (service.poison_per_mille, Fails::Always),
@@ -297,7 +315,13 @@ impl World<Service> {
                 .insert(value.clone());
         }
 
-        let key = self.rng.index(KEYS).pow(2) / KEYS;
+        let is_busy_key =
+            service.busy_key_per_mille > 0 && self.rng.within(0..1000) < service.busy_key_per_mille;
+        let key = if is_busy_key {
+            0
+        } else {
+            self.rng.index(KEYS).pow(2) / KEYS
+        };
         service.messages.push(LoggedMessage {
             key,
             fails,
@@ -309,7 +333,8 @@ impl World<Service> {
             key: Some(key.to_string().into()),
             ..record(Some(value), now())
         };
-        self.kafka.logs(SOURCE)[key % PARTITIONS].append_plain(record);
+        let logs = self.kafka.logs(SOURCE);
+        logs[key % logs.len()].append_plain(record);
     }
 
     fn read_consumer_log(&mut self) {

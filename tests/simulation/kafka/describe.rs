@@ -128,7 +128,8 @@ impl Kafka {
                 .with_members(if group.is_empty {
                     vec![]
                 } else {
-                    vec![self.member(group)]
+                    let count = group.workers.as_ref().map_or(1, |workers| workers.count());
+                    (0..count).map(|index| self.member(group, index)).collect()
                 })
         };
         ShareGroupDescribeResponse::default()
@@ -136,14 +137,14 @@ impl Kafka {
     }
 
     /// A consumer that comes back is a new process, so it has a new member ID.
-    fn member(&self, group: &ShareGroup) -> Member {
+    fn member(&self, group: &ShareGroup, index: usize) -> Member {
         let assigned = |topic: &&str| {
             TopicPartitions::default()
                 .with_topic_name(text(topic).into())
                 .with_partitions(self.partition_ids(topic))
         };
         Member::default()
-            .with_member_id(text(&format!("member-{}", group.epoch)))
+            .with_member_id(text(&format!("member-{}-{index}", group.epoch)))
             .with_assignment(
                 Assignment::default()
                     .with_topic_partitions(group.topics().iter().map(assigned).collect()),

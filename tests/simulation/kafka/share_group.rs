@@ -1,6 +1,8 @@
 //! The share groups that consume the source topic, with their consumers and dead letters (KIP-932,
 //! KIP-1191).
 
+pub mod workers;
+
 use super::configs::{DELIVERY_COUNT_LIMIT, ISOLATION, LOCK_DURATION, Resource};
 use super::log::{Log, record};
 use super::wire::text;
@@ -48,6 +50,8 @@ pub struct ShareGroup {
     pub stuck_until: Millis,
     /// The least time between two records of a partition.
     pub pace: Millis,
+    /// Without workers, the group processes any number of records at once.
+    pub workers: Option<workers::Workers>,
     pub epoch: i32,
     /// Whether some dead letters are written twice, as can happen after a broker crash.
     pub duplicates_dead_letters: bool,
@@ -285,6 +289,10 @@ impl Kafka {
         if self.share_group(group).is_empty {
             return;
         }
+        if let Some(mut workers) = self.share_group_mut(group).workers.take() {
+            workers.advance(self);
+            self.share_group_mut(group).workers = Some(workers);
+        }
         self.share_group(group)
             .topics()
             .iter()
@@ -302,7 +310,14 @@ impl Kafka {
                 .partitions
                 .remove(&(id, partition))
                 .unwrap_or_default();
+            let first_new = share.next;
             self.acquire(group, topic, partition, &mut share);
+            if let Some(workers) = &mut self.share_group_mut(group).workers {
+                for (offset, delivery) in share.acquired.range_mut(first_new..) {
+                    delivery.due = Millis::MAX;
+                    workers.add((id, partition, *offset));
+                }
+            }
             let start = share.start();
             share.acquired.retain(|offset, delivery| {
                 let is_done = delivery.due <= self.now

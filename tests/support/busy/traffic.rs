@@ -20,6 +20,8 @@ pub struct Load {
     pub records_per_second: u32,
     pub flaky_per_thousand: u64,
     pub poison_per_thousand: u64,
+    /// The requests that a share group's downstream serves in a second, if they are limited.
+    pub capacity: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -39,17 +39,21 @@ class Busy {
 
     @KafkaListener(topics = "${topic}", groupId = "${group}")
     void listen(ConsumerRecord<String, Order> record) throws IOException {
-        if (!process(deployment, record)) {
+        if (!process(deployment, record, true)) {
             throw new IllegalStateException("the payment failed");
         }
     }
 
+    static boolean isOutage(Deployment deployment) {
+        return Files.exists(Path.of(deployment.get("outage")));
+    }
+
     /** Logs the delivery, and returns whether it succeeded. */
-    static boolean process(Deployment deployment, ConsumerRecord<String, Order> record) throws IOException {
+    static boolean process(Deployment deployment, ConsumerRecord<String, Order> record, boolean inTime) throws IOException {
         Order order = record.value();
         boolean replayed = record.headers().lastHeader("redrive.attempt") != null;
         boolean payable = order.iban().equals("Valid") || (order.iban().equals("Flaky") && replayed);
-        boolean succeeded = payable && !Files.exists(Path.of(deployment.get("outage")));
+        boolean succeeded = payable && inTime && !isOutage(deployment);
 
         String line = "{\"millis\":%s,\"id\":%s,\"partition\":%s,\"offset\":%s,\"replayed\":%s,\"succeeded\":%s}\n"
             .formatted(System.currentTimeMillis(), order.id(), record.partition(), record.offset(), replayed, succeeded);

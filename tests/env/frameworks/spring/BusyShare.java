@@ -3,6 +3,8 @@ package dev.redrive.test;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -32,14 +34,26 @@ final class BusyShare implements AutoCloseable {
         try (var consumer = new KafkaShareConsumer<>(settings, new StringDeserializer(), orders)) {
             consumer.subscribe(List.of(deployment.get("topic")));
             while (!stopping) {
+                // The calls of one poll are concurrent.
+                long longestWait = 0;
                 for (var record : consumer.poll(Duration.ofSeconds(1))) {
-                    boolean succeeded = Busy.process(deployment, record);
+                    long wait = callsDownstream() ? Downstream.of(deployment).call() : 0;
+                    longestWait = Math.max(longestWait, wait);
+                    boolean succeeded = Busy.process(deployment, record, wait <= Downstream.TIMEOUT_MILLIS);
                     consumer.acknowledge(record, succeeded ? AcknowledgeType.ACCEPT : AcknowledgeType.RELEASE);
                 }
+                Thread.sleep(Math.min(longestWait, Downstream.TIMEOUT_MILLIS));
             }
+        } catch (InterruptedException interrupted) {
+            Thread.currentThread().interrupt();
         } catch (IOException failure) {
             throw new UncheckedIOException(failure);
         }
+    }
+
+    /** The orders that piled up while the members started would overload it before the test begins. */
+    private boolean callsDownstream() {
+        return Files.exists(Path.of(deployment.get("started"))) && !Busy.isOutage(deployment);
     }
 
     @Override

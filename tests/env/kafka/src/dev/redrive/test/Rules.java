@@ -25,6 +25,11 @@ record Rules(JsonNode spec) {
         CRASH,
     }
 
+    /** How long the consumer works on each record. */
+    long jobMillis() {
+        return spec.path("jobMillis").asLong(0);
+    }
+
     Verdict verdict(ConsumerRecord<byte[], byte[]> record) {
         for (JsonNode rule : spec.path("rules")) {
             if (matches(rule, record)) {

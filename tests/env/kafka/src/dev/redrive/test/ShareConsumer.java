@@ -107,6 +107,7 @@ final class ShareConsumer implements Runnable {
             Rules currentRules = rules();
             List<ConsumerRecord<byte[], byte[]>> held = new ArrayList<>();
             for (var record : waiting) {
+                Thread.sleep(currentRules.jobMillis());
                 if (!applyVerdict(record, currentRules.verdict(record))) {
                     held.add(record);
                 }

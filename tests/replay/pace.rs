@@ -1,0 +1,168 @@
+//! Replays to real consumers that take time and can be overloaded. `simulation::busy::pace` has more
+//! cases.
+
+use super::helpers::replay_spec;
+use crate::support::busy::{ClientKind, Load, Service};
+use crate::support::{LibrdkafkaConsumer, Scenario, ScenarioOptions, message, until, until_within};
+use redrive::api::replay_status;
+use serde_json::{Value, json};
+use std::time::Duration;
+
+const JOBS: usize = 80;
+const TIMEOUT: Duration = Duration::from_secs(900);
+
+async fn with_failed_jobs(name: &str, dlq: Value) -> Scenario {
+    Scenario::with_options(name, JOBS, ScenarioOptions { partitions: 2, dlq }).await
+}
+
+fn automatic() -> Value {
+    json!({"autoReplay": {"selection": {"causes": ["Rejected"]}}})
+}
+
+/// `count` returns how many jobs the consumer has run.
+async fn assert_each_runs_once(scenario: &Scenario, count: impl AsyncFn() -> usize) {
+    let queue = scenario.until_dlq("Ready", "True").await;
+    if queue.spec.auto_replay.is_none() {
+        scenario.create_replay("try", replay_spec(json!({}))).await;
+    }
+    let progress = async || {
+        let replays = scenario
+            .replays()
+            .list(&Default::default())
+            .await
+            .expect("the replays")
+            .items;
+        let is_finished = replays.iter().all(replay_status::is_finished);
+        let settled: i64 = replays
+            .iter()
+            .map(|replay| replay_status::progress(replay).settled)
+            .sum();
+        let statuses = replays.iter().filter_map(|replay| replay.status.as_ref());
+        (
+            count().await,
+            is_finished && settled == JOBS as i64,
+            Vec::from_iter(statuses.map(message)),
+        )
+    };
+    let (count, _, messages) =
+        until_within(TIMEOUT, "the jobs", progress, |(count, is_done, _)| {
+            *is_done || *count > JOBS
+        })
+        .await;
+    assert_eq!(count, JOBS, "{messages:?}");
+    assert!(
+        !messages.concat().contains("more than once"),
+        "{messages:?}"
+    );
+}
+
+async fn run_java_jobs(name: &str, job_millis: u64, dlq: Value) {
+    let scenario = with_failed_jobs(name, dlq).await;
+    scenario
+        .start_consumer(json!({"default": "ACCEPT", "jobMillis": job_millis}))
+        .await;
+    assert_each_runs_once(&scenario, async || {
+        scenario.clients.accepted(name).await.len()
+    })
+    .await;
+}
+
+async fn run_librdkafka_jobs(name: &str, dlq: Value) {
+    let scenario = with_failed_jobs(name, dlq).await;
+    let consumer = LibrdkafkaConsumer::start(scenario.kafka, name, name, Duration::from_secs(1));
+    assert_each_runs_once(&scenario, async || consumer.processed().len()).await;
+}
+
+#[tokio::test]
+async fn jobs_run_once_under_a_short_lock() {
+    let config =
+        json!({"share.record.lock.duration.ms": "10000", "share.heartbeat.interval.ms": "500"});
+    run_java_jobs("pace-short", 350, json!({"groupConfig": config})).await;
+}
+
+#[tokio::test]
+async fn java_jobs_run_once() {
+    tokio::join!(
+        run_java_jobs("pace-java", 1000, json!({})),
+        run_java_jobs("pace-java-auto", 2000, automatic())
+    );
+}
+
+#[tokio::test]
+async fn librdkafka_jobs_run_once() {
+    let mut committed = automatic();
+    committed["groupConfig"] = json!({"share.isolation.level": "read_committed"});
+    tokio::join!(
+        run_librdkafka_jobs("pace-rdkafka", json!({})),
+        run_librdkafka_jobs("pace-rdkafka-auto", committed)
+    );
+}
+
+#[tokio::test]
+async fn overloaded_service_recovers() {
+    let scenario = Scenario::start("pace-overload").await;
+    tokio::join!(
+        assert_recovers(&scenario, 0, "10s"),
+        assert_recovers(&scenario, 1, "1m")
+    );
+}
+
+async fn assert_recovers(scenario: &Scenario, seed: u64, delay: &str) {
+    let load = Load {
+        records_per_second: 10,
+        flaky_per_thousand: 10,
+        poison_per_thousand: 0,
+        capacity: Some(15),
+    };
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let policy = json!({"delay": delay});
+    let service = Service::start(
+        scenario,
+        ClientKind::Share,
+        seed,
+        load,
+        &policy,
+        folder.path(),
+    )
+    .await;
+    let produce = async |count| {
+        let goal = service.produced() + count;
+        until(
+            "the orders",
+            async || service.produced(),
+            |produced| *produced >= goal,
+        )
+        .await
+    };
+
+    produce(100).await;
+    service.start_outage();
+    let recovered_at = produce(300).await;
+    service.end_outage();
+
+    let judged = 2400;
+    for _ in 0..8 {
+        let end = produce(judged / 8).await;
+        let failures = service.recovery(end).await.recoverable;
+        let failed = failures
+            .iter()
+            .filter(|order| order.id >= recovered_at)
+            .count();
+        let result = format!(
+            "delay {delay}: {failed} of {} live orders failed",
+            end - recovered_at
+        );
+        println!("{result}");
+        assert!(failed * 20 < judged, "{result}");
+    }
+
+    let remaining = async || service.recovery(recovered_at).await.remaining();
+    until("the backlog to drain", remaining, |remaining| {
+        *remaining == 0
+    })
+    .await;
+    assert_eq!(
+        service.recovery(service.produced()).await.duplicates,
+        [0_usize; 0]
+    );
+}
