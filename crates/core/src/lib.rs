@@ -36,6 +36,7 @@ pub mod leadership;
 pub mod memory;
 pub mod message;
 pub mod originals;
+pub mod pace;
 pub mod packing;
 pub mod past;
 pub mod payload;

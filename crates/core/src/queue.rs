@@ -67,6 +67,8 @@ pub struct Queue {
     /// When the queue was created.
     pub declared_at: Option<Millis>,
     pub auto_replay: Option<Arc<AutoReplay>>,
+    /// The messages that automatic replay has left to a user.
+    pub holds: Vec<crate::api::Hold>,
     /// The ledger's topic ID when it was last seen.
     pub recorded_ledger_id: Option<String>,
     /// The topic ID of a ledger that a user has accepted despite lost entries.
@@ -120,6 +122,11 @@ impl Queue {
                 .unwrap_or_default(),
             sources: status.sources.clone(),
             auto_replay: dlq.auto_replay().map(|policy| policy.into_owned().into()),
+            holds: status
+                .auto_replay
+                .as_ref()
+                .map(|status| status.holds.clone())
+                .unwrap_or_default(),
             recorded_ledger_id: broker.and_then(|broker| broker.ledger_topic_id.clone()),
             accepted_ledger_id: dlq.annotation(ACCEPT_LEDGER).map(str::to_owned),
             expects_ledger_entries: false,

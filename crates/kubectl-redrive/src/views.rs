@@ -14,6 +14,7 @@ pub mod json_lines;
 pub mod message;
 pub mod messages;
 pub mod open;
+pub mod pace;
 pub mod payload;
 pub mod problems;
 pub mod progress;

@@ -89,7 +89,12 @@ const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 12] = [
     ),
 ];
 
-const AUTO_REPLAY_GAUGES: [(&str, &str, AutoReplayValue); 9] = [
+const AUTO_REPLAY_GAUGES: [(&str, &str, AutoReplayValue); 10] = [
+    (
+        "auto_replay_messages_per_second",
+        "The retry budget, while a long automatic replay runs.",
+        |status| Some(status.pace.as_ref()?.messages_per_second),
+    ),
     (
         "parked_messages",
         "Open messages that automatic replay has left for a user.",

@@ -236,7 +236,7 @@ fn ample_capacity_is_used_after_a_long_outage(setup: &Setup, rng: Rng) -> World<
     world.start_outage(60 * MINUTE);
     world.run_for(60 * MINUTE);
 
-    // A simulated timer fires up to a tick late, so 100 a second come out as at least 83.
+    // Five seconds at 100 a second hold nine or ten batches.
     let backlog = world.workload.messages.len();
     world.run_until("the rate limit is reached", 10 * MINUTE, |world| {
         let messages = world.workload.messages[..backlog].iter();

@@ -222,6 +222,11 @@ pub struct MessageAnswer {
     /// out of time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub history_incomplete: bool,
+    /// The earlier message with its key that automatic replay retries first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits_for: Option<crate::BlockingMessage>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expired_locks: Option<crate::ExpiredLocks>,
     /// Present if the query asked for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub draft: Option<Draft>,

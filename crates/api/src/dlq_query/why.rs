@@ -38,6 +38,8 @@ pub struct WhyAnswer {
     /// Only their keys, headers, schema IDs and sizes were compared then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undecodable: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expired_locks: Option<crate::ExpiredLocks>,
     /// Every message belongs to exactly one. Largest first, but the unexplained come last. Older
     /// operators send none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

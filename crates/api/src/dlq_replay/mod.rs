@@ -5,6 +5,7 @@ mod edit;
 mod filter_report;
 mod next_steps;
 mod operation;
+mod pace;
 mod preview;
 mod problem;
 mod remedy;
@@ -20,6 +21,7 @@ pub use edit::*;
 pub use filter_report::*;
 pub use next_steps::*;
 pub use operation::*;
+pub use pace::*;
 pub use preview::*;
 pub use problem::*;
 pub use remedy::*;
@@ -431,7 +433,8 @@ pub struct Canary {
     #[schemars(range(min = 1, max = 1000000))]
     pub initial_step_size: i32,
 
-    /// Maximum number of messages in a step. The step size doubles until it reaches this limit.
+    /// Maximum number of messages in a step. The step size doubles until it reaches this limit, or
+    /// what the consumer can finish in time.
     #[serde(default = "default_max_step_size")]
     #[schemars(range(min = 1, max = 1000000))]
     pub max_step_size: i32,

@@ -19,11 +19,13 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-const STALLED: &str = "Check that the group's consumers are running. If one is running but \
-                       receives nothing, restart it, and set share.isolation.level: \
-                       read_committed in the queue's groupConfig so that it does not stall again. \
-                       A group that already has this setting may be stuck on aborted records: see \
-                       docs/reference/replay-states.md";
+const STALLED: &str = "Check that the group's consumers are running, and whether they are still \
+                       busy with slow jobs. If one is running but receives nothing, restart it, \
+                       and set share.isolation.level: read_committed in the queue's groupConfig \
+                       so that it does not stall again";
+const STALLED_WITH_READ_COMMITTED: &str = "Check that the group's consumers are running, and whether they are still busy with slow \
+     jobs. If one receives nothing, it may be stuck on aborted records: see \
+     docs/reference/replay-states.md";
 const NOT_COMMITTING: &str = "Check the application's log. It may be stuck on a replayed message, \
                               which blocks the live traffic of that partition. It may also commit \
                               less often than the queue's commitIntervalSeconds says, or only \
@@ -225,6 +227,7 @@ impl Advice {
             );
         } else if status::is_finished(replay) && replay.spec.action != Action::Preview {
             adviser.unsettled();
+            adviser.slow_step();
             adviser.without_members();
             adviser.unconfirmed();
             adviser.returned_elsewhere();
@@ -342,17 +345,26 @@ impl Adviser<'_> {
                 );
             }
         } else if reason(self.replay) == Some(Reason::NoneSettled) && watch.active {
-            self.note(
-                1,
-                if self.is_share_group() {
-                    STALLED
-                } else {
-                    NOT_COMMITTING
-                },
-            );
+            let note = match status::settlement_report(self.replay) {
+                _ if !self.is_share_group() => NOT_COMMITTING,
+                Some(report) if report.read_committed => STALLED_WITH_READ_COMMITTED,
+                _ => STALLED,
+            };
+            self.note(1, note);
         }
         if progress(self.replay).expired > 0 {
             self.note(1, "Increase the target topic's retention");
+        }
+    }
+
+    fn slow_step(&mut self) {
+        if let Some(step) = status::pace(self.replay).and_then(|pace| pace.step_over_lock) {
+            let note = format!(
+                "Step {step} took longer than the group's share.record.lock.duration.ms, so its \
+                 messages may have run more than once. Slow jobs need a longer lock, or a smaller \
+                 first step"
+            );
+            self.note(1, &note);
         }
     }
 

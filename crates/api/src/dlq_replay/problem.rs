@@ -154,6 +154,7 @@ pub enum ProblemSubtype {
     SameOriginal,
     SchemaUnchecked,
     SubjectMissing,
+    LocksExpired,
 }
 
 /// The type of a preview problem.

@@ -62,6 +62,10 @@ pub fn settlement_report(replay: &DLQReplay) -> Option<&SettlementReport> {
     replay.status.as_ref()?.settlement.as_ref()
 }
 
+pub fn pace(replay: &DLQReplay) -> Option<&super::ReplayPace> {
+    replay.status.as_ref()?.pace.as_ref()
+}
+
 /// Returns the step timeout for the rest, if a step timed out because the group lags.
 pub fn longer_step_timeout(replay: &DLQReplay) -> Option<i32> {
     let has_timed_out = matches!(

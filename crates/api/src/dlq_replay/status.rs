@@ -58,6 +58,10 @@ pub struct DLQReplayStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub progress: Option<Progress>,
 
+    /// What limits the speed of the replay, and when it should finish.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pace: Option<super::ReplayPace>,
+
     /// The current step.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step: Option<Step>,
@@ -192,6 +196,10 @@ pub struct SettlementReport {
     /// The queue's own group settles the messages, so sending closes them whatever the target.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub by_own_group: bool,
+
+    /// The share group reads with read_committed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub read_committed: bool,
 
     /// Set if the group was still working through earlier records during the last step.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -60,7 +60,8 @@ pub struct AutoReplay {
     #[serde(default = "default_canary")]
     pub canary: Canary,
 
-    /// Rate limit of each replay in messages per second; 1000000 means unlimited.
+    /// Upper limit of the retry budget in messages per second; 1000000 means unlimited. The budget
+    /// starts at a fifth of the live traffic, and grows while the consumer keeps up.
     #[serde(default = "crate::dlq_replay::default_rate")]
     #[schemars(range(min = 1, max = 1000000))]
     pub messages_per_second: i32,

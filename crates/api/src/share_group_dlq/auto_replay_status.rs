@@ -1,7 +1,7 @@
 //! `status.autoReplay` of a ShareGroupDLQ.
 
 use super::schema;
-use crate::{Hold, Time};
+use crate::{Hold, ReplayPace, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +23,10 @@ pub struct AutoReplayStatus {
     #[schemars(length(max = 253))]
     pub replay: Option<String>,
 
+    /// What limits the speed of the running replay, and when it should finish.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pace: Option<ReplayPace>,
+
     /// Open messages that are waiting for an automatic attempt.
     #[schemars(range(min = 0))]
     pub waiting: i64,
@@ -32,6 +36,10 @@ pub struct AutoReplayStatus {
     #[serde(default, skip_serializing_if = "is_zero")]
     #[schemars(range(min = 0))]
     pub behind_returned: i64,
+
+    /// The returned message that most of those wait for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blocking_message: Option<BlockingMessage>,
 
     /// The waiting messages that are unconfirmed, with retryUnconfirmed. Omitted if there are none.
     #[serde(default, skip_serializing_if = "is_zero")]
@@ -63,7 +71,7 @@ pub struct AutoReplayStatus {
     pub oldest_manual_time: Option<Time>,
 
     /// When a message will have been due, or the consumer awaited, for maxDelay. Waiting behind its
-    /// key does not count.
+    /// key counts after twice as long, and at least two hours.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub overdue_time: Option<Time>,
@@ -141,6 +149,22 @@ pub enum AutoReplayState {
     /// A state that only a newer operator knows.
     #[serde(other)]
     Unknown,
+}
+
+/// A message that later ones with its key wait for.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BlockingMessage {
+    /// Partition of its latest dead letter.
+    #[schemars(range(min = 0))]
+    pub partition: i32,
+
+    /// Offset of its latest dead letter.
+    #[schemars(range(min = 0))]
+    pub offset: i64,
+
+    /// Messages that wait for it.
+    #[schemars(range(min = 1))]
+    pub waiting: i64,
 }
 
 /// A DLQReplay that the operator created.

@@ -31,8 +31,10 @@ pub struct Policy {
     pub recent_successes: u64,
     /// How long a step may take to settle after its last acknowledged send.
     pub step_timeout: Millis,
-    /// The delivery limit times the lock duration. A message that crashes its consumer takes this
-    /// long to return, so a partly settled step is not trusted any earlier.
+    /// A share group's record lock.
+    pub lock: Millis,
+    /// How long a message that crashes its consumer takes to return. A partly settled step is not
+    /// trusted any earlier.
     pub redelivery_time: Millis,
     /// Whether a step that only partly settles ends the replay, because one stuck message blocks
     /// its whole partition.
@@ -138,7 +140,7 @@ impl Step {
         }
     }
 
-    fn unsent_count(&self) -> u64 {
+    pub fn unsent_count(&self) -> u64 {
         self.size.saturating_sub(self.sent + self.left_out)
     }
 }
@@ -336,6 +338,19 @@ impl Canary {
                 deadline,
                 last_observation: now,
             };
+        }
+    }
+
+    /// Leaves the unsent messages of the current step to later ones, and returns whether it did. The
+    /// first step is always sent in full.
+    pub fn shorten_step(&mut self, now: Millis) -> bool {
+        match &mut self.step {
+            Some(step) if self.phase == Phase::Sending && step.number > 1 && step.sent > 0 => {
+                step.size = step.sent + step.left_out;
+                self.record_batch(0, 0, now);
+                true
+            }
+            _ => false,
         }
     }
 

@@ -1,7 +1,7 @@
 //! The message counts that a run reports.
 
 use super::canary::Step;
-use crate::api::SettlementReport;
+use crate::api::{ReplayPace, SettlementReport};
 use crate::kafka::offset_set::PartitionSets;
 
 /// The settlement counts and steps shown in the status.
@@ -13,6 +13,7 @@ pub struct StepCounts {
     pub skipped: u64,
     pub step: Option<Step>,
     pub steps: Vec<Step>,
+    pub pace: Option<ReplayPace>,
     pub report: Option<SettlementReport>,
 }
 

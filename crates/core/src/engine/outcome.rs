@@ -427,6 +427,17 @@ pub fn superseded_message(superseding: &Start, account: &Account) -> String {
     )
 }
 
+/// The final message of an automatic run that leaves its remaining messages to the next.
+pub fn ended_early_message(cause: &str, account: &Account) -> String {
+    let tally = Tally::new(account);
+    format!(
+        "ended early, because {cause}: {} of {} sent{}",
+        tally.sent,
+        tally.selected,
+        tally.unsent_clauses()
+    )
+}
+
 /// The final message of a replay whose ShareGroupDLQ was deleted.
 pub fn dlq_deleted_message(account: &Account) -> String {
     let tally = Tally::new(account);

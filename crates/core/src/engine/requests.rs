@@ -23,6 +23,8 @@ pub struct Requests {
     pub dlq: DlqState,
     /// The operator is shutting down, so the replay finishes its batch and hands over.
     pub release: bool,
+    /// Another queue is waiting, so an automatic run ends after its current step.
+    pub give_way: bool,
 }
 
 pub fn from_spec(spec: &DLQReplaySpec, dlq: DlqState) -> Requests {
@@ -32,6 +34,7 @@ pub fn from_spec(spec: &DLQReplaySpec, dlq: DlqState) -> Requests {
         per_second: u64::from(spec.messages_per_second.unsigned_abs()),
         dlq,
         release: false,
+        give_way: false,
     }
 }
 

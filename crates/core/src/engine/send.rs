@@ -77,7 +77,7 @@ impl Run {
             }
             return Ok(());
         }
-        let wait = steps.rate_limiter.next_batch_at(requests.per_second) - steps.clock.now();
+        let wait = steps.rate_limiter.next_batch_at(steps.pacer.rate) - steps.clock.now();
         if wait > 0 {
             let wait = Duration::from_millis(wait.unsigned_abs()).min(POLL_INTERVAL);
             self.sleep(wait).await;

@@ -1,9 +1,12 @@
 //! The state of a replay that is sending: its canary steps, the messages it watches, and the next
 //! batch.
 
+mod pacer;
 mod resume;
 mod tick;
+mod timer;
 
+use self::pacer::Pacer;
 use super::accounting::{Account, next_batch_number, target_offsets};
 use super::canary::consumer_wait::ConsumerWait;
 use super::canary::{Canary, Observation, Step};
@@ -52,6 +55,7 @@ pub(super) struct RecordedState {
 /// A replay whose selection is frozen and whose messages are being sent.
 pub(super) struct ActiveSteps {
     pub canary: Canary,
+    pub pacer: Pacer,
     /// Times the canary's deadlines and the rate limit.
     pub clock: Clock,
     /// The unsettled messages of the current step.
@@ -147,6 +151,7 @@ impl ActiveSteps {
         );
         Self {
             canary,
+            pacer: Pacer::new(job),
             clock: Clock::start(),
             watched: WatchedMessages::default(),
             earlier: WatchedMessages::default(),
@@ -223,6 +228,7 @@ impl ActiveSteps {
 
     pub fn note_missed_poll(&mut self) {
         self.missed_polls = true;
+        self.pacer.timer = None;
     }
 
     /// Closes the current step, if any, because the replay ends before the canary has a verdict for
@@ -258,6 +264,7 @@ impl ActiveSteps {
         let skipped = self.settlement.skipped + self.earlier_settlement.skipped;
         let report = self.returns.report(job).map(|report| SettlementReport {
             lag: self.lag(job),
+            read_committed: self.last_sample.group.isolation == "read_committed",
             ..report
         });
         StepCounts {
@@ -265,6 +272,7 @@ impl ActiveSteps {
             expired,
             skipped,
             report,
+            pace: Some(self.pacer.report(job, &self.canary)),
             step: self.canary.step().cloned(),
             steps: self.finished_steps.clone(),
         }
@@ -384,6 +392,7 @@ impl ActiveSteps {
             left_out = step.left_out,
             "a step has finished"
         );
+        self.pacer.end_step(step, self.clock.now());
         self.finished_steps.push(step.clone());
         self.consumer_wait.end_step();
         self.last_observation = None;

@@ -18,6 +18,7 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{LogRange, TopicId};
 use crate::ledger::{Copied, Evidence, LedgerError, PositionSet, Rewind, RewindSet};
 use crate::message::redeliveries::Redeliveries;
+use crate::pace::budget::RetryBudget;
 use crate::queue::Queue;
 use crate::time::{Millis, now};
 use parking_lot::Mutex;
@@ -34,6 +35,8 @@ pub struct RedeliveryTracker {
     state: Mutex<TrackerState>,
     /// Measures the group's traffic from the samples that are taken for the detector.
     pub traffic: TrafficMeter,
+    /// Carries the rate of automatic replay from run to run. A restart begins at a low rate again.
+    pub budget: Mutex<RetryBudget>,
 }
 
 #[derive(Default)]
@@ -110,10 +113,7 @@ impl RedeliveryTracker {
         let (sample, passed) = sample::read(queue, self.sources(queue), &self.latest()).await?;
         if queue.auto_replay.is_some()
             && let Some(sample) = &sample
-            && let Err(error) = self
-                .traffic
-                .add_sample(queue, &passed, sample.dead_letter_ends.clone())
-                .await
+            && let Err(error) = self.traffic.add_sample(queue, &passed, sample).await
         {
             tracing::warn!(queue.group, %error, "cannot measure the traffic in the group's retry topics");
         }

@@ -4,12 +4,14 @@
 mod intervals;
 
 use self::intervals::{Count, Intervals, OffsetSample};
+use super::rewind_detector::GroupSample;
 use crate::api::CommitOrder;
 use crate::kafka::admin::share_groups::ShareOffsets;
 use crate::kafka::admin::{AdminError, OffsetSpec};
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::{Isolation, LogRange, TopicPartition};
 use crate::ledger::{Lineage, PositionSet};
+use crate::pace::guard::LiveTraffic;
 use crate::queue::Queue;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,7 +46,26 @@ pub struct Traffic {
     pub sustained: Rate,
 }
 
+impl std::ops::AddAssign for Rate {
+    fn add_assign(&mut self, other: Self) {
+        self.records += other.records;
+        self.failed += other.failed;
+    }
+}
+
 impl Rate {
+    fn is_failing(self) -> bool {
+        self.records >= MIN_RECORDS && self.exceeds(FAILING_PERCENT)
+    }
+
+    /// Whether chance cannot explain the failures, given the `usual` share. The margins are wide,
+    /// because a run asks every few seconds, and because that share is the best that was seen.
+    fn is_above(self, usual: f64) -> bool {
+        let records = self.records as f64;
+        let expected = usual * records;
+        self.failed as f64 > 1.5 * expected + 3.0 * expected.sqrt() + (0.02 * records).max(4.0)
+    }
+
     fn exceeds(self, percent: u64) -> bool {
         self.failed >= MIN_FAILURES && self.failed * 100 > self.records * percent
     }
@@ -53,7 +74,7 @@ impl Rate {
 impl Traffic {
     /// Whether the group fails most of its traffic.
     pub fn is_failing(&self) -> bool {
-        self.recent.records >= MIN_RECORDS && self.recent.exceeds(FAILING_PERCENT)
+        self.recent.is_failing()
     }
 
     /// Whether the group processes most of its traffic. With too little traffic, a group is neither
@@ -89,15 +110,17 @@ impl TrafficMeter {
     pub fn measure(&self, queue: &Queue) -> Option<Traffic> {
         let delay =
             Duration::from_millis(queue.auto_replay.as_ref()?.delay.as_millis().unsigned_abs());
-        let commit_interval = queue
-            .settlement
-            .commits()
-            .map_or(0, |rule| rule.interval_seconds.unsigned_abs());
-        let recent =
-            (delay / 2).clamp(MIN_WINDOW, MAX_WINDOW) + Duration::from_secs(commit_interval.into());
+        let recent = (delay / 2).clamp(MIN_WINDOW, MAX_WINDOW) + commit_interval(queue);
         self.intervals
             .lock()
             .measure(recent, 10 * delay, Instant::now())
+    }
+
+    /// Returns the shortest measurement that shows a change, for a run that is sending.
+    pub fn latest(&self, queue: &Queue) -> Option<LiveTraffic> {
+        self.intervals
+            .lock()
+            .latest(MIN_WINDOW + commit_interval(queue), Instant::now())
     }
 
     /// Adds a count of the dead letters. `failed` must hold the source record of every dead letter
@@ -128,13 +151,13 @@ impl TrafficMeter {
         });
     }
 
-    /// Adds a sample of the group's offsets. The `dead_letter_ends` must have been read after the
+    /// Adds a sample of the group's offsets. Its `dead_letter_ends` must have been read after the
     /// offsets that the group has `passed`.
     pub(super) async fn add_sample(
         &self,
         queue: &Queue,
         passed: &ShareOffsets,
-        dead_letter_ends: BTreeMap<i32, i64>,
+        sample: &GroupSample,
     ) -> Result<(), AdminError> {
         let retry_partitions = self.retry_partitions(queue, passed).await?;
         let retry_ends = queue
@@ -152,17 +175,31 @@ impl TrafficMeter {
             .settlement
             .commits()
             .map_or(0, |rule| rule.grace_period.unsigned_abs());
-        self.intervals.lock().add_sample(OffsetSample {
+        let at_most = sample
+            .partitions
+            .iter()
+            .filter_map(|((id, partition), sampled)| {
+                Some((
+                    TopicPartition::new(sample.topic_names.get(id)?, *partition),
+                    sampled.progress?.at_most,
+                ))
+            });
+        let mut passed = live
+            .filter_map(|(at, offset)| Some((at.clone(), offset.start?)))
+            .collect();
+
+        let mut intervals = self.intervals.lock();
+        intervals.keep_progress(&mut passed, at_most);
+        intervals.add_sample(OffsetSample {
             at: Instant::now(),
+            commit_interval: commit_interval(queue),
             grace_period: Duration::from_millis(grace_period),
-            passed: live
-                .filter_map(|(at, offset)| Some((at.clone(), offset.start?)))
-                .collect(),
+            passed,
             retry_ends: retry_ends
                 .into_iter()
                 .filter_map(|(at, end)| Some((at, end.ok()?)))
                 .collect(),
-            dead_letter_ends,
+            dead_letter_ends: sample.dead_letter_ends.clone(),
         });
         Ok(())
     }
@@ -205,4 +242,12 @@ impl TrafficMeter {
         *self.retry_partitions.lock() = Some((Instant::now(), partitions.clone()));
         Ok(partitions)
     }
+}
+
+fn commit_interval(queue: &Queue) -> Duration {
+    let seconds = queue
+        .settlement
+        .commits()
+        .map_or(0, |rule| rule.interval_seconds);
+    Duration::from_secs(seconds.unsigned_abs().into())
 }

@@ -25,6 +25,7 @@ use crate::kafka::admin::Configs;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Span, TopicId};
 use crate::message::Message;
+use crate::pace::locks::Redelivery;
 use crate::scan::result::{EarlierReplay, Received, ScanResult};
 use crate::scan::select;
 use crate::signed;
@@ -194,16 +195,19 @@ pub fn policy(
             .and_then(|configs| configs.number(name))
             .unwrap_or(default)
     };
-    // The fallbacks are the defaults of Kafka 4.4, for a group whose configs cannot be read.
-    let redelivery =
-        number("share.delivery.count.limit", 5) * number("share.record.lock.duration.ms", 30_000);
+    let redelivery = Redelivery::of(configs);
     let size = |size: i32| u64::from(size.unsigned_abs());
     Policy {
         initial_step: size(spec.canary.initial_step_size),
         recent_successes: 0,
         max_step: size(spec.canary.max_step_size),
         step_timeout: i64::from(spec.canary.step_timeout_seconds) * 1000,
-        redelivery_time: if is_application { 0 } else { redelivery },
+        redelivery_time: if is_application {
+            0
+        } else {
+            redelivery.longest_time()
+        },
+        lock: redelivery.lock,
         needs_whole_step: is_application,
         max_returned: spec.canary.max_returned,
         all_at_once: spec.strategy == api::Strategy::AllAtOnce,

@@ -14,6 +14,7 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::record::Record;
 use crate::ledger::{Move, StartedReplay};
 use crate::message::Message;
+use crate::pace::locks::DeliveryTimes;
 use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use crate::scan::select::Matcher;
 
@@ -64,6 +65,18 @@ pub async fn answer(
         full_message.attempts = attempts;
         full_message.history = history.entries;
         full_message.history_incomplete = !history.is_complete;
+
+        let mut times = DeliveryTimes::default();
+        if let Some(produced_at) = &full_message.produced_at {
+            times.add(
+                &resolved.message.dead_letter,
+                produced_at.0.as_millisecond(),
+            );
+        }
+        full_message.expired_locks = snapshot.expired_locks(&times).await?;
+        if resolved.message.state.is_open() {
+            full_message.waits_for = snapshot.blocker_of(&at).await;
+        }
     }
     let size = full_message.contents().map(|content| content.size).sum();
     let from = request

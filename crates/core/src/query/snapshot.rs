@@ -6,6 +6,7 @@ use super::superseded::SupersededCache;
 use super::time;
 use super::view::Decoding;
 use crate::api::dlq_query::{OpenCount, Uncertain};
+use crate::api::{BlockingMessage, ExpiredLocks};
 use crate::api::{Edit, RetryTopic, Time};
 use crate::backlog::{Backlogs, LastCount, OpenMessages};
 use crate::error::ScanError;
@@ -13,6 +14,7 @@ use crate::kafka::record::Record;
 use crate::kafka::share_groups::ShareOffsets;
 use crate::kafka::{Coordinates, Span, TopicId};
 use crate::ledger::{Ledger, LedgerSnapshot, StartedReplay};
+use crate::pace::locks::{DeliveryTimes, Redelivery};
 use crate::past::{Past, Recorded};
 use crate::payload::edit::{self, EditKey, Editor, InvalidEdit};
 use crate::payload::schemas::RecordRef;
@@ -265,6 +267,39 @@ impl<'a> Snapshot<'a> {
             return self.backlogs.count_without_ledger(self.queue).await;
         }
         self.backlogs.count_provisionally(self.queue).await
+    }
+
+    /// Compares the times with the group's record lock.
+    pub async fn expired_locks(
+        &self,
+        times: &DeliveryTimes,
+    ) -> Result<Option<ExpiredLocks>, ScanError> {
+        if times.is_empty() {
+            return Ok(None);
+        }
+        let groups = BTreeSet::from([self.queue.group.clone()]);
+        let configs = self.queue.admin.group_configs(&groups).await?;
+        let configs = configs.into_values().find_map(Result::ok);
+        Ok(times.expired_locks(Redelivery::of(configs.as_ref()).lock))
+    }
+
+    /// Returns the message that keeps automatic replay from this dead letter, unless finding it would
+    /// hold up the query.
+    pub async fn blocker_of(&self, at: &Coordinates) -> Option<BlockingMessage> {
+        let policy = self.queue.auto_replay.as_ref()?;
+        if self.are_states_unknown() {
+            return None;
+        }
+        let open = self
+            .backlogs
+            .count_within(self.queue, COUNT_TIMEOUT)
+            .await?;
+        let mut held = crate::kafka::offset_set::PartitionSets::new();
+        for hold in &self.queue.holds {
+            held.add(&open.attempts.waiting_among(policy, &hold.offsets));
+        }
+        open.attempts
+            .blocker_of(policy, &held, (at.partition, at.offset))
     }
 
     /// Counts the open and the unconfirmed messages. Both are `None` if they are unknown, or would

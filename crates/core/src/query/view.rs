@@ -71,6 +71,8 @@ impl View {
         };
         let (message, headers) = self.row_with(resolved, decoding, headers)?;
         Ok(MessageAnswer {
+            waits_for: None,
+            expired_locks: None,
             message,
             produced_at: original
                 .filter(|record| record.timestamp >= 0)

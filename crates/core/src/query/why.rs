@@ -58,6 +58,7 @@ pub async fn answer(
     let loaded = Loader::new(snapshot, &matcher, &logs)
         .load(&mut scanner, &choice.messages)
         .await?;
+    let expired_locks = snapshot.expired_locks(&loaded.delivery_times).await?;
     let exceptions = exceptions::group(snapshot, &choice.messages).await?;
 
     let failed: Contents = choice
@@ -97,6 +98,7 @@ pub async fn answer(
     let answer = comparison.answer(explanation, check.judge(started, grace_period));
     let answer = WhyAnswer {
         filters,
+        expired_locks,
         states_unknown: snapshot.are_states_unknown(),
         ..answer
     };

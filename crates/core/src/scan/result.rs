@@ -27,6 +27,7 @@ use crate::ledger::{Action, FoundOriginal, FoundOriginals, Position, PositionSet
 use crate::message::identity::MessageSet;
 use crate::message::resolve::{KeyDigest, PayloadSource};
 use crate::message::{Message, State};
+use crate::pace::locks::DeliveryTimes;
 use crate::scan::edit_trial::EditResult;
 use std::collections::BTreeMap;
 
@@ -187,6 +188,7 @@ pub struct RecordChecks {
     pub oldest_timestamp: Option<i64>,
     /// Messages that reached the group's delivery limit.
     pub at_delivery_limit: u64,
+    pub delivery_times: DeliveryTimes,
     pub too_large: PartitionSets,
     pub context_too_large: PartitionSets,
     pub keyless: PartitionSets,
@@ -345,6 +347,9 @@ impl ScanResult {
         self.records.implausible += u64::from(findings.implausible);
         self.records.expires_soon += u64::from(findings.expires_soon);
         self.records.at_delivery_limit += u64::from(dead_letter.cause == Cause::DeliveryLimit);
+        if let Some(produced_at) = findings.original_timestamp {
+            self.records.delivery_times.add(dead_letter, produced_at);
+        }
         self.records.oldest_timestamp = findings
             .original_timestamp
             .filter(|time| *time >= 0)

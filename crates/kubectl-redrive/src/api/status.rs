@@ -1,7 +1,7 @@
 //! Reads the status of a DLQReplay. No I/O.
 
 use crate::failure::Failure;
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::Reason;
 use redrive_api::text::shell_quote;
@@ -10,8 +10,7 @@ use redrive_api::{
     conditions,
 };
 use redrive_api::{
-    Action, Condition, DLQReplay, DLQReplaySpec, DlqReason, Preview, Progress, Selection, Step,
-    Strategy,
+    Action, Condition, DLQReplay, DLQReplaySpec, DlqReason, Preview, Selection, Step, Strategy,
 };
 use std::time::Duration;
 
@@ -198,14 +197,33 @@ pub fn steps(replay: &DLQReplay) -> Vec<&Step> {
 
 /// Returns the step sizes for `messages` messages, assuming that every step succeeds.
 pub fn planned_steps(spec: &DLQReplaySpec, messages: i64) -> impl Iterator<Item = i64> + use<> {
-    let (mut size, max_size) = match spec.strategy {
+    let (size, max_size) = match spec.strategy {
         Strategy::Canary => (
             spec.canary.initial_step_size.into(),
             spec.canary.max_step_size.into(),
         ),
         Strategy::AllAtOnce => (messages, messages),
     };
-    let mut remaining = messages;
+    doubling_steps(size, max_size, messages)
+}
+
+/// Returns the sizes of the steps that have not begun, at the replay's current pace.
+pub fn later_steps(replay: &DLQReplay) -> Box<dyn Iterator<Item = i64>> {
+    let remaining = progress(replay).remaining;
+    let Some(current) = steps(replay).pop() else {
+        return Box::new(planned_steps(&replay.spec, remaining));
+    };
+    let max_size = pace(replay)
+        .and_then(|pace| pace.max_step_size)
+        .unwrap_or(replay.spec.canary.max_step_size.into());
+    Box::new(doubling_steps(
+        2 * current.size,
+        max_size,
+        remaining - (current.size - current.sent),
+    ))
+}
+
+fn doubling_steps(mut size: i64, max_size: i64, mut remaining: i64) -> impl Iterator<Item = i64> {
     std::iter::from_fn(move || {
         let step = size.min(max_size).min(remaining);
         size = step * 2;
@@ -214,90 +232,11 @@ pub fn planned_steps(spec: &DLQReplaySpec, messages: i64) -> impl Iterator<Item 
     })
 }
 
-/// Estimates the remaining time from the last finished steps. The estimate never beats the rate
-/// limit.
-pub fn time_left(replay: &DLQReplay) -> Option<SignedDuration> {
-    let steps = steps(replay);
-    // A consumer group commits at an interval. The first step starts anywhere in one, and it takes
-    // two more to measure it.
-    if !replay.spec.dlq_ref.kind.is_default() && steps.len() < 4 {
-        return None;
-    }
-    let [.., previous, last] = steps[..] else {
-        return None;
-    };
-    let seconds = |step: &Step, next: &Step| {
-        Some(
-            next.started_at
-                .as_ref()?
-                .0
-                .duration_since(step.started_at.as_ref()?.0)
-                .as_secs_f64(),
-        )
-    };
-    let elapsed = seconds(previous, last)?;
-    // A part of each step's time, such as the wait for a commit, does not grow with its size.
-    let per_message = match steps[..] {
-        [.., earlier, _, _] if earlier.size < previous.size => {
-            (elapsed - seconds(earlier, previous)?) / (previous.size - earlier.size) as f64
-        }
-        _ => elapsed / previous.size.max(1) as f64,
-    };
-    let per_message = per_message
-        .max(0.0)
-        .min(elapsed / previous.size.max(1) as f64);
-    let per_step = elapsed - per_message * previous.size as f64;
-    let Progress {
-        remaining,
-        selected,
-        skipped,
-        ..
-    } = progress(replay);
-    let steps_left = planned_steps(&replay.spec, selected - skipped)
-        .skip(last.number as usize)
-        .count()
-        + 1;
-    let at_step_speed = per_message * remaining as f64 + per_step * steps_left as f64;
-    let seconds = (at_step_speed.round() as i64)
-        .max(remaining.checked_div(replay.spec.messages_per_second.into())?);
-    let is_sending = matches!(reason(replay), Some(Reason::Sending | Reason::Settling));
-    (is_sending && seconds > 0).then(|| SignedDuration::from_secs(seconds))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::api::fixtures::replay;
     use serde_json::json;
-
-    #[test]
-    fn wait_for_a_commit_is_estimated_per_step() {
-        let queue = json!({"kind": "ConsumerGroupDLQ", "name": "sink"});
-        let spec = json!({"dlqRef": queue, "canary": {"initialStepSize": 1}});
-        let starts = ["12:00:00", "12:00:29", "12:01:29", "12:02:29"];
-        for (count, remaining, expected) in [(2, 17, None), (3, 13, None), (4, 5, Some(120))] {
-            let mut object = replay(
-                "a",
-                spec.clone(),
-                "Settling",
-                json!({"selected": 20, "remaining": remaining}),
-            );
-            let steps = starts.iter().zip(1..=count).map(|(start, number)| {
-                let (size, start) = (1 << (number - 1), format!("2026-12-24T{start}Z"));
-                json!({"number": number, "size": size, "sent": size, "settled": 0, "returned": 0, "startedAt": start})
-            });
-            let mut status = json!(object.status);
-            let mut steps = Vec::from_iter(steps);
-            status["step"] = steps.pop().into();
-            status["steps"] = steps.into();
-            object.status = serde_json::from_value(status).expect("a status");
-            assert_eq!(
-                time_left(&object).map(|left| left.as_secs()),
-                expected,
-                "{count} steps"
-            );
-        }
-    }
 
     #[test]
     fn preview_that_ignored_a_filter_cannot_be_started() {

@@ -178,10 +178,8 @@ fn unconfirmed_cause(replay: &DLQReplay) -> String {
 
 /// Formats `4 of 5`.
 pub fn step_position(replay: &DLQReplay, step: &Step) -> String {
-    let progress = status::progress(replay);
-    let all =
-        status::planned_steps(&replay.spec, progress.selected - progress.skipped).count() as i64;
-    format!("{} of {}", step.number, number(all.max(step.number.into())))
+    let all = i64::from(step.number) + status::later_steps(replay).count() as i64;
+    format!("{} of {}", step.number, number(all))
 }
 
 fn current_step(step: &Step, now: Timestamp) -> String {

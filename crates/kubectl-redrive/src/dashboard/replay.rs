@@ -10,11 +10,9 @@ use super::view::{self, LiveFragment, Tone};
 use super::{actions, choices, events, messages, preview};
 use crate::api::{OPERATOR_TIMEOUT, Permission, Scope, status};
 use crate::failure::{Failure, sentence, unless_forbidden};
+use crate::views::pace;
 use crate::views::{
-    problems::ProblemView,
-    progress::LabeledCount,
-    settlement, summary,
-    text::{duration, number},
+    problems::ProblemView, progress::LabeledCount, settlement, summary, text::number,
 };
 use askama::Template;
 use jiff::Timestamp;
@@ -306,16 +304,15 @@ fn properties(replay: &DLQReplay) -> Vec<(&'static str, String)> {
             },
         ),
         (
-            "Time left",
-            match status::time_left(replay) {
-                Some(left) => format!("About {}", duration(left)),
-                // Keep the row, so that the buttons below it do not move.
-                None if status::is_running(replay)
-                    && status::awaited_approval(replay).is_none() =>
-                {
-                    "Unknown".into()
-                }
-                None => String::new(),
+            "Pace",
+            // The row stays during a pause, so that the buttons below it do not move.
+            if spec.action == Action::Replay
+                && status::is_running(replay)
+                && status::awaited_approval(replay).is_none()
+            {
+                pace::of_replay(replay, Timestamp::now())
+            } else {
+                String::new()
             },
         ),
     ]);

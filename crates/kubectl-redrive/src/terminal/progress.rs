@@ -5,15 +5,16 @@ use super::{Exit, Session, preview};
 use crate::api::{Cluster, sanitize, status};
 use crate::failure::sentence;
 use crate::terminal::{Page, Tone};
+use crate::views::pace;
 use crate::views::{
     progress::{ReplaySteps, StepProgress},
     summary,
-    text::{ago, duration, number},
+    text::{ago, number},
 };
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{Action, DLQReplay, Step, StepVerdict};
+use redrive_api::{Action, DLQReplay, PaceLimit, Step, StepVerdict};
 
 const BAR_WIDTH: i64 = 10;
 
@@ -50,6 +51,10 @@ pub fn draw(cluster: &Cluster, replay: &DLQReplay, show_bars: bool) -> Page {
 pub fn line(cluster: &Cluster, replay: &DLQReplay) -> Page {
     let mut page = Page::new();
     page.text(format!("{}: {}", replay.name_any(), counts(replay)));
+    let is_slowed = status::pace(replay).is_some_and(|pace| pace.limit != PaceLimit::RateLimit);
+    if is_slowed && status::reason(replay) == Some(Reason::Settling) {
+        page.text(pace::of_replay(replay, Timestamp::now()));
+    }
     page.text(status_note(cluster, replay).unwrap_or_default());
     page
 }
@@ -151,13 +156,7 @@ fn add_progress(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
             Some(Reason::Sending | Reason::Settling)
         );
     if replay.spec.action == Action::Replay && (is_routine || note.is_none()) {
-        let left = status::time_left(replay)
-            .map(|time| format!(" About {} left.", duration(time)))
-            .unwrap_or_default();
-        page.text(format!(
-            "Up to {} per second.{left}",
-            number(replay.spec.messages_per_second.into())
-        ));
+        page.text(pace::of_replay(replay, Timestamp::now()));
     }
     page.colored(
         if is_routine {

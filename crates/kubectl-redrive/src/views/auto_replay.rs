@@ -1,7 +1,7 @@
 //! A queue's automatic replay.
 
-use super::Tone;
 use super::text::{self, counted, duration, number, pluralize};
+use super::{Tone, pace};
 use crate::api::{QueueView, sanitize};
 use crate::failure::sentence;
 use jiff::Timestamp;
@@ -73,6 +73,9 @@ impl AutoReplaySummary {
             status.parked - status.held,
         ]
         .map(|count| count.min(open.unwrap_or(count)));
+        summary
+            .counts
+            .extend(status.pace.as_ref().map(|current| pace::line(current, now)));
         if waiting > 0 {
             summary
                 .counts
@@ -84,6 +87,16 @@ impl AutoReplaySummary {
             summary
                 .counts
                 .push(format!("{} {}", number(behind), pluralize(behind, text)));
+            if let Some(first) = status.blocking_message {
+                let count = first.waiting.min(behind);
+                let text = format!(
+                    "{} <waits|wait> for {}@{}.",
+                    number(count),
+                    first.partition,
+                    first.offset
+                );
+                summary.counts.push(pluralize(count, &text));
+            }
         }
         if status.unconfirmed.min(waiting) > 0 {
             summary.counts.push(format!(
@@ -202,6 +215,12 @@ fn next_run(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> AutoRep
             return AutoReplayBrief {
                 value: "waiting".into(),
                 note: "most traffic fails, and last attempts are kept for the recovery".into(),
+            };
+        }
+        None if status.next_attempt.is_none() => {
+            return AutoReplayBrief {
+                value: "waiting".into(),
+                note: "measuring the group's traffic before last attempts".into(),
             };
         }
         _ => "next run is due".into(),

@@ -3,7 +3,7 @@
 use super::history::{self, HistoryEvent};
 use super::messages::MessageLabel;
 use super::open::STATES_UNKNOWN;
-use super::{application, causes, uncertain};
+use super::{application, causes, pace, uncertain};
 use crate::api::{QueueView, error_text};
 use redrive_api::dlq_query::{Message, MessageAnswer, MessageState, Origin};
 use redrive_api::{Cause, CopyFidelity, QueueKind};
@@ -117,6 +117,14 @@ fn notes(answer: &MessageAnswer, has_exception: bool, is_source_known: bool) -> 
         notes.push(format!(
             "The broker records no reason. Search the consumer's log for {}.",
             message.source
+        ));
+    }
+    notes.extend(answer.expired_locks.map(pace::expired_locks));
+    if let Some(first) = answer.waits_for {
+        notes.push(format!(
+            "Automatic replay waits until {}@{}, an earlier message with the same key, succeeds, \
+             is parked or is dismissed.",
+            first.partition, first.offset
         ));
     }
     if message.original_timestamp {

@@ -91,13 +91,11 @@ impl ReplaySteps {
         let mut all = with_late_results(replay);
         let begun = all.split_off(all.len().saturating_sub(MAX_PAST_STEPS));
         let last = begun.last().map_or(0, |step| step.number);
-        let has_remaining = replay.spec.action == Action::Replay && progress.remaining > 0;
-        let messages = if has_remaining {
-            progress.selected - progress.skipped
+        let mut sizes = if replay.spec.action == Action::Replay {
+            status::later_steps(replay)
         } else {
-            0
+            Box::new(std::iter::empty())
         };
-        let mut sizes = status::planned_steps(&replay.spec, messages).skip(last as usize);
         // A step does not count the messages of an aborted or open transaction.
         let has_open_transaction = progress.in_doubt > 0 && status::is_finished(replay);
         let unsent = if progress.uncertain > 0 || has_open_transaction {

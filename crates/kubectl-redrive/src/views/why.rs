@@ -100,6 +100,7 @@ fn warnings(answer: &WhyAnswer, queue: &QueueView) -> Vec<String> {
                 .and_then(|open| open.uncounted.sentence()),
         );
     }
+    warnings.extend(answer.expired_locks.map(super::pace::expired_locks));
     if answer.unreadable > 0 {
         let unreadable = counted(answer.unreadable, "message");
         warnings.push(format!(

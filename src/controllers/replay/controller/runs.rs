@@ -1,7 +1,7 @@
 //! Tracks the replays running in this process, and allows only one at a time per dead-letter topic
 //! and per group.
 
-use crate::api::{DLQReplay, Kafka};
+use crate::api::{DLQReplay, Kafka, replay_status};
 use crate::controllers::context::Context;
 use crate::controllers::replay::Guarded;
 use crate::controllers::replay::status::writer::{StatusWriter, WriterExit, emit_transition};
@@ -26,6 +26,9 @@ use tracing::Instrument;
 /// transaction.
 const RESTART_DELAY: Duration = Duration::from_secs(60);
 
+/// An automatic run that has had its slot for this long gives way to another queue.
+const TURN: Duration = Duration::from_secs(60);
+
 /// A resource that only one replay can use at a time.
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Claim {
@@ -36,6 +39,10 @@ enum Claim {
 struct SlotHolder {
     /// The replay's `namespace/name`.
     name: String,
+    /// Its queue's `namespace/name`.
+    queue: String,
+    /// When an automatic run has had its turn.
+    turn_ends: Option<Instant>,
     claims: [Claim; 2],
     /// `None` while the controller is still deciding whether the replay can start.
     running: Option<RunHandle>,
@@ -65,6 +72,7 @@ impl RunHandle {
         self.update_requests(|current| Requests {
             cancel: current.cancel || object.spec.cancel,
             release: current.release,
+            give_way: current.give_way,
             ..requests::from_spec(&object.spec, current.dlq)
         });
     }
@@ -220,6 +228,8 @@ impl Runs {
             uid.clone(),
             SlotHolder {
                 name,
+                queue: queue_of(object),
+                turn_ends: object.auto_replay_run().map(|_| Instant::now() + TURN),
                 claims,
                 running: None,
             },
@@ -228,6 +238,22 @@ impl Runs {
             uid,
             entries: self.entries.clone(),
         })
+    }
+
+    /// Asks the replay `holder` to give way to `object` if its turn is over. Returns the holder's queue
+    /// if that is another one.
+    pub fn request_turn(&self, object: &DLQReplay, holder: &str) -> Option<String> {
+        let entries = self.entries.lock();
+        let holder = entries.values().find(|entry| entry.name == holder)?;
+        if holder.turn_ends.is_some_and(|end| end <= Instant::now())
+            && let Some(running) = &holder.running
+        {
+            running.update_requests(|current| Requests {
+                give_way: true,
+                ..current
+            });
+        }
+        (holder.queue != queue_of(object)).then(|| holder.queue.clone())
     }
 
     /// Spawns a task that runs the job.
@@ -256,6 +282,8 @@ impl Runs {
         let span = tracing::info_span!(parent: None, "replay", namespace = job.start.namespace, name = job.start.name);
         let guarded = DeserializeGuard(Ok(object.clone()));
         let writer = StatusWriter {
+            earlier_step_over_lock: replay_status::pace(&object)
+                .and_then(|pace| pace.step_over_lock),
             context: context.clone(),
             object,
             generation,
@@ -327,6 +355,14 @@ impl Runs {
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
         while tasks.join_next().await.is_some() {}
     }
+}
+
+fn queue_of(object: &DLQReplay) -> String {
+    format!(
+        "{}/{}",
+        object.namespace().unwrap_or_default(),
+        object.spec.dlq_ref.name
+    )
 }
 
 async fn run_and_report(

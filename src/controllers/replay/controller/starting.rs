@@ -1,10 +1,13 @@
 //! Starts the run of a DLQReplay when it is its turn, or reports what it is waiting for.
 
 use super::runs::RunSlot;
-use super::{RUNNING_REQUEUE, ReconcileError, ReplayController, referring_to};
+use super::{RUNNING_REQUEUE, ReconcileError, ReplayController, WAITING_REQUEUE, referring_to};
 use crate::api::outcome::Reason;
 use crate::api::text::counted;
-use crate::api::{ApprovalStatus, DLQReplay, DLQReplayStatus, Declined, Preview, QueueResource};
+use crate::api::{
+    ApprovalStatus, DLQReplay, DLQReplayStatus, Declined, PaceLimit, Preview, QueueResource,
+    ReplayPace,
+};
 use crate::controllers::policies;
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::approval::{self, ApprovalDecision};
@@ -75,14 +78,7 @@ impl ReplayController {
         };
         let slot = match claimed {
             Ok(slot) => slot,
-            Err(other) => {
-                let message = format!(
-                    "DLQReplay {other} has not finished on the same group or dead-letter topic. \
-                     If it is paused, resume or cancel it. This one starts after it, or ends as \
-                     SelectionChanged if any of its messages are sent by then"
-                );
-                return self.wait(object, Reason::WaitingForReplay, &message).await;
-            }
+            Err(other) => return self.wait_for_turn(object, &other).await,
         };
         match start::decide(
             &self.context.environment(),
@@ -109,6 +105,31 @@ impl ReplayController {
             }
             Err(error) => self.report_start_error(object, &error).await,
         }
+    }
+
+    async fn wait_for_turn(
+        &self,
+        object: &DLQReplay,
+        other: &str,
+    ) -> Result<Action, ReconcileError> {
+        let message = format!(
+            "DLQReplay {other} has not finished on the same group or dead-letter topic. If it is \
+             paused, resume or cancel it. This one starts after it, or ends as SelectionChanged \
+             if any of its messages are sent by then"
+        );
+        let Some(queue) = self.runs.request_turn(object, other) else {
+            return self.wait(object, Reason::WaitingForReplay, &message).await;
+        };
+
+        let mut status = object.status.clone().unwrap_or_default();
+        status.pace = Some(ReplayPace {
+            limit: PaceLimit::OtherQueue,
+            other_queue: Some(queue),
+            ..status.pace.unwrap_or_default()
+        });
+        self.write(object, status, Reason::WaitingForReplay, &message)
+            .await?;
+        Ok(Action::requeue(WAITING_REQUEUE))
     }
 
     /// Continues with the object whose status names the approver.
@@ -225,6 +246,7 @@ impl ReplayController {
             });
         }
         if !job.is_started {
+            status.pace = None;
             job.start.queue_uid = dlq.object_meta().uid.clone();
         }
         let since = crate::api::Time(report::whole_second(Timestamp::now()));

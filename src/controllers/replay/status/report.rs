@@ -117,6 +117,7 @@ pub fn with_snapshot(
     status.progress = Some(progress(account, step_counts.as_ref(), &previous));
     if let Some(step_counts) = step_counts {
         status.step = step_counts.step.as_ref().map(step);
+        status.pace = step_counts.pace.clone();
         status.settlement = step_counts.report.clone();
         status.steps = steps(std::mem::take(&mut status.steps), step_counts);
     }

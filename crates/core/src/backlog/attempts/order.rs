@@ -2,7 +2,7 @@
 //! its key, so a parked one lets the next go. Pure.
 
 use super::{Attempts, Failure, Overflow};
-use crate::api::{AutoReplay, PartitionRanges};
+use crate::api::{AutoReplay, BlockingMessage, PartitionRanges};
 use crate::backlog::chunk::keep_oldest;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets, parse_ranges};
 use crate::scan::newer_records::MAX_MESSAGES;
@@ -127,6 +127,31 @@ impl Attempts {
         ordered.chain(unordered).take(MAX_MESSAGES)
     }
 
+    /// Yields each returned message that later ones with its key wait for.
+    pub fn blockers<'a>(
+        &'a self,
+        policy: &'a AutoReplay,
+        held: &'a PartitionSets,
+    ) -> impl Iterator<Item = BlockingMessage> {
+        let keys = self.failures.chunk_by(|a, b| a.key == b.key);
+        keys.filter_map(|failures| blocker(waiting_of_key(failures, policy, held)))
+    }
+
+    /// Returns the returned message that this dead letter waits for.
+    pub fn blocker_of(
+        &self,
+        policy: &AutoReplay,
+        held: &PartitionSets,
+        dead_letter: (i32, i64),
+    ) -> Option<BlockingMessage> {
+        let own = self.waiting(policy, held).find(|message| {
+            message.place > 0 && message.dead_letters().any(|at| at == dead_letter)
+        })?;
+        let mut keys = self.failures.chunk_by(|a, b| a.key == b.key);
+        let failures = keys.find(|failures| failures[0].key == own.failure.key)?;
+        blocker(waiting_of_key(failures, policy, held))
+    }
+
     /// Adds to these dead letters the later ones with the same keys.
     pub fn with_successors(&self, dead_letters: &PartitionSets) -> PartitionSets {
         let mut firsts = BTreeMap::new();
@@ -189,6 +214,21 @@ impl Split {
             keep_oldest(&mut self.oldest_manual, failure.first_failed_at);
         }
     }
+}
+
+fn blocker<'a>(mut of_key: impl Iterator<Item = WaitingMessage<'a>>) -> Option<BlockingMessage> {
+    let Failure {
+        partition,
+        offset,
+        attempts,
+        ..
+    } = of_key.next()?.failure;
+    let waiting = of_key.count() as i64;
+    (attempts > 0 && waiting > 0).then_some(BlockingMessage {
+        partition,
+        offset,
+        waiting,
+    })
 }
 
 fn waiting_of_key<'a>(

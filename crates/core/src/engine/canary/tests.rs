@@ -3,6 +3,7 @@ use proptest::prelude::*;
 
 const POLICY: Policy = Policy {
     recent_successes: 0,
+    lock: 30_000,
     needs_whole_step: false,
     initial_step: 10,
     max_step: 40,

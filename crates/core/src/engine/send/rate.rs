@@ -55,13 +55,13 @@ impl RateLimiter {
     }
 
     /// When the next batch may start. A changed rate applies to the current wait too.
-    pub fn next_batch_at(&self, per_second: u64) -> Millis {
-        if per_second >= UNLIMITED || self.last_sent == 0 {
+    pub fn next_batch_at(&self, per_second: f64) -> Millis {
+        if per_second >= UNLIMITED as f64 || self.last_sent == 0 {
             return self.last_started;
         }
         // After the rate is lowered, a large batch sent at the old rate must not cause a long wait.
-        let sent = self.last_sent.min(Self::size_at_rate(per_second));
-        self.last_started + (sent * 1000).div_ceil(per_second.max(1)) as Millis
+        let sent = self.last_sent.min(Self::size_at_rate(per_second as u64));
+        self.last_started + (1000.0 * sent as f64 / per_second).ceil() as Millis
     }
 
     pub fn record(&mut self, sent: u64, started: Millis) {
@@ -127,12 +127,12 @@ mod tests {
     fn rate_change_applies_immediately() {
         let mut limiter = RateLimiter::default();
         limiter.record(50, 1_000);
-        assert_eq!(limiter.next_batch_at(100), 1_500);
+        assert_eq!(limiter.next_batch_at(100.0), 1_500);
         assert_eq!(
-            limiter.next_batch_at(10),
+            limiter.next_batch_at(10.0),
             1_500,
             "a batch sent at the old rate does not cause a five-second wait"
         );
-        assert_eq!(limiter.next_batch_at(1_000_000), 1_000);
+        assert_eq!(limiter.next_batch_at(1_000_000.0), 1_000);
     }
 }

@@ -141,6 +141,9 @@ impl Run {
         steps.send_singly -= handled.min(steps.send_singly);
         steps.next_batch += 1;
         steps.rate_limiter.record(sent, started);
+        if let Some(timer) = &mut steps.pacer.timer {
+            timer.add_batch(sent, steps.clock.now());
+        }
         for (partition, offsets) in target_offsets(moves) {
             steps.advance_end_offset(&partition, offsets.last());
             steps.watched.add(partition, offsets);

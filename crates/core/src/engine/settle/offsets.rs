@@ -82,7 +82,7 @@ pub struct PartitionSample {
 
 impl PartitionSample {
     /// The number of offsets that the group is done with, in order or not.
-    fn processed(&self) -> Option<i64> {
+    pub fn processed(&self) -> Option<i64> {
         Some(self.high_watermark - self.lag?)
     }
 }

@@ -10,6 +10,7 @@ use crate::engine::canary::{Observation, Phase};
 use crate::engine::steps::ActiveSteps;
 use crate::engine::{DlqState, Job, Requests, RunError};
 use crate::ledger::Settled;
+use crate::time::Millis;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -104,6 +105,7 @@ impl ActiveSteps {
         self.marker_wait
             .update(&job.queue.settings, possible_markers, self.clock.now())
             .await;
+        self.time_step(job);
         let is_slow = started.elapsed() > SLOW_POLL;
         // Only the first slow poll extends the deadline; otherwise a slow cluster would never time
         // out.
@@ -123,6 +125,20 @@ impl ActiveSteps {
         };
         self.last_observation = Some((observation.clone(), Instant::now()));
         Ok(observation)
+    }
+
+    fn time_step(&mut self, job: &Job) {
+        let poll_interval = self.poll_interval().as_millis() as Millis;
+        let commit_seconds = job.commit_rule().map_or(0, |rule| rule.interval_seconds);
+        if let Some(timer) = &mut self.pacer.timer {
+            timer.reporting_delay = poll_interval + 1000 * Millis::from(commit_seconds);
+            timer.has_waited_for_marker |= self.marker_wait.is_waiting();
+            timer.update(
+                self.watched.unsettled(),
+                &self.last_sample,
+                self.clock.now(),
+            );
+        }
     }
 
     /// While no message is unsettled, dead letters that retention deleted since the last poll

@@ -374,6 +374,7 @@ impl ReturnWatcher {
         };
 
         Some(SettlementReport {
+            read_committed: false,
             strength: (kind != SettlingKind::Share || blind_spot.is_some())
                 .then(|| returns::strength(blind_spot.as_ref())),
             topics: topics.take(MAX_REPORTED_TOPICS).cloned().collect(),

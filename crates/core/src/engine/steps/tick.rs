@@ -1,6 +1,8 @@
 //! One iteration of a sending replay: poll Kafka, let the canary decide, report the status, and
 //! act.
 
+use super::pacer::Admission;
+use super::timer::StepTimer;
 use crate::api::outcome::Reason;
 use crate::engine::canary::{CanaryAction, ControlRequest, ReplayVerdict};
 use crate::engine::outcome::Criteria;
@@ -8,8 +10,9 @@ use crate::engine::progress::SUSPENDED_MESSAGE;
 use crate::engine::settle::lag::LagMeter;
 use crate::engine::settle::offsets::UnsettledCause;
 use crate::engine::settle::poll::PollContext;
-use crate::engine::{DlqState, Run, RunError, StepCounts, outcome};
+use crate::engine::{DlqState, Requests, Run, RunError, StepCounts, outcome};
 use crate::ledger::{Intent, LedgerEntry};
+use crate::pace::guard::RunTotals;
 use crate::time::now;
 use futures::FutureExt;
 
@@ -52,6 +55,23 @@ impl Run {
             suspend: requests.suspend,
             cancel: requests.cancel,
         };
+        let totals = RunTotals {
+            at: steps.clock.now(),
+            sent: steps.canary.sent(),
+            returned: observation.returned,
+        };
+        let is_interrupted = steps.pacer.observe(&self.job, totals, requests.per_second);
+        let requests = Requests {
+            per_second: steps.pacer.rate as u64,
+            ..requests
+        };
+        if is_interrupted && steps.canary.shorten_step(totals.at) {
+            tracing::info!("shortening the step, because failures are rising");
+            // The observation may be older than the last batch.
+            steps.force_poll();
+            return self.record_checkpoint(true).await;
+        }
+
         let action = steps.canary.next(&observation, request, steps.clock.now());
         let poll_interval = steps.poll_interval();
         steps.archive_ended_step();
@@ -65,9 +85,15 @@ impl Run {
         if !matches!(action, CanaryAction::Finish(_)) {
             self.record_with_unconfirmed(Vec::new()).await?;
         }
+        let Some(action) = self.pace(action, requests) else {
+            return Ok(());
+        };
+        if let CanaryAction::BeginStep { number, size } = action {
+            self.begin_step(number, size);
+        }
         self.publish_action(&action);
         match action {
-            CanaryAction::BeginStep { number, size } => self.begin_step(number, size),
+            CanaryAction::BeginStep { .. } => {}
             CanaryAction::Send { at_most } => self.send(at_most, requests).await?,
             CanaryAction::Watch | CanaryAction::Pause | CanaryAction::Hold => {
                 self.sleep(poll_interval).await
@@ -75,6 +101,30 @@ impl Run {
             CanaryAction::Finish(verdict) => self.finish(&verdict),
         }
         Ok(())
+    }
+
+    /// Lets the pacer revise a new step. Returns `None` if the run has ended instead.
+    fn pace(&mut self, action: CanaryAction, requests: Requests) -> Option<CanaryAction> {
+        let (&CanaryAction::BeginStep { number, size }, Some(steps)) =
+            (&action, self.phase.steps_mut())
+        else {
+            return Some(action);
+        };
+        let cause = match steps
+            .pacer
+            .admit(&self.job, &steps.canary, size, steps.clock.now())
+        {
+            Admission::End => "more of the live traffic fails than usual",
+            _ if requests.give_way && number > 1 => "another queue is waiting for its turn",
+            Admission::Wait => return Some(CanaryAction::Watch),
+            Admission::Begin { size } => return Some(CanaryAction::BeginStep { number, size }),
+        };
+        tracing::info!("ending the run early, because {cause}");
+        self.end_with(
+            Reason::Cancelled,
+            outcome::ended_early_message(cause, &self.account),
+        );
+        None
     }
 
     /// Records a dead-letter topic that the group switched to during the replay, so that the next
@@ -138,6 +188,7 @@ impl Run {
                 .canary
                 .record_step_started(number, size, steps.clock.now());
             steps.intended = 0;
+            steps.pacer.timer = Some(StepTimer::default());
             steps.lag_meter = LagMeter::default();
             steps.before_step = self.account.sent.clone();
             steps.before_step.add(&self.account.uncertain);
@@ -176,7 +227,14 @@ impl Run {
             0 => String::new(),
             returned => format!(", {returned} returned"),
         };
-        let routine = format!("step {step}{returned}, {sent} of {selected} sent: {activity}");
+        let mut routine = format!("step {step}{returned}, {sent} of {selected} sent: {activity}");
+        if let (Reason::Sending | Reason::Settling, Some(pace)) = (reason, &counts.pace) {
+            let finish = pace
+                .finish_time
+                .as_ref()
+                .map(|time| format!(", until about {}", time.0));
+            routine += &format!(" ({}{})", pace.describe(), finish.unwrap_or_default());
+        }
         let message = [&[routine][..], &notes].concat().join("; ");
         let note = matches!(reason, Reason::Sending | Reason::Settling).then(|| notes.join("; "));
         self.progress.publish(crate::engine::Snapshot {

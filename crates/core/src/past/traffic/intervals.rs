@@ -3,10 +3,12 @@
 //! An interval is measured only once a count has read all its dead letters, so a failure never
 //! passes for a success.
 
-use super::{Rate, Traffic};
+use super::{MIN_RECORDS, Rate, Traffic};
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::OffsetSet;
 use crate::ledger::PositionSet;
+use crate::pace::guard::LiveTraffic;
+use crate::time::Millis;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -14,11 +16,15 @@ use tokio::time::Instant;
 /// A sample that is older than this says nothing about the present.
 const MAX_SAMPLE_AGE: Duration = Duration::from_secs(120);
 const MIN_SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
-/// Limits the samples that wait for a count.
+/// Limits the samples that wait for a count after their grace period.
 const MAX_SAMPLES: usize = 64;
 const KEPT_FOR: Duration = Duration::from_secs(600);
 /// This many records measure a rate of a few percent well enough.
 const SUSTAINED_RECORDS: u64 = 1000;
+/// The usual share of failures is the lowest in any stretch of this many records.
+const USUAL_RECORDS: u64 = 200;
+/// With little traffic, the latest measurement goes back this much further to find enough records.
+const MAX_EXTENSION: Duration = Duration::from_secs(50);
 
 /// The offsets that a group had passed at one time, and the ends of the topics that its failures go
 /// to.
@@ -26,6 +32,7 @@ pub struct OffsetSample {
     pub at: Instant,
     /// How long the dead letter of a passed record may take to appear.
     pub grace_period: Duration,
+    pub commit_interval: Duration,
     pub passed: BTreeMap<TopicPartition, i64>,
     pub retry_ends: BTreeMap<TopicPartition, i64>,
     pub dead_letter_ends: BTreeMap<i32, i64>,
@@ -56,9 +63,12 @@ pub struct Intervals {
 
 impl Intervals {
     pub fn add_sample(&mut self, sample: OffsetSample) {
+        let waiting = self
+            .samples
+            .partition_point(|old| old.at + old.grace_period <= sample.at);
         match self.samples.back().map(|last| sample.at - last.at) {
             Some(gap) if gap < MIN_SAMPLE_INTERVAL => return,
-            Some(gap) if gap > MAX_SAMPLE_AGE || self.samples.len() == MAX_SAMPLES => {
+            Some(gap) if gap > MAX_SAMPLE_AGE || waiting >= MAX_SAMPLES => {
                 self.samples.clear();
                 self.measured.clear();
             }
@@ -66,6 +76,25 @@ impl Intervals {
         }
         self.samples.push_back(sample);
         self.measure_counted();
+    }
+
+    /// A share group's start offset trails its progress, so a busy group can seem to be behind where
+    /// it was when idle. That would count the records in between twice.
+    pub fn keep_progress(
+        &self,
+        passed: &mut BTreeMap<TopicPartition, i64>,
+        at_most: impl Iterator<Item = (TopicPartition, i64)>,
+    ) {
+        let Some(last) = self.samples.back() else {
+            return;
+        };
+        for (at, at_most) in at_most {
+            if let Some((offset, before)) = passed.get_mut(&at).zip(last.passed.get(&at))
+                && (*offset..=at_most).contains(before)
+            {
+                *offset = *before;
+            }
+        }
     }
 
     pub fn add_count(&mut self, count: Count) {
@@ -91,8 +120,8 @@ impl Intervals {
 
     /// Returns `None` unless the intervals are up to date and cover the `recent` window.
     pub fn measure(&self, recent: Duration, sustained: Duration, now: Instant) -> Option<Traffic> {
-        let end = self.measured.back()?.until;
-        if now - end > MAX_SAMPLE_AGE || end - self.measured.front()?.from < recent {
+        let end = self.measured_until(now)?;
+        if end - self.measured.front()?.from < recent {
             return None;
         }
 
@@ -104,13 +133,56 @@ impl Intervals {
                 break;
             }
 
-            traffic.sustained.records += rate.records;
-            traffic.sustained.failed += rate.failed;
+            traffic.sustained += *rate;
             if age < recent {
                 traffic.recent = traffic.sustained;
             }
         }
         Some(traffic)
+    }
+
+    /// Compares the last `window` with the time before.
+    pub fn latest(&self, window: Duration, now: Instant) -> Option<LiveTraffic> {
+        let end = self.measured_until(now)?;
+        let sample = self.samples.back()?;
+        let (mut latest, mut total) = (Rate::default(), Rate::default());
+        for Interval { until, rate, .. } in self.measured.iter().rev() {
+            let age = end - *until;
+            if age < window || (latest.records < 2 * MIN_RECORDS && age < window + MAX_EXTENSION) {
+                latest += *rate;
+            }
+            total += *rate;
+        }
+
+        // A single commit passes the records of a whole interval.
+        let time = (end - self.measured.front()?.from).max(sample.commit_interval);
+        Some(LiveTraffic {
+            per_second: total.records as f64 / time.as_secs_f64(),
+            has_enough_records: latest.records >= MIN_RECORDS,
+            is_raised: latest.is_failing() || latest.is_above(self.usual_share(total)),
+            age: (now - end + sample.commit_interval).as_millis() as Millis,
+            usual_age: (sample.grace_period + sample.commit_interval).as_millis() as Millis,
+        })
+    }
+
+    fn usual_share(&self, total: Rate) -> f64 {
+        // A stretch without failures does not show that there are usually none.
+        let share = |rate: Rate| (rate.failed + 2) as f64 / (rate.records + 2) as f64;
+        let mut lowest = share(total);
+        let mut stretch = Rate::default();
+        for interval in &self.measured {
+            stretch += interval.rate;
+            if stretch.records >= USUAL_RECORDS {
+                lowest = lowest.min(share(std::mem::take(&mut stretch)));
+            }
+        }
+        lowest
+    }
+
+    /// Returns the end of the last interval, unless it is too old to describe the present.
+    fn measured_until(&self, now: Instant) -> Option<Instant> {
+        let end = self.measured.back()?.until;
+        (now - end <= MAX_SAMPLE_AGE + self.samples.back()?.grace_period).then_some(end)
     }
 
     /// Measures the intervals whose dead letters the count has all read.
@@ -133,8 +205,11 @@ impl Intervals {
             });
             self.samples.pop_front();
         }
-        self.measured
-            .retain(|interval| counted_at - interval.until < KEPT_FOR);
+        if let Some(oldest) = self.samples.front() {
+            let kept_for = KEPT_FOR + 2 * oldest.commit_interval;
+            self.measured
+                .retain(|interval| oldest.at - interval.until < kept_for);
+        }
     }
 }
 
@@ -212,6 +287,7 @@ mod tests {
             intervals.add_sample(OffsetSample {
                 at,
                 grace_period: Duration::ZERO,
+                commit_interval: Duration::ZERO,
                 passed: [(source.clone(), passed)].into(),
                 retry_ends: [(TopicPartition::new("orders-retry", 0), retried)].into(),
                 dead_letter_ends: [(0, dead_letters)].into(),
@@ -253,6 +329,7 @@ mod tests {
             intervals.add_sample(OffsetSample {
                 at,
                 grace_period: Duration::ZERO,
+                commit_interval: Duration::ZERO,
                 passed: BTreeMap::new(),
                 retry_ends: BTreeMap::new(),
                 dead_letter_ends: [(0, second as i64)].into(),

@@ -106,6 +106,7 @@ const REPLAY_RULES: &[ReplayRule] = &[
     warnings::payload_expires_soon,
     warnings::duplicate_entries,
     warnings::step_timeout_short,
+    warnings::locks_expired,
     partitioning::keys_change_partition,
     warnings::timestamps_implausible,
     warnings::exclusion_unused,

@@ -60,6 +60,7 @@ impl Comparison {
             .failing_partitions
             .map(|found| self.failing_partitions(found));
         WhyAnswer {
+            expired_locks: None,
             messages: choice.matching,
             estimated: choice.is_estimate,
             sampled: choice.is_estimate || self.sample_size() < choice.matching,

@@ -8,6 +8,7 @@ use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
 use crate::ledger::dead_letter::DeadLetterId;
 use crate::message::Message;
+use crate::pace::locks::DeliveryTimes;
 use crate::payload::schemas::RecordRef;
 use crate::query::snapshot::Snapshot;
 use crate::scan::scanner::incremental::IncrementalScanner;
@@ -43,6 +44,7 @@ pub struct Loaded {
     pub unreadable: Vec<LoadedFailure>,
     /// See [`redrive_payload::explain::Sample::healthy_partitions`].
     pub healthy_partitions: usize,
+    pub delivery_times: DeliveryTimes,
 }
 
 impl Loaded {
@@ -226,6 +228,9 @@ impl<'a> Loader<'a> {
             if self.failed_bytes >= MAX_DECODED_BYTES / 2 {
                 break;
             }
+            self.loaded
+                .delivery_times
+                .add(&message.dead_letter, record.timestamp);
             let payload = Payload::decode(
                 &decoder,
                 self.snapshot.scope.masks,

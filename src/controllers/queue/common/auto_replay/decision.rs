@@ -65,6 +65,9 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
     let mut status = carried_over(object);
     let time = to_time(now).unwrap_or(Time(jiff::Timestamp::UNIX_EPOCH));
     runs::record(&mut status, replays, &time);
+    if may_be_newly_enabled(object) {
+        status.holds.clear();
+    }
 
     let mut decision = Decision {
         cancel: to_cancel(object, replays),
@@ -97,6 +100,12 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
         }
         _ => (status.state, status.replay) = state(inputs, &status, Health::Doubtful, None),
     }
+    if status.state == State::Running {
+        let run = replays
+            .iter()
+            .find(|replay| Some(&replay.name) == status.replay.as_ref());
+        status.pace = run.and_then(|run| run.pace.clone());
+    }
     status.message = message::describe(&status);
     decision.status = Some(status);
     decision
@@ -124,10 +133,11 @@ fn plan_run(
         held,
         reserved,
         health: pace.health,
+        is_measured: summary.traffic.is_some(),
         now,
     };
     let next = schedule.next_run(pace.not_before);
-    status.overdue_time = overdue_time(inputs, policy, status, summary, schedule.due_since());
+    status.overdue_time = overdue_time(inputs, policy, status, summary, schedule.overdue_at());
     (status.state, status.replay) = state(inputs, status, pace.health, next);
     if !matches!(
         status.state,
@@ -195,6 +205,7 @@ fn carried_over(object: &dyn QueueResource) -> AutoReplayStatus {
     let previous = previous_status(object).cloned().unwrap_or_default();
     let mut status = AutoReplayStatus {
         next_run_time: None,
+        pace: None,
         next_attempt: None,
         ..previous
     };
@@ -206,6 +217,16 @@ fn carried_over(object: &dyn QueueResource) -> AutoReplayStatus {
         reset_backoff(&mut status);
     }
     status
+}
+
+/// Whether `autoReplay` may have been removed and added again, which asks for the held messages to
+/// be checked again. One reconcile can cover both changes.
+fn may_be_newly_enabled(object: &dyn QueueResource) -> bool {
+    let observed = object
+        .queue_status()
+        .and_then(|status| status.observed_generation);
+    previous_status(object).is_none()
+        || object.object_meta().generation > observed.map(|observed| observed + 1)
 }
 
 fn reset_backoff(status: &mut AutoReplayStatus) {
@@ -241,13 +262,13 @@ fn overdue_time(
     policy: &AutoReplay,
     status: &AutoReplayStatus,
     summary: &OpenSummary,
-    due_since: Option<Millis>,
+    overdue_at: Option<Millis>,
 ) -> Option<Time> {
     if inputs.object.is_suspended() {
         return None;
     }
-    match due_since {
-        Some(since) => to_time(since.saturating_add(policy.max_delay.as_millis())),
+    match overdue_at {
+        Some(at) => to_time(at),
         None if summary.unsettled > 0 => status
             .overdue_time
             .clone()

@@ -12,6 +12,9 @@ pub fn describe(status: &AutoReplayStatus) -> String {
                                              cause and replay them, or dismiss them"
             .into(),
         State::Idle | State::Unknown => "no message is waiting for an automatic attempt".into(),
+        State::Scheduled if status.next_attempt.is_none() => {
+            "last attempts wait until the group's traffic has been measured".into()
+        }
         State::Scheduled => "the next replay takes every message whose backoff has passed".into(),
         State::StillFailing => {
             "the group fails most of its traffic, so only probes are sent until it recovers".into()
@@ -19,7 +22,12 @@ pub fn describe(status: &AutoReplayStatus) -> String {
         State::BackingOff => {
             "the last replay's messages returned, so only probes are sent until one succeeds".into()
         }
-        State::Running => format!("DLQReplay {replay} is running"),
+        State::Running => match &status.pace {
+            Some(pace) if pace.other_queue.is_some() => {
+                format!("DLQReplay {replay} is {}", pace.describe())
+            }
+            _ => format!("DLQReplay {replay} is running"),
+        },
         State::WaitingForReplay => {
             format!("DLQReplay {replay} was started by a user, and goes first")
         }

@@ -2,7 +2,7 @@
 
 use super::runs::{End, ReplaySummary};
 use super::schedule::Health;
-use crate::api::{AutoReplay, AutoReplayStatus, Time};
+use crate::api::{AutoReplay, AutoReplayStatus, PaceLimit, Time};
 use redrive_core::past::traffic::Traffic;
 use redrive_core::time::Millis;
 
@@ -10,6 +10,8 @@ use redrive_core::time::Millis;
 const MIN_PAUSE: Millis = 3000;
 /// A blocked run sends nothing, so it backs off only enough to spare the API server.
 const MAX_BLOCKED_PAUSE: Millis = 60_000;
+/// After failures have ended a run, an overloaded service gets this long to work off its queue.
+const RECOVERY_PAUSE: Millis = 30_000;
 const MIN_PROBE_SIZE: usize = 10;
 
 #[derive(Clone, Copy, Debug)]
@@ -35,13 +37,9 @@ impl Pace {
         let run = status.last_run.as_ref();
         let started_at = run.and_then(|run| run.start_time.as_ref()).map(millis);
         let ended_at = run.and_then(|run| run.end_time.as_ref()).map(millis);
-        let end = run.and_then(|run| {
-            replays
-                .iter()
-                .find(|replay| replay.name == run.name)?
-                .end
-                .as_ref()
-        });
+        let replay = run.and_then(|run| replays.iter().find(|replay| replay.name == run.name));
+        let end = replay.and_then(|replay| replay.end.as_ref());
+        let limit = replay.and_then(|replay| Some(replay.pace.as_ref()?.limit));
 
         let next_start = started_at.map(|at| at + policy.delay.as_millis());
         let settled_at = if end.is_some_and(|end| end.has_timed_out) {
@@ -53,7 +51,7 @@ impl Pace {
             .filter(|end| end.settled > end.returned)
             .map_or(0, |end| end.settled as usize);
         let stopped_run = if status.stopped_runs > 0 { end } else { None };
-        let pause_end = ended_at.map(|at| at + pause(policy, status));
+        let pause_end = ended_at.map(|at| at + pause(policy, status, limit));
 
         Self {
             health: health(traffic, stopped_run),
@@ -78,7 +76,10 @@ fn health(traffic: Option<Traffic>, stopped_run: Option<&End>) -> Health {
     }
 }
 
-fn pause(policy: &AutoReplay, status: &AutoReplayStatus) -> Millis {
+fn pause(policy: &AutoReplay, status: &AutoReplayStatus, limit: Option<PaceLimit>) -> Millis {
+    if limit == Some(PaceLimit::Failures) {
+        return policy.delay.as_millis().clamp(MIN_PAUSE, RECOVERY_PAUSE);
+    }
     if status.blocked_by.is_none() {
         return MIN_PAUSE;
     }

@@ -3,7 +3,7 @@
 use crate::api::outcome::{self, Reason, Stage};
 use crate::api::{
     Action, Approval, AutoReplayRun, AutoReplayStatus, DLQReplay, DLQReplayStatus, Hold, Preview,
-    StepVerdict, Time,
+    ReplayPace, StepVerdict, Time,
 };
 use crate::kafka::offset_set::PartitionSets;
 use kube::ResourceExt;
@@ -28,6 +28,7 @@ pub struct ReplaySummary {
     /// The dead letters of an unfinished automatic replay, or of one that awaits approval.
     pub dead_letters: PartitionSets,
     pub end: Option<End>,
+    pub pace: Option<ReplayPace>,
     /// Whether the operator still needs the object to find out what happened to its messages.
     pub is_watched: bool,
 }
@@ -79,6 +80,7 @@ impl ReplaySummary {
             awaits_approval: awaiting.is_some(),
             dead_letters,
             end,
+            pace: status.and_then(|status| status.pace.clone()),
             is_watched: status.is_some_and(is_watched),
         })
     }

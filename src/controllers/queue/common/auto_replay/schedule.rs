@@ -12,6 +12,9 @@ use crate::kafka::offset_set::PartitionSets;
 use redrive_core::backlog::{Attempts, Failure, WaitingMessage};
 use redrive_core::time::Millis;
 
+/// A message that waits behind others with its key is not overdue before this time.
+const MIN_OVERDUE_BEHIND_KEY: Millis = 2 * 3_600_000;
+
 /// What the group's traffic, or else the last run, shows about its consumers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Health {
@@ -35,6 +38,8 @@ pub struct Schedule<'a> {
     /// alert.
     pub reserved: &'a PartitionSets,
     pub health: Health,
+    /// Whether the group's traffic is known. After a restart it is not, even in an outage.
+    pub is_measured: bool,
     pub now: Millis,
 }
 
@@ -48,14 +53,28 @@ pub struct NextRun {
 impl Schedule<'_> {
     /// Returns the next run, or `None` if no message can be sent with this health.
     pub fn next_run(&self, not_before: Millis) -> Option<NextRun> {
-        let firsts = self
-            .waiting()
-            .filter(|message| message.place == 0 && self.may_send(&message.failure));
-        let starts = firsts.map(|first| {
-            let at = self.due_at(&first.failure).max(not_before).max(self.now);
-            (at, first.failure.attempts)
+        let firsts = || {
+            self.waiting()
+                .filter(|message| message.place == 0 && self.may_send(&message.failure))
+        };
+        let starts = firsts().map(|first| {
+            (
+                self.due_at(&first).max(not_before).max(self.now),
+                first.failure.attempts,
+            )
         });
-        starts.min().map(|(at, attempts)| NextRun { at, attempts })
+        let (at, attempts) = starts.min()?;
+
+        // A message that the last run sent is due a moment after the next could start. Missing every
+        // other run would keep its key from catching up.
+        let latest = not_before + self.policy.delay.as_millis() / 3;
+        let catching_up = firsts()
+            .filter(|first| time_behind_others(first) > 0)
+            .map(|first| self.due_at(&first));
+        let at = catching_up
+            .filter(|due_at| *due_at <= latest)
+            .fold(at, Millis::max);
+        Some(NextRun { at, attempts })
     }
 
     /// Returns the dead letters of a run that starts now. If it cannot take all that are due, it
@@ -78,15 +97,21 @@ impl Schedule<'_> {
         }
     }
 
-    /// Since when a message has been due and the first of its key, which may be in the future.
-    pub fn due_since(&self) -> Option<Millis> {
-        let firsts = self.waiting().filter(|message| message.place == 0);
-        firsts
-            .map(|first| {
-                self.due_at(&first.failure)
-                    .max(first.released_at.min(self.now))
-            })
-            .min()
+    /// When a message will have waited too long for a run, or behind others with its key.
+    pub fn overdue_at(&self) -> Option<Millis> {
+        let max_delay = self.policy.max_delay.as_millis();
+        let mut is_key_failing = false;
+        let overdue_at = |message: WaitingMessage<'_>| {
+            if message.place == 0 {
+                is_key_failing = message.failure.attempts > 0 || message.released_at > 0;
+                return Some(
+                    self.due_at(&message).max(message.released_at.min(self.now)) + max_delay,
+                );
+            }
+            let longest_wait = MIN_OVERDUE_BEHIND_KEY.max(2 * max_delay);
+            is_key_failing.then_some(message.failure.failed_at.saturating_add(longest_wait))
+        };
+        self.waiting().filter_map(overdue_at).min()
     }
 
     /// Returns the messages that a run may send now.
@@ -95,15 +120,14 @@ impl Schedule<'_> {
     /// That one is likely to return again, and would be overtaken within the step.
     fn due(&self) -> impl Iterator<Item = WaitingMessage<'_>> {
         let mut attempts_ahead = None;
-        self.waiting()
-            .filter(move |WaitingMessage { failure, place, .. }| {
-                let is_its_turn =
-                    *place == 0 || attempts_ahead.is_some_and(|ahead| ahead <= failure.attempts);
-                let is_due =
-                    is_its_turn && self.may_send(failure) && self.due_at(failure) <= self.now;
-                attempts_ahead = is_due.then_some(failure.attempts);
-                is_due
-            })
+        self.waiting().filter(move |message| {
+            let WaitingMessage { failure, place, .. } = message;
+            let is_its_turn =
+                *place == 0 || attempts_ahead.is_some_and(|ahead| ahead <= failure.attempts);
+            let is_due = is_its_turn && self.may_send(failure) && self.due_at(message) <= self.now;
+            attempts_ahead = is_due.then_some(failure.attempts);
+            is_due
+        })
     }
 
     fn waiting(&self) -> impl Iterator<Item = WaitingMessage<'_>> {
@@ -111,9 +135,10 @@ impl Schedule<'_> {
     }
 
     /// Whether a run may send the message once it is due. No last attempt is sent while the group
-    /// is failing, so that an outage parks nothing, however long it lasts.
+    /// may be failing, so that an outage parks nothing, however long it lasts.
     fn may_send(&self, failure: &Failure) -> bool {
-        (self.health != Health::Failing || !self.is_last_attempt(failure))
+        let may_be_failing = self.health == Health::Failing || !self.is_measured;
+        (!may_be_failing || !self.is_last_attempt(failure))
             && !self.reserved.contains(failure.partition, failure.offset)
     }
 
@@ -123,14 +148,15 @@ impl Schedule<'_> {
 
     /// Returns when the message's backoff ends. The time is a whole second, because a status holds
     /// nothing finer.
-    fn due_at(&self, failure: &Failure) -> Millis {
+    fn due_at(&self, message: &WaitingMessage<'_>) -> Millis {
+        let failure = &message.failure;
         if failure.failed_at > self.now + Failure::MAX_CLOCK_SKEW {
             return self.now - self.now.rem_euclid(1000);
         }
         let backoff = if self.is_last_attempt(failure) && self.health != Health::Normal {
-            self.policy.max_delay
+            self.policy.max_delay.as_millis()
         } else {
-            self.policy.delay_after(failure.attempts)
+            self.remaining_backoff(message)
         };
         // A message waits for at most half of the time until it expires. The other half is for the
         // run, and for the one before it.
@@ -138,11 +164,25 @@ impl Schedule<'_> {
             .expires_at
             .map_or(Millis::MAX, |at| at.saturating_sub(failure.failed_at) / 2);
         let wait = backoff
-            .as_millis()
             .min(until_deadline)
             .max(self.policy.delay.as_millis());
         ((failure.failed_at + wait) / 1000 + 1) * 1000
     }
+
+    /// The time behind other messages counts toward the backoffs, beginning with the first.
+    fn remaining_backoff(&self, message: &WaitingMessage<'_>) -> Millis {
+        let backoff = |attempts| self.policy.delay_after(attempts).as_millis();
+        let attempts = message.failure.attempts;
+        let used: Millis = (0..attempts).map(backoff).sum();
+        backoff(attempts) - (time_behind_others(message) - used).max(0)
+    }
+}
+
+fn time_behind_others(message: &WaitingMessage<'_>) -> Millis {
+    message
+        .released_at
+        .saturating_sub(message.failure.first_failed_at.max(0))
+        .max(0)
 }
 
 fn dead_letters(messages: &[WaitingMessage<'_>]) -> PartitionSets {

@@ -105,6 +105,8 @@ fn of_subtype(subtype: Subtype) -> Handling {
         // This warning applies to every replay of a Streams application, so whoever sets the policy
         // has accepted it.
         Subtype::RepeatsEffects => Handling::Harmless,
+        // A lag or a crashed consumer gives the same times, and those messages need their retry.
+        Subtype::LocksExpired => Handling::Harmless,
     }
 }
 

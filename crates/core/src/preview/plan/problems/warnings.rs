@@ -4,7 +4,9 @@ use super::applications::wait_for;
 use super::groups::age_when_sent;
 use super::rule::{MessageProblem, RuleInput, if_any, if_any_of, problem};
 use crate::api::text::pluralize;
-use crate::api::{Canary, Problem, ProblemSubtype, ProblemType, Remedy, SpecField, Target};
+use crate::api::{
+    Canary, ExpiredLocks, Problem, ProblemSubtype, ProblemType, Remedy, SpecField, Target,
+};
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::{PartitionSets, parse_ranges};
 use crate::preview::observe::RequiredHeaders;
@@ -296,6 +298,22 @@ pub(super) fn step_timeout_short(input: &RuleInput<'_>) -> Vec<Problem> {
         )
         .with_remedy(remedy),
     ]
+}
+
+pub(super) fn locks_expired(input: &RuleInput<'_>) -> Vec<Problem> {
+    if input.settling_group != Some(input.request.group) {
+        return Vec::new();
+    }
+    let times = &input.observed.scan.records.delivery_times;
+    Vec::from_iter(times.expired_locks(input.policy.lock).map(|locks| {
+        problem(
+            ProblemType::ConsumerMayStall,
+            locks.messages,
+            locks.describe(),
+        )
+        .with_subtype(ProblemSubtype::LocksExpired)
+        .with_remedy(Remedy::manual(ExpiredLocks::REMEDY))
+    }))
 }
 
 /// Blocks if the target would reject the records, or could delete them before they are read.

@@ -33,6 +33,7 @@ fn schedule<T>(
         held: &PartitionSets::new(),
         reserved: &PartitionSets::new(),
         health,
+        is_measured: true,
         now,
     })
 }
@@ -128,6 +129,7 @@ fn run_that_cannot_list_everything_takes_the_first_of_each_key() {
         held: &PartitionSets::new(),
         reserved: &PartitionSets::new(),
         health: Normal,
+        is_measured: true,
         now: 2 * MINUTE,
     }
     .select(2);
@@ -135,15 +137,37 @@ fn run_that_cannot_list_everything_takes_the_first_of_each_key() {
 }
 
 #[test]
-fn waiting_behind_poison_is_not_overdue() {
+fn waiting_behind_poison_is_overdue_after_two_hours() {
     let behind = [failure(0, 3, 100), failure(0, 0, 0)];
     assert_eq!(selected(&behind, Normal, 110 * MINUTE), [0]);
-    for (failures, minute) in [(behind, 108), ([failure(0, 5, 100), failure(0, 0, 0)], 100)] {
-        let since = schedule(&failures, Normal, 101 * MINUTE, |schedule| {
-            schedule.due_since()
+    for (failures, minute) in [(behind, 120), ([failure(0, 5, 100), failure(0, 0, 0)], 160)] {
+        let at = schedule(&failures, Normal, 101 * MINUTE, |schedule| {
+            schedule.overdue_at()
         });
-        assert_eq!(since.map(|since| since / MINUTE), Some(minute));
+        assert_eq!(at.map(|at| at / MINUTE), Some(minute));
     }
+}
+
+#[test]
+fn time_behind_poison_counts_as_backoff() {
+    let wait = |attempts, health| {
+        let next = Failure {
+            first_failed_at: 0,
+            ..failure(0, attempts, 50)
+        };
+        let run = schedule(
+            &[failure(0, 5, 20), next],
+            health,
+            50 * MINUTE,
+            |schedule| schedule.next_run(0),
+        );
+        run.expect("a run").at / MINUTE - 50
+    };
+    assert_eq!(
+        [1, 2, 3, 4].map(|attempts| wait(attempts, Normal)),
+        [1, 1, 1, 11]
+    );
+    assert_eq!(wait(4, Doubtful), 60);
 }
 
 proptest! {
@@ -165,7 +189,9 @@ proptest! {
         prop_assert!(!sent.is_empty());
         for &offset in &sent {
             let Failure { key, attempts, failed_at, .. } = failures[offset as usize];
-            prop_assert!(attempts < 5 && failed_at + (MINUTE << attempts) <= run.at);
+            let parked = failures[..offset as usize].iter().filter(|earlier| earlier.key == key && earlier.attempts >= 5);
+            let behind = parked.map(|earlier| earlier.failed_at).fold(0, Millis::max);
+            prop_assert!(attempts < 5 && failed_at + ((MINUTE << attempts) - behind).max(MINUTE) <= run.at);
             for (earlier, failure) in (0..offset).zip(&failures) {
                 prop_assert!(failure.key != key || failure.attempts >= 5 || sent.contains(&earlier));
             }

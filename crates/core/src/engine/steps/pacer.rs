@@ -1,0 +1,283 @@
+//! Applies the rules of [`crate::pace`] to a running replay, and reports the result. No I/O.
+//!
+//! The canary proposes each step, and the pacer may shrink, delay or refuse it.
+
+use super::timer::StepTimer;
+use crate::api::{PaceLimit, ReplayPace, Time};
+use crate::engine::Job;
+use crate::engine::canary::{Canary, Step};
+use crate::engine::settle::offsets::SettlingKind;
+use crate::pace::budget::GoodStep;
+use crate::pace::fit::{Allowance, StepFit, StepTiming};
+use crate::pace::guard::{FailureGuard, RunTotals, StepHealth};
+use crate::signed;
+use crate::time::{Millis, now};
+use jiff::Timestamp;
+
+/// A shorter step timeout asks to hear of a stuck consumer sooner, and not for smaller steps.
+const MIN_TIMEOUT: Millis = 60_000;
+
+pub enum Admission {
+    Begin { size: u64 },
+    Wait,
+    End,
+}
+
+#[derive(Clone, Copy)]
+struct MeasuredStep {
+    number: u32,
+    timing: StepTiming,
+    latency: Millis,
+    /// The time from its last send to its verdict.
+    settling: Millis,
+}
+
+pub struct Pacer {
+    /// `None` between steps, and for a step that this process did not watch throughout.
+    pub timer: Option<StepTimer>,
+    /// The current rate, and the user's limit for it, in messages per second.
+    pub rate: f64,
+    rate_limit: f64,
+    fit: StepFit,
+    guard: FailureGuard,
+    last: Option<MeasuredStep>,
+    slowest: Option<MeasuredStep>,
+    /// The size that the canary has earned, to which the steps return after a slow one.
+    earned_size: u64,
+    /// What has made the current step smaller than that, besides the rate.
+    step_limit: Option<PaceLimit>,
+    max_size: u64,
+}
+
+impl Pacer {
+    pub fn new(job: &Job) -> Self {
+        let allowance = if job.settling_kind() == Some(SettlingKind::Share) {
+            Allowance::Lock(job.policy.lock)
+        } else {
+            Allowance::Timeout(job.policy.step_timeout.max(MIN_TIMEOUT))
+        };
+        if job.start.automatic
+            && let Some(policy) = &job.declared_queue.auto_replay
+        {
+            job.tracker
+                .budget
+                .lock()
+                .begin_run(policy.delay.as_millis(), now());
+        }
+        Self {
+            timer: None,
+            rate: 1.0,
+            rate_limit: 1.0,
+            fit: StepFit::new(allowance),
+            guard: FailureGuard::default(),
+            last: None,
+            slowest: None,
+            earned_size: 0,
+            step_limit: None,
+            max_size: job.policy.max_step,
+        }
+    }
+
+    /// Updates the rate. Returns whether the rest of the current step should stay unsent.
+    pub fn observe(&mut self, job: &Job, totals: RunTotals, rate_limit: u64) -> bool {
+        self.rate_limit = rate_limit.max(1) as f64;
+        if !job.start.automatic {
+            self.rate = self.rate_limit;
+            return false;
+        }
+
+        let live = job.tracker.traffic.latest(&job.declared_queue);
+        let mut budget = job.tracker.budget.lock();
+        if let Some(live) = live {
+            budget.set_live_rate(live.per_second);
+        }
+        let has_risen = self.guard.observe(totals, live);
+        if has_risen {
+            budget.halve(self.rate_limit, now());
+            self.change_rate(budget.rate(self.rate_limit), "live failures have risen");
+        }
+        self.rate = budget.rate(self.rate_limit);
+        self.guard.interrupts_step()
+    }
+
+    pub fn end_step(&mut self, step: &Step, now: Millis) {
+        let timer = self.timer.take().unwrap_or_default();
+        let Some((timing, last_send)) = timer.timing().zip(timer.last_send) else {
+            return;
+        };
+        self.fit.add(timing, 2 * step.settled > step.sent);
+        self.last = Some(MeasuredStep {
+            number: step.number,
+            timing,
+            latency: timer.average_latency(),
+            settling: now - last_send,
+        });
+        if self
+            .slowest
+            .is_none_or(|slowest| slowest.timing.held < timing.held)
+        {
+            self.slowest = self.last;
+        }
+    }
+
+    /// Decides on the step that the canary proposes.
+    pub fn admit(&mut self, job: &Job, canary: &Canary, proposed: u64, now: Millis) -> Admission {
+        let Some(previous) = canary.step() else {
+            return Admission::Begin { size: proposed };
+        };
+        let has_mostly_returned = 2 * previous.returned > previous.sent;
+        let health = if job.start.automatic {
+            self.guard.judge_step(has_mostly_returned, now)
+        } else if has_mostly_returned {
+            StepHealth::Returning
+        } else {
+            StepHealth::Good
+        };
+
+        let measured = self.last.filter(|last| last.number == previous.number);
+        self.step_limit = (health != StepHealth::Good).then_some(PaceLimit::Failures);
+        self.earned_size = match health {
+            StepHealth::Unknown => return Admission::Wait,
+            StepHealth::Failing => return Admission::End,
+            StepHealth::Returning => proposed.min(previous.size.div_ceil(2)),
+            StepHealth::Good if previous.group_was_empty => proposed,
+            StepHealth::Good if measured.is_none() && previous.sent > 0 => {
+                proposed.min(previous.size)
+            }
+            StepHealth::Good => proposed.max(self.earned_size),
+        }
+        .min(canary.remaining());
+
+        if job.start.automatic
+            && health == StepHealth::Good
+            && let Some(step) = measured
+        {
+            self.adjust_budget(job, step, canary.remaining());
+        }
+        self.limit_size(job);
+        let size = self.earned_size.min(self.max_size).max(1);
+        if size < proposed && size != previous.size {
+            tracing::info!(
+                from = previous.size,
+                to = size,
+                reason = self.limit().cause(),
+                "limiting the step size"
+            );
+        }
+        Admission::Begin { size }
+    }
+
+    fn adjust_budget(&mut self, job: &Job, step: MeasuredStep, remaining: u64) {
+        let mut budget = job.tracker.budget.lock();
+        let reason = if !self.guard.is_raised() {
+            let step = GoodStep {
+                sent: step.timing.sent,
+                latency: step.latency,
+                remaining,
+            };
+            budget.add_good_step(step, self.rate_limit, now())
+        } else if budget.has_grown() {
+            budget.halve(self.rate_limit, now());
+            Some("live failures are still raised")
+        } else {
+            None
+        };
+        if let Some(reason) = reason {
+            self.change_rate(budget.rate(self.rate_limit), reason);
+        }
+    }
+
+    fn change_rate(&mut self, rate: f64, reason: &str) {
+        if rate != self.rate {
+            tracing::info!(
+                reason,
+                "changing the retry budget from {:.1} to {rate:.1} per second",
+                self.rate
+            );
+            self.rate = rate;
+        }
+    }
+
+    fn limit_size(&mut self, job: &Job) {
+        self.max_size = job.policy.max_step;
+        if job.start.automatic {
+            // The time that a slow consumer works must not earn it a larger step.
+            let lag = self
+                .last
+                .map_or(0, |last| last.settling - self.fit.work(&last.timing));
+            let size = job
+                .tracker
+                .budget
+                .lock()
+                .max_step_size(self.rate_limit, lag);
+            self.max_size = self.max_size.min(size);
+        }
+        let Some((size, last)) = self.fit.max_size().zip(self.last) else {
+            return;
+        };
+
+        let is_consumer_slower = self.fit.work(&last.timing) > last.timing.sending;
+        if size < self.max_size.min(self.earned_size) && is_consumer_slower {
+            self.step_limit = Some(match job.settling_kind() {
+                Some(SettlingKind::Share) => PaceLimit::RecordLock,
+                _ => PaceLimit::ConsumerSpeed,
+            });
+        }
+        self.max_size = self.max_size.min(size);
+    }
+
+    fn limit(&self) -> PaceLimit {
+        match self.step_limit {
+            Some(limit) => limit,
+            None if self.rate < self.rate_limit => PaceLimit::RetryBudget,
+            None if self.last.is_some_and(|last| {
+                self.fit.work(&last.timing) > last.timing.sending.max(2000)
+            }) =>
+            {
+                PaceLimit::ConsumerSpeed
+            }
+            None => PaceLimit::RateLimit,
+        }
+    }
+
+    pub fn report(&self, job: &Job, canary: &Canary) -> ReplayPace {
+        let slow_step = self
+            .slowest
+            .filter(|step| !job.policy.all_at_once && self.fit.has_outlasted_lock(&step.timing));
+        let finish = self
+            .finish_time(canary)
+            .and_then(|at| Timestamp::from_second(at / 1000 + 1).ok());
+        ReplayPace {
+            limit: self.limit(),
+            messages_per_second: self.rate.round() as i64,
+            max_step_size: (self.max_size < self.earned_size).then_some(signed(self.max_size)),
+            finish_time: finish.map(Time),
+            step_over_lock: slow_step.map(|step| step.number.cast_signed()),
+            other_queue: None,
+        }
+    }
+
+    /// Extrapolates the last step. Counting from the last send keeps the estimate, and with it the
+    /// status, from changing while the replay waits.
+    fn finish_time(&self, canary: &Canary) -> Option<Millis> {
+        let (last, step) = self.last.zip(canary.step())?;
+        let timer = self.timer.as_ref()?;
+        let work = self.fit.work(&last.timing);
+        let unsent = canary.remaining();
+
+        let mut steps = 1;
+        let mut left = unsent.saturating_sub(step.unsent_count());
+        let mut size = step.size.max(1);
+        while left > 0 && 2 * size < self.max_size {
+            size *= 2;
+            left = left.saturating_sub(size);
+            steps += 1;
+        }
+        steps += left.div_ceil(self.max_size.max(1));
+
+        let sending = 1000.0 * unsent as f64 / self.rate;
+        let working = work as f64 * (unsent + step.sent) as f64 / last.timing.sent as f64;
+        let waiting = steps as f64 * (last.settling - work) as f64;
+        Some(timer.last_send.unwrap_or(step.started_at) + (sending + working + waiting) as Millis)
+    }
+}

@@ -1,0 +1,138 @@
+//! Measures from a group's offsets how long its consumers take for a step. No I/O.
+
+use crate::engine::settle::offsets::{Offsets, SettlementSample, SettlingKind};
+use crate::kafka::TopicPartition;
+use crate::pace::fit::StepTiming;
+use crate::time::Millis;
+use std::collections::BTreeMap;
+
+/// Batches are a second apart at the lowest rate. A much longer gap is a pause.
+const MAX_BATCH_INTERVAL: Millis = 2000;
+/// With more, the ordinary latency of a large and fast group would pass for slow jobs.
+const MAX_CONSUMERS: usize = 10;
+
+#[derive(Debug, Default)]
+pub struct StepTimer {
+    sent: u64,
+    /// The time between the batches, without pauses.
+    sending: Millis,
+    pub last_send: Option<Millis>,
+    partitions: BTreeMap<TopicPartition, PartitionTimes>,
+    members: usize,
+    updated_at: Option<Millis>,
+    /// The sum of the times for which each message was ahead of the group.
+    total_latency: Millis,
+    /// The time by which the offsets may trail the consumers.
+    pub reporting_delay: Millis,
+    pub has_waited_for_marker: bool,
+}
+
+#[derive(Debug)]
+struct PartitionTimes {
+    first_offset: i64,
+    first_seen_at: Millis,
+    /// The last position of the group before the step's messages, and when it got there.
+    position: i64,
+    reached_at: Millis,
+    /// When a message was last seen unfinished.
+    pending_at: Millis,
+    /// Since when transaction markers could account for all of the lag.
+    drained_at: Option<Millis>,
+}
+
+impl StepTimer {
+    pub fn add_batch(&mut self, sent: u64, now: Millis) {
+        if let Some(last) = self.last_send.replace(now) {
+            self.sending += (now - last).min(MAX_BATCH_INTERVAL);
+        }
+        self.sent += sent;
+        for times in self.partitions.values_mut() {
+            times.drained_at = None;
+        }
+    }
+
+    pub fn update(&mut self, unsettled: &Offsets, sample: &SettlementSample, now: Millis) {
+        let is_share_group = sample.group.kind == SettlingKind::Share;
+        if is_share_group && let Some(members) = &sample.group.members {
+            self.members = self.members.max(members.len().min(MAX_CONSUMERS));
+        }
+
+        let elapsed = now - self.updated_at.replace(now).unwrap_or(now);
+        for (partition, offsets) in unsettled {
+            let (Some(first_offset), Some(sampled)) =
+                (offsets.first(), sample.partitions.get(partition))
+            else {
+                continue;
+            };
+            let position = sampled
+                .processed()
+                .or(sampled.start)
+                .unwrap_or(first_offset);
+            // After its commit, a message waits only for a grace period or in a retry topic.
+            if !is_share_group && Some(position) > offsets.last() {
+                continue;
+            }
+
+            // Unlike settlement, the position is not held up by a record that is being redelivered.
+            if !self.has_waited_for_marker {
+                self.total_latency +=
+                    elapsed * offsets.len_within(position.max(0), i64::MAX) as Millis;
+            }
+            let times = self
+                .partitions
+                .entry(partition.clone())
+                .or_insert(PartitionTimes {
+                    first_offset,
+                    first_seen_at: now,
+                    position,
+                    reached_at: now,
+                    pending_at: now,
+                    drained_at: None,
+                });
+            if sample.group.empty || (times.position < position && position <= times.first_offset) {
+                times.position = position;
+                times.reached_at = now;
+            }
+            times.pending_at = now;
+            if sampled
+                .lag
+                .is_some_and(|lag| lag <= offsets.ranges().count() as i64)
+            {
+                times.drained_at.get_or_insert(now);
+            }
+        }
+    }
+
+    pub fn average_latency(&self) -> Millis {
+        self.total_latency / self.sent.max(1) as Millis
+    }
+
+    /// Returns `None` if nothing was sent.
+    pub fn timing(&self) -> Option<StepTiming> {
+        let last_send = self.last_send?;
+        if self.sent == 0 {
+            return None;
+        }
+
+        let (mut held, mut ahead) = (0, 0);
+        for times in self.partitions.values() {
+            let finished_at = match times.drained_at {
+                Some(drained_at) if self.has_waited_for_marker => drained_at,
+                _ => times.pending_at,
+            };
+            let waited = finished_at - last_send - self.reporting_delay;
+            held = (waited - (times.reached_at - times.first_seen_at)).max(held);
+            ahead += (times.first_offset - times.position).max(0);
+        }
+
+        // Some of the members were busy with the earlier records of the same polls.
+        let sent = self.sent as f64;
+        let consumers = self.members as f64 * sent / (sent + ahead as f64);
+        Some(StepTiming {
+            sent: self.sent,
+            sending: self.sending,
+            held,
+            consumers: consumers.clamp(1.0, sent),
+        })
+    }
+}

@@ -1,0 +1,238 @@
+//! The rate at which a queue retries. Like TCP's congestion window, it grows while all is well,
+//! eases off when responses slow down, and halves when failures rise.
+
+use crate::time::Millis;
+
+/// The budget starts at this share of the live traffic.
+const INITIAL_SHARE: f64 = 0.2;
+const MIN_RATE: f64 = 1.0;
+const GROWTH: f64 = 1.2;
+const GROWTH_NEAR_COLLAPSE: f64 = 1.02;
+/// Below this live rate there is almost no traffic to harm, so the budget doubles.
+const IDLE_RATE: f64 = 0.1;
+/// A step takes this long to send. That bounds what piles up if the rate is too high.
+const STEP_MILLIS: Millis = 10_000;
+/// A backlog that drains within this time is not worth the risk of a higher rate.
+const SHORT_BACKLOG_SECONDS: f64 = 30.0;
+/// A consumer is falling behind if its latency is this much higher than at lower rates, plus a
+/// fifth for noise.
+const TOLERATED_DELAY: Millis = 250;
+/// Failures that rise within this time of an increase are taken for its effect.
+const BLAME_MILLIS: Millis = 120_000;
+/// A rate that has not been needed for this long says nothing about today's spare capacity.
+const VALID_MILLIS: Millis = 600_000;
+
+/// A step in which nothing went wrong.
+#[derive(Clone, Copy, Debug)]
+pub struct GoodStep {
+    pub sent: u64,
+    /// The average time from the send of a message until the group had finished it.
+    pub latency: Millis,
+    /// The messages that the run has yet to send.
+    pub remaining: u64,
+}
+
+/// A rate that the consumers have kept up with.
+#[derive(Clone, Copy, Debug)]
+struct ProvenRate {
+    rate: f64,
+    latency: Millis,
+}
+
+/// All rates are in messages per second.
+#[derive(Debug, Default)]
+pub struct RetryBudget {
+    live_rate: Option<f64>,
+    /// `None` while the budget follows the live rate.
+    learned_rate: Option<f64>,
+    /// Oldest first.
+    proven: Vec<ProvenRate>,
+    collapse_rate: Option<f64>,
+    increased_at: Option<Millis>,
+    needed_at: Millis,
+}
+
+impl RetryBudget {
+    /// Forgets what is too old. `delay` is the usual time between two runs.
+    pub fn begin_run(&mut self, delay: Millis, now: Millis) {
+        if now - self.needed_at > VALID_MILLIS + delay {
+            *self = Self::default();
+        }
+    }
+
+    pub fn set_live_rate(&mut self, rate: f64) {
+        self.live_rate = Some(rate);
+    }
+
+    /// `limit` is the user's rate limit, here and below.
+    pub fn rate(&self, limit: f64) -> f64 {
+        self.learned_rate
+            .unwrap_or(self.initial_rate())
+            .max(MIN_RATE)
+            .min(limit)
+    }
+
+    fn initial_rate(&self) -> f64 {
+        (self.live_rate.unwrap_or(0.0) * INITIAL_SHARE).max(MIN_RATE)
+    }
+
+    /// A group that needs long to settle a step gets larger ones, or it would hardly get any.
+    pub fn max_step_size(&self, limit: f64, settling: Millis) -> u64 {
+        (self.rate(limit) * STEP_MILLIS.max(settling) as f64 / 1000.0) as u64
+    }
+
+    /// Returns why the rate has changed, if it may have.
+    pub fn add_good_step(
+        &mut self,
+        step: GoodStep,
+        limit: f64,
+        now: Millis,
+    ) -> Option<&'static str> {
+        let rate = self.rate(limit);
+        let is_idle = self.live_rate.is_some_and(|rate| rate < IDLE_RATE);
+        let has_backlog = is_idle || step.remaining as f64 > rate * SHORT_BACKLOG_SECONDS;
+        if has_backlog {
+            self.needed_at = now;
+        }
+
+        if self
+            .usual_latency(rate)
+            .is_some_and(|usual| step.latency > usual + usual / 5 + TOLERATED_DELAY)
+        {
+            self.set_rate(rate / GROWTH);
+            return Some("the consumer is falling behind");
+        }
+        let sending = (1000.0 * step.sent as f64 / rate) as Millis;
+        let was_the_limit = rate < limit && sending >= step.latency.min(STEP_MILLIS / 2);
+        if !has_backlog || !was_the_limit {
+            return None;
+        }
+
+        let growth = match self.collapse_rate {
+            Some(collapse) if (collapse / 2.0..collapse * GROWTH).contains(&rate) => {
+                GROWTH_NEAR_COLLAPSE
+            }
+            _ if is_idle => 2.0,
+            _ => GROWTH,
+        };
+        self.proven.push(ProvenRate {
+            rate,
+            latency: step.latency,
+        });
+        self.set_rate((rate * growth).min(limit));
+        self.increased_at = Some(now);
+        Some("the consumer keeps up")
+    }
+
+    /// Halves the rate, because live failures have risen.
+    pub fn halve(&mut self, limit: f64, now: Millis) {
+        let rate = self.rate(limit);
+        if self
+            .increased_at
+            .take()
+            .is_some_and(|at| now - at < BLAME_MILLIS)
+        {
+            self.collapse_rate = Some(rate);
+        }
+        self.set_rate(rate / 2.0);
+        self.needed_at = now;
+    }
+
+    pub fn has_grown(&self) -> bool {
+        self.learned_rate
+            .is_some_and(|rate| rate > self.initial_rate())
+    }
+
+    fn set_rate(&mut self, rate: f64) {
+        self.learned_rate = Some(rate);
+        // The first rate stays as the measure, unless far lower rates do not bring its latency back.
+        let keeps_first = self
+            .proven
+            .first()
+            .is_some_and(|first| rate > MIN_RATE.max(first.rate / 2.0));
+        let lower = self
+            .proven
+            .iter()
+            .take_while(|proven| proven.rate < rate / 1.01)
+            .count();
+        self.proven.truncate(lower.max(keeps_first.into()));
+    }
+
+    /// The average latency at clearly lower rates. A comparison with the last step would let a queue
+    /// grow little by little.
+    fn usual_latency(&self, rate: f64) -> Option<Millis> {
+        let lower = self
+            .proven
+            .iter()
+            .take_while(|proven| proven.rate * 1.5 <= rate)
+            .count()
+            .max(1);
+        let total: Millis = self
+            .proven
+            .get(..lower)?
+            .iter()
+            .map(|proven| proven.latency)
+            .sum();
+        Some(total / lower as Millis)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LIMIT: f64 = 100.0;
+
+    fn budget() -> RetryBudget {
+        RetryBudget {
+            live_rate: Some(50.0),
+            ..RetryBudget::default()
+        }
+    }
+
+    /// Returns the new rate, rounded to one decimal.
+    fn step(budget: &mut RetryBudget, latency: Millis, remaining: u64) -> f64 {
+        let sent = budget.max_step_size(LIMIT, 0);
+        budget.add_good_step(
+            GoodStep {
+                sent,
+                latency,
+                remaining,
+            },
+            LIMIT,
+            0,
+        );
+        (10.0 * budget.rate(LIMIT)).round() / 10.0
+    }
+
+    #[test]
+    fn budget_grows_only_for_a_backlog_and_a_consumer_that_keeps_up() {
+        let mut budget = budget();
+        let steps = [(0, 100), (0, 9000), (0, 9000), (900, 9000)];
+        assert_eq!(
+            steps.map(|(latency, remaining)| step(&mut budget, latency, remaining)),
+            [10.0, 12.0, 14.4, 12.0]
+        );
+    }
+
+    #[test]
+    fn only_a_collapse_after_an_increase_is_remembered() {
+        for (at, expected) in [(1000, 6.1), (BLAME_MILLIS, 7.2)] {
+            let mut budget = budget();
+            step(&mut budget, 0, 9000);
+            budget.halve(LIMIT, at);
+            assert_eq!(step(&mut budget, 0, 9000), expected);
+        }
+    }
+
+    #[test]
+    fn budget_carries_over_until_it_is_stale() {
+        let mut budget = budget();
+        step(&mut budget, 0, 9000);
+        for (now, expected) in [(VALID_MILLIS, 12.0), (2 * VALID_MILLIS, 10.0)] {
+            budget.begin_run(60_000, now);
+            budget.set_live_rate(50.0);
+            assert_eq!(budget.rate(LIMIT), expected);
+        }
+    }
+}

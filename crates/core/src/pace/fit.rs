@@ -1,0 +1,169 @@
+//! Finds the largest step that one consumer can finish in time.
+
+use crate::time::Millis;
+use std::collections::VecDeque;
+
+const KEPT_STEPS: usize = 8;
+/// The slowest of this many steps sets the size, because the jobs of one may be quick by chance.
+const SIZING_STEPS: usize = 3;
+/// A step that was too quick to measure vouches for one that is this many times as large.
+const MAX_GROWTH: f64 = 30.0;
+
+/// The time that a consumer has for a step. A step is planned to take half of it.
+#[derive(Clone, Copy, Debug)]
+pub enum Allowance {
+    /// One share consumer can acquire a whole step, and loses all of it when the lock expires.
+    Lock(Millis),
+    /// A consumer group's live traffic waits behind a step, which also must not time out.
+    Timeout(Millis),
+}
+
+/// How long a step took.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct StepTiming {
+    pub sent: u64,
+    pub sending: Millis,
+    /// The time from the last send until the consumers had finished, without what they visibly spent
+    /// on earlier records.
+    pub held: Millis,
+    /// How many consumers may have shared the work.
+    pub consumers: f64,
+}
+
+#[derive(Debug)]
+pub struct StepFit {
+    allowance: Allowance,
+    /// Newest first.
+    steps: VecDeque<StepTiming>,
+    /// The time that does not depend on a step's size.
+    lag: Millis,
+}
+
+impl StepFit {
+    pub fn new(allowance: Allowance) -> Self {
+        Self {
+            allowance,
+            steps: VecDeque::new(),
+            lag: 0,
+        }
+    }
+
+    /// Learns from a step that has sent something.
+    pub fn add(&mut self, step: StepTiming, has_settled: bool) {
+        let (Allowance::Lock(allowed) | Allowance::Timeout(allowed)) = self.allowance;
+        self.steps.push_front(step);
+        self.steps.truncate(KEPT_STEPS);
+
+        // Too high a lag would make the steps too large, so every pair of steps has to agree.
+        let pairs = self.steps.iter().flat_map(|small| {
+            self.steps
+                .iter()
+                .filter_map(|large| constant_time(small, large))
+        });
+        let estimate = if step.sent == 1 && step.held > allowed {
+            Some(step.held)
+        } else {
+            pairs.min()
+        };
+        // Expiring locks take the same time at any size too, so only a success can show a lag.
+        if has_settled && let Some(estimate) = estimate {
+            self.lag = estimate;
+        }
+        self.lag = self
+            .steps
+            .iter()
+            .map(|step| step.held)
+            .fold(self.lag, Millis::min);
+    }
+
+    /// The time that the consumers worked on the step after its last send.
+    pub fn work(&self, step: &StepTiming) -> Millis {
+        (step.held - self.lag).max(0)
+    }
+
+    pub fn has_outlasted_lock(&self, step: &StepTiming) -> bool {
+        matches!(self.allowance, Allowance::Lock(lock) if self.work(step) > lock)
+    }
+
+    /// Returns `None` before the first step.
+    pub fn max_size(&self) -> Option<u64> {
+        let sizes = self
+            .steps
+            .iter()
+            .take(SIZING_STEPS)
+            .map(|step| self.size_shown_by(step));
+        let size = sizes.fold(self.steps.front()?.sent as f64 * MAX_GROWTH, f64::min);
+        Some((size.round() as u64).max(1))
+    }
+
+    fn size_shown_by(&self, step: &StepTiming) -> f64 {
+        let work = self.work(step) as f64;
+        let (allowed, needed) = match self.allowance {
+            Allowance::Lock(lock) => (
+                lock,
+                f64::max(step.sending as f64 + work, work * step.consumers),
+            ),
+            Allowance::Timeout(timeout) => (timeout, work),
+        };
+        step.sent as f64 * allowed as f64 / 2.0 / needed
+    }
+}
+
+/// Extrapolates two steps to one without messages. One consumer may have done all of the small
+/// step while the large one was shared, so that must have given each consumer clearly more.
+fn constant_time(small: &StepTiming, large: &StepTiming) -> Option<Millis> {
+    let (few, many) = (small.sent as f64, large.sent as f64 / large.consumers);
+    if many < 2.0 * few {
+        return None;
+    }
+    let per_message = (large.held - small.held) as f64 / (many - few);
+    Some((small.held - (per_message * few) as Millis).max(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the sizes of 30 steps that at most double.
+    fn sizes(job: Millis, lag: Millis, consumers: u64) -> Vec<u64> {
+        let mut fit = StepFit::new(Allowance::Lock(30_000));
+        let next = |&sent: &u64| {
+            let held = lag + sent.div_ceil(consumers) as Millis * job;
+            let consumers = consumers.min(sent) as f64;
+            fit.add(
+                StepTiming {
+                    sent,
+                    held,
+                    consumers,
+                    ..StepTiming::default()
+                },
+                true,
+            );
+            Some(fit.max_size()?.min(2 * sent).min(1000))
+        };
+        std::iter::successors(Some(10), next).take(30).collect()
+    }
+
+    #[test]
+    fn one_consumer_can_finish_every_step() {
+        for job in [50, 350, 1000, 2000] {
+            for lag in [0, 3000, 20_000] {
+                for consumers in [1, 3, 8, 50] {
+                    let sizes = sizes(job, lag, consumers);
+                    let fits = sizes.iter().all(|size| *size as Millis * job < 30_000);
+                    assert!(
+                        fits,
+                        "{job} ms, lag {lag}, {consumers} consumers: {sizes:?}"
+                    );
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn lag_limits_nothing() {
+        for lag in [0, 3000, 10_000, 20_000, 90_000] {
+            assert_eq!(sizes(1, lag, 1).last(), Some(&1000), "lag {lag}");
+        }
+    }
+}

@@ -1,0 +1,41 @@
+//! What limits a replay, and when it should finish.
+
+use super::text::{duration, number};
+use crate::api::{sanitize, status};
+use crate::failure::sentence;
+use jiff::Timestamp;
+use redrive_api::outcome::Reason;
+use redrive_api::{DLQReplay, ExpiredLocks, ReplayPace};
+
+pub fn of_replay(replay: &DLQReplay, now: Timestamp) -> String {
+    let is_sending = matches!(
+        status::reason(replay),
+        Some(Reason::Sending | Reason::Settling)
+    );
+    match status::pace(replay) {
+        Some(pace) if is_sending && status::is_observed(replay) => line(pace, now),
+        _ => format!(
+            "Up to {} per second.",
+            number(replay.spec.messages_per_second.into())
+        ),
+    }
+}
+
+pub fn line(pace: &ReplayPace, now: Timestamp) -> String {
+    let limit = sanitize(&sentence(&pace.describe()));
+    match &pace.finish_time {
+        Some(time) if time.0 > now => format!(
+            "{limit}. About {} left.",
+            duration(time.0.duration_since(now))
+        ),
+        _ => format!("{limit}."),
+    }
+}
+
+pub fn expired_locks(locks: ExpiredLocks) -> String {
+    format!(
+        "{}. {}.",
+        sentence(&locks.describe()),
+        sentence(ExpiredLocks::REMEDY)
+    )
+}
