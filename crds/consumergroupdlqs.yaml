@@ -128,7 +128,7 @@ spec:
                         x-kubernetes-int-or-string: true
                       maxStepSize:
                         default: 1000
-                        description: "Maximum number of messages in a step. The step size doubles until it reaches this limit. Default: 1000."
+                        description: "Maximum number of messages in a step. The step size doubles until it reaches this limit, or what the consumer can finish in time. Default: 1000."
                         format: int32
                         maximum: 1000000
                         minimum: 1
@@ -176,7 +176,7 @@ spec:
                     type: string
                   messagesPerSecond:
                     default: 100
-                    description: "Rate limit of each replay in messages per second; 1000000 means unlimited. Default: 100."
+                    description: "Upper limit of the retry budget in messages per second; 1000000 means unlimited. The budget starts at a fifth of the live traffic, and grows while the consumer keeps up. Default: 100."
                     format: int32
                     maximum: 1000000
                     minimum: 1
@@ -1799,6 +1799,32 @@ spec:
                       until a replay gets past it.
                     maxLength: 64
                     type: string
+                  blockingMessage:
+                    description: The returned message that most of those wait for.
+                    properties:
+                      offset:
+                        description: Offset of its latest dead letter.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 0
+                        type: integer
+                      partition:
+                        description: Partition of its latest dead letter.
+                        format: int32
+                        maximum: 2147483647
+                        minimum: 0
+                        type: integer
+                      waiting:
+                        description: Messages that wait for it.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 1
+                        type: integer
+                    required:
+                    - offset
+                    - partition
+                    - waiting
+                    type: object
                   held:
                     description: The parked messages that a preview problem holds. Omitted if there are none.
                     format: int64
@@ -1912,9 +1938,55 @@ spec:
                   overdueTime:
                     description: >-
                       When a message will have been due, or the consumer awaited, for maxDelay.
-                      Waiting behind its key does not count.
+                      Waiting behind its key counts after twice as long, and at least two hours.
                     format: date-time
                     type: string
+                  pace:
+                    description: What limits the speed of the running replay, and when it should finish.
+                    properties:
+                      finishTime:
+                        description: >-
+                          When the replay should finish at this pace. Omitted until a step has been
+                          measured.
+                        format: date-time
+                        type: string
+                      limit:
+                        description: >-
+                          One of RateLimit, RetryBudget, RecordLock, ConsumerSpeed, Failures and
+                          OtherQueue.
+                        maxLength: 64
+                        type: string
+                      maxStepSize:
+                        description: >-
+                          The size at which the steps have stopped growing, if that is below
+                          canary.maxStepSize.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 1
+                        type: integer
+                      messagesPerSecond:
+                        description: The rate at which a step is sent, rounded.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 0
+                        type: integer
+                      otherQueue:
+                        description: >-
+                          The namespace and name of the queue whose replay has the dead-letter topic or
+                          the group.
+                        maxLength: 317
+                        type: string
+                      stepOverLock:
+                        description: >-
+                          The slowest step, if it took longer than the share group's record lock. Its
+                          messages may have run more than once.
+                        format: int32
+                        maximum: 2147483647
+                        type: integer
+                    required:
+                    - limit
+                    - messagesPerSecond
+                    type: object
                   parked:
                     description: Open messages that have reached maxAttempts or are held, and wait for a user.
                     format: int64

@@ -22,5 +22,6 @@ mod masking;
 mod reopening;
 mod replay_topic;
 mod replaying;
+mod slow_jobs;
 mod typing;
 pub mod user;

@@ -1,7 +1,7 @@
 //! Automatic replay for a consumer group, judged by what the consumer processed.
 
 use super::application::{Behavior, ControlledConsumer};
-use crate::plugin::user::{User, assert_contains, suggested_command};
+use crate::plugin::user::{User, assert_contains, contains_phrase, suggested_command};
 use crate::queue::KafkaAdmin;
 use crate::replay::helpers::gate;
 use crate::support::proxy::{PRODUCE, Side};
@@ -135,6 +135,18 @@ async fn updates_of_one_key_stay_in_order_across_runs() {
             status.behind_returned == 9
         })
         .await;
+    let user = User::in_namespace("auto-order").await;
+    let show = || user.run("show auto-order", 0);
+    until("show to name the first", show, |text| {
+        text.contains("9 wait for 0@")
+    })
+    .await;
+    let message = || user.run("message auto-order 0@9", 0);
+    until("message to name the first", message, |text| {
+        contains_phrase(text, "Automatic replay waits until 0@")
+    })
+    .await;
+
     outage.application.set(Behavior::Works);
     outage.until_idle(0).await;
     assert_eq!(outage.application.processed(), values);

@@ -225,7 +225,7 @@ fn overloaded_service_recovers(case: &Overload, rng: Rng) -> World<Service> {
 
     let failed = world.failed_among(first..first + judged, 1);
     trace(format!("RESULT {failed} of {judged} live records failed"));
-    world.expect_drained(5 * MINUTE);
+    world.expect_drained(10 * MINUTE);
     world
 }
 

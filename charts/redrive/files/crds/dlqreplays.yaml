@@ -151,7 +151,7 @@ spec:
                     x-kubernetes-int-or-string: true
                   maxStepSize:
                     default: 1000
-                    description: "Maximum number of messages in a step. The step size doubles until it reaches this limit. Default: 1000."
+                    description: "Maximum number of messages in a step. The step size doubles until it reaches this limit, or what the consumer can finish in time. Default: 1000."
                     format: int32
                     maximum: 1000000
                     minimum: 1
@@ -1156,6 +1156,53 @@ spec:
                 required:
                 - identity
                 - since
+                type: object
+                x-kubernetes-map-type: atomic
+              pace:
+                description: What limits the speed of the replay, and when it should finish.
+                properties:
+                  finishTime:
+                    description: >-
+                      When the replay should finish at this pace. Omitted until a step has been
+                      measured.
+                    format: date-time
+                    type: string
+                  limit:
+                    description: >-
+                      One of RateLimit, RetryBudget, RecordLock, ConsumerSpeed, Failures and
+                      OtherQueue.
+                    maxLength: 64
+                    type: string
+                  maxStepSize:
+                    description: >-
+                      The size at which the steps have stopped growing, if that is below
+                      canary.maxStepSize.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 1
+                    type: integer
+                  messagesPerSecond:
+                    description: The rate at which a step is sent, rounded.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
+                  otherQueue:
+                    description: >-
+                      The namespace and name of the queue whose replay has the dead-letter topic or
+                      the group.
+                    maxLength: 317
+                    type: string
+                  stepOverLock:
+                    description: >-
+                      The slowest step, if it took longer than the share group's record lock. Its
+                      messages may have run more than once.
+                    format: int32
+                    maximum: 2147483647
+                    type: integer
+                required:
+                - limit
+                - messagesPerSecond
                 type: object
                 x-kubernetes-map-type: atomic
               preview:
@@ -2599,6 +2646,9 @@ spec:
                     - records
                     - stepTimeoutSeconds
                     type: object
+                  readCommitted:
+                    description: The share group reads with read_committed.
+                    type: boolean
                   strength:
                     description: "Confirmed: every failure would have been seen. NoFailureSeen: one could have gone unnoticed. For a share group, it is omitted unless it is NoFailureSeen."
                     enum:

@@ -7,6 +7,8 @@ use crate::time::Millis;
 const INITIAL_SHARE: f64 = 0.2;
 const MIN_RATE: f64 = 1.0;
 const GROWTH: f64 = 1.2;
+/// This undoes two increases, so that the queue which the last one has built can drain.
+const BACKOFF: f64 = 0.7;
 const GROWTH_NEAR_COLLAPSE: f64 = 1.02;
 /// Below this live rate there is almost no traffic to harm, so the budget doubles.
 const IDLE_RATE: f64 = 0.1;
@@ -14,9 +16,14 @@ const IDLE_RATE: f64 = 0.1;
 const STEP_MILLIS: Millis = 10_000;
 /// A backlog that drains within this time is not worth the risk of a higher rate.
 const SHORT_BACKLOG_SECONDS: f64 = 30.0;
-/// A consumer is falling behind if its latency is this much higher than at lower rates, plus a
+/// A consumer is falling behind if its latency is this much higher than at its best, plus a
 /// fifth for noise.
 const TOLERATED_DELAY: Millis = 250;
+/// The latency of a smaller step is mostly chance.
+const MIN_MEASURED_MESSAGES: u64 = 5;
+/// If this many steps at the lowest rate do not bring the latency back, the consumer itself has
+/// become slower.
+const MAX_SLOW_STEPS: u32 = 12;
 /// Failures that rise within this time of an increase are taken for its effect.
 const BLAME_MILLIS: Millis = 120_000;
 /// A rate that has not been needed for this long says nothing about today's spare capacity.
@@ -32,21 +39,17 @@ pub struct GoodStep {
     pub remaining: u64,
 }
 
-/// A rate that the consumers have kept up with.
-#[derive(Clone, Copy, Debug)]
-struct ProvenRate {
-    rate: f64,
-    latency: Millis,
-}
-
 /// All rates are in messages per second.
 #[derive(Debug, Default)]
 pub struct RetryBudget {
     live_rate: Option<f64>,
     /// `None` while the budget follows the live rate.
     learned_rate: Option<f64>,
-    /// Oldest first.
-    proven: Vec<ProvenRate>,
+    /// A moving average of the latency, and the lowest that it has been. A comparison with the last
+    /// step would let a queue grow little by little.
+    average_latency: Option<Millis>,
+    best_latency: Option<Millis>,
+    slow_steps: u32,
     collapse_rate: Option<f64>,
     increased_at: Option<Millis>,
     needed_at: Millis,
@@ -66,8 +69,14 @@ impl RetryBudget {
 
     /// `limit` is the user's rate limit, here and below.
     pub fn rate(&self, limit: f64) -> f64 {
+        // The initial rate may already fill a queue, so the latency is first measured at half of it.
+        let share = if self.best_latency.is_some() {
+            1.0
+        } else {
+            0.5
+        };
         self.learned_rate
-            .unwrap_or(self.initial_rate())
+            .unwrap_or(share * self.initial_rate())
             .max(MIN_RATE)
             .min(limit)
     }
@@ -95,13 +104,14 @@ impl RetryBudget {
             self.needed_at = now;
         }
 
-        if self
-            .usual_latency(rate)
-            .is_some_and(|usual| step.latency > usual + usual / 5 + TOLERATED_DELAY)
-        {
-            self.set_rate(rate / GROWTH);
+        if step.sent >= MIN_MEASURED_MESSAGES && self.is_falling_behind(step.latency, rate) {
+            self.learned_rate = Some(rate * BACKOFF);
             return Some("the consumer is falling behind");
         }
+        if self.rate(limit) > rate {
+            return Some("the consumer's latency is known");
+        }
+
         let sending = (1000.0 * step.sent as f64 / rate) as Millis;
         let was_the_limit = rate < limit && sending >= step.latency.min(STEP_MILLIS / 2);
         if !has_backlog || !was_the_limit {
@@ -115,11 +125,7 @@ impl RetryBudget {
             _ if is_idle => 2.0,
             _ => GROWTH,
         };
-        self.proven.push(ProvenRate {
-            rate,
-            latency: step.latency,
-        });
-        self.set_rate((rate * growth).min(limit));
+        self.learned_rate = Some((rate * growth).min(limit));
         self.increased_at = Some(now);
         Some("the consumer keeps up")
     }
@@ -134,7 +140,7 @@ impl RetryBudget {
         {
             self.collapse_rate = Some(rate);
         }
-        self.set_rate(rate / 2.0);
+        self.learned_rate = Some(rate / 2.0);
         self.needed_at = now;
     }
 
@@ -143,37 +149,23 @@ impl RetryBudget {
             .is_some_and(|rate| rate > self.initial_rate())
     }
 
-    fn set_rate(&mut self, rate: f64) {
-        self.learned_rate = Some(rate);
-        // The first rate stays as the measure, unless far lower rates do not bring its latency back.
-        let keeps_first = self
-            .proven
-            .first()
-            .is_some_and(|first| rate > MIN_RATE.max(first.rate / 2.0));
-        let lower = self
-            .proven
-            .iter()
-            .take_while(|proven| proven.rate < rate / 1.01)
-            .count();
-        self.proven.truncate(lower.max(keeps_first.into()));
-    }
+    fn is_falling_behind(&mut self, latency: Millis, rate: f64) -> bool {
+        let average = (latency + self.average_latency.unwrap_or(latency)) / 2;
+        self.average_latency = Some(average);
 
-    /// The average latency at clearly lower rates. A comparison with the last step would let a queue
-    /// grow little by little.
-    fn usual_latency(&self, rate: f64) -> Option<Millis> {
-        let lower = self
-            .proven
-            .iter()
-            .take_while(|proven| proven.rate * 1.5 <= rate)
-            .count()
-            .max(1);
-        let total: Millis = self
-            .proven
-            .get(..lower)?
-            .iter()
-            .map(|proven| proven.latency)
-            .sum();
-        Some(total / lower as Millis)
+        let best = self.best_latency.unwrap_or(average).min(average);
+        let is_behind = latency > best + best / 5 + TOLERATED_DELAY;
+        self.slow_steps = if is_behind && rate <= MIN_RATE {
+            self.slow_steps + 1
+        } else {
+            0
+        };
+        self.best_latency = Some(if self.slow_steps < MAX_SLOW_STEPS {
+            best
+        } else {
+            average
+        });
+        is_behind
     }
 }
 
@@ -186,6 +178,7 @@ mod tests {
     fn budget() -> RetryBudget {
         RetryBudget {
             live_rate: Some(50.0),
+            best_latency: Some(0),
             ..RetryBudget::default()
         }
     }
@@ -211,7 +204,7 @@ mod tests {
         let steps = [(0, 100), (0, 9000), (0, 9000), (900, 9000)];
         assert_eq!(
             steps.map(|(latency, remaining)| step(&mut budget, latency, remaining)),
-            [10.0, 12.0, 14.4, 12.0]
+            [10.0, 12.0, 14.4, 10.1]
         );
     }
 
@@ -229,7 +222,7 @@ mod tests {
     fn budget_carries_over_until_it_is_stale() {
         let mut budget = budget();
         step(&mut budget, 0, 9000);
-        for (now, expected) in [(VALID_MILLIS, 12.0), (2 * VALID_MILLIS, 10.0)] {
+        for (now, expected) in [(VALID_MILLIS, 12.0), (2 * VALID_MILLIS, 5.0)] {
             budget.begin_run(60_000, now);
             budget.set_live_rate(50.0);
             assert_eq!(budget.rate(LIMIT), expected);

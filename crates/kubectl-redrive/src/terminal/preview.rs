@@ -308,7 +308,7 @@ fn steps(spec: &DLQReplaySpec, preview: &Preview) -> String {
             format!("Sends {} at a time {unless}", number(first))
         }
         [first, _] => format!(
-            "Sends {} first, then doubles each step {unless}",
+            "Sends {} first, then at most doubles each step {unless}",
             number(first)
         ),
         _ => "Sends all in one step".into(),

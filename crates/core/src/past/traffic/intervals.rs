@@ -156,8 +156,13 @@ impl Intervals {
 
         // A single commit passes the records of a whole interval.
         let time = (end - self.measured.front()?.from).max(sample.commit_interval);
+        let has_stopped = latest.records == 0;
         Some(LiveTraffic {
-            per_second: total.records as f64 / time.as_secs_f64(),
+            per_second: if has_stopped {
+                0.0
+            } else {
+                total.records as f64 / time.as_secs_f64()
+            },
             has_enough_records: latest.records >= MIN_RECORDS,
             is_raised: latest.is_failing() || latest.is_above(self.usual_share(total)),
             age: (now - end + sample.commit_interval).as_millis() as Millis,
