@@ -31,7 +31,7 @@ async fn job_that_outlasts_its_lock_may_have_been_done() {
     for command in [
         "why kr-slow-job",
         "message kr-slow-job 0@0",
-        "replay kr-slow-job --dry-run",
+        "preview kr-slow-job",
     ] {
         user.expect_output(command, 0, &[MAY_BE_DONE, LOCK]).await;
     }

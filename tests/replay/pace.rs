@@ -2,6 +2,7 @@
 //! cases.
 
 use super::helpers::replay_spec;
+use crate::support::apply::merge_patch;
 use crate::support::busy::{ClientKind, Load, Service};
 use crate::support::{LibrdkafkaConsumer, Scenario, ScenarioOptions, message, until, until_within};
 use redrive::api::replay_status;
@@ -90,12 +91,25 @@ async fn java_jobs_run_once() {
 
 #[tokio::test]
 async fn librdkafka_jobs_run_once() {
-    let mut committed = automatic();
-    committed["groupConfig"] = json!({"share.isolation.level": "read_committed"});
+    // Without this, each step waits minutes for a transaction marker.
+    let manual = json!({"groupConfig": {"share.isolation.level": "read_committed"}});
+    let automatic = merge_patch(&manual, automatic());
     tokio::join!(
-        run_librdkafka_jobs("pace-rdkafka", json!({})),
-        run_librdkafka_jobs("pace-rdkafka-auto", committed)
+        run_librdkafka_jobs("pace-rdkafka", manual),
+        run_librdkafka_jobs("pace-rdkafka-auto", automatic)
     );
+}
+
+#[tokio::test]
+async fn wait_for_a_marker_is_not_taken_for_slow_jobs() {
+    let name = "pace-markers";
+    let scenario = with_failed_jobs(name, ScenarioOptions::with_lock_millis(10_000).dlq).await;
+    let consumer =
+        LibrdkafkaConsumer::start(scenario.kafka, name, name, Duration::from_millis(350));
+    assert_each_runs_once(&scenario, async || consumer.processed().len()).await;
+
+    let steps = scenario.replay("try").await.status.expect("a status").steps;
+    assert!(steps.len() <= 12, "{steps:?}");
 }
 
 #[tokio::test]
@@ -115,7 +129,7 @@ async fn assert_recovers(scenario: &Scenario, seed: u64, delay: &str) {
         capacity: Some(15),
     };
     let folder = tempfile::tempdir().expect("a temporary directory");
-    let policy = json!({"delay": delay});
+    let policy = json!({"delay": delay, "selection": {"causes": ["DeliveryLimit", "Rejected"]}});
     let service = Service::start(
         scenario,
         ClientKind::Share,
@@ -137,8 +151,10 @@ async fn assert_recovers(scenario: &Scenario, seed: u64, delay: &str) {
 
     produce(100).await;
     service.start_outage();
-    let recovered_at = produce(300).await;
+    produce(300).await;
     service.end_outage();
+    // The orders that were still being redelivered reach the downstream all at once.
+    let recovered_at = produce(150).await;
 
     let judged = 2400;
     for _ in 0..8 {

@@ -1175,8 +1175,8 @@ spec:
                     type: string
                   maxStepSize:
                     description: >-
-                      The size at which the steps have stopped growing, if that is below
-                      canary.maxStepSize.
+                      The largest step that the consumer is known to be able to take. Omitted until a
+                      step has been measured.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 1

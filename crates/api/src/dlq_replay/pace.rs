@@ -17,7 +17,8 @@ pub struct ReplayPace {
     #[schemars(range(min = 0))]
     pub messages_per_second: i64,
 
-    /// The size at which the steps have stopped growing, if that is below canary.maxStepSize.
+    /// The largest step that the consumer is known to be able to take. Omitted until a step has
+    /// been measured.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub max_step_size: Option<i64>,
@@ -78,8 +79,10 @@ impl ReplayPace {
         match (self.limit, self.max_step_size) {
             (PaceLimit::RateLimit, _) => format!("up to {rate} per second"),
             (PaceLimit::RetryBudget, _) => format!("{rate} per second, limited by {cause}"),
-            (_, Some(size)) => format!("{} at a time, limited by {cause}", with_separators(size)),
-            (_, None) => format!("limited by {cause}"),
+            (PaceLimit::RecordLock, Some(size)) => {
+                format!("{} at a time, limited by {cause}", with_separators(size))
+            }
+            _ => format!("limited by {cause}"),
         }
     }
 }

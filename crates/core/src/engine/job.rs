@@ -9,8 +9,8 @@ use super::settle::hold::GracePeriod;
 use super::settle::offsets::SettlingKind;
 use super::settle::returns::SentIndex;
 use super::settle::sampler::SettlingGroup;
-use crate::api::RetryTopic;
 use crate::api::outcome::Reason;
+use crate::api::{ReplayPace, RetryTopic};
 use crate::kafka::TopicId;
 use crate::kafka::offset_set::PartitionSets;
 use crate::leadership::Leadership;
@@ -48,6 +48,8 @@ pub struct Job {
     pub start: Start,
     /// What earlier owners sent, according to the ledger.
     pub prior_progress: (Account, SentIndex),
+    /// What an earlier owner measured, according to the status.
+    pub prior_pace: Option<ReplayPace>,
     /// Whether an earlier owner already recorded the start of this replay in the ledger.
     pub is_started: bool,
     /// Whether an earlier owner reported the replay as cancelled and stopped before it learned the

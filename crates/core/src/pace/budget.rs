@@ -33,8 +33,11 @@ const VALID_MILLIS: Millis = 600_000;
 #[derive(Clone, Copy, Debug)]
 pub struct GoodStep {
     pub sent: u64,
-    /// The average time from the send of a message until the group had finished it.
-    pub latency: Millis,
+    /// The average time from the send of a message until it was finished, if that is known.
+    pub latency: Option<Millis>,
+    /// The time from its first send to its last, and from then to its verdict.
+    pub sending: Millis,
+    pub settling: Millis,
     /// The messages that the run has yet to send.
     pub remaining: u64,
 }
@@ -104,7 +107,10 @@ impl RetryBudget {
             self.needed_at = now;
         }
 
-        if step.sent >= MIN_MEASURED_MESSAGES && self.is_falling_behind(step.latency, rate) {
+        if step.sent >= MIN_MEASURED_MESSAGES
+            && let Some(latency) = step.latency
+            && self.is_falling_behind(latency, rate)
+        {
             self.learned_rate = Some(rate * BACKOFF);
             return Some("the consumer is falling behind");
         }
@@ -112,8 +118,11 @@ impl RetryBudget {
             return Some("the consumer's latency is known");
         }
 
-        let sending = (1000.0 * step.sent as f64 / rate) as Millis;
-        let was_the_limit = rate < limit && sending >= step.latency.min(STEP_MILLIS / 2);
+        // A rate that the step did not keep up for long proves nothing.
+        let planned = (1000.0 * step.sent as f64 / rate) as Millis;
+        let was_the_limit = rate < limit
+            && planned >= step.settling.min(STEP_MILLIS / 2)
+            && step.sending <= 2 * planned;
         if !has_backlog || !was_the_limit {
             return None;
         }
@@ -189,7 +198,9 @@ mod tests {
         budget.add_good_step(
             GoodStep {
                 sent,
-                latency,
+                latency: Some(latency),
+                sending: STEP_MILLIS,
+                settling: latency,
                 remaining,
             },
             LIMIT,

@@ -87,12 +87,17 @@ impl StepFit {
 
     /// Returns `None` before the first step.
     pub fn max_size(&self) -> Option<u64> {
-        let sizes = self
-            .steps
-            .iter()
-            .take(SIZING_STEPS)
-            .map(|step| self.size_shown_by(step));
-        let size = sizes.fold(self.steps.front()?.sent as f64 * MAX_GROWTH, f64::min);
+        let last = self.steps.front()?;
+        // The rate may have risen since the earlier steps, so their time to send says nothing.
+        let recent = self.steps.iter().take(SIZING_STEPS).map(|step| {
+            self.size_shown_by(&StepTiming {
+                sending: 0,
+                ..*step
+            })
+        });
+        let size = recent
+            .fold(self.size_shown_by(last), f64::min)
+            .min(last.sent as f64 * MAX_GROWTH);
         Some((size.round() as u64).max(1))
     }
 

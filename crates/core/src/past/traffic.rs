@@ -123,6 +123,12 @@ impl TrafficMeter {
             .latest(MIN_WINDOW + commit_interval(queue), Instant::now())
     }
 
+    /// Adds records that a replay has just written, which would pass for live traffic until the next
+    /// count.
+    pub fn add_replayed(&self, at: &TopicPartition, offsets: &OffsetSet) {
+        self.intervals.lock().add_replayed(at, offsets);
+    }
+
     /// Adds a count of the dead letters. `failed` must hold the source record of every dead letter
     /// in `log`.
     pub fn add_count(

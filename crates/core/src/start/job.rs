@@ -297,6 +297,7 @@ fn job(
     }
     Job {
         prior_progress: recorded_progress(history, &start),
+        prior_pace: None,
         editor: edit::for_job(env, queue, queue_handle.dead_letter_topic_id, spec, &start),
         earlier: Arc::new(ReplayIndex::new(
             history,

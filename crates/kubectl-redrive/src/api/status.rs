@@ -213,8 +213,10 @@ pub fn later_steps(replay: &DLQReplay) -> Box<dyn Iterator<Item = i64>> {
     let Some(current) = steps(replay).pop() else {
         return Box::new(planned_steps(&replay.spec, remaining));
     };
+    // A limit that the steps have not reached is likely to rise with them.
     let max_size = pace(replay)
         .and_then(|pace| pace.max_step_size)
+        .filter(|size| *size < 2 * current.size)
         .unwrap_or(replay.spec.canary.max_step_size.into());
     Box::new(doubling_steps(
         2 * current.size,

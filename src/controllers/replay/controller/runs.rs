@@ -1,7 +1,7 @@
 //! Tracks the replays running in this process, and allows only one at a time per dead-letter topic
 //! and per group.
 
-use crate::api::{DLQReplay, Kafka, replay_status};
+use crate::api::{DLQReplay, Kafka};
 use crate::controllers::context::Context;
 use crate::controllers::replay::Guarded;
 use crate::controllers::replay::status::writer::{StatusWriter, WriterExit, emit_transition};
@@ -39,7 +39,7 @@ enum Claim {
 struct SlotHolder {
     /// The replay's `namespace/name`.
     name: String,
-    /// Its queue's `namespace/name`.
+    /// The `namespace/name` of the replay's queue.
     queue: String,
     /// When an automatic run has had its turn.
     turn_ends: Option<Instant>,
@@ -282,8 +282,6 @@ impl Runs {
         let span = tracing::info_span!(parent: None, "replay", namespace = job.start.namespace, name = job.start.name);
         let guarded = DeserializeGuard(Ok(object.clone()));
         let writer = StatusWriter {
-            earlier_step_over_lock: replay_status::pace(&object)
-                .and_then(|pace| pace.step_over_lock),
             context: context.clone(),
             object,
             generation,

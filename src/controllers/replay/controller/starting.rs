@@ -245,7 +245,9 @@ impl ReplayController {
                 ..referenced.preview
             });
         }
-        if !job.is_started {
+        if job.is_started {
+            job.prior_pace = status.pace.clone();
+        } else {
             status.pace = None;
             job.start.queue_uid = dlq.object_meta().uid.clone();
         }

@@ -58,8 +58,6 @@ pub struct StatusWriter {
     pub generation: Arc<AtomicI64>,
     pub queue: Queue,
     pub handle: QueueHandle,
-    /// The slow step that an earlier owner reported, which this run has not seen.
-    pub earlier_step_over_lock: Option<i32>,
 }
 
 /// Why the status writer stopped.
@@ -232,9 +230,6 @@ impl StatusWriter {
         let now = Timestamp::now();
         let Some(rejection) = rejection else {
             let mut status = report::with_snapshot(before.clone(), snapshot, generation, now);
-            if let Some(pace) = &mut status.pace {
-                pace.step_over_lock = pace.step_over_lock.or(self.earlier_step_over_lock);
-            }
             if let Some(other_open) = other_open {
                 status.progress.get_or_insert_default().other_open = Some(signed(other_open));
             }

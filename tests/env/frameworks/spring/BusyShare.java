@@ -39,8 +39,11 @@ final class BusyShare implements AutoCloseable {
                 for (var record : consumer.poll(Duration.ofSeconds(1))) {
                     long wait = callsDownstream() ? Downstream.of(deployment).call() : 0;
                     longestWait = Math.max(longestWait, wait);
-                    boolean succeeded = Busy.process(deployment, record, wait <= Downstream.TIMEOUT_MILLIS);
-                    consumer.acknowledge(record, succeeded ? AcknowledgeType.ACCEPT : AcknowledgeType.RELEASE);
+                    boolean inTime = wait <= Downstream.TIMEOUT_MILLIS;
+                    boolean succeeded = Busy.process(deployment, record, inTime);
+                    // Releasing what timed out would keep the downstream overloaded without any replay.
+                    AcknowledgeType failure = inTime ? AcknowledgeType.RELEASE : AcknowledgeType.REJECT;
+                    consumer.acknowledge(record, succeeded ? AcknowledgeType.ACCEPT : failure);
                 }
                 Thread.sleep(Math.min(longestWait, Downstream.TIMEOUT_MILLIS));
             }

@@ -145,6 +145,7 @@ impl Run {
             timer.add_batch(sent, steps.clock.now());
         }
         for (partition, offsets) in target_offsets(moves) {
+            self.job.tracker.traffic.add_replayed(&partition, offsets);
             steps.advance_end_offset(&partition, offsets.last());
             steps.watched.add(partition, offsets);
         }

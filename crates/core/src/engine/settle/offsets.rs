@@ -151,6 +151,11 @@ impl WatchedMessages {
         }
     }
 
+    /// The group's lag before the first send to the partition.
+    pub fn baseline_lag(&self, partition: &TopicPartition) -> Option<i64> {
+        self.baseline.partitions.get(partition)?.lag
+    }
+
     pub fn has_baseline(&self, partition: &TopicPartition) -> bool {
         self.baseline.partitions.contains_key(partition)
     }

@@ -132,12 +132,10 @@ impl ActiveSteps {
         let commit_seconds = job.commit_rule().map_or(0, |rule| rule.interval_seconds);
         if let Some(timer) = &mut self.pacer.timer {
             timer.reporting_delay = poll_interval + 1000 * Millis::from(commit_seconds);
-            timer.has_waited_for_marker |= self.marker_wait.is_waiting();
-            timer.update(
-                self.watched.unsettled(),
-                &self.last_sample,
-                self.clock.now(),
-            );
+            timer.update(&self.watched, &self.last_sample, self.clock.now());
+            if self.marker_wait.is_waiting() {
+                timer.note_marker(job.policy.lock);
+            }
         }
     }
 

@@ -3,7 +3,7 @@
 //! The canary proposes each step, and the pacer may shrink, delay or refuse it.
 
 use super::timer::StepTimer;
-use crate::api::{PaceLimit, ReplayPace, Time};
+use crate::api::{PaceLimit, ReplayPace, StepVerdict, Time};
 use crate::engine::Job;
 use crate::engine::canary::{Canary, Step};
 use crate::engine::settle::offsets::SettlingKind;
@@ -16,6 +16,8 @@ use jiff::Timestamp;
 
 /// A shorter step timeout asks to hear of a stuck consumer sooner, and not for smaller steps.
 const MIN_TIMEOUT: Millis = 60_000;
+/// A consumer that finishes a step within this time is not reported as the limit.
+const NOTICEABLE_WAIT: Millis = 2000;
 
 pub enum Admission {
     Begin { size: u64 },
@@ -27,7 +29,7 @@ pub enum Admission {
 struct MeasuredStep {
     number: u32,
     timing: StepTiming,
-    latency: Millis,
+    latency: Option<Millis>,
     /// The time from its last send to its verdict.
     settling: Millis,
 }
@@ -46,7 +48,6 @@ pub struct Pacer {
     earned_size: u64,
     /// What has made the current step smaller than that, besides the rate.
     step_limit: Option<PaceLimit>,
-    max_size: u64,
 }
 
 impl Pacer {
@@ -74,7 +75,6 @@ impl Pacer {
             slowest: None,
             earned_size: 0,
             step_limit: None,
-            max_size: job.policy.max_step,
         }
     }
 
@@ -105,6 +105,10 @@ impl Pacer {
         let Some((timing, last_send)) = timer.timing().zip(timer.last_send) else {
             return;
         };
+        // Such a step has waited for longer than every lock together, so slow jobs are not the cause.
+        if step.end == Some(StepVerdict::PartlySettled) {
+            return;
+        }
         self.fit.add(timing, 2 * step.settled > step.sent);
         self.last = Some(MeasuredStep {
             number: step.number,
@@ -141,7 +145,7 @@ impl Pacer {
             StepHealth::Failing => return Admission::End,
             StepHealth::Returning => proposed.min(previous.size.div_ceil(2)),
             StepHealth::Good if previous.group_was_empty => proposed,
-            StepHealth::Good if measured.is_none() && previous.sent > 0 => {
+            StepHealth::Good if self.max_size(job).is_none() && previous.sent > 0 => {
                 proposed.min(previous.size)
             }
             StepHealth::Good => proposed.max(self.earned_size),
@@ -154,8 +158,19 @@ impl Pacer {
         {
             self.adjust_budget(job, step, canary.remaining());
         }
-        self.limit_size(job);
-        let size = self.earned_size.min(self.max_size).max(1);
+        let size = self
+            .earned_size
+            .min(self.max_size(job).unwrap_or(u64::MAX))
+            .max(1);
+        if size < self.earned_size
+            && self.fit.max_size() == Some(size)
+            && self.is_consumer_slower(0)
+        {
+            self.step_limit = Some(match job.settling_kind() {
+                Some(SettlingKind::Share) => PaceLimit::RecordLock,
+                _ => PaceLimit::ConsumerSpeed,
+            });
+        }
         if size < proposed && size != previous.size {
             tracing::info!(
                 from = previous.size,
@@ -173,6 +188,8 @@ impl Pacer {
             let step = GoodStep {
                 sent: step.timing.sent,
                 latency: step.latency,
+                sending: step.timing.sending,
+                settling: step.settling,
                 remaining,
             };
             budget.add_good_step(step, self.rate_limit, now())
@@ -198,44 +215,40 @@ impl Pacer {
         }
     }
 
-    fn limit_size(&mut self, job: &Job) {
-        self.max_size = job.policy.max_step;
+    /// Returns `None` until some owner has measured a step.
+    fn max_size(&self, job: &Job) -> Option<u64> {
+        let inherited = || Some(job.prior_pace.as_ref()?.max_step_size?.unsigned_abs());
+        let mut size = self
+            .fit
+            .max_size()
+            .or_else(inherited)?
+            .min(job.policy.max_step);
         if job.start.automatic {
             // The time that a slow consumer works must not earn it a larger step.
             let lag = self
                 .last
                 .map_or(0, |last| last.settling - self.fit.work(&last.timing));
-            let size = job
-                .tracker
-                .budget
-                .lock()
-                .max_step_size(self.rate_limit, lag);
-            self.max_size = self.max_size.min(size);
+            size = size.min(
+                job.tracker
+                    .budget
+                    .lock()
+                    .max_step_size(self.rate_limit, lag),
+            );
         }
-        let Some((size, last)) = self.fit.max_size().zip(self.last) else {
-            return;
-        };
+        Some(size.max(1))
+    }
 
-        let is_consumer_slower = self.fit.work(&last.timing) > last.timing.sending;
-        if size < self.max_size.min(self.earned_size) && is_consumer_slower {
-            self.step_limit = Some(match job.settling_kind() {
-                Some(SettlingKind::Share) => PaceLimit::RecordLock,
-                _ => PaceLimit::ConsumerSpeed,
-            });
-        }
-        self.max_size = self.max_size.min(size);
+    /// Whether the last step took the consumers longer than its sending, by more than `margin`.
+    fn is_consumer_slower(&self, margin: Millis) -> bool {
+        self.last
+            .is_some_and(|last| self.fit.work(&last.timing) > last.timing.sending + margin)
     }
 
     fn limit(&self) -> PaceLimit {
         match self.step_limit {
             Some(limit) => limit,
             None if self.rate < self.rate_limit => PaceLimit::RetryBudget,
-            None if self.last.is_some_and(|last| {
-                self.fit.work(&last.timing) > last.timing.sending.max(2000)
-            }) =>
-            {
-                PaceLimit::ConsumerSpeed
-            }
+            None if self.is_consumer_slower(NOTICEABLE_WAIT) => PaceLimit::ConsumerSpeed,
             None => PaceLimit::RateLimit,
         }
     }
@@ -245,35 +258,38 @@ impl Pacer {
             .slowest
             .filter(|step| !job.policy.all_at_once && self.fit.has_outlasted_lock(&step.timing));
         let finish = self
-            .finish_time(canary)
+            .finish_time(job, canary)
             .and_then(|at| Timestamp::from_second(at / 1000 + 1).ok());
         ReplayPace {
             limit: self.limit(),
             messages_per_second: self.rate.round() as i64,
-            max_step_size: (self.max_size < self.earned_size).then_some(signed(self.max_size)),
+            max_step_size: self.max_size(job).map(signed),
             finish_time: finish.map(Time),
-            step_over_lock: slow_step.map(|step| step.number.cast_signed()),
+            step_over_lock: slow_step
+                .map(|step| step.number.cast_signed())
+                .or_else(|| job.prior_pace.as_ref()?.step_over_lock),
             other_queue: None,
         }
     }
 
     /// Extrapolates the last step. Counting from the last send keeps the estimate, and with it the
     /// status, from changing while the replay waits.
-    fn finish_time(&self, canary: &Canary) -> Option<Millis> {
+    fn finish_time(&self, job: &Job, canary: &Canary) -> Option<Millis> {
         let (last, step) = self.last.zip(canary.step())?;
         let timer = self.timer.as_ref()?;
         let work = self.fit.work(&last.timing);
+        let max_size = self.max_size(job)?;
         let unsent = canary.remaining();
 
         let mut steps = 1;
         let mut left = unsent.saturating_sub(step.unsent_count());
         let mut size = step.size.max(1);
-        while left > 0 && 2 * size < self.max_size {
+        while left > 0 && 2 * size < max_size {
             size *= 2;
             left = left.saturating_sub(size);
             steps += 1;
         }
-        steps += left.div_ceil(self.max_size.max(1));
+        steps += left.div_ceil(max_size);
 
         let sending = 1000.0 * unsent as f64 / self.rate;
         let working = work as f64 * (unsent + step.sent) as f64 / last.timing.sent as f64;

@@ -1,6 +1,6 @@
 //! Measures from a group's offsets how long its consumers take for a step. No I/O.
 
-use crate::engine::settle::offsets::{Offsets, SettlementSample, SettlingKind};
+use crate::engine::settle::offsets::{SettlementSample, SettlingKind, WatchedMessages};
 use crate::kafka::TopicPartition;
 use crate::pace::fit::StepTiming;
 use crate::time::Millis;
@@ -24,7 +24,8 @@ pub struct StepTimer {
     total_latency: Millis,
     /// The time by which the offsets may trail the consumers.
     pub reporting_delay: Millis,
-    pub has_waited_for_marker: bool,
+    /// The record lock, if a transaction marker has been in the way.
+    marker_lock: Option<Millis>,
 }
 
 #[derive(Debug)]
@@ -51,14 +52,14 @@ impl StepTimer {
         }
     }
 
-    pub fn update(&mut self, unsettled: &Offsets, sample: &SettlementSample, now: Millis) {
+    pub fn update(&mut self, watched: &WatchedMessages, sample: &SettlementSample, now: Millis) {
         let is_share_group = sample.group.kind == SettlingKind::Share;
         if is_share_group && let Some(members) = &sample.group.members {
             self.members = self.members.max(members.len().min(MAX_CONSUMERS));
         }
 
         let elapsed = now - self.updated_at.replace(now).unwrap_or(now);
-        for (partition, offsets) in unsettled {
+        for (partition, offsets) in watched.unsettled() {
             let (Some(first_offset), Some(sampled)) =
                 (offsets.first(), sample.partitions.get(partition))
             else {
@@ -74,10 +75,7 @@ impl StepTimer {
             }
 
             // Unlike settlement, the position is not held up by a record that is being redelivered.
-            if !self.has_waited_for_marker {
-                self.total_latency +=
-                    elapsed * offsets.len_within(position.max(0), i64::MAX) as Millis;
-            }
+            self.total_latency += elapsed * offsets.len_within(position.max(0), i64::MAX) as Millis;
             let times = self
                 .partitions
                 .entry(partition.clone())
@@ -94,17 +92,36 @@ impl StepTimer {
                 times.reached_at = now;
             }
             times.pending_at = now;
-            if sampled
-                .lag
-                .is_some_and(|lag| lag <= offsets.ranges().count() as i64)
-            {
+
+            // The markers of earlier steps may be unfinished too.
+            let markers =
+                offsets.ranges().count() as i64 + watched.baseline_lag(partition).unwrap_or(0);
+            if sampled.lag.is_some_and(|lag| lag <= markers) {
                 times.drained_at.get_or_insert(now);
             }
         }
     }
 
-    pub fn average_latency(&self) -> Millis {
-        self.total_latency / self.sent.max(1) as Millis
+    pub fn note_marker(&mut self, lock: Millis) {
+        self.marker_lock = Some(lock);
+    }
+
+    /// A slow consumer's start offset can rest on a marker too, but only one that nobody acknowledges
+    /// holds up a step for about a whole lock.
+    fn has_waited_for_marker(&self) -> bool {
+        let Some((lock, last_send)) = self.marker_lock.zip(self.last_send) else {
+            return false;
+        };
+        self.partitions
+            .values()
+            .any(|times| times.pending_at - last_send + self.sending > lock * 9 / 10)
+    }
+
+    pub fn average_latency(&self) -> Option<Millis> {
+        if self.has_waited_for_marker() {
+            return None;
+        }
+        self.total_latency.checked_div(self.sent as Millis)
     }
 
     /// Returns `None` if nothing was sent.
@@ -114,10 +131,11 @@ impl StepTimer {
             return None;
         }
 
+        let has_waited_for_marker = self.has_waited_for_marker();
         let (mut held, mut ahead) = (0, 0);
         for times in self.partitions.values() {
             let finished_at = match times.drained_at {
-                Some(drained_at) if self.has_waited_for_marker => drained_at,
+                Some(drained_at) if has_waited_for_marker => drained_at,
                 _ => times.pending_at,
             };
             let waited = finished_at - last_send - self.reporting_delay;

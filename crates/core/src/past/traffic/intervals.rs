@@ -97,7 +97,27 @@ impl Intervals {
         }
     }
 
-    pub fn add_count(&mut self, count: Count) {
+    pub fn add_replayed(&mut self, at: &TopicPartition, offsets: &OffsetSet) {
+        if !self.samples.is_empty() {
+            self.count
+                .replayed
+                .entry(at.clone())
+                .or_default()
+                .union_with(offsets);
+        }
+    }
+
+    pub fn add_count(&mut self, mut count: Count) {
+        // The count has read the ledger a moment ago, and may lack the latest batches.
+        for (at, from) in self.first_unmeasured() {
+            if let Some(known) = self.count.replayed.get(at) {
+                count
+                    .replayed
+                    .entry(at.clone())
+                    .or_default()
+                    .union_with(&known.within((from - 1).max(0), i64::MAX));
+            }
+        }
         self.count = count;
         self.measure_counted();
     }
@@ -156,7 +176,7 @@ impl Intervals {
 
         // A single commit passes the records of a whole interval.
         let time = (end - self.measured.front()?.from).max(sample.commit_interval);
-        let has_stopped = latest.records == 0;
+        let has_stopped = latest.records < MIN_RECORDS;
         Some(LiveTraffic {
             per_second: if has_stopped {
                 0.0
