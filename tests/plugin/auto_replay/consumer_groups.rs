@@ -138,7 +138,7 @@ async fn updates_of_one_key_stay_in_order_across_runs() {
     let user = User::in_namespace("auto-order").await;
     let show = || user.run("show auto-order", 0);
     until("show to name the first", show, |text| {
-        text.contains("9 wait for 0@")
+        text.contains("9 wait for dead letter 0@")
     })
     .await;
     let message = || user.run("message auto-order 0@9", 0);

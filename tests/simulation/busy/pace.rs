@@ -311,6 +311,32 @@ fn busy_key_with_poison_catches_up(setup: &Setup, rng: Rng) -> World<Service> {
     world
 }
 
+cases!(long_run_follows_its_queue, [10, 1_000_000]);
+fn long_run_follows_its_queue(first_step: &i32, rng: Rng) -> World<Service> {
+    let mut world = SHARE.deploy(rng);
+    world.declare(json!({"autoReplay": {"canary": {"initialStepSize": first_step}}}));
+    world.fail_messages(1000);
+    world.run_until("the budget has grown", 5 * MINUTE, |world| {
+        world
+            .status()
+            .pace
+            .is_some_and(|pace| pace.messages_per_second >= 4)
+    });
+
+    world.api.queues.edit(GROUP, |spec| {
+        spec.auto_replay
+            .as_mut()
+            .expect("a policy")
+            .messages_per_second = 1
+    });
+    world.run_for(3000);
+    let left = world.outcome(1000).left;
+    world.run_for(20_000);
+    let processed = left - world.outcome(1000).left;
+    assert!((10..=22).contains(&processed), "{processed} in 20 s");
+    world
+}
+
 cases!(queues_of_one_topic_take_turns, [200, 2000]);
 fn queues_of_one_topic_take_turns(job_time: &Millis, rng: Rng) -> World<Service> {
     let mut world = SHARE.deploy(rng);

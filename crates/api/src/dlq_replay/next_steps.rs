@@ -361,8 +361,8 @@ impl Adviser<'_> {
         if let Some(step) = status::pace(self.replay).and_then(|pace| pace.step_over_lock) {
             let note = format!(
                 "Step {step} took longer than the group's share.record.lock.duration.ms, so its \
-                 messages may have run more than once. Slow jobs need a longer lock, or a smaller \
-                 first step"
+                 messages, and live records in the same poll, may have run more than once. All \
+                 jobs of a poll must fit the lock: see docs/reference/slow-jobs.md"
             );
             self.note(1, &note);
         }

@@ -61,7 +61,7 @@ impl PaceLimit {
             Self::RetryBudget => "the retry budget",
             Self::RecordLock => "what one consumer finishes within the record lock",
             Self::ConsumerSpeed => "the consumer's speed",
-            Self::Failures => "new failures",
+            Self::Failures => "messages that fail again",
             Self::OtherQueue => "another queue's replay",
             Self::Unknown => "the operator",
         }
@@ -102,8 +102,9 @@ impl ExpiredLocks {
     /// Says what may have happened, as a clause.
     pub fn describe(self) -> String {
         let text = format!(
-            "the work of {} may have been done already: unless the group was lagging, <its|their> \
-             deliveries outlasted the record lock of {} s, which Kafka counts as failures",
+            "the work of {} may have been done already: <it|they> failed late enough for the \
+             record lock of {} s to expire on every delivery. A lag or an old timestamp looks the \
+             same",
             counted(self.messages, "message"),
             self.lock_millis as f64 / 1000.0
         );

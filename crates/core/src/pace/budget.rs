@@ -23,7 +23,7 @@ const TOLERATED_DELAY: Millis = 250;
 const MIN_MEASURED_MESSAGES: u64 = 5;
 /// If this many steps at the lowest rate do not bring the latency back, the consumer itself has
 /// become slower.
-const MAX_SLOW_STEPS: u32 = 12;
+const MAX_SLOW_STEPS: u32 = 60;
 /// Failures that rise within this time of an increase are taken for its effect.
 const BLAME_MILLIS: Millis = 120_000;
 /// A rate that has not been needed for this long says nothing about today's spare capacity.
@@ -132,6 +132,8 @@ impl RetryBudget {
                 GROWTH_NEAR_COLLAPSE
             }
             _ if is_idle => 2.0,
+            // Such steps are half as frequent, and leave a queue the time to drain.
+            _ if step.settling >= STEP_MILLIS => GROWTH * GROWTH,
             _ => GROWTH,
         };
         self.learned_rate = Some((rate * growth).min(limit));

@@ -9,7 +9,7 @@ use crate::views::pace;
 use crate::views::{
     progress::{ReplaySteps, StepProgress},
     summary,
-    text::{ago, number},
+    text::{ago, counted, number},
 };
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -52,8 +52,16 @@ pub fn line(cluster: &Cluster, replay: &DLQReplay) -> Page {
     let mut page = Page::new();
     page.text(format!("{}: {}", replay.name_any(), counts(replay)));
     let is_slowed = status::pace(replay).is_some_and(|pace| pace.limit != PaceLimit::RateLimit);
-    if is_slowed && status::reason(replay) == Some(Reason::Settling) {
-        page.text(pace::of_replay(replay, Timestamp::now()));
+    // The time is that of the step, or every second would print a new line.
+    if is_slowed
+        && status::reason(replay) == Some(Reason::Settling)
+        && let Some(Step {
+            settled: 0,
+            started_at: Some(start),
+            ..
+        }) = status::steps(replay).last()
+    {
+        page.text(pace::of_replay(replay, start.0));
     }
     page.text(status_note(cluster, replay).unwrap_or_default());
     page
@@ -85,6 +93,9 @@ fn steps(replay: &DLQReplay, show_bars: bool) -> Vec<String> {
     let width = number(status::progress(replay).selected).len();
     let mut lines = Vec::new();
     for StepProgress { step, results } in ReplaySteps::new(replay).begun {
+        if lines.is_empty() && step.number > 1 {
+            lines.push(format!("  ({})", counted(step.number - 1, "earlier step")));
+        }
         let bar = if show_bars {
             bar(&step) + "   "
         } else {

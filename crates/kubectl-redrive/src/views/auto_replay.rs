@@ -90,7 +90,7 @@ impl AutoReplaySummary {
             if let Some(first) = status.blocking_message {
                 let count = first.waiting.min(behind);
                 let text = format!(
-                    "{} <waits|wait> for {}@{}.",
+                    "{} <waits|wait> for dead letter {}@{}.",
                     number(count),
                     first.partition,
                     first.offset
@@ -178,6 +178,14 @@ fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> AutoReplay
             return next_run(status, attempts, now);
         }
         State::Idle => ("on", "nothing is waiting".into()),
+        State::Running
+            if status
+                .pace
+                .as_ref()
+                .is_some_and(|pace| pace.other_queue.is_some()) =>
+        {
+            ("waiting", replay)
+        }
         State::Running => ("running", replay),
         State::WaitingForReplay => ("waiting", format!("{replay} goes first")),
         State::WaitingForConsumer => (

@@ -162,7 +162,7 @@ async fn has_members(admin: &Admin, kind: QueueKind, id: &str) -> Result<bool, A
     Ok(admin.group_size(id, group_kind).await? != Some(0))
 }
 
-/// Cancels, deletes and creates replays as decided, and returns the status to report. The next
+/// Changes, deletes and creates replays as decided, and returns the status to report. The next
 /// reconcile retries whatever fails.
 async fn apply(
     context: &Context,
@@ -178,6 +178,17 @@ async fn apply(
     for name in &decision.cancel {
         if let Err(error) = api.patch(name, &params, &cancel).await {
             log_unless_gone(context, kind, "cancel an automatic replay", &error);
+        }
+    }
+    if let Some((name, limit)) = &decision.new_rate_limit {
+        let patch = Patch::Merge(json!({"spec": {"messagesPerSecond": limit}}));
+        if let Err(error) = api.patch(name, &params, &patch).await {
+            log_unless_gone(
+                context,
+                kind,
+                "change the rate of an automatic replay",
+                &error,
+            );
         }
     }
     for name in &decision.delete {

@@ -18,6 +18,8 @@ use jiff::Timestamp;
 const MIN_TIMEOUT: Millis = 60_000;
 /// A consumer that finishes a step within this time is not reported as the limit.
 const NOTICEABLE_WAIT: Millis = 2000;
+/// An automatic run adjusts its budget and gives way only between steps.
+const MAX_FIRST_STEP_SECONDS: f64 = 30.0;
 
 pub enum Admission {
     Begin { size: u64 },
@@ -127,7 +129,14 @@ impl Pacer {
     /// Decides on the step that the canary proposes.
     pub fn admit(&mut self, job: &Job, canary: &Canary, proposed: u64, now: Millis) -> Admission {
         let Some(previous) = canary.step() else {
-            return Admission::Begin { size: proposed };
+            let max_size = if job.start.automatic {
+                (self.rate * MAX_FIRST_STEP_SECONDS) as u64
+            } else {
+                u64::MAX
+            };
+            return Admission::Begin {
+                size: proposed.min(max_size),
+            };
         };
         let has_mostly_returned = 2 * previous.returned > previous.sent;
         let health = if job.start.automatic {
@@ -154,6 +163,7 @@ impl Pacer {
 
         if job.start.automatic
             && health == StepHealth::Good
+            && !has_mostly_returned
             && let Some(step) = measured
         {
             self.adjust_budget(job, step, canary.remaining());
@@ -175,8 +185,8 @@ impl Pacer {
             tracing::info!(
                 from = previous.size,
                 to = size,
-                reason = self.limit().cause(),
-                "limiting the step size"
+                limited_by = self.limit().cause(),
+                "changing the step size"
             );
         }
         Admission::Begin { size }
@@ -208,7 +218,7 @@ impl Pacer {
         if rate != self.rate {
             tracing::info!(
                 reason,
-                "changing the retry budget from {:.1} to {rate:.1} per second",
+                "changing the retry budget from {:.2} to {rate:.2} per second",
                 self.rate
             );
             self.rate = rate;

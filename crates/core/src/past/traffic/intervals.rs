@@ -166,22 +166,28 @@ impl Intervals {
         let end = self.measured_until(now)?;
         let sample = self.samples.back()?;
         let (mut latest, mut total) = (Rate::default(), Rate::default());
-        for Interval { until, rate, .. } in self.measured.iter().rev() {
+        let mut latest_from = end;
+        for Interval { from, until, rate } in self.measured.iter().rev() {
             let age = end - *until;
             if age < window || (latest.records < 2 * MIN_RECORDS && age < window + MAX_EXTENSION) {
                 latest += *rate;
+                latest_from = *from;
             }
             total += *rate;
         }
 
         // A single commit passes the records of a whole interval.
-        let time = (end - self.measured.front()?.from).max(sample.commit_interval);
-        let has_stopped = latest.records < MIN_RECORDS;
+        let per_second = |rate: Rate, from: Instant| {
+            rate.records as f64 / (end - from).max(sample.commit_interval).as_secs_f64()
+        };
+        // The lower of the two rates is not inflated by a burst, whether that is old or new.
+        let lower =
+            per_second(total, self.measured.front()?.from).min(per_second(latest, latest_from));
         Some(LiveTraffic {
-            per_second: if has_stopped {
+            per_second: if latest.records < MIN_RECORDS {
                 0.0
             } else {
-                total.records as f64 / time.as_secs_f64()
+                lower
             },
             has_enough_records: latest.records >= MIN_RECORDS,
             is_raised: latest.is_failing() || latest.is_above(self.usual_share(total)),

@@ -35,6 +35,8 @@ pub struct Decision {
     /// The names of the DLQReplays to cancel and to delete.
     pub cancel: Vec<String>,
     pub delete: Vec<String>,
+    /// The name of a run in progress, and its new `messagesPerSecond`.
+    pub new_rate_limit: Option<(String, i32)>,
 }
 
 /// Whether a message is waiting or a run has yet to be recorded. An idle queue needs no further
@@ -88,6 +90,7 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
         return decision;
     };
 
+    decision.new_rate_limit = new_rate_limit(object, policy, replays);
     match inputs.count {
         Some(OpenCount::Counted {
             summary,
@@ -210,13 +213,32 @@ fn carried_over(object: &dyn QueueResource) -> AutoReplayStatus {
         ..previous
     };
 
-    let observed = object
-        .queue_status()
-        .and_then(|status| status.observed_generation);
-    if observed != object.object_meta().generation {
+    if has_new_spec(object) {
         reset_backoff(&mut status);
     }
     status
+}
+
+fn has_new_spec(object: &dyn QueueResource) -> bool {
+    let observed = object
+        .queue_status()
+        .and_then(|status| status.observed_generation);
+    observed != object.object_meta().generation
+}
+
+/// A run can last for hours, so it follows a new spec. Otherwise it keeps a lower rate that a user may
+/// have given it.
+fn new_rate_limit(
+    object: &dyn QueueResource,
+    policy: &AutoReplay,
+    replays: &[ReplaySummary],
+) -> Option<(String, i32)> {
+    let run = replays
+        .iter()
+        .find(|replay| replay.run.is_some() && replay.is_active())?;
+    let limit = policy.messages_per_second;
+    let is_outdated = run.rate_limit > limit || (run.rate_limit < limit && has_new_spec(object));
+    is_outdated.then(|| (run.name.clone(), limit))
 }
 
 /// Whether `autoReplay` may have been removed and added again, which asks for the held messages to

@@ -24,6 +24,7 @@ pub struct ReplaySummary {
     pub has_started: bool,
     pub is_paused: bool,
     pub is_canceled: bool,
+    pub rate_limit: i32,
     pub awaits_approval: bool,
     /// The dead letters of an unfinished automatic replay, or of one that awaits approval.
     pub dead_letters: PartitionSets,
@@ -76,6 +77,7 @@ impl ReplaySummary {
             run: replay.auto_replay_run(),
             has_started: status.is_some_and(|status| status.owner.is_some()),
             is_paused: replay.spec.suspend,
+            rate_limit: replay.spec.messages_per_second,
             is_canceled: replay.spec.cancel,
             awaits_approval: awaiting.is_some(),
             dead_letters,
