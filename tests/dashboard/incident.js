@@ -90,15 +90,16 @@ async function otherReaderMustBeAllowed() {
   await user.check("I accept that checkout-analytics also receives");
   await user.type("Reason", "SEPA orders are accepted again since 1.4.2");
   await user.press("Replay 630 messages");
-  await user.sees(`Replaying 630 messages to ${NAME}`, /Step \d of 6/);
+  await user.sees(`Replaying 630 messages to ${NAME}`, /Step \d of \d+/);
 }
 
 async function rateCanBeChangedAndReplayPaused() {
   await user.press("Faster: 2 per second");
   await user.press("Faster: 4 per second");
-  await user.sees(/Step [4-6] of 6/);
+  // At this rate, only a small step fits the lock.
+  await user.sees(/Step [4-9] of \d\d/, /Pace Up to 4 per second\. About .+ left/);
   await user.press("Slower: 2 per second");
-  await user.sees("Rate 2 per second", /Step \d of 6/, / [1-9]\d+ processed/);
+  await user.sees("Rate 2 per second", /Step \d+ of \d\d/, / [1-9]\d+ processed/);
   await user.audit("running");
   await user.press("Pause");
   await user.sees("Paused.", "In progress 0");
@@ -117,7 +118,7 @@ async function secondBrowserShowsSameStateAfterFailover() {
   await user.page.reload();
   for (const viewer of [user, other]) await viewer.sees("Paused.", counts);
   await other.press("Resume");
-  await user.sees(/Step \d of/);
+  await user.sees(/Step \d+ of/);
   await other.close();
 }
 

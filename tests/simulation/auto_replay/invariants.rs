@@ -259,12 +259,44 @@ impl World<AutoReplays> {
                 waited >= 0,
                 "no duplicates: {value:?} was sent again without having failed"
             );
-            let delay = (policy.delay.as_millis() << attempts).min(policy.max_delay.as_millis());
+            let backoff = |attempts: usize| {
+                (policy.delay.as_millis() << attempts).min(policy.max_delay.as_millis())
+            };
+            let credit =
+                self.time_behind_parked(value, send) - (0..attempts).map(backoff).sum::<i64>();
+            let delay = (backoff(attempts) - credit.max(0)).max(backoff(0));
             assert!(
                 self.outages.has_clock_jumped || waited >= delay,
                 "delay: {value:?} waited {waited} ms instead of {delay} ms"
             );
         }
+    }
+
+    /// The time from the message's first failure until the last earlier one with its key was parked,
+    /// which counts toward its backoff.
+    fn time_behind_parked(&self, value: &Value, send: &WrittenRecord<'_>) -> i64 {
+        let failures = &self.kafka.group.dead_letters;
+        let first_failure = |value: &Value| {
+            failures
+                .iter()
+                .find(|failure| failure.value == *value)
+                .expect("a failure")
+        };
+        let own = first_failure(value);
+        let parked = self.parked();
+        let ahead = failures.iter().filter(|failure| {
+            let source = first_failure(&failure.value).source;
+            let has_same_key =
+                send.record.key.is_some() && self.kafka.record_at(source).key == send.record.key;
+            has_same_key
+                && source.1 == own.source.1
+                && source.2 < own.source.2
+                && parked.contains(&failure.value)
+                && failure.written_at <= send.origin.at
+        });
+        ahead
+            .map(|failure| failure.written_at - own.written_at)
+            .fold(0, i64::max)
     }
 
     /// Returns the replayed records of each message, oldest first.

@@ -1982,6 +1982,7 @@ spec:
                           messages may have run more than once.
                         format: int32
                         maximum: 2147483647
+                        minimum: 1
                         type: integer
                     required:
                     - limit

@@ -31,6 +31,7 @@ pub struct ReplayPace {
     /// The slowest step, if it took longer than the share group's record lock. Its messages may
     /// have run more than once.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
     pub step_over_lock: Option<i32>,
 
     /// The namespace and name of the queue whose replay has the dead-letter topic or the group.

@@ -55,7 +55,7 @@ impl Schedule<'_> {
     pub fn next_run(&self, not_before: Millis) -> Option<NextRun> {
         let firsts = || {
             self.waiting()
-                .filter(|message| message.place == 0 && self.may_send(&message.failure))
+                .filter(|message| message.place == 0 && self.may_send(message))
         };
         let starts = firsts().map(|first| {
             (
@@ -124,7 +124,7 @@ impl Schedule<'_> {
             let WaitingMessage { failure, place, .. } = message;
             let is_its_turn =
                 *place == 0 || attempts_ahead.is_some_and(|ahead| ahead <= failure.attempts);
-            let is_due = is_its_turn && self.may_send(failure) && self.due_at(message) <= self.now;
+            let is_due = is_its_turn && self.may_send(message) && self.due_at(message) <= self.now;
             attempts_ahead = is_due.then_some(failure.attempts);
             is_due
         })
@@ -136,8 +136,11 @@ impl Schedule<'_> {
 
     /// Whether a run may send the message once it is due. No last attempt is sent while the group
     /// may be failing, so that an outage parks nothing, however long it lasts.
-    fn may_send(&self, failure: &Failure) -> bool {
-        let may_be_failing = self.health == Health::Failing || !self.is_measured;
+    fn may_send(&self, message: &WaitingMessage<'_>) -> bool {
+        let failure = &message.failure;
+        // The traffic will probably have been measured by the time that a later message is due.
+        let is_unknown = !self.is_measured && self.due_at(message) <= self.now;
+        let may_be_failing = self.health == Health::Failing || is_unknown;
         (!may_be_failing || !self.is_last_attempt(failure))
             && !self.reserved.contains(failure.partition, failure.offset)
     }
