@@ -1,5 +1,5 @@
-//! Replays to real consumers that take time and can be overloaded. `simulation::busy::pace` has more
-//! cases.
+//! Replays to real consumers that take time and can be overloaded. `simulation::busy::pace` has
+//! more cases.
 
 use super::helpers::replay_spec;
 use crate::support::apply::merge_patch;

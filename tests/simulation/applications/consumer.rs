@@ -250,7 +250,8 @@ impl ConsumerApp {
             .cloned()
     }
 
-    /// Like a reactive application, calls for each record as it arrives, and finishes them in order.
+    /// Like a reactive application, calls for each record as it arrives, and finishes them in
+    /// order.
     fn call_downstream(&self, kafka: &mut Kafka, task: &mut Task) {
         let mut from = task
             .calls

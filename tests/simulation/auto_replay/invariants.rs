@@ -272,8 +272,8 @@ impl World<AutoReplays> {
         }
     }
 
-    /// The time from the message's first failure until the last earlier one with its key was parked,
-    /// which counts toward its backoff.
+    /// The time from the message's first failure until the last earlier one with its key was
+    /// parked, which counts toward its backoff.
     fn time_behind_parked(&self, value: &Value, send: &WrittenRecord<'_>) -> i64 {
         let failures = &self.kafka.group.dead_letters;
         let first_failure = |value: &Value| {

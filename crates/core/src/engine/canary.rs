@@ -341,8 +341,8 @@ impl Canary {
         }
     }
 
-    /// Leaves the unsent messages of the current step to later ones, and returns whether it did. The
-    /// first step is always sent in full.
+    /// Leaves the unsent messages of the current step to later ones, and returns whether it did.
+    /// The first step is always sent in full.
     pub fn shorten_step(&mut self, now: Millis) -> bool {
         match &mut self.step {
             Some(step) if self.phase == Phase::Sending && step.number > 1 && step.sent > 0 => {

@@ -72,7 +72,8 @@ impl RetryBudget {
 
     /// `limit` is the user's rate limit, here and below.
     pub fn rate(&self, limit: f64) -> f64 {
-        // The initial rate may already fill a queue, so the latency is first measured at half of it.
+        // The initial rate may already fill a queue, so the latency is first measured at half of
+        // it.
         let share = if self.best_latency.is_some() {
             1.0
         } else {

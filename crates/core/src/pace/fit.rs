@@ -23,8 +23,8 @@ pub enum Allowance {
 pub struct StepTiming {
     pub sent: u64,
     pub sending: Millis,
-    /// The time from the last send until the consumers had finished, without what they visibly spent
-    /// on earlier records.
+    /// The time from the last send until the consumers had finished, without what they visibly
+    /// spent on earlier records.
     pub held: Millis,
     /// How many consumers may have shared the work.
     pub consumers: f64,
@@ -37,6 +37,7 @@ pub struct StepFit {
     steps: VecDeque<StepTiming>,
     /// The time that does not depend on a step's size.
     lag: Millis,
+    is_lag_measured: bool,
 }
 
 impl StepFit {
@@ -45,6 +46,7 @@ impl StepFit {
             allowance,
             steps: VecDeque::new(),
             lag: 0,
+            is_lag_measured: false,
         }
     }
 
@@ -68,6 +70,7 @@ impl StepFit {
         // Expiring locks take the same time at any size too, so only a success can show a lag.
         if has_settled && let Some(estimate) = estimate {
             self.lag = estimate;
+            self.is_lag_measured = true;
         }
         self.lag = self
             .steps
@@ -98,6 +101,18 @@ impl StepFit {
         let size = recent
             .fold(self.size_shown_by(last), f64::min)
             .min(last.sent as f64 * MAX_GROWTH);
+
+        // Steps that stay at one size cannot show whether their time is lag, so one is made smaller.
+        // Under a lock that is too risky, because jobs of varying length could pass for lag.
+        let may_measure = matches!(self.allowance, Allowance::Timeout(_)) && !self.is_lag_measured;
+        let is_limited = size < 2.0 * last.sent as f64 && last.held > last.sending;
+        let comparable = (last.sent as f64 / last.consumers / 2.0).floor();
+        let measures_lag = may_measure && is_limited && self.steps.len() > 1 && comparable >= 1.0;
+        let size = if measures_lag {
+            size.min(comparable)
+        } else {
+            size
+        };
         Some((size.round() as u64).max(1))
     }
 

@@ -24,8 +24,8 @@ impl Redelivery {
     /// The fallbacks are the defaults of Kafka 4.4, for a group whose configs cannot be read.
     pub fn of(configs: Option<&Configs>) -> Self {
         let number = |name: &str| configs?.number(name);
-        // KIP-1395 adds a backoff between deliveries. No release has fixed the names of its configs,
-        // so the longest that looks like one counts.
+        // KIP-1395 adds a backoff between deliveries. No release has fixed the names of its
+        // configs, so the longest that looks like one counts.
         let names = configs.into_iter().flat_map(|configs| configs.0.keys());
         let backoffs = names.filter(|name| {
             name.starts_with("share.")

@@ -123,8 +123,8 @@ impl TrafficMeter {
             .latest(MIN_WINDOW + commit_interval(queue), Instant::now())
     }
 
-    /// Adds records that a replay has just written, which would pass for live traffic until the next
-    /// count.
+    /// Adds records that a replay has just written, which would pass for live traffic until the
+    /// next count.
     pub fn add_replayed(&self, at: &TopicPartition, offsets: &OffsetSet) {
         self.intervals.lock().add_replayed(at, offsets);
     }

@@ -283,8 +283,8 @@ impl<'a> Snapshot<'a> {
         Ok(times.expired_locks(Redelivery::of(configs.as_ref()).lock))
     }
 
-    /// Returns the message that keeps automatic replay from this dead letter, unless finding it would
-    /// hold up the query.
+    /// Returns the message that keeps automatic replay from this dead letter, unless finding it
+    /// would hold up the query.
     pub async fn blocker_of(&self, at: &Coordinates) -> Option<BlockingMessage> {
         let policy = self.queue.auto_replay.as_ref()?;
         if self.are_states_unknown() {

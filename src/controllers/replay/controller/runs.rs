@@ -240,8 +240,8 @@ impl Runs {
         })
     }
 
-    /// Asks the replay `holder` to give way to `object` if its turn is over. Returns the holder's queue
-    /// if that is another one.
+    /// Asks the replay `holder` to give way to `object` if its turn is over. Returns the holder's
+    /// queue if that is another one.
     pub fn request_turn(&self, object: &DLQReplay, holder: &str) -> Option<String> {
         let entries = self.entries.lock();
         let holder = entries.values().find(|entry| entry.name == holder)?;

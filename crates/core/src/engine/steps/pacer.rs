@@ -107,11 +107,11 @@ impl Pacer {
         let Some((timing, last_send)) = timer.timing().zip(timer.last_send) else {
             return;
         };
-        // Such a step has waited for longer than every lock together, so slow jobs are not the cause.
-        if step.end == Some(StepVerdict::PartlySettled) {
-            return;
+        // A partly settled step has waited for a stuck message, which says nothing about the
+        // others.
+        if step.end != Some(StepVerdict::PartlySettled) {
+            self.fit.add(timing, 2 * step.settled > step.sent);
         }
-        self.fit.add(timing, 2 * step.settled > step.sent);
         self.last = Some(MeasuredStep {
             number: step.number,
             timing,

@@ -78,8 +78,8 @@ impl Intervals {
         self.measure_counted();
     }
 
-    /// A share group's start offset trails its progress, so a busy group can seem to be behind where
-    /// it was when idle. That would count the records in between twice.
+    /// A share group's start offset trails its progress, so a busy group can seem to be behind
+    /// where it was when idle. That would count the records in between twice.
     pub fn keep_progress(
         &self,
         passed: &mut BTreeMap<TopicPartition, i64>,

@@ -226,8 +226,8 @@ fn has_new_spec(object: &dyn QueueResource) -> bool {
     observed != object.object_meta().generation
 }
 
-/// A run can last for hours, so it follows a new spec. Otherwise it keeps a lower rate that a user may
-/// have given it.
+/// A run can last for hours, so it follows a new spec. Otherwise it keeps a lower rate that a user
+/// may have given it.
 fn new_rate_limit(
     object: &dyn QueueResource,
     policy: &AutoReplay,

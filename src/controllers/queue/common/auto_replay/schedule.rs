@@ -65,8 +65,8 @@ impl Schedule<'_> {
         });
         let (at, attempts) = starts.min()?;
 
-        // A message that the last run sent is due a moment after the next could start. Missing every
-        // other run would keep its key from catching up.
+        // A message that the last run sent is due a moment after the next could start. Missing
+        // every other run would keep its key from catching up.
         let latest = not_before + self.policy.delay.as_millis() / 3;
         let catching_up = firsts()
             .filter(|first| time_behind_others(first) > 0)
