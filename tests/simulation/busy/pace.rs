@@ -225,7 +225,14 @@ fn overloaded_service_recovers(case: &Overload, rng: Rng) -> World<Service> {
 
     let failed = world.failed_among(first..first + judged, 1);
     trace(format!("RESULT {failed} of {judged} live records failed"));
-    world.expect_drained(10 * MINUTE);
+    world.run_until("the queue is drained", 10 * MINUTE, |world| {
+        world.outcome(first + judged).left == 0
+    });
+    let outcome = world.outcome(first + judged);
+    assert!(
+        outcome.recovered >= 300 && outcome.duplicates == 0,
+        "{outcome:?}"
+    );
     world
 }
 
