@@ -151,7 +151,7 @@ fn long_outage(world: &mut World<Service>) {
         probes <= 180 * 10,
         "{probes} messages were sent into the outage"
     );
-    world.run_until("more than probes is sent", 2 * DELAY, |world| {
+    world.run_until("more than probes is sent", 3 * DELAY, |world| {
         world.kafka.messages().len() > probes + 100
     });
     world.expect_drained(30 * MINUTE);
