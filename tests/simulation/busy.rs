@@ -56,7 +56,9 @@ fn ordinary_day(world: &mut World<Service>) {
         "{outcome:?}"
     );
     assert!(outcome.median_wait < 2 * DELAY, "{outcome:?}");
-    assert!(world.status().parked >= outcome.parked as i64);
+    world.run_until("the status counts them", MINUTE / 2, |world| {
+        world.status().parked >= outcome.parked as i64
+    });
 }
 
 scenario!(cost_of_a_run, []);
