@@ -64,8 +64,8 @@ impl Problem {
     /// ```
     /// use redrive_api::{Problem, ProblemType, Remedy, SpecField};
     ///
-    /// let problem = Problem::new(ProblemType::NewerRecordSameKey, 2, "2 messages have a newer
-    /// record")
+    /// let message = "2 messages have a newer record";
+    /// let problem = Problem::new(ProblemType::NewerRecordSameKey, 2, message)
     ///     .with_remedy(Remedy::set("leave <it|them> out", [SpecField::SkipSuperseded.to(true)]));
     /// assert_eq!(
     ///     problem.message,
