@@ -18,7 +18,7 @@ mod leaders;
 mod pool;
 mod retry;
 mod sasl;
-mod scram;
+pub(crate) mod scram;
 mod text;
 mod throttle_time;
 

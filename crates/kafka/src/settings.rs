@@ -1,6 +1,7 @@
 //! Settings for connecting to a Kafka cluster.
 
-pub use crate::secret::Redacted;
+pub use crate::connection::scram::KeyCache;
+use crate::secret::Redacted;
 pub use crate::transport::tls::{Identity, Tls};
 
 use crate::aws::IamLogin;
@@ -41,6 +42,7 @@ pub struct ClusterState {
     pub(crate) login_failure: Arc<Mutex<Option<(Instant, ConnectionError)>>>,
     last_slow_response: Arc<Mutex<Option<tokio::time::Instant>>>,
     pub(crate) reuse: Reuse,
+    pub(crate) scram_key: KeyCache,
 }
 
 impl ClusterState {

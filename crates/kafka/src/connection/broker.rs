@@ -117,8 +117,7 @@ impl BrokerConnection {
                 .map_err(|_| connect_timed_out(address))??;
             let lifetime = match &credential {
                 Some(credential) => {
-                    sasl::authenticate(&mut stream, address, &settings.client_id, credential)
-                        .await?
+                    sasl::authenticate(&mut stream, address, settings, credential).await?
                 }
                 None => None,
             };

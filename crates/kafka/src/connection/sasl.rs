@@ -9,10 +9,10 @@ use tokio::io::AsyncWriteExt;
 use super::ConnectionError;
 use super::call::{Call, frame, read_response};
 use super::frame::{MAX_HANDSHAKE_RESPONSE_BYTES, read_frame};
-use super::scram::{ClientFirst, Hash};
+use super::scram::{ClientFirst, Hash, KeyCache};
 use crate::credential_hints;
 use crate::secret::Redacted;
-use crate::settings::{Credentials, Mechanism, OAUTHBEARER, Sasl};
+use crate::settings::{Credentials, Mechanism, OAUTHBEARER, Sasl, Settings};
 use crate::transport::{Address, Transport};
 
 /// The only SaslHandshake version that is followed by SaslAuthenticate. It predates flexible
@@ -59,13 +59,14 @@ impl<'s> Credential<'s> {
 pub async fn authenticate(
     stream: &mut Box<dyn Transport>,
     address: &Address,
-    client_id: &str,
+    settings: &Settings,
     credential: &Credential<'_>,
 ) -> Result<Option<Duration>, ConnectionError> {
     let mut exchange = Exchange {
         stream,
         address,
-        client_id,
+        client_id: &settings.client_id,
+        scram_key: &settings.cluster_state.scram_key,
         lifetime: None,
     };
     exchange.negotiate(credential.mechanism()).await?;
@@ -80,6 +81,7 @@ struct Exchange<'a> {
     stream: &'a mut Box<dyn Transport>,
     address: &'a Address,
     client_id: &'a str,
+    scram_key: &'a KeyCache,
     /// The session lifetime from the broker's last response.
     lifetime: Option<Duration>,
 }
@@ -170,7 +172,7 @@ impl Exchange<'_> {
         );
         let challenge = self.send(first.message().into_bytes()).await?;
         let last = first
-            .respond(&challenge, credentials.password.reveal())
+            .respond(&challenge, credentials.password.reveal(), self.scram_key)
             .map_err(|error| self.untrusted(error))?;
         let response = self.send(last.message.clone().into_bytes()).await?;
         last.check(&response).map_err(|error| self.untrusted(error))

@@ -1,12 +1,14 @@
 //! The client side of SCRAM (RFC 5802, RFC 7677), without channel binding. The caller supplies the
-//! nonce, so this is pure.
+//! nonce, so this is deterministic.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use hmac::digest::{FixedOutput, Update};
 use hmac::{Hmac, KeyInit, Mac};
+use parking_lot::Mutex;
 use sha2::digest::Digest;
 use sha2::{Sha256, Sha512};
+use std::fmt;
+use std::sync::Arc;
 
 /// The minimum is Kafka's. The maximum stops a server from making the client burn CPU.
 const ITERATIONS: std::ops::RangeInclusive<u32> = 4096..=1_000_000;
@@ -28,7 +30,7 @@ pub enum ScramError {
     InvalidServerSignature,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hash {
     Sha256,
     Sha512,
@@ -62,7 +64,12 @@ impl ClientFirst {
     }
 
     /// Computes the client-final message for the server's challenge.
-    pub fn respond(&self, challenge: &[u8], password: &str) -> Result<ClientFinal, ScramError> {
+    pub fn respond(
+        &self,
+        challenge: &[u8],
+        password: &str,
+        cache: &KeyCache,
+    ) -> Result<ClientFinal, ScramError> {
         let challenge = std::str::from_utf8(challenge).map_err(|_| ScramError::InvalidChallenge)?;
         let field = |name: &str| {
             challenge
@@ -86,14 +93,15 @@ impl ClientFirst {
         }
         let without_proof = format!("c={},r={nonce}", BASE64_STANDARD.encode(GS2_HEADER));
         let auth_message = format!("{},{challenge},{without_proof}", self.message_bare);
-        let salted = SaltedPassword {
-            password: password.as_bytes(),
-            salt: &salt,
+        let salted = cache.salted_password(KeyInputs {
+            hash: self.hash,
+            password: password.into(),
+            salt,
             iterations,
-        };
+        })?;
         let (proof, signature) = match self.hash {
-            Hash::Sha256 => salted.prove::<Hmac<Sha256>, Sha256>(auth_message.as_bytes())?,
-            Hash::Sha512 => salted.prove::<Hmac<Sha512>, Sha512>(auth_message.as_bytes())?,
+            Hash::Sha256 => prove::<Hmac<Sha256>, Sha256>(&salted, auth_message.as_bytes())?,
+            Hash::Sha512 => prove::<Hmac<Sha512>, Sha512>(&salted, auth_message.as_bytes())?,
         };
         Ok(ClientFinal {
             message: format!("{without_proof},p={}", BASE64_STANDARD.encode(proof)),
@@ -116,32 +124,81 @@ impl ClientFinal {
     }
 }
 
-struct SaltedPassword<'a> {
-    password: &'a [u8],
-    salt: &'a [u8],
+/// Keeps the last salted password, because deriving it takes milliseconds for each connection.
+/// Clones share it.
+#[derive(Clone, Default)]
+pub struct KeyCache(Arc<Mutex<Option<DerivedKey>>>);
+
+struct DerivedKey {
+    inputs: KeyInputs,
+    salted: Vec<u8>,
+}
+
+#[derive(PartialEq, Eq)]
+struct KeyInputs {
+    hash: Hash,
+    password: Vec<u8>,
+    salt: Vec<u8>,
     iterations: u32,
 }
 
-impl SaltedPassword<'_> {
-    /// Computes the client proof and the server signature.
-    fn prove<M, H>(&self, auth_message: &[u8]) -> Result<(Vec<u8>, Vec<u8>), ScramError>
-    where
-        M: Mac + KeyInit + Update + FixedOutput + Clone + Sync,
-        H: Digest,
-    {
-        let mut salted = vec![0; <H as Digest>::output_size()];
-        pbkdf2::pbkdf2::<M>(self.password, self.salt, self.iterations, &mut salted)
-            .map_err(|_| ScramError::KeyDerivationFailed)?;
-        let client_key = sign::<M>(&salted, b"Client Key")?;
-        let signature = sign::<M>(&H::digest(&client_key), auth_message)?;
-        let proof = client_key
-            .iter()
-            .zip(signature)
-            .map(|(key, signature)| key ^ signature)
-            .collect();
-        let server_key = sign::<M>(&salted, b"Server Key")?;
-        Ok((proof, sign::<M>(&server_key, auth_message)?))
+impl KeyCache {
+    fn salted_password(&self, inputs: KeyInputs) -> Result<Vec<u8>, ScramError> {
+        if let Some(last) = &*self.0.lock()
+            && last.inputs == inputs
+        {
+            return Ok(last.salted.clone());
+        }
+
+        let salted = inputs.derive()?;
+        *self.0.lock() = Some(DerivedKey {
+            inputs,
+            salted: salted.clone(),
+        });
+        Ok(salted)
     }
+}
+
+impl fmt::Debug for KeyCache {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("KeyCache").finish_non_exhaustive()
+    }
+}
+
+impl KeyInputs {
+    fn derive(&self) -> Result<Vec<u8>, ScramError> {
+        let Self {
+            hash,
+            password,
+            salt,
+            iterations,
+        } = self;
+        let salted = match hash {
+            Hash::Sha256 => {
+                pbkdf2::pbkdf2_array::<Hmac<Sha256>, 32>(password, salt, *iterations).map(Vec::from)
+            }
+            Hash::Sha512 => {
+                pbkdf2::pbkdf2_array::<Hmac<Sha512>, 64>(password, salt, *iterations).map(Vec::from)
+            }
+        };
+        salted.map_err(|_| ScramError::KeyDerivationFailed)
+    }
+}
+
+/// Computes the client proof and the server signature.
+fn prove<M: Mac + KeyInit, H: Digest>(
+    salted: &[u8],
+    auth_message: &[u8],
+) -> Result<(Vec<u8>, Vec<u8>), ScramError> {
+    let client_key = sign::<M>(salted, b"Client Key")?;
+    let signature = sign::<M>(&H::digest(&client_key), auth_message)?;
+    let proof = client_key
+        .iter()
+        .zip(signature)
+        .map(|(key, signature)| key ^ signature)
+        .collect();
+    let server_key = sign::<M>(salted, b"Server Key")?;
+    Ok((proof, sign::<M>(&server_key, auth_message)?))
 }
 
 fn sign<M: Mac + KeyInit>(key: &[u8], text: &[u8]) -> Result<Vec<u8>, ScramError> {
@@ -164,7 +221,9 @@ mod tests {
     #[test]
     fn matches_rfc_example() {
         assert_eq!(first().message(), "n,,n=user,r=rOprNGfwEbeRWgbNEkqO");
-        let response = first().respond(CHALLENGE.as_bytes(), "pencil").unwrap();
+        let response = first()
+            .respond(CHALLENGE.as_bytes(), "pencil", &KeyCache::default())
+            .unwrap();
         let expected = "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,\
                         p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
         assert_eq!(response.message, expected);
@@ -191,16 +250,38 @@ mod tests {
             "r=rOprNGfwEbeRWgbNEkqO,s=AA==,i=x",
         ] {
             assert_eq!(
-                first().respond(challenge.as_bytes(), "x").err(),
+                first()
+                    .respond(challenge.as_bytes(), "x", &KeyCache::default())
+                    .err(),
                 Some(ScramError::InvalidChallenge),
                 "{challenge}"
             );
         }
         let few = b"r=rOprNGfwEbeRWgbNEkqO1,s=AA==,i=1";
         assert_eq!(
-            first().respond(few, "x").err(),
+            first().respond(few, "x", &KeyCache::default()).err(),
             Some(ScramError::InvalidIterations(1))
         );
+    }
+
+    #[test]
+    fn cached_key_is_used_only_for_the_same_password_and_salt() {
+        let shared = KeyCache::default();
+        let resalted = CHALLENGE.replace("s=W", "s=X");
+        for (challenge, password) in [
+            (CHALLENGE, "a"),
+            (CHALLENGE, "a"),
+            (CHALLENGE, "b"),
+            (&resalted, "b"),
+        ] {
+            let respond = |cache: &KeyCache| {
+                first()
+                    .respond(challenge.as_bytes(), password, cache)
+                    .unwrap()
+                    .message
+            };
+            assert_eq!(respond(&shared), respond(&KeyCache::default()));
+        }
     }
 
     #[test]
