@@ -7,6 +7,7 @@ use crate::queue::World;
 use crate::replay::cost::empty_queue;
 use crate::support::packing::PACK_AT_ONCE;
 use crate::support::until;
+use redrive::api::replay_status;
 use serde_json::{Value, json};
 
 async fn states_and_log(queue: &Queue) -> Vec<Value> {
@@ -26,6 +27,10 @@ async fn states_and_log(queue: &Queue) -> Vec<Value> {
 /// Packs all runs of a queue with automatic replay, whose ledger comes from a fixture.
 pub async fn assert_packing_changes_nothing(queue: &mut Queue) {
     let replays = queue.scenario.replays();
+    let mut applied = replays.list(&Default::default()).await.unwrap().items;
+    applied.retain(|replay| {
+        replay.auto_replay_run().is_none() && replay_status::progress(replay).sent > 0
+    });
     replays
         .delete_collection(&Default::default(), &Default::default())
         .await
@@ -57,6 +62,19 @@ pub async fn assert_packing_changes_nothing(queue: &mut Queue) {
     scenario.compact_ledger().await;
     scenario.restart_with(&[]).await;
     assert_eq!(states_and_log(queue).await, before);
+
+    // A GitOps tool applies a deleted manifest again.
+    let records = queue.source_records().await.len();
+    for replay in applied {
+        let name = replay.metadata.name.unwrap();
+        queue.create_replay(&name, json!(replay.spec)).await;
+        let (reason, _) = queue.scenario.until_finished(&name).await;
+        assert_eq!(
+            queue.source_records().await.len(),
+            records,
+            "{name}: {reason}"
+        );
+    }
 }
 
 #[tokio::test]

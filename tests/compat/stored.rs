@@ -783,8 +783,20 @@ async fn assert_paused_replay_and_preview_continue(release: Release, remaining: 
 
 #[tokio::test]
 async fn paused_replay_and_preview_of_c4cc839_continue() {
-    let queue = assert_paused_replay_and_preview_continue(C4CC839, "52-69").await;
+    let mut queue = assert_paused_replay_and_preview_continue(C4CC839, "52-69").await;
     assert_return_is_traced_to_its_origin(&queue.scenario).await;
+
+    // Format 1 has no automatic runs, so this adds one to pack.
+    let selection = json!({"causes": ["Rejected", "DeliveryLimit"]});
+    queue
+        .patch(json!({"autoReplay": {"delay": "1s", "selection": selection}}))
+        .await;
+    let status = async || queue.object().await["status"]["autoReplay"].take();
+    until("a run", status, |status| {
+        status["state"] == "Idle" && status["lastRun"].is_object()
+    })
+    .await;
+    assert_packing_changes_nothing(&mut queue).await;
 }
 
 #[tokio::test]
