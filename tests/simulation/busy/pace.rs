@@ -118,6 +118,24 @@ fn manual_replay_runs_slow_jobs_once(case: &SlowJobs, rng: Rng) -> World<Service
     world
 }
 
+cases!(new_leader_keeps_the_step_size, slow_jobs()[..2].to_vec());
+fn new_leader_keeps_the_step_size(case: &SlowJobs, rng: Rng) -> World<Service> {
+    let mut world = case.with_backlog(json!({}), rng);
+    world.run_until("a step has been measured", 5 * MINUTE, |world| {
+        world.outcome(160).left < 120
+    });
+    while world.is_sending() {
+        world.step();
+    }
+    world.operators.crash_leader();
+
+    world.run_until("the jobs have run", 12 * MINUTE, |world| {
+        world.outcome(160).left == 0
+    });
+    assert_eq!((world.late_jobs(), world.outcome(160).duplicates), (0, 0));
+    world
+}
+
 cases!(automatic_replay_runs_slow_jobs_once, slow_jobs());
 fn automatic_replay_runs_slow_jobs_once(case: &SlowJobs, rng: Rng) -> World<Service> {
     let mut world = case.with_backlog(json!({}), rng);
@@ -341,6 +359,16 @@ fn long_run_follows_its_queue(first_step: &i32, rng: Rng) -> World<Service> {
     world.run_for(20_000);
     let processed = left - world.outcome(1000).left;
     assert!((10..=22).contains(&processed), "{processed} in 20 s");
+
+    world.run_for(10_000);
+    let metrics = world.operators.leader().expect("a leader").metrics();
+    let budget = metrics
+        .lines()
+        .find(|line| line.starts_with("redrive_auto_replay_messages_per_second"));
+    assert!(
+        budget.is_some_and(|line| line.ends_with(" 1")),
+        "{budget:?}"
+    );
     world
 }
 

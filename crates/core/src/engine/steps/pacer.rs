@@ -168,6 +168,20 @@ impl Pacer {
         {
             self.adjust_budget(job, step, canary.remaining());
         }
+        let size = self.fit_earned_size(job);
+        if size < proposed && size != previous.size {
+            tracing::info!(
+                from = previous.size,
+                to = size,
+                limited_by = self.limit().cause(),
+                "changing the step size"
+            );
+        }
+        Admission::Begin { size }
+    }
+
+    /// Limits the earned size to what the consumers and the budget allow.
+    fn fit_earned_size(&mut self, job: &Job) -> u64 {
         let size = self
             .earned_size
             .min(self.max_size(job).unwrap_or(u64::MAX))
@@ -181,15 +195,7 @@ impl Pacer {
                 _ => PaceLimit::ConsumerSpeed,
             });
         }
-        if size < proposed && size != previous.size {
-            tracing::info!(
-                from = previous.size,
-                to = size,
-                limited_by = self.limit().cause(),
-                "changing the step size"
-            );
-        }
-        Admission::Begin { size }
+        size
     }
 
     fn adjust_budget(&mut self, job: &Job, step: MeasuredStep, remaining: u64) {
