@@ -7,7 +7,8 @@ mod usage;
 use super::env_number;
 use crate::install::alerts::{Prometheus, rule_file};
 use crate::support::busy::{ClientKind, Load, Service, now_millis};
-use crate::support::{ApiGate, Cluster, Kafka, KafkaOptions, Operator, Scenario};
+use crate::support::packing::PACK_AT_ONCE;
+use crate::support::{ApiGate, Cluster, Kafka, KafkaOptions, Operator, Scenario, until};
 use futures::future::join_all;
 use report::Report;
 use serde_json::Value;
@@ -57,6 +58,8 @@ async fn automatic_replay_keeps_up() {
         report.print();
         misses.extend(report.misses());
     }
+
+    bench.print_pack_size().await;
 
     if is_debug_operator() {
         println!("\nThe memory limit does not apply to a debug build.");
@@ -239,6 +242,26 @@ impl Bench {
                     "  {name} {}",
                     alert["metric"]["name"].as_str().unwrap_or_default()
                 );
+            }
+        }
+    }
+
+    /// Packs the runs whose DLQReplays are gone, to show what a real run costs until it expires.
+    async fn print_pack_size(&mut self) {
+        self.earlier_log += &self.scenario.operator.log();
+        let scenario = &mut self.scenario;
+        scenario.restart_with(&PACK_AT_ONCE).await;
+        let packed = async || scenario.operator.log().matches("packed finished").count();
+        until("the packs", packed, |count| *count >= self.services.len()).await;
+
+        let records = scenario
+            .clients
+            .read(&scenario.ledger(), "read_committed")
+            .await;
+        for value in records.iter().flat_map(|record| &record.value) {
+            let entry: Value = serde_json::from_slice(value).expect("an entry");
+            if let Some(runs) = entry["entry"]["index"]["runs"].as_array() {
+                println!("A pack of {} runs takes {} bytes.", runs.len(), value.len());
             }
         }
     }

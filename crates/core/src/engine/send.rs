@@ -67,7 +67,7 @@ impl Run {
         }
         if steps.intended == 0 {
             steps.skip_deleted_dead_letters(&self.job).await?;
-            let seconds = steps.poll_interval().as_secs().max(INTENT_SECONDS);
+            let seconds = steps.poll_interval(&self.job).as_secs().max(INTENT_SECONDS);
             let built = self
                 .build_intent(0, at_most.min(requests.per_second * seconds))
                 .await?;

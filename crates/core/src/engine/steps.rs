@@ -9,7 +9,7 @@ mod timer;
 use self::pacer::Pacer;
 use super::accounting::{Account, next_batch_number, target_offsets};
 use super::canary::consumer_wait::ConsumerWait;
-use super::canary::{Canary, Observation, Step};
+use super::canary::{Canary, Observation, Phase, Step};
 use super::clock::Clock;
 use super::counts::{Outstanding, StepCounts};
 use super::send::batch::BatchBuilder;
@@ -37,6 +37,10 @@ use tokio::time::Instant;
 
 /// How often the progress of sent messages is polled.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Automatic runs go on all day, and a consumer group's offsets move only with its commits, so such
+/// a run polls less often.
+const AUTOMATIC_SENDING_INTERVAL: Duration = Duration::from_millis(500);
+const AUTOMATIC_SETTLING_INTERVAL: Duration = Duration::from_secs(1);
 /// The poll interval grows by this much per watched partition. Each partition costs the group
 /// coordinator one state read, and it handles only a few thousand per second.
 const POLL_INTERVAL_PER_PARTITION: Duration = Duration::from_millis(10);
@@ -212,14 +216,20 @@ impl ActiveSteps {
         self.last_observation = None;
     }
 
-    pub fn poll_interval(&self) -> Duration {
+    pub fn poll_interval(&self, job: &Job) -> Duration {
+        let shortest = if !job.start.automatic || job.commit_rule().is_none() {
+            POLL_INTERVAL
+        } else if matches!(self.canary.phase(), Phase::Sending) {
+            AUTOMATIC_SENDING_INTERVAL
+        } else {
+            AUTOMATIC_SETTLING_INTERVAL
+        };
         let partitions = self
             .watched
             .partitions()
             .chain(self.earlier.partitions())
             .count();
-        POLL_INTERVAL
-            .max(POLL_INTERVAL_PER_PARTITION * u32::try_from(partitions).unwrap_or(u32::MAX))
+        shortest.max(POLL_INTERVAL_PER_PARTITION * u32::try_from(partitions).unwrap_or(u32::MAX))
     }
 
     pub fn force_poll(&mut self) {

@@ -24,10 +24,8 @@ use tokio::time::Instant;
 /// The minimum interval between writes that only update counts.
 const MIN_WRITE_INTERVAL: Duration = Duration::from_secs(1);
 /// The minimum interval for an automatic run. It also covers the changes between sending and
-/// settling.
-const AUTOMATIC_WRITE_INTERVAL: Duration = Duration::from_secs(4);
-/// An automatic run that ends within this time reports no progress, only its result.
-const SHORT_RUN: Duration = Duration::from_secs(15);
+/// settling, so a shorter run reports only its result.
+const AUTOMATIC_WRITE_INTERVAL: Duration = Duration::from_secs(15);
 /// The delay after a failed write.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The cap on the backoff after repeated rejections.
@@ -81,7 +79,7 @@ impl StatusWriter {
         };
         let mut next_write = Instant::now()
             + if is_automatic {
-                SHORT_RUN
+                interval
             } else {
                 Duration::ZERO
             };

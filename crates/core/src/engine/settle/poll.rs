@@ -33,7 +33,7 @@ impl ActiveSteps {
     pub async fn observe(&mut self, context: PollContext<'_>) -> Result<Observation, RunError> {
         if matches!(self.canary.phase(), Phase::Sending)
             && let Some((cached, polled_at)) = &self.last_observation
-            && polled_at.elapsed() < self.poll_interval()
+            && polled_at.elapsed() < self.poll_interval(context.job)
         {
             return Ok(Observation {
                 dlq_ready: self.is_dlq_ready(context.requests),
@@ -128,7 +128,7 @@ impl ActiveSteps {
     }
 
     fn time_step(&mut self, job: &Job) {
-        let poll_interval = self.poll_interval().as_millis() as Millis;
+        let poll_interval = self.poll_interval(job).as_millis() as Millis;
         let commit_seconds = job.commit_rule().map_or(0, |rule| rule.interval_seconds);
         if let Some(timer) = &mut self.pacer.timer {
             timer.reporting_delay = poll_interval + 1000 * Millis::from(commit_seconds);

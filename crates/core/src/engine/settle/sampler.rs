@@ -17,6 +17,7 @@ use tokio::time::Instant;
 /// During a sample that takes this long, a user could have stopped the consumers and reset the
 /// group's offsets.
 const SLOW_SAMPLE: Duration = Duration::from_secs(1);
+const ISOLATION_LEVEL: &str = "share.isolation.level";
 
 #[derive(Debug, thiserror::Error)]
 pub enum WatchError {
@@ -123,7 +124,7 @@ impl SettlingGroup {
         let (cluster, described, configs) = tokio::try_join!(
             admin.cluster(),
             admin.share_groups(&groups),
-            admin.group_configs(&groups)
+            admin.group_configs_named(&groups, &[ISOLATION_LEVEL, config::TOPIC_NAME])
         )?;
         let described = described.into_values().flatten().next();
         let rejected = |broker_error| {
@@ -147,7 +148,7 @@ impl SettlingGroup {
                 .is_none_or(|group| group.members.is_empty()),
             members: described.as_ref().map(member_ids),
             epoch: described.as_ref().map_or(0, |group| group.epoch),
-            isolation: value("share.isolation.level"),
+            isolation: value(ISOLATION_LEVEL),
             dead_letter_topic: value(config::TOPIC_NAME),
             share_version: cluster.share_version,
         })

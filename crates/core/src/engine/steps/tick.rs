@@ -73,7 +73,7 @@ impl Run {
         }
 
         let action = steps.canary.next(&observation, request, steps.clock.now());
-        let poll_interval = steps.poll_interval();
+        let poll_interval = steps.poll_interval(&self.job);
         steps.archive_ended_step();
         if !matches!(action, CanaryAction::Send { .. }) {
             steps.builder.release_memory();
