@@ -138,7 +138,7 @@ browser:
 	@$(fetch) node node_modules chromium nginx
 
 prometheus:
-	@$(fetch) prometheus promtool jmx-exporter
+	@$(fetch) prometheus promtool amtool jmx-exporter
 
 jq confluent-kafka moto:
 	@$(fetch) $@

@@ -52,6 +52,9 @@ spec:
       name: Warning
       priority: 1
       type: string
+    - jsonPath: .status.backlog.failureRate.percent
+      name: Failing%
+      type: number
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -1760,6 +1763,54 @@ spec:
                     description: "The topic whose retention sets expiryTime: the dead-letter topic, or a source topic if no payload is embedded."
                     maxLength: 249
                     type: string
+                  failureRate:
+                    description: >-
+                      How much of the group's live traffic fails. Omitted if nothing has failed for
+                      ten minutes.
+                    properties:
+                      history:
+                        description: The last 30 minutes, oldest first, without those that had too little traffic.
+                        items:
+                          properties:
+                            minute:
+                              description: Start of the minute.
+                              format: date-time
+                              type: string
+                            percent:
+                              description: Highest percentage observed in that minute.
+                              format: double
+                              maximum: 100
+                              minimum: 0
+                              type: number
+                          required:
+                          - minute
+                          - percent
+                          type: object
+                        maxItems: 30
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      percent:
+                        description: >-
+                          Percentage of the latest records that failed. Omitted if there is too little
+                          traffic to judge.
+                        format: double
+                        maximum: 100
+                        minimum: 0
+                        type: number
+                      raisedSince:
+                        description: Since when clearly more has failed than usual. Omitted while the rate is normal.
+                        format: date-time
+                        type: string
+                      usualPercent:
+                        description: >-
+                          Percentage that usually fails, once it has been learned. It is never more than
+                          5.
+                        format: double
+                        maximum: 5
+                        minimum: 0
+                        type: number
+                    type: object
                   heldBack:
                     description: >-
                       Records that cannot be counted until an open transaction on the topic ends.

@@ -1,7 +1,8 @@
 // Follows automatic replay from an outage to a parked message. The operator has only the chart's permissions.
 
+const assert = require("node:assert/strict");
 const { BrowserUser, flow } = require("./browser");
-const { base64, grant, kubectl, produce, request, startDashboard } = require("./harness");
+const { base64, get, grant, kubectl, produce, request, runCommand, startDashboard, until } = require("./harness");
 
 const NAME = "dashboard-auto";
 let user;
@@ -14,20 +15,48 @@ async function waitingMessagesNeedNoAttention() {
   await setPolicy({ delay: "1h", maxAttempts: 1 });
   await grant(NAME, "admin", `--user ${NAME}`);
   user = await BrowserUser.visit(await (await startDashboard(["dashboard", "-n", NAME, "--as", NAME])).loginUrl(0));
-  await user.sees("Nothing is urgent", "Recovering automatically", `${NAME} ${NAME} 3`, "Next run in", "attempt 1 of 1");
+  await user.sees("Nothing is urgent", "Retrying by itself", `${NAME} ${NAME} 3`);
   await user.audit("recovering");
+  await user.open(`/queues/${NAME}/${NAME}?open=0@0`);
+  await user.sees("Next run in", "attempt 1 of 1", "Now: open; retry 1 of 1 is due in");
+  await user.audit("waiting");
+}
+
+async function openPagesReserveTheirMessages() {
+  const reserved = async () => (await get(`dlqreplay -n ${NAME}`)).items.filter(({ metadata }) => !["false", undefined].includes(metadata.annotations?.["redrive.dev/reserve"]));
+  for (const [button, text] of [["Edit this message…", "Preview the edit"], ["Replay this message…", "This is a preview"]]) {
+    await user.open(`/queues/${NAME}/${NAME}?open=0@0`);
+    await Promise.all([user.page.waitForResponse(/\/reserve\?/).then((response) => response.finished()), user.press(button)]);
+    await user.sees(text);
+    assert.equal((await reserved()).length, 1);
+    await user.open("/");
+    await until("the release", async () => (await reserved()).length === 0);
+  }
+}
+
+async function overtakenPreviewGoesOnWithTheRest() {
+  await produce(NAME, [["first", "extra"], ["second", "extra"]]);
+  await user.sees(`${NAME} ${NAME} 5`);
+  await user.open(`/queues/${NAME}/${NAME}?contains=extra`);
+  await user.press("Dismiss 2…");
+  await user.sees("This is a preview");
+  await runCommand(`kubectl redrive dismiss ${NAME} -n ${NAME} --key first --yes`);
+  await user.press("Dismiss 2 messages");
+  await user.sees("1 of the 2 previewed messages was handled");
+  await user.open("/");
+  await user.sees(`${NAME} ${NAME} 3`);
 }
 
 async function parkedTagListsTheMessage() {
   await request("rules", { default: "ACCEPT", rules: [{ then: "RELEASE", key: base64("poison") }] });
   await setPolicy({ delay: "1s" });
-  await user.sees("1 queue needs attention", "1 parked", "after 1 attempt");
+  await user.sees("1 queue needs attention", "1 waits for you", "1 parked");
   await user.open(`/queues/${NAME}/${NAME}`);
   await user.press("1 parked");
   await user.sees("1 message is parked after 1 attempt.", "poison", "Replay 1…");
   await user.audit("parked");
   await user.open("/activity");
-  await user.sees("Automatic retry", "automatic replay");
+  await user.sees("automatic replay");
 }
 
 async function heldMessageIsExplainedAndListed() {
@@ -39,7 +68,22 @@ async function heldMessageIsExplainedAndListed() {
   await user.press("List them");
   await user.sees("stale", "Replay 1…");
   await user.audit("held");
+}
+
+async function activityFoldsAutomaticRuns() {
+  await user.open("/activity");
+  await user.sees(/\d automatic runs Since .* 3 sent, 2 processed, 1 failed again.*Dismissal of 1 message/);
+  await user.audit("folded");
+  await user.press("automatic runs");
+  await user.sees("Automatic retry");
   await user.close();
 }
 
-flow(waitingMessagesNeedNoAttention, parkedTagListsTheMessage, heldMessageIsExplainedAndListed);
+flow(
+  waitingMessagesNeedNoAttention,
+  openPagesReserveTheirMessages,
+  overtakenPreviewGoesOnWithTheRest,
+  parkedTagListsTheMessage,
+  heldMessageIsExplainedAndListed,
+  activityFoldsAutomaticRuns,
+);

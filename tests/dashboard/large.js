@@ -3,7 +3,7 @@
 
 const assert = require("node:assert/strict");
 const { BrowserUser, flow } = require("./browser");
-const { condition, inHours, list, object, queue } = require("./objects");
+const { busyQueue, condition, inHours, list, object, queue } = require("./objects");
 const { get, httpStatus, kubectl, startDashboard, until } = require("./harness");
 
 const LONGEST_TOPIC = "t".repeat(249);
@@ -62,10 +62,28 @@ async function blocksInlineScripts() {
   assert.equal(await user.page.evaluate(() => window.ran), undefined);
 }
 
-async function listsMostUrgentQueuesFirst() {
+async function failingServiceIsFirstAmong4And200() {
   await user.sees("No queues yet");
   await user.audit("empty");
   await kubectl("create namespace shop");
+  await createWithStatus(list([busyQueue("billing", 4, 0, 1), busyQueue("mail", 2, 0, 0.4), busyQueue("shipping", 3, 121, 1), busyQueue("orders", 515, 0, 100)]));
+  const order = /orders shop 515 100% Failing for \d min.*shipping shop 124 1% 121 wait for you.*billing shop 4 1% Retrying by itself/;
+  await user.sees("2 queues need attention", order);
+  const trend = user.page.getByRole("img", { name: "up to 100%" }).locator("path");
+  assert.match(await trend.getAttribute("d"), /^(M\d+ 20v-2)+(M\d+ 20v-20){3}$/);
+  await user.audit("four");
+
+  await createWithStatus(list(Array.from({ length: 196 }, (_, i) => busyQueue(`service-${i}`, i % 4, 0, 1))));
+  await user.sees("2 queues need attention", "Page 1 of 4", order);
+  await user.audit("two-hundred");
+  for (const key of "jjjk") await user.page.keyboard.press(key);
+  await user.page.locator(":focus").press("Enter");
+  assert.equal(user.name, "shipping");
+  await user.open("/");
+  await kubectl("delete --raw /apis/redrive.dev/v1alpha1/namespaces/shop/sharegroupdlqs");
+}
+
+async function listsMostUrgentQueuesFirst() {
   const topicMissing = condition("Ready", "False", "TopicMissing", "topic dlq.payouts does not exist");
   const objects = list([
     queue("emails", 0, 0),
@@ -77,12 +95,10 @@ async function listsMostUrgentQueuesFirst() {
     replayOfAMillion(),
   ]);
   await createWithStatus(objects);
-  await user.sees("3 queues need attention", /loyalty.*payouts.*invoices.*in 9 h.*orders.*Being replayed payments.*refunds.*Quiet No open messages emails/);
+  await user.sees("3 queues need attention", /loyalty.*payouts.*invoices.*in 9 h.*orders.*payments.*Being replayed.*refunds.*emails shop 0 Nothing is open/);
   await user.sees("1 share group has no queue", /kubectl redrive create --all --like emails -n shop/);
   const manifests = await user.page.locator("#declare .manifests").textContent();
   assert.match(await kubectl("create --dry-run=server -o name -f -", manifests), /sharegroupdlq.redrive.dev\/loyalty/);
-  const trend = user.page.getByRole("img", { name: "up to 1,204" }).locator("path");
-  assert.match(await trend.getAttribute("d"), /^M3 28v-1M.*M135 28v-1M141 28v-28M147 28v-28$/);
   await user.audit("queues");
 }
 
@@ -104,7 +120,7 @@ async function queueQualifiesItsCountAndDeadline() {
   Object.assign(returns.status.backlog, { unconfirmed: 2, lost: 3, provisional: true, sizeLimitedTopic: "dlq.returns" });
   await createWithStatus(returns);
   await user.open("/?find=returns");
-  await user.sees("1 queue needs attention", "9 provisional 2 unconfirmed 3 lost", "in 6 days or sooner returns retention, dlq.returns retention.bytes");
+  await user.sees("1 queue needs attention", "9 wait for you provisional 2 unconfirmed 3 lost", "in 6 days or sooner");
   await user.audit("queue-parts");
   await user.press("returns");
   await user.sees("9 open including 2 unconfirmed 3 lost This number is provisional", "in 6 days or sooner returns retention, dlq.returns retention.bytes");
@@ -154,6 +170,7 @@ async function paginatesThousandQueues() {
 flow(
   rejectsUnauthenticatedAndCrossSiteRequests,
   blocksInlineScripts,
+  failingServiceIsFirstAmong4And200,
   listsMostUrgentQueuesFirst,
   pauseIsPendingUntilOperatorConfirms,
   queueQualifiesItsCountAndDeadline,

@@ -6,11 +6,21 @@ const object = (kind, name, spec, status) => ({ apiVersion: "redrive.dev/v1alpha
 
 function queue(name, open, lastHour, ageHours = 0, ready = condition("Ready", "True", "Ready")) {
   const times = open ? { oldestOpenTime: inHours(-ageHours), newestTime: inHours(lastHour ? -0.2 : -ageHours), expiryTime: inHours(168 - ageHours), expiryTopic: name } : {};
-  const trend = [{ hour: inHours(-ageHours - 24), open: 0, peak: 0 }, { hour: inHours(-ageHours), open, peak: open }];
-  const status = { conditions: [ready], backlog: { messages: open, notReplayed: open, lastHour, trend, ...times }, broker: { groupsWithoutDLQ: ["loyalty"] } };
+  const status = { conditions: [ready], backlog: { messages: open, notReplayed: open, lastHour, ...times }, broker: { groupsWithoutDLQ: ["loyalty"] } };
   return object("ShareGroupDLQ", name, { groupId: name, kafka: { bootstrapServers: "kafka.invalid:9092" } }, status);
+}
+
+/** A queue with automatic replay, whose failure rate has changed from 1% to `percent` two minutes ago. */
+function busyQueue(name, waiting, parked, percent) {
+  const busy = queue(name, waiting + parked, waiting + parked, 0.2);
+  const history = Array.from({ length: 30 }, (_, i) => ({ minute: inHours((i - 29) / 60), percent: i < 27 ? 1 : percent }));
+  busy.spec.autoReplay = {};
+  busy.status.broker = {};
+  busy.status.backlog.failureRate = { percent, usualPercent: 1, history, raisedSince: percent > 5 ? inHours(-2 / 60) : undefined };
+  busy.status.autoReplay = { state: "Scheduled", message: "", waiting, parked, outsideSelection: 0, stoppedRuns: 0 };
+  return busy;
 }
 
 const list = (items) => ({ apiVersion: "v1", kind: "List", items });
 
-module.exports = { condition, inHours, list, object, queue };
+module.exports = { busyQueue, condition, inHours, list, object, queue };

@@ -59,10 +59,10 @@ unpack_debian_packages() { # FOLDER PACKAGE...
   rm -rf "$folder/apt"
 }
 
-# The conda-forge package of Prometheus lacks promtool.
-promtool_from_debian() {
-  unpack_debian_packages "$cache/promtool" prometheus || return 1
-  ln -sfn "$cache/promtool/usr/bin/promtool" "$cache/bin/promtool"
+# conda-forge has neither promtool nor amtool.
+from_debian() { # NAME PACKAGE
+  unpack_debian_packages "$cache/$1" "$2" || return 1
+  ln -sfn "$cache/$1/usr/bin/$1" "$cache/bin/$1"
 }
 
 kcat_from_debian() {
@@ -128,12 +128,13 @@ provide() { # TOOL
   fi
 
   case $1 in
+    amtool) from_debian "$1" prometheus-alertmanager ;;
     cargo-auditable) cargo install --quiet --locked --root "$cache" cargo-auditable --version 0.7.7 ;;
     cargo-deny) from_conda_forge "$1" cargo-deny=0.19 ;;
     chromium) chromium_from_debian || chromium_from_playwright ;;
     kcat) kcat_from_debian ;;
     node | npm) from_conda_forge "$1" 'nodejs>=20' ;;
-    promtool) promtool_from_debian ;;
+    promtool) from_debian "$1" prometheus ;;
     ruff) from_pypi "$1" ruff==0.17.8 && ln -sfn "$cache/ruff/bin/ruff" "$cache/bin/ruff" ;;
     *) from_conda_forge "$1" "$1" ;;
   esac

@@ -3,7 +3,9 @@
 mod prometheus;
 
 use crate::queue::{KafkaAdmin, World};
-use crate::support::{Cluster, Kafka, KafkaOptions, Scenario, accept, cache, free_port, reject};
+use crate::support::{
+    Cluster, Kafka, KafkaOptions, Scenario, accept, cache, free_port, reject, tool,
+};
 pub use prometheus::{Prometheus, promtool};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -134,6 +136,40 @@ async fn alerts_have_runbooks_and_are_configurable() {
 }
 
 #[tokio::test]
+async fn documented_route_pages_a_team_only_for_its_critical_alerts() {
+    let (_, block) = MONITORING_DOC.split_once("```yaml\nroute:").unwrap();
+    let config = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(
+        &config,
+        format!("route:{}", block.split_once("```").unwrap().0),
+    )
+    .unwrap();
+
+    for alert in alerts("prometheusRule.enabled=true,brokerMetrics.enabled=true").await {
+        let (name, severity) = (text(&alert["alert"]), text(&alert["labels"]["severity"]));
+        let should_page = MONITORING_DOC.contains(&format!("\n| [{name}]"));
+        for (namespace, team) in [("shop", "shop"), ("redrive-system", "platform")] {
+            let output = std::process::Command::new(tool("amtool"))
+                .args(["config", "routes", "test", "--config.file"])
+                .arg(config.path())
+                .args([
+                    format!("alertname={name}"),
+                    format!("severity={severity}"),
+                    format!("namespace={namespace}"),
+                ])
+                .output()
+                .unwrap();
+            let channel = if should_page { "pager" } else { "tickets" };
+            assert_eq!(
+                output.stdout,
+                format!("{team}-{channel}\n").as_bytes(),
+                "{name}: {output:?}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
 async fn alerts_fire_and_clear_during_an_incident() {
     let name = "alerts";
     let values = "prometheusRule.enabled=true,prometheusRule.openForSeconds=1";
@@ -175,6 +211,11 @@ async fn alerts_fire_and_clear_during_an_incident() {
             ))
             .await;
     }
+    scenario
+        .clients
+        .change_rules("alerts-broken", accept())
+        .await;
+    scenario.clients.produce(name, 100, 2).await;
     for query in grafana_queries("brokerMetrics.enabled=false").await {
         prometheus.finds(&query).await;
     }
@@ -202,10 +243,6 @@ async fn alerts_fire_and_clear_during_an_incident() {
         .delete("misnamed", &Default::default())
         .await
         .expect("delete the ShareGroupDLQ");
-    scenario
-        .clients
-        .change_rules("alerts-broken", accept())
-        .await;
     scenario
         .create_replay("rest", json!({"action": "Replay"}))
         .await;

@@ -55,6 +55,16 @@ async fn roles_limit_commands_and_denials_name_the_missing_role() {
         can_replay,
     )
     .await;
+    let reserved = r#"{"apiVersion": "redrive.dev/v1alpha1", "kind": "DLQReplay", "spec": {"dlqRef": {"name": "kr-roles"}},
+        "metadata": {"name": "reserved", "annotations": {"redrive.dev/reserve": "true"}}}"#;
+    user.write("reserved.json", reserved);
+    let create = "kubectl create --dry-run=server -f reserved.json --as";
+    user.shell(&format!("{create} replayer"), 0).await;
+    assert_contains(
+        &user.shell(&format!("{create} previewer"), 1).await,
+        &["may not reserve messages"],
+    );
+
     user.expect_output("--as nobody", 1, &["not allowed to list"])
         .await;
     user.expect_output(

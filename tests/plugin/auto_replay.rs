@@ -2,6 +2,8 @@
 
 mod application;
 mod consumer_groups;
+mod people;
+mod prompts;
 
 use super::user::{User, assert_contains, suggested_command};
 use crate::support::{
@@ -152,10 +154,14 @@ async fn outage_is_replayed_and_the_poison_message_is_parked() {
     );
     assert_contains(&log, &["backing off: ", "reason=MessagesReturned"]);
 
-    user.expect_output("queues", 0, &["AUTO REPLAY", "1 parked"])
+    user.expect_output("queues -o wide", 0, &["AUTO REPLAY", "1 parked"])
         .await;
-    user.expect_output("log kr-auto", 0, &["kr-auto-auto-1 automatic replay"])
-        .await;
+    user.expect_output(
+        "log kr-auto -o wide --limit 100",
+        0,
+        &["kr-auto-auto-1 automatic replay"],
+    )
+    .await;
     let shown = user.run("show kr-auto", 0).await;
     assert_contains(&shown, &["1 message is parked after 3 attempts."]);
     user.expect_output(

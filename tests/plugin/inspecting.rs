@@ -63,7 +63,7 @@ async fn queues_and_messages_are_listed_filtered_and_paged() {
         "",
         0,
         &[
-            "LAST REPLAY zz ?",
+            "MAIN CAUSE zz ? - not ready",
             "kr-look/zz: Not ready.",
             "kubectl redrive show zz",
         ],

@@ -8,10 +8,12 @@ mod pace;
 mod service;
 
 use self::service::{Client, Service};
-use super::system::{Millis, now, trace};
+use super::system::{EPOCH, Millis, now, trace};
 use super::world::World;
 use kafka_protocol::messages::ApiKey;
-use serde_json::json;
+use redrive::api::FailureRate;
+use serde_json::{Value, json};
+use std::ops::RangeInclusive;
 
 const MINUTE: Millis = 60_000;
 /// The default `autoReplay.delay`.
@@ -143,7 +145,7 @@ fn short_outage(world: &mut World<Service>) {
     world.expect_drained(5 * MINUTE);
 }
 
-scenario!(long_outage, ["AutoReplayOverdue"]);
+scenario!(long_outage, ["AutoReplayOverdue", "FailureRateHigh"]);
 fn long_outage(world: &mut World<Service>) {
     world.declare(json!({}));
     world.workload.interval = 2000;
@@ -159,12 +161,84 @@ fn long_outage(world: &mut World<Service>) {
     world.expect_drained(30 * MINUTE);
 }
 
-scenario!(tenth_fails, []);
+scenario!(tenth_fails, ["FailureRateHigh"]);
 fn tenth_fails(world: &mut World<Service>) {
     world.declare(json!({}));
     world.workload.interval = 500;
     world.fail_for(100, 45 * MINUTE);
     world.expect_drained(25 * MINUTE);
+}
+
+// These end ten minutes into the incident, so the alert must have fired by then.
+scenario!(everything_fails, ["FailureRateHigh"]);
+fn everything_fails(world: &mut World<Service>) {
+    start_with_usual_failures(world, json!({}));
+    world.fail_for(1000, 10 * MINUTE);
+    assert_raised_to(world, 97.0..=100.0);
+}
+
+scenario!(tenant_fails, ["FailureRateHigh"]);
+fn tenant_fails(world: &mut World<Service>) {
+    start_with_usual_failures(world, json!({}));
+    world.fail_for(370, 10 * MINUTE);
+    assert_raised_to(world, 25.0..=50.0);
+}
+
+scenario!(
+    tenant_fails_without_automatic_replay,
+    ["FailureBurst", "FailureRateHigh"]
+);
+fn tenant_fails_without_automatic_replay(world: &mut World<Service>) {
+    start_with_usual_failures(world, json!({"autoReplay": null}));
+    world.fail_for(370, 10 * MINUTE);
+    assert_raised_to(world, 25.0..=50.0);
+}
+
+scenario!(fifth_fails_and_is_recovered, ["FailureRateHigh"]);
+fn fifth_fails_and_is_recovered(world: &mut World<Service>) {
+    start_with_usual_failures(world, json!({}));
+    world.workload.transient_per_mille = 200;
+    world.run_for(3 * MINUTE);
+    world.operators.crash_leader();
+    world.run_for(7 * MINUTE);
+    assert_raised_to(world, 10.0..=30.0);
+}
+
+scenario!(one_failure_on_a_quiet_queue, []);
+fn one_failure_on_a_quiet_queue(world: &mut World<Service>) {
+    world.declare(json!({}));
+    world.workload.interval = 1000 * MINUTE;
+    world.workload.transient_per_mille = 1000;
+    world.produce();
+    world.run_for(MINUTE / 2);
+    assert_eq!(world.failure_rate(), Some(FailureRate::default()));
+
+    world.run_for(12 * MINUTE);
+    assert_eq!((world.outcome(1).left, world.failure_rate()), (0, None));
+}
+
+fn start_with_usual_failures(world: &mut World<Service>, spec: Value) {
+    world.declare(spec);
+    world.workload.interval = 200;
+    world.run_for(5 * MINUTE);
+    assert_eq!(world.failure_rate().expect("a rate").raised_since, None);
+}
+
+fn assert_raised_to(world: &World<Service>, percent: RangeInclusive<f64>) {
+    let rate = world.failure_rate().expect("a rate");
+    assert!(
+        percent.contains(&rate.percent.expect("enough traffic")),
+        "{rate:?}"
+    );
+    assert!(
+        rate.usual_percent.is_some_and(|usual| usual < 2.5),
+        "{rate:?}"
+    );
+    let since = rate.raised_since.expect("a raised rate").0.as_millisecond();
+    assert!(
+        EPOCH + now() - since > 8 * MINUTE,
+        "the rise was interrupted"
+    );
 }
 
 scenario!(lag, []);

@@ -48,7 +48,15 @@ spec:
     expression: >-
       variables.action == 'Replay' && has(object.spec.edit)
       && !(oldObject != null && oldObject.spec.action == 'Replay' && (object.spec.suspend || object.spec.cancel))
+  # A reservation holds up automatic replay.
+  - name: changesReservation
+    expression: >-
+      object.metadata.?annotations[?'redrive.dev/reserve'].orValue('')
+      != (oldObject == null ? '' : oldObject.metadata.?annotations[?'redrive.dev/reserve'].orValue(''))
   validations:
+  - expression: "!variables.changesReservation || variables.dlq.check('replay').allowed()"
+    messageExpression: "request.userInfo.username + ' may not reserve messages: the verb replay on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+    reason: Forbidden
   - expression: "!variables.changed || variables.dlq.check('preview').allowed()"
     messageExpression: "request.userInfo.username + ' may not preview: the verb preview on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden

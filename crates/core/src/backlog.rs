@@ -97,7 +97,6 @@ struct CounterKey {
     group: String,
     format: Format,
     auto_replay_selection: Option<AutoReplaySelection>,
-    tracks_all_keys: bool,
 }
 
 impl CounterKey {
@@ -109,7 +108,6 @@ impl CounterKey {
             group: queue.group.clone(),
             format: queue.format.clone(),
             auto_replay_selection: queue.auto_replay_selection(),
-            tracks_all_keys: queue.tracks_all_keys(),
         }
     }
 }

@@ -19,6 +19,7 @@ mod groups;
 mod history;
 mod message;
 mod messages;
+mod next_attempts;
 mod ordered_scan;
 mod originals;
 mod page;

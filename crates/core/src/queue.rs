@@ -24,8 +24,8 @@ pub mod topics;
 use self::handle::{Connector, QueueHandle, Services, SharedKafkaSpec};
 use self::settlement::SettlementRule;
 use crate::api::{
-    ACCEPT_LEDGER, Approval, AutoReplay, AutoReplaySelection, ConsumerGroupDLQSpec, QueueResource,
-    ReplayTopic, SourceStatus,
+    ACCEPT_LEDGER, Approval, AutoReplay, AutoReplaySelection, AutoReplayStatus,
+    ConsumerGroupDLQSpec, QueueResource, ReplayTopic, SourceStatus,
 };
 use crate::format::Format;
 use crate::kafka::admin::Admin;
@@ -67,8 +67,7 @@ pub struct Queue {
     /// When the queue was created.
     pub declared_at: Option<Millis>,
     pub auto_replay: Option<Arc<AutoReplay>>,
-    /// The messages that automatic replay has left to a user.
-    pub holds: Vec<crate::api::Hold>,
+    pub auto_replay_status: Option<Arc<AutoReplayStatus>>,
     /// The ledger's topic ID when it was last seen.
     pub recorded_ledger_id: Option<String>,
     /// The topic ID of a ledger that a user has accepted despite lost entries.
@@ -122,11 +121,7 @@ impl Queue {
                 .unwrap_or_default(),
             sources: status.sources.clone(),
             auto_replay: dlq.auto_replay().map(|policy| policy.into_owned().into()),
-            holds: status
-                .auto_replay
-                .as_ref()
-                .map(|status| status.holds.clone())
-                .unwrap_or_default(),
+            auto_replay_status: status.auto_replay.clone().map(Arc::from),
             recorded_ledger_id: broker.and_then(|broker| broker.ledger_topic_id.clone()),
             accepted_ledger_id: dlq.annotation(ACCEPT_LEDGER).map(str::to_owned),
             expects_ledger_entries: false,
@@ -146,11 +141,6 @@ impl Queue {
         self.auto_replay
             .as_ref()
             .map(|policy| policy.selection.clone())
-    }
-
-    /// Any open message can await an approval, and automatic replay then holds back its key.
-    pub fn tracks_all_keys(&self) -> bool {
-        self.auto_replay.is_some() && self.approval.is_some()
     }
 
     pub fn is_replay_topic(&self, topic: &str) -> bool {

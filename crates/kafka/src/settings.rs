@@ -1,7 +1,7 @@
 //! Settings for connecting to a Kafka cluster.
 
-pub use crate::connection::scram::KeyCache;
-use crate::secret::Redacted;
+use crate::connection::scram::KeyCache;
+pub use crate::secret::Redacted;
 pub use crate::transport::tls::{Identity, Tls};
 
 use crate::aws::IamLogin;

@@ -6,7 +6,7 @@ export {};
 const value = document.querySelector(".replace textarea");
 const restored = document.getElementById("restored");
 if (value instanceof HTMLTextAreaElement && restored) {
-  const key = `edit ${value.form?.getAttribute("hx-post")}`;
+  const key = `edit ${location.pathname}${location.search}`;
   const draft = sessionStorage.getItem(key);
   if (draft !== null && draft !== value.value) {
     value.value = draft;

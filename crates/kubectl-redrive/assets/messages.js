@@ -2,6 +2,7 @@
 /// <reference path="globals.d.ts" />
 
 // The controls of the message list and of an open message: selecting rows, stepping, copying and exporting.
+// The list of queues has the same keys.
 
 export {};
 
@@ -104,7 +105,15 @@ function openRow(row) {
 }
 
 /** @param {number} direction */
+function stepThroughQueues(direction) {
+  const links = all("#queues th a");
+  const index = links.findIndex((link) => link === document.activeElement);
+  links[index < 0 ? 0 : index + direction]?.focus();
+}
+
+/** @param {number} direction */
 function step(direction) {
+  if (document.getElementById("queues")) return stepThroughQueues(direction);
   const { rows, index } = openPosition();
   const row = rows[index < 0 ? 0 : index + direction];
   if (row) return openRow(row);
@@ -242,9 +251,9 @@ document.addEventListener("keydown", (event) => {
   } else if (key === "Escape") {
     document.getElementById("close")?.click();
   }
-  if (target.matches("input:not([type=checkbox]), select")) return;
+  if (target.matches("input:not([type=checkbox]), select, textarea")) return;
   // Elsewhere the arrow keys scroll.
-  const arrows = target.matches("#message, #stepper *") ? { ArrowDown: 1, ArrowUp: -1 } : {};
+  const arrows = target.matches("#message, #stepper *, #queues a") ? { ArrowDown: 1, ArrowUp: -1 } : {};
   const direction = /** @type {Record<string, number>} */ ({ j: 1, k: -1, ...arrows })[key];
   if (direction) step(direction);
   if (key === "/") document.getElementById("find")?.focus();

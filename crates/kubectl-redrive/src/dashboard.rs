@@ -37,6 +37,7 @@ mod queue;
 mod queues;
 mod replace;
 mod replay;
+mod reservation;
 mod routes;
 mod security;
 mod syntax;

@@ -21,6 +21,7 @@ pub mod progress;
 pub mod queue;
 pub mod queue_list;
 pub mod returns;
+pub mod run_totals;
 pub mod settlement;
 pub mod summary;
 pub mod text;

@@ -24,6 +24,19 @@ pub enum Verdict {
 }
 
 impl StartedReplay {
+    /// Counts the messages that settled while every failure would have been seen, before or after
+    /// the replay's end.
+    pub fn processed(&self) -> u64 {
+        let late = self
+            .unconfirmed
+            .as_ref()
+            .map_or(0, |entry| entry.processed.count());
+        match &self.end {
+            Some(end) if end.saw_all_failures => late + end.counts.get("settled").unwrap_or(&0),
+            _ => late,
+        }
+    }
+
     /// Returns the verdict on a dead letter that this replay sent or tried to send.
     pub fn verdict(&self, partition: i32, offset: i64) -> Verdict {
         let has = |dead_letters: &PartitionSets| dead_letters.contains(partition, offset);

@@ -190,7 +190,11 @@ impl Reconciler for ReplayController {
     fn on_event(&self, _watch: usize, event: &Event<Guarded>) {
         let replay = match event {
             Event::Apply(DeserializeGuard(Ok(replay))) if concerns_auto_replay(replay) => replay,
-            Event::Delete(DeserializeGuard(Ok(replay))) if replay.is_running() => replay,
+            Event::Delete(DeserializeGuard(Ok(replay)))
+                if replay.is_running() || replay.reserved_until(Timestamp::now()).is_some() =>
+            {
+                replay
+            }
             _ => return,
         };
         let namespace = replay.namespace().unwrap_or_default();

@@ -2,8 +2,8 @@
 //! its object.
 
 use crate::api::{
-    AutoReplayStatus, Backlog, ConsumerGroupDLQ, DLQReplay, DlqRef, QueueResource, ShareGroupDLQ,
-    Time, conditions, outcome,
+    AutoReplayStatus, Backlog, ConsumerGroupDLQ, DLQReplay, DlqRef, FailureRate, QueueResource,
+    ShareGroupDLQ, Time, conditions, outcome,
 };
 use crate::ledger::FollowedLedgers;
 use kube::ResourceExt;
@@ -11,7 +11,7 @@ use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
 use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::DescriptorEncoder;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeGaugeValue};
 use prometheus_client::metrics::MetricType;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -21,6 +21,7 @@ pub type Stores<K> = Vec<Store<DeserializeGuard<K>>>;
 type Labels = Vec<(&'static str, String)>;
 type BacklogValue = fn(&Backlog) -> Option<i64>;
 type AutoReplayValue = fn(&AutoReplayStatus) -> Option<i64>;
+type FailureRateValue = fn(&FailureRate) -> Option<f64>;
 
 const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 12] = [
     (
@@ -86,6 +87,24 @@ const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 12] = [
         "open_expiry_timestamp_seconds",
         "When retention may make an open message impossible to replay.",
         |backlog| backlog.expiry_time.as_ref().map(seconds),
+    ),
+];
+
+const FAILURE_RATE_GAUGES: [(&str, &str, FailureRateValue); 3] = [
+    (
+        "failure_ratio",
+        "The share of a group's live traffic that fails.",
+        |rate| Some(rate.percent? / 100.0),
+    ),
+    (
+        "usual_failure_ratio",
+        "The share of a group's live traffic that usually fails.",
+        |rate| Some(rate.usual_percent? / 100.0),
+    ),
+    (
+        "failure_rate_high",
+        "1 while clearly more of the live traffic fails than usual.",
+        |rate| Some(rate.raised_since.is_some().into()),
     ),
 ];
 
@@ -238,6 +257,15 @@ fn encode_queues(encoder: &mut DescriptorEncoder, queues: &[&dyn QueueResource])
                 .filter_map(|&queue| Some((queue_labels(queue), value(backlog(queue)?)?))),
         )?;
     }
+    for (name, help, value) in FAILURE_RATE_GAUGES {
+        let sample = |&queue: &&dyn QueueResource| {
+            Some((
+                queue_labels(queue),
+                value(backlog(queue)?.failure_rate.as_ref()?)?,
+            ))
+        };
+        gauge(encoder, name, help, queues.iter().filter_map(sample))?;
+    }
     for (name, help, value) in AUTO_REPLAY_GAUGES {
         let sample = |&queue: &&dyn QueueResource| {
             value(auto_replay(queue)?).map(|value| (queue_labels(queue), value))
@@ -284,7 +312,7 @@ fn encode_packing(
     let help = "1 while a queue's old automatic runs cannot be removed from the ledger.";
     let samples = queues.iter().filter_map(|&queue| {
         let is_stalled = stalled.contains(queue.object_meta().uid.as_ref()?);
-        Some((queue_labels(queue), is_stalled.into()))
+        Some((queue_labels(queue), i64::from(is_stalled)))
     });
     gauge(encoder, "ledger_packing_stalled", help, samples)
 }
@@ -421,7 +449,7 @@ fn gauge(
     encoder: &mut DescriptorEncoder,
     name: &str,
     help: &str,
-    samples: impl Iterator<Item = (Labels, i64)>,
+    samples: impl Iterator<Item = (Labels, impl EncodeGaugeValue)>,
 ) -> fmt::Result {
     let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
     for (labels, value) in samples {

@@ -274,3 +274,20 @@ tests:
     eval_time: 190m
     exp_samples:
     - {value: 1, labels: '{alertname="RedrivePackingStalled",name="stalled"}'}
+
+- name: automatic replay hides a burst only if the failure rate can be judged
+  interval: 1m
+  input_series:
+  - {series: redrive_leader, values: 1x15}
+  - {series: 'redrive_open_messages{name="batch"}', values: 0x4 500x10}
+  - {series: 'redrive_auto_replay_waiting_messages{name="batch"}', values: 0x4 500x10}
+  - {series: 'redrive_failure_rate_high{name="batch"}', values: _x5 0x10}
+  - {series: 'redrive_open_messages{name="busy"}', values: 0x4 500x10}
+  - {series: 'redrive_auto_replay_waiting_messages{name="busy"}', values: 0x4 500x10}
+  - {series: 'redrive_failure_rate_high{name="busy"}', values: 0x15}
+  - {series: 'redrive_failure_ratio{name="busy"}', values: 0.01x15}
+  promql_expr_test:
+  - expr: group by (alertname, name) (ALERTS{alertstate="firing"})
+    eval_time: 10m
+    exp_samples:
+    - {labels: '{alertname="RedriveFailureBurst",name="batch"}', value: 1}

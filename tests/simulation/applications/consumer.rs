@@ -102,7 +102,11 @@ enum Write {
 
 impl ConsumerApp {
     /// Creates the application's groups, and those of its topics that are missing.
-    pub fn deploy(framework: Framework, kafka: &mut Kafka, mut rng: Rng) -> Self {
+    pub fn deploy(framework: Framework, kafka: &mut Kafka, rng: Rng) -> Self {
+        Self::deploy_as(GROUP, framework, kafka, rng)
+    }
+
+    pub fn deploy_as(group: &str, framework: Framework, kafka: &mut Kafka, mut rng: Rng) -> Self {
         let retries = if framework == Framework::SpringRetryTopics {
             rng.within(1..3)
         } else {
@@ -113,7 +117,7 @@ impl ConsumerApp {
             .chain((0..retries).map(|index| format!("-retry-{index}")));
         let stages: Vec<_> = suffixes
             .map(|suffix| Stage {
-                group: format!("{GROUP}{suffix}"),
+                group: format!("{group}{suffix}"),
                 topic: format!("{SOURCE}{suffix}"),
             })
             .collect();
@@ -309,9 +313,12 @@ impl ConsumerApp {
             kafka.processed.push((source, now()));
             return true;
         }
-        let record =
-            self.framework
-                .failure_record(&record, &kafka.topic_by_id(source.0).name, source);
+        let record = self.framework.failure_record(
+            &self.stages[0].group,
+            &record,
+            &kafka.topic_by_id(source.0).name,
+            source,
+        );
         if self.framework.commits_first() {
             let due = now() + self.rng.within(0..self.framework.max_write_delay());
             self.in_flight.push((

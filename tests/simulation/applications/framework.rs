@@ -1,9 +1,9 @@
 //! What each framework writes, and when it commits. It does not use Redrive's presets, so that it
 //! can contradict them.
 
+use crate::simulation::kafka::headers;
 use crate::simulation::kafka::share_group::RecordPosition;
 use crate::simulation::kafka::wire::text;
-use crate::simulation::kafka::{GROUP, headers};
 use crate::simulation::system::{EPOCH, Millis, now};
 use bytes::Bytes;
 use kafka_protocol::records::Record;
@@ -100,7 +100,13 @@ impl Framework {
     }
 
     /// Builds the dead letter or retry record for a record that failed.
-    pub fn failure_record(self, failed: &Record, topic: &str, source: RecordPosition) -> Record {
+    pub fn failure_record(
+        self,
+        group: &str,
+        failed: &Record,
+        topic: &str,
+        source: RecordPosition,
+    ) -> Record {
         let mut record = crate::simulation::kafka::log::record(failed.value.clone(), now());
         record.timestamp = if self.commits_first() {
             failed.timestamp
@@ -111,7 +117,7 @@ impl Framework {
         if !self.drops_headers() {
             record.headers = failed.headers.clone();
         }
-        for (name, value) in self.source_headers(topic, source, failed.timestamp) {
+        for (name, value) in self.source_headers(group, topic, source, failed.timestamp) {
             match self {
                 // A retry record already names the record that failed first.
                 SpringRetryTopics => {
@@ -130,6 +136,7 @@ impl Framework {
 
     fn source_headers(
         self,
+        group: &str,
         topic: &str,
         (_, partition, offset): RecordPosition,
         timestamp: i64,
@@ -162,7 +169,10 @@ impl Framework {
                 timestamp.to_be_bytes().to_vec().into(),
             ));
             headers.push((format!("{prefix}timestamp-type"), "CreateTime".into()));
-            headers.push(("kafka_dlt-original-consumer-group".into(), GROUP.into()));
+            headers.push((
+                "kafka_dlt-original-consumer-group".into(),
+                group.to_owned().into(),
+            ));
         }
         if self == SpringRetryTopics {
             headers.push((

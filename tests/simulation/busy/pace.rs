@@ -4,6 +4,8 @@ use super::MINUTE;
 use super::capacity::Setup;
 use super::service::{Client, Service};
 use crate::simulation::api_server::kafka_spec;
+use crate::simulation::applications::consumer::{Behavior, ConsumerApp};
+use crate::simulation::applications::framework::Framework;
 use crate::simulation::kafka::share_group::ConsumerBehavior;
 use crate::simulation::kafka::{DEAD_LETTERS, GROUP, OTHER_GROUP, SOURCE};
 use crate::simulation::rng::Rng;
@@ -11,7 +13,7 @@ use crate::simulation::system::{Millis, now, trace};
 use crate::simulation::world::World;
 use crate::simulation::{child_seed, run_generated};
 use redrive::api::outcome::Reason;
-use redrive::api::{AutoReplayState, ShareGroupDLQ, replay_status};
+use redrive::api::{AutoReplayState, ConsumerGroupDLQ, ShareGroupDLQ, replay_status};
 use serde_json::{Value, json};
 
 const SHARE: Setup = Setup {
@@ -372,36 +374,71 @@ fn long_run_follows_its_queue(first_step: &i32, rng: Rng) -> World<Service> {
     world
 }
 
-cases!(queues_of_one_topic_take_turns, [200, 2000]);
-fn queues_of_one_topic_take_turns(job_time: &Millis, rng: Rng) -> World<Service> {
-    let mut world = SHARE.deploy(rng);
-    world.workload.interval = NO_TRAFFIC;
-    world
-        .kafka
-        .add_other_group(ConsumerBehavior::Accepts, false, false);
-    let spec = json!({
+/// Adds a group of the same kind that fails only on the message `2000`, and its queue.
+fn add_other_queue(world: &mut World<Service>, client: Client) {
+    let mut spec = json!({
         "kafka": kafka_spec(), "groupId": OTHER_GROUP, "topic": {"name": DEAD_LETTERS},
         "autoReplay": {"allowOtherReaders": [GROUP], "delay": "10s"},
     });
-    let other = ShareGroupDLQ::new(OTHER_GROUP, serde_json::from_value(spec).expect("a spec"));
-    world.api.queues.create(other, OTHER_GROUP);
+    if client == Client::Share {
+        world
+            .kafka
+            .add_other_group(ConsumerBehavior::Accepts, false, false);
+        let other = world.kafka.other_group.as_mut().expect("the other group");
+        other.poison.insert("2000".into());
+        let queue = ShareGroupDLQ::new(OTHER_GROUP, serde_json::from_value(spec).expect("a spec"));
+        world.api.queues.create(queue, OTHER_GROUP);
+    } else {
+        let mut other = ConsumerApp::deploy_as(
+            OTHER_GROUP,
+            Framework::Spring,
+            &mut world.kafka,
+            world.rng.fork(),
+        );
+        other.behavior = Behavior::Accepts;
+        other.poison.insert("2000".into());
+        world.workload.neighbor = Some(other);
+        spec["format"] = json!("Spring");
+        let queue =
+            ConsumerGroupDLQ::new(OTHER_GROUP, serde_json::from_value(spec).expect("a spec"));
+        world.api.consumer_queues.create(queue, OTHER_GROUP);
+    }
+}
+
+cases!(
+    queues_of_one_topic_take_turns,
+    [200, 2000]
+        .map(|time| [(Client::Share, time), (Client::Spring, time)])
+        .concat()
+);
+fn queues_of_one_topic_take_turns(
+    &(client, job_time): &(Client, Millis),
+    rng: Rng,
+) -> World<Service> {
+    let mut world = Setup { client, ..SHARE }.deploy(rng);
+    world.workload.interval = NO_TRAFFIC;
+    add_other_queue(&mut world, client);
     world.declare(json!({"autoReplay": {"allowOtherReaders": [OTHER_GROUP]}}));
     world.fail_messages(2000);
-    world.set_job_time(*job_time);
+    world.set_job_time(job_time);
     world.run_until_a_run_exists();
 
-    let other = world.kafka.other_group.as_mut().expect("the other group");
-    other.poison.insert("2000".into());
     world.produce();
     let failed_at = now();
     world.run_until("its status names the first queue", MINUTE, |world| {
-        let status = json!(world.api.queues.objects[OTHER_GROUP].status);
+        let status = match client {
+            Client::Share => json!(world.api.queues.objects[OTHER_GROUP].status),
+            _ => json!(world.api.consumer_queues.objects[OTHER_GROUP].status),
+        };
         status["autoReplay"]["message"].to_string().contains(GROUP)
     });
     world.run_until(
         "the other group gets a retry",
         failed_at + 2 * MINUTE - now(),
-        |world| world.kafka.share_group(OTHER_GROUP).dead_letters.len() > 1,
+        |world| match &world.workload.neighbor {
+            Some(other) => other.dead_letters.len() > 1,
+            None => world.kafka.share_group(OTHER_GROUP).dead_letters.len() > 1,
+        },
     );
 
     let left = world.outcome(2000).left;

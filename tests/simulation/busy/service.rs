@@ -3,6 +3,7 @@
 use super::{MINUTE, alerts};
 use crate::simulation::actors::consumer::Consumer;
 use crate::simulation::api_server::kafka_spec;
+use crate::simulation::applications::consumer::ConsumerApp;
 use crate::simulation::applications::framework::Framework;
 use crate::simulation::faults::Fault;
 use crate::simulation::kafka::configs::{DELIVERY_COUNT_LIMIT, LOCK_DURATION};
@@ -17,7 +18,7 @@ use crate::support::apply::merge_patch;
 use bytes::Bytes;
 use kafka_protocol::messages::ApiKey;
 use kafka_protocol::records::Record;
-use redrive::api::{AutoReplayStatus, ConsumerGroupDLQ, QueueResource, ShareGroupDLQ};
+use redrive::api::{AutoReplayStatus, ConsumerGroupDLQ, FailureRate, QueueResource, ShareGroupDLQ};
 use redrive::kafka::config::RETENTION;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -31,6 +32,7 @@ const PARTITIONS: usize = 6;
 pub enum Client {
     Share,
     PeriodicCommits,
+    Spring,
     RetryTopics,
     CommitsFirst,
 }
@@ -66,6 +68,8 @@ pub struct Service {
     pub run_reasons: Vec<String>,
     incident_per_mille: i64,
     pub consumer: Consumer,
+    /// Another consumer group on the same topics.
+    pub neighbor: Option<ConsumerApp>,
     retention: Option<Millis>,
     /// `None` until the traffic starts.
     produced_at: Option<Millis>,
@@ -94,6 +98,9 @@ impl Service {
             Client::PeriodicCommits => {
                 Consumer::deploy_application(Framework::SmallRye, &mut kafka, rng.fork())
             }
+            Client::Spring => {
+                Consumer::deploy_application(Framework::Spring, &mut kafka, rng.fork())
+            }
             Client::RetryTopics => {
                 Consumer::deploy_application(Framework::SpringRetryTopics, &mut kafka, rng.fork())
             }
@@ -115,6 +122,7 @@ impl Service {
             run_reasons: Vec::new(),
             incident_per_mille: 0,
             consumer,
+            neighbor: None,
             retention: None,
             produced_at: None,
             next_scrape: 0,
@@ -151,6 +159,7 @@ impl Workload for Service {
         }
         world.workload.consumer.advance(&mut world.kafka);
         world.read_consumer_log();
+        world.advance_neighbor();
         world.trace_runs();
         if now() >= world.workload.next_scrape {
             world.workload.next_scrape += MINUTE;
@@ -281,6 +290,16 @@ impl World<Service> {
             .unwrap_or_default()
     }
 
+    pub fn failure_rate(&self) -> Option<FailureRate> {
+        self.queue()
+            .queue_status()?
+            .backlog
+            .as_ref()?
+            .failure_rate
+            .as_deref()
+            .cloned()
+    }
+
     pub fn unconfirmed(&self) -> usize {
         let backlog = self
             .queue()
@@ -363,6 +382,16 @@ impl World<Service> {
             )];
             message.processed_at.get_or_insert(at);
             message.processed_as.insert((topic, offset));
+        }
+    }
+
+    /// The neighbor shares neither the service's downstream nor its log.
+    fn advance_neighbor(&mut self) {
+        if let Some(neighbor) = &mut self.workload.neighbor {
+            let downstream = self.kafka.downstream.take();
+            neighbor.advance(&mut self.kafka);
+            self.kafka.downstream = downstream;
+            self.kafka.processed.clear();
         }
     }
 

@@ -2032,9 +2032,9 @@ spec:
                     type: string
                   selectedOffsets:
                     description: >-
-                      The selected dead letters, which automatic replay leaves alone while this waits
-                      for an approval. Omitted unless the queue requires approval, or if they are too
-                      scattered to list.
+                      The selected dead letters, which automatic replay leaves alone while they are
+                      reserved or await an approval. Omitted if the queue has neither automatic replay
+                      nor approvals, or if they are too scattered to list.
                     items:
                       properties:
                         partition:

@@ -28,8 +28,20 @@
     summary: Brokers failed to write a share group's dead letters, so those messages may be lost.
     description: "The brokers' logs have the error for group {{ $labels.group }}. For the queue's conditions: kubectl -n {{ $labels.namespace }} describe QUEUE_KIND {{ $labels.name }}"
 
+- alert: RedriveFailureRateHigh
+  # The range bridges a change of leader and pauses in the traffic. It adds two minutes, so a rise must last four.
+  expr: |-
+    max by (namespace, name, kind) (max_over_time(redrive_failure_ratio[2m]))
+    and on (namespace, name, kind) max_over_time(redrive_failure_rate_high[2m]) == 1
+  for: 6m
+  labels: {severity: critical}
+  annotations:
+    summary: A service is failing more of its messages than usual.
+    description: "Up to {{ $value | humanizePercentage }} of its live traffic fails: kubectl redrive why QUEUE_NAME -n {{ $labels.namespace }}"
+
 - alert: RedriveFailureBurst
-  # Messages that are waiting for an automatic attempt don't count, unless their queue is suspended.
+  # Messages that are waiting for an automatic attempt count only if their queue is suspended, or if it has too little
+  # traffic for RedriveFailureRateHigh.
   expr: |-
     (
       max by (namespace, name, kind) (
@@ -41,6 +53,11 @@
         or redrive_open_messages
       )[10m:30s])
     ) >= FAILURE_BURST
+    or (
+      max by (namespace, name, kind) (redrive_open_messages)
+      - min_over_time(max by (namespace, name, kind) (redrive_open_messages)[10m:30s])
+    ) >= FAILURE_BURST
+    and on (namespace, name, kind) (redrive_failure_rate_high unless redrive_failure_ratio)
   for: 2m
   labels: {severity: warning}
   annotations:

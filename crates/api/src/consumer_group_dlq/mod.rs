@@ -42,7 +42,8 @@ pub type ConsumerGroupDLQStatus = ShareGroupDLQStatus;
     printcolumn = r#"{"name": "Reason", "type": "string", "jsonPath": ".status.conditions[?(@.type==\"Ready\")].reason"}"#,
     printcolumn = r#"{"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"}"#,
     printcolumn = r#"{"name": "Expires", "type": "string", "priority": 1, "jsonPath": ".status.backlog.expiryTime"}"#,
-    printcolumn = r#"{"name": "Warning", "type": "string", "priority": 1, "jsonPath": ".status.conditions[?(@.type==\"Degraded\")].reason"}"#
+    printcolumn = r#"{"name": "Warning", "type": "string", "priority": 1, "jsonPath": ".status.conditions[?(@.type==\"Degraded\")].reason"}"#,
+    printcolumn = r#"{"name": "Failing%", "type": "number", "jsonPath": ".status.backlog.failureRate.percent"}"#
 )]
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::for_kubernetes)]

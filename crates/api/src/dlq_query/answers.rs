@@ -1,6 +1,6 @@
 //! The content of `status.answer` for each kind of query.
 
-use super::{ActivityEdit, Content, Decoded, Draft, EditDiff, HistoryEntry};
+use super::{ActivityEdit, Content, Decoded, Draft, EditDiff, HistoryEntry, NextAttempt};
 use crate::{Cause, FilterReport, PartitionRanges, Time};
 use serde::{Deserialize, Serialize};
 use std::{cmp::Reverse, collections::BTreeMap, fmt};
@@ -110,6 +110,10 @@ pub struct Message {
     /// The send or the dismissal that closed the message. Only a list has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub closed_by: Option<Box<HistoryEntry>>,
+    /// What automatic replay will do with the open message. `None` without automatic replay, or
+    /// if the operator has not counted the message yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_attempt: Option<NextAttempt>,
     pub origin: Origin,
     /// The queue has masks, so the key, the value and the headers are the text that those have
     /// left, and not the record's bytes.
@@ -222,9 +226,6 @@ pub struct MessageAnswer {
     /// out of time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub history_incomplete: bool,
-    /// The earlier message with its key that automatic replay retries first.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub waits_for: Option<crate::BlockingMessage>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expired_locks: Option<crate::ExpiredLocks>,
     /// Present if the query asked for it.
@@ -421,6 +422,9 @@ pub struct Activity {
     pub targets: Vec<String>,
     pub selected: u64,
     pub sent: u64,
+    /// The sent messages that settled while every failure would have been seen.
+    #[serde(default)]
+    pub processed: u64,
     pub dismissed: u64,
     /// Present for a reopening, whose `action` is `Dismiss`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,7 +1,7 @@
-//! What has happened to one message.
+//! What has happened to one message, and what happens next.
 
 use super::{ActivityEdit, RecordLocation};
-use crate::Time;
+use crate::{AutoReplayState, BlockingMessage, Time};
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -77,4 +77,25 @@ pub enum SendOutcome {
     /// The ledger does not say.
     #[serde(other)]
     Unknown,
+}
+
+/// What automatic replay will do with an open message.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(tag = "type", rename_all_fields = "camelCase")]
+pub enum NextAttempt {
+    Scheduled {
+        /// The attempt's number, starting at 1.
+        attempt: u32,
+        max_attempts: u32,
+        not_before: Time,
+        /// The state of automatic replay, which may postpone the attempt.
+        state: AutoReplayState,
+    },
+    /// An earlier message with the same key goes first.
+    Behind(BlockingMessage),
+    /// The message is parked, or is not one that automatic replay retries.
+    Never,
+    /// A plan that only a newer operator knows.
+    #[serde(other)]
+    Other,
 }

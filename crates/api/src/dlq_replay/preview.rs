@@ -153,8 +153,9 @@ pub struct Preview {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edit: Option<EditPreview>,
 
-    /// The selected dead letters, which automatic replay leaves alone while this waits for an
-    /// approval. Omitted unless the queue requires approval, or if they are too scattered to list.
+    /// The selected dead letters, which automatic replay leaves alone while they are reserved or
+    /// await an approval. Omitted if the queue has neither automatic replay nor approvals, or if
+    /// they are too scattered to list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 1000), extend("x-kubernetes-list-type" = "atomic"))]
     pub selected_offsets: Vec<PartitionRanges>,

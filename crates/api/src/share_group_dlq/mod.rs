@@ -5,6 +5,7 @@ mod auto_replay;
 mod auto_replay_status;
 mod configs;
 mod delay;
+mod failure_rate;
 mod kafka;
 mod payload;
 mod reason;
@@ -13,6 +14,7 @@ mod status;
 pub use auto_replay::*;
 pub use auto_replay_status::*;
 pub use delay::Delay;
+pub use failure_rate::*;
 pub use kafka::*;
 pub use payload::*;
 pub use reason::DlqReason;
@@ -47,6 +49,7 @@ use std::collections::BTreeMap;
     printcolumn = r#"{"name": "Backlog", "type": "integer", "priority": 1, "jsonPath": ".status.backlog.messages"}"#,
     printcolumn = r#"{"name": "Expires", "type": "string", "priority": 1, "jsonPath": ".status.backlog.expiryTime"}"#,
     printcolumn = r#"{"name": "Warning", "type": "string", "priority": 1, "jsonPath": ".status.conditions[?(@.type==\"Degraded\")].reason"}"#,
+    printcolumn = r#"{"name": "Failing%", "type": "number", "jsonPath": ".status.backlog.failureRate.percent"}"#,
     validation = Rule::new("has(oldSelf.spec.topic.name) || !has(self.spec.topic.name) || !has(oldSelf.status) || !has(oldSelf.status.topic) || self.spec.topic.name == oldSelf.status.topic.name")
         .message("topic.name can only be set to the name already in use (status.topic.name)")
         .field_path(".spec.topic.name")

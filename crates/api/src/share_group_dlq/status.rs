@@ -1,6 +1,6 @@
 //! The status of a ShareGroupDLQ.
 
-use super::{super::Condition, super::Time, AutoReplayStatus, schema};
+use super::{super::Condition, super::Time, AutoReplayStatus, FailureRate, schema};
 use crate::ReplayTopicStatus;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -314,6 +314,10 @@ pub struct Backlog {
     /// Kafka Streams. The times here then say when messages were produced, not when they failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub original_timestamps: bool,
+
+    /// How much of the group's live traffic fails. Omitted if nothing has failed for ten minutes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure_rate: Option<Box<FailureRate>>,
 
     /// Dead letters that arrived in the last hour, open or not.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -1,5 +1,6 @@
 //! Collects the open messages that a queue's automatic replay selects. Pure.
 
+mod backoff;
 mod failure;
 mod holds;
 mod order;
@@ -25,7 +26,7 @@ pub struct Attempts {
     /// The first [`MAX_MESSAGES`] selected dead letters, sorted.
     failures: Arc<Vec<Failure>>,
     overflow: Arc<Vec<Overflow>>,
-    /// As many of the other dead letters, if the queue tracks all keys.
+    /// As many of the other dead letters, because a user can reserve any, and with it its key.
     others: Arc<Vec<Failure>>,
     /// When the oldest of all other open messages first failed.
     oldest_other: Option<Millis>,
@@ -76,9 +77,7 @@ impl AttemptTally {
             self.failures.push(Failure::new(message, candidate));
         } else {
             keep_oldest(&mut self.oldest_other, message.first_failed_at());
-            if candidate.is_tracked {
-                self.others.push(Failure::new(message, candidate));
-            }
+            self.others.push(Failure::new(message, candidate));
         }
     }
 

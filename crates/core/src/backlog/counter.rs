@@ -201,9 +201,9 @@ impl Counter {
 
         let open = self.add_up(queue, &classifier.topics).await?;
         tracker.add_counted(dlq_id, log, &open.failed);
-        if queue.auto_replay.is_some() {
-            tracker.traffic.add_count(log, &open.failed, &past.lineage);
-        }
+        tracker
+            .traffic
+            .add_count(&queue.dead_letter_topic, log, &open.failed, &past.lineage);
         let unsettled = past.history.unsettled(&queue.group).count();
         Ok(OpenMessages {
             unsettled,

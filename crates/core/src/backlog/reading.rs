@@ -73,8 +73,7 @@ pub async fn read_chunks(
             max_bytes: usize::MAX,
         };
         let summarize = |record: &Record| RecordSummary::new(record, None, options);
-        let fetch =
-            RecordTraits::fetch(auto_replay, classifier.scope.tracks_all_keys, &dead_letters);
+        let fetch = RecordTraits::fetch(auto_replay, &dead_letters);
         let originals = classifier
             .fetch_originals(loaded, &dead_letters, fetch, summarize)
             .await?;

@@ -111,8 +111,7 @@ impl RedeliveryTracker {
     pub async fn sample(&self, queue: &Queue) -> Result<ShareOffsets, AdminError> {
         let mut detector = self.detector.lock().await;
         let (sample, passed) = sample::read(queue, self.sources(queue), &self.latest()).await?;
-        if queue.auto_replay.is_some()
-            && let Some(sample) = &sample
+        if let Some(sample) = &sample
             && let Err(error) = self.traffic.add_sample(queue, &passed, sample).await
         {
             tracing::warn!(queue.group, %error, "cannot measure the traffic in the group's retry topics");

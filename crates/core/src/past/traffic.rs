@@ -1,8 +1,10 @@
 //! Measures how much of a group's live traffic fails, from offsets alone. Replayed records are not
 //! live traffic.
 
+mod failure_rate;
 mod intervals;
 
+pub use self::failure_rate::RecentFailures;
 use self::intervals::{Count, Intervals, OffsetSample};
 use super::rewind_detector::GroupSample;
 use crate::api::CommitOrder;
@@ -97,7 +99,7 @@ impl Traffic {
     }
 }
 
-/// Measures one queue that has automatic replay.
+/// Measures one queue.
 #[derive(Default)]
 pub struct TrafficMeter {
     intervals: Mutex<Intervals>,
@@ -114,6 +116,10 @@ impl TrafficMeter {
         self.intervals
             .lock()
             .measure(recent, 10 * delay, Instant::now())
+    }
+
+    pub fn recent_failures(&self) -> RecentFailures {
+        self.intervals.lock().recent_failures(Instant::now())
     }
 
     /// Returns the shortest measurement that shows a change, for a run that is sending.
@@ -133,6 +139,7 @@ impl TrafficMeter {
     /// in `log`.
     pub fn add_count(
         &self,
+        dead_letter_topic: &str,
         log: &BTreeMap<i32, LogRange>,
         failed: &PositionSet,
         lineage: &Lineage,
@@ -151,6 +158,7 @@ impl TrafficMeter {
             .map(|(partition, range)| (*partition, range.end))
             .collect();
         intervals.add_count(Count {
+            dead_letter_topic: dead_letter_topic.into(),
             dead_letter_ends,
             failed: failed.clone(),
             replayed,

@@ -111,6 +111,7 @@ fn row(replay: &StartedReplay) -> Activity {
             .as_ref()
             .map_or(start.selected.count(), |declined| declined.messages),
         sent: replay.sent().count(),
+        processed: replay.processed(),
         dismissed: replay.dismissed().count(),
         reopened: start.reopens.then(|| replay.reopened().count()),
         offsets,

@@ -75,7 +75,8 @@ pub async fn answer(
         }
         full_message.expired_locks = snapshot.expired_locks(&times).await?;
         if resolved.message.state.is_open() {
-            full_message.waits_for = snapshot.blocker_of(&at).await;
+            let add_next_attempts = snapshot.next_attempts().await;
+            add_next_attempts(std::slice::from_mut(&mut full_message.message));
         }
     }
     let size = full_message.contents().map(|content| content.size).sum();

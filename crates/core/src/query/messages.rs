@@ -66,18 +66,22 @@ pub async fn answer(
         .await
     };
     let (rows, (open, uncertain)) = tokio::join!(rows, snapshot.count_open());
-    rows?.page(recipient, |messages, position| MessagesAnswer {
-        messages,
-        columns: view
-            .columns
-            .iter()
-            .map(|column| column.as_str().into())
-            .collect(),
-        unsearchable: position.unsearchable,
-        filters: position.filters.clone(),
-        uncertain: uncertain.clone(),
-        open: open.clone(),
-        states_unknown: snapshot.are_states_unknown(),
+    let add_next_attempts = snapshot.next_attempts().await;
+    rows?.page(recipient, |mut messages, position| {
+        add_next_attempts(&mut messages);
+        MessagesAnswer {
+            messages,
+            columns: view
+                .columns
+                .iter()
+                .map(|column| column.as_str().into())
+                .collect(),
+            unsearchable: position.unsearchable,
+            filters: position.filters.clone(),
+            uncertain: uncertain.clone(),
+            open: open.clone(),
+            states_unknown: snapshot.are_states_unknown(),
+        }
     })
 }
 

@@ -3,11 +3,10 @@
 use super::error::QueryError;
 use super::page::first_ranges;
 use super::superseded::SupersededCache;
-use super::time;
 use super::view::Decoding;
-use crate::api::dlq_query::{OpenCount, Uncertain};
-use crate::api::{BlockingMessage, ExpiredLocks};
-use crate::api::{Edit, RetryTopic, Time};
+use super::{next_attempts, time};
+use crate::api::dlq_query::{Message, OpenCount, Uncertain};
+use crate::api::{Edit, ExpiredLocks, RetryTopic, Time};
 use crate::backlog::{Backlogs, LastCount, OpenMessages};
 use crate::error::ScanError;
 use crate::kafka::record::Record;
@@ -29,6 +28,7 @@ use jiff::Timestamp;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::OnceCell;
 
 /// The count runs alongside the query, and normally takes a few requests.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -51,6 +51,7 @@ pub struct Snapshot<'a> {
     last_count: &'a LastCount,
     /// The topics that the group reads or has read.
     sources: BTreeSet<String>,
+    open: OnceCell<Option<Arc<OpenMessages>>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -154,6 +155,7 @@ impl<'a> Snapshot<'a> {
             queue,
             backlogs,
             sources,
+            open: OnceCell::new(),
         })
     }
 
@@ -283,32 +285,40 @@ impl<'a> Snapshot<'a> {
         Ok(times.expired_locks(Redelivery::of(configs.as_ref()).lock))
     }
 
-    /// Returns the message that keeps automatic replay from this dead letter, unless finding it
-    /// would hold up the query.
-    pub async fn blocker_of(&self, at: &Coordinates) -> Option<BlockingMessage> {
-        let policy = self.queue.auto_replay.as_ref()?;
+    /// Counts once for each query. Returns `None` if the states are unknown, or counting would hold
+    /// up the query.
+    async fn quick_count(&self) -> Option<Arc<OpenMessages>> {
         if self.are_states_unknown() {
             return None;
         }
-        let open = self
-            .backlogs
-            .count_within(self.queue, COUNT_TIMEOUT)
-            .await?;
-        let mut held = crate::kafka::offset_set::PartitionSets::new();
-        for hold in &self.queue.holds {
-            held.add(&open.attempts.waiting_among(policy, &hold.offsets));
-        }
-        open.attempts
-            .blocker_of(policy, &held, (at.partition, at.offset))
+        let count = || self.backlogs.count_within(self.queue, COUNT_TIMEOUT);
+        self.open.get_or_init(count).await.clone()
     }
 
-    /// Counts the open and the unconfirmed messages. Both are `None` if they are unknown, or would
-    /// hold up the query.
-    pub async fn count_open(&self) -> (Option<OpenCount>, Option<Uncertain>) {
-        if self.are_states_unknown() {
-            return (None, None);
+    /// Returns a function that tells each message what automatic replay will do with it.
+    pub async fn next_attempts(&self) -> impl Fn(&mut [Message]) {
+        let queue = self.queue;
+        let open = if queue.auto_replay.is_some() {
+            self.quick_count().await
+        } else {
+            None
+        };
+        let traffic = self
+            .backlogs
+            .tracker(queue, self.past.dlq_id)
+            .traffic
+            .measure(queue);
+        let is_healthy = traffic.is_none_or(|traffic| !traffic.is_elevated());
+        move |messages: &mut [Message]| {
+            if let Some(open) = &open {
+                next_attempts::add(messages, queue, open, is_healthy, crate::time::now());
+            }
         }
-        let Some(open) = self.backlogs.count_within(self.queue, COUNT_TIMEOUT).await else {
+    }
+
+    /// Counts the open and the unconfirmed messages, unless they are unknown.
+    pub async fn count_open(&self) -> (Option<OpenCount>, Option<Uncertain>) {
+        let Some(open) = self.quick_count().await else {
             return (None, None);
         };
         let expired = match self.last_count.deletions(self.queue, &open).await {

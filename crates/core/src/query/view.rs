@@ -71,7 +71,6 @@ impl View {
         };
         let (message, headers) = self.row_with(resolved, decoding, headers)?;
         Ok(MessageAnswer {
-            waits_for: None,
             expired_locks: None,
             message,
             produced_at: original
@@ -260,6 +259,7 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
             .redelivery()
             .map(|redelivery| redelivery.cause),
         closed_by: None,
+        next_attempt: None,
         origin: match message.resolution.payload {
             PayloadSource::Original => Origin::Source,
             PayloadSource::Embedded => Origin::Copy,

@@ -28,8 +28,6 @@ pub struct Scope<'a> {
     pub payloads: &'a Payloads,
     /// What filters and results must not see.
     pub masks: &'a Masks,
-    /// See [`Queue::tracks_all_keys`].
-    pub tracks_all_keys: bool,
     pub memory: ClusterMemory,
     /// The recorded IDs of the source topics.
     pub sources: &'a [SourceStatus],
@@ -81,7 +79,6 @@ impl<'a> Scope<'a> {
             committed: None,
             payloads: &queue.payloads,
             masks: &queue.masks,
-            tracks_all_keys: queue.tracks_all_keys(),
             memory: queue.memory(),
             sources: &queue.sources,
             sources_checked_at: queue.sources_checked_at,

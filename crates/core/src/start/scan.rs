@@ -266,7 +266,7 @@ impl PreviewScan<'_> {
         };
         let mut planned = plan::plan(&input, &observed)?;
         planned.preview.left_out = left_out::record(&observed.scan);
-        if queue.approval.is_some() && !self.is_automatic {
+        if (queue.approval.is_some() || queue.auto_replay.is_some()) && !self.is_automatic {
             planned.preview.selected_offsets = left_out::all_or_none(&observed.scan.selected);
             if let (Some(edit), Some(result)) = (&mut planned.preview.edit, &observed.scan.edit) {
                 edit.changed_offsets = left_out::all_or_none(&result.changed);

@@ -4,10 +4,12 @@ use super::{Cluster, Permission, sanitize, status};
 use crate::args::{OffsetRange, by_partition};
 use crate::failure::Failure;
 use redrive_api::dlq_query::{
-    Content, Draft, Message, MessageAnswer, MessageQuestion, MessagesQuestion, NewValue, Order,
+    Content, Draft, HistoryEntry, Message, MessageAnswer, MessageQuestion, MessageState,
+    MessagesQuestion, NewValue, Order,
 };
 use redrive_api::{
     DLQReplay, DLQReplaySpec, DlqRef, Edit, MAX_SEALED_VALUE_BYTES, PartitionRanges, Selection,
+    SourceRanges,
 };
 
 /// The largest text that can replace a value.
@@ -45,6 +47,55 @@ impl MessageToEdit {
     pub fn is_unchanged(&self, text: &str) -> bool {
         self.document()
             .is_ok_and(|original| is_same_text(original, text))
+    }
+
+    /// The partition and offset of the dead letter.
+    pub fn position(&self) -> (i32, i64) {
+        (self.answer.message.partition, self.answer.message.offset)
+    }
+
+    /// Selects the message by its origin if that is known, which also finds it after a retry.
+    pub(super) fn any_dead_letter(&self) -> Selection {
+        let message = &self.answer.message;
+        let mut selection = Selection {
+            unconfirmed: self.is_unconfirmed(),
+            ..Selection::default()
+        };
+        if message.origin_ambiguous {
+            selection.offsets = self.offsets();
+        } else {
+            let origin = message.first_source.as_ref().unwrap_or(&message.source);
+            selection.source_offsets.push(SourceRanges {
+                topic: origin.topic.clone(),
+                partition: origin.partition,
+                ranges: origin.offset.to_string(),
+            });
+        }
+        selection
+    }
+
+    /// Returns the message's newest dead letter, if only automatic retries have led there. A
+    /// person's replay may have changed the value.
+    fn after_retries(&self) -> Option<(i32, i64)> {
+        if self.answer.message.state != MessageState::Replayed {
+            return None;
+        }
+        let mut newest = None;
+        for entry in self.answer.history.iter().rev() {
+            match entry {
+                HistoryEntry::Failed(failed)
+                    if (failed.partition, failed.offset) == self.position() =>
+                {
+                    return newest;
+                }
+                HistoryEntry::Failed(failed) => {
+                    newest = newest.or(Some((failed.partition, failed.offset)))
+                }
+                HistoryEntry::Sent(sent) if sent.request.automatic => {}
+                _ => return None,
+            }
+        }
+        None
     }
 
     fn offsets(&self) -> Vec<PartitionRanges> {
@@ -111,7 +162,20 @@ impl Cluster {
         }
     }
 
+    /// Reads the message, following it through the automatic retries in which it failed again.
     pub async fn message_to_edit(
+        &self,
+        queue: &DlqRef,
+        position: (i32, i64),
+    ) -> Result<MessageToEdit, Failure> {
+        let message = self.dead_letter_to_edit(queue, position).await?;
+        match message.after_retries() {
+            Some(newest) => self.dead_letter_to_edit(queue, newest).await,
+            None => Ok(message),
+        }
+    }
+
+    async fn dead_letter_to_edit(
         &self,
         queue: &DlqRef,
         (partition, offset): (i32, i64),

@@ -152,8 +152,7 @@ impl Cluster {
         let (queue, replays) =
             tokio::join!(self.queue(&spec.dlq_ref), self.replays(Scope::Namespace));
         let replays = unless_forbidden(replays)?.unwrap_or_default();
-        Ok(unless_forbidden(queue)?
-            .and_then(|queue| queue.delay_warning(&replays, spec.edit.is_some())))
+        Ok(unless_forbidden(queue)?.and_then(|queue| queue.delay_warning(&replays)))
     }
 
     async fn look_up(&self, typed: &TypedName) -> Result<QueueObject, Failure> {

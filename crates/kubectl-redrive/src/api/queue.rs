@@ -9,8 +9,8 @@ use redrive_api::outcome::Reason;
 use redrive_api::{
     Action, Approval, AutoReplay, AutoReplayStatus, Backlog, BrokerStatus, Condition,
     ConsumerGroupDLQ, CopyFidelity, DLQReplay, DLQReplaySpec, DeadLetterFormat, DeadLetterTime,
-    Kafka, PayloadSpec, Provisioner, QueueResource, ReplayTopic, ReplayTopicStatus, Selection,
-    ShareGroupDLQ, ShareGroupDLQStatus, conditions,
+    FailureRate, Kafka, PayloadSpec, Provisioner, QueueResource, ReplayTopic, ReplayTopicStatus,
+    Selection, ShareGroupDLQ, ShareGroupDLQStatus, conditions,
 };
 use redrive_payload::Column;
 use serde_json::Value;
@@ -240,6 +240,15 @@ impl QueueView {
             canary,
             ..DLQReplaySpec::preview_of(self.id.dlq_ref.clone())
         }
+    }
+
+    pub fn failure_rate(&self) -> Option<&FailureRate> {
+        self.backlog()?.failure_rate.as_deref()
+    }
+
+    /// Returns when more of the live traffic began to fail than usual.
+    pub fn failing_since(&self) -> Option<Timestamp> {
+        Some(self.failure_rate()?.raised_since.as_ref()?.0)
     }
 
     pub fn backlog(&self) -> Option<&Backlog> {

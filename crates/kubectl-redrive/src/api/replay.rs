@@ -8,7 +8,8 @@ use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use redrive_api::{
-    Action, DLQReplay, DLQReplaySpec, EDITED_BY, Operation, REPLAY_REQUESTED_BY, VERIFY_NAMES,
+    Action, DLQReplay, DLQReplaySpec, EDITED_BY, Operation, REPLAY_REQUESTED_BY, RESERVE,
+    VERIFY_NAMES,
 };
 use serde_json::{Value, json};
 
@@ -39,7 +40,22 @@ fn optional_fields(spec: &DLQReplaySpec) -> Value {
 
 impl Cluster {
     /// Returns immediately. Use [`status::is_previewed`] to find out when the preview is ready.
-    pub async fn create_preview(&self, mut spec: DLQReplaySpec) -> Result<DLQReplay, Failure> {
+    pub async fn create_preview(&self, spec: DLQReplaySpec) -> Result<DLQReplay, Failure> {
+        self.create_preview_with(spec, false).await
+    }
+
+    /// Creates a preview that the user is about to start, and keeps automatic replay away from its
+    /// messages if the user may do so.
+    pub async fn create_reserved_preview(&self, spec: DLQReplaySpec) -> Result<DLQReplay, Failure> {
+        let reserves = !spec.reopen && self.can_reserve(&spec.dlq_ref).await?;
+        self.create_preview_with(spec, reserves).await
+    }
+
+    pub(super) async fn create_preview_with(
+        &self,
+        mut spec: DLQReplaySpec,
+        reserves: bool,
+    ) -> Result<DLQReplay, Failure> {
         let queue = spec.dlq_ref.clone();
         if spec.selection.as_ref().is_some_and(names_topics) {
             spec.selection = self.queue(&queue).await?.resolve(spec.selection)?;
@@ -60,6 +76,11 @@ impl Cluster {
         object
             .labels_mut()
             .insert(MANAGED_BY.into(), FIELD_MANAGER.into());
+        if reserves {
+            object
+                .annotations_mut()
+                .insert(RESERVE.into(), "true".into());
+        }
         // An older API server cannot record names itself, but it verifies the ones that a client
         // states.
         if let Some(user) = self.known_user().await? {
@@ -103,6 +124,8 @@ impl Cluster {
             return Ok(());
         };
         self.ensure_not_started(&current)?;
+        // The deletion can be denied, which must not leave the messages reserved.
+        let current = self.release(current).await?;
         let unchanged = Preconditions {
             resource_version: current.resource_version(),
             uid: preview.uid(),

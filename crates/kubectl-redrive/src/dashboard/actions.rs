@@ -201,16 +201,17 @@ pub async fn start(context: RequestContext, form: String) -> ActionResult {
     let form = Params::parse(&form);
     let overrides: Overrides = flags::parse(&form)?;
     let preview = displayed_replay(&context).await?;
-    context
-        .cluster
-        .start(
-            &preview,
-            form.text("token"),
-            intent(&context.params),
-            &overrides,
-        )
+    let (cluster, operation) = (&context.cluster, intent(&context.params));
+    let started = cluster
+        .start(&preview, form.text("token"), operation, &overrides)
         .await?;
-    Ok(refresh())
+    let Some(rest) = Box::pin(cluster.rest_if_overtaken(&started)).await? else {
+        return Ok(refresh());
+    };
+
+    cluster.start_rest(&rest, operation).await?;
+    let params = Params::default().with("previewed", status::progress(&started).selected);
+    Ok([("hx-redirect", params.url(&view::replay_path(&rest)))].into_response())
 }
 
 pub async fn control(context: RequestContext, form: String) -> ActionResult {
@@ -328,7 +329,7 @@ async fn create_and_show(
     spec: DLQReplaySpec,
     params: Params,
 ) -> ActionResult {
-    let created = context.cluster.create_preview(spec).await?;
+    let created = context.cluster.create_reserved_preview(spec).await?;
     Ok([("hx-redirect", params.url(&view::replay_path(&created)))].into_response())
 }
 

@@ -11,19 +11,19 @@ use crate::args::TypedName;
 use crate::failure::Failure;
 use crate::views::{
     activity::{self, ActivityRow},
-    summary,
+    run_totals, summary,
 };
 use askama::Template;
 use futures::{StreamExt, stream};
-use redrive_api::dlq_query::{ActivityQuestion, MAX_LIMIT};
+use redrive_api::dlq_query::ActivityQuestion;
 use redrive_api::{Action, DLQReplay, DlqRef};
 use std::cmp::Reverse;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 /// How many queues' ledgers are read for one page.
 const MAX_LEDGERS: usize = 20;
-/// How many entries are read from each ledger when the page covers several queues.
-const ENTRIES_PER_LEDGER: i32 = 100;
+/// How many entries are read from all of them. One busy queue has this many runs in two days.
+const MAX_ENTRIES: usize = 3000;
 const MAX_NOTES: usize = 3;
 
 #[derive(Template)]
@@ -81,11 +81,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         ));
     }
     queues.sort_by_key(|queue| Reverse(queue.newest_time()));
-    let limit = if queues.len() == 1 {
-        MAX_LIMIT
-    } else {
-        ENTRIES_PER_LEDGER
-    };
+    let limit = (MAX_ENTRIES / queues.len().clamp(1, MAX_LEDGERS)) as i32;
     // A queue that never reached Kafka has no ledger.
     let with_ledger = queues.iter().filter(|queue| queue.topic().is_some());
     let queries: Vec<_> = with_ledger
@@ -175,8 +171,20 @@ fn log(mut rows: Vec<ActivityRow>, notes: Vec<String>, params: &Params) -> Log {
             &[&row.queue, by, &row.description, reason, &row.outcome],
         )
     });
+    if params.text("find").is_empty() {
+        rows = run_totals::fold(rows, |row| row);
+    }
     let (rows, pager) = view::paged(rows, params, "/activity");
     Log { rows, pager, notes }
+}
+
+impl Log {
+    /// Returns the URL of a search, which lists each run of a folded row.
+    fn runs_url(&self, row: &ActivityRow) -> String {
+        Params::default()
+            .with("find", format!("automatic {}", row.queue))
+            .url("/activity")
+    }
 }
 
 fn replay_row(cluster: &Cluster, replay: &DLQReplay) -> ActivityRow {

@@ -13,7 +13,7 @@ struct Asset {
     text: &'static str,
 }
 
-const FILES: [Asset; 10] = [
+const FILES: [Asset; 11] = [
     Asset {
         name: "style.css",
         content_type: "text/css; charset=utf-8",
@@ -53,6 +53,11 @@ const FILES: [Asset; 10] = [
         name: "edit.js",
         content_type: "text/javascript",
         text: include_str!("../../assets/edit.js"),
+    },
+    Asset {
+        name: "reservation.js",
+        content_type: "text/javascript",
+        text: include_str!("../../assets/reservation.js"),
     },
     Asset {
         name: "htmx.js",

@@ -2,15 +2,12 @@
 //! styles.
 
 use super::view::Tone;
-use crate::views::text;
 use askama::Template;
-use jiff::{SignedDuration, Timestamp};
-use redrive_api::TrendPoint;
+use jiff::Timestamp;
+use redrive_api::FailureRate;
 
-const TREND_HEIGHT: f64 = 28.0;
-/// An hour in which nothing was open is a line of this height.
-const TREND_BASE_HEIGHT: f64 = 1.0;
-const MIN_TREND_BAR_HEIGHT: f64 = 3.0;
+const TREND_HEIGHT: f64 = 20.0;
+const TREND_BAR_SPACING: i64 = 4;
 
 /// A stacked progress bar.
 #[derive(Template)]
@@ -70,50 +67,34 @@ fn percent_of(count: i64, scale: i64) -> String {
     format!("{:.2}", count.max(0) as f64 * 100.0 / scale.max(1) as f64)
 }
 
-/// A sparkline of the peak open count in each of the last 24 hours, ending with the current count.
+/// A sparkline of the failure rate in each of the last minutes. All queues share one scale, on
+/// which a few percent are still visible.
 #[derive(Template)]
 #[template(path = "trend.html")]
 pub struct Trend {
-    /// An SVG path with one vertical stroke for each hour.
+    /// An SVG path with one vertical stroke for each minute.
     bars: String,
-    peak: String,
+    peak: f64,
+    is_raised: bool,
 }
 
 impl Trend {
-    /// Hours without data stay empty. Returns `None` if nothing was ever open.
-    pub fn new(trend: &[TrendPoint], now: Timestamp) -> Option<Self> {
-        let peak_in = |hour: i64| {
-            let time = now - SignedDuration::from_hours(23 - hour);
-            let point = trend.iter().rfind(|point| point.hour.0 <= time)?;
-            Some((
-                hour,
-                if time.duration_since(point.hour.0).as_hours() == 0 {
-                    point.peak
-                } else {
-                    point.open
-                },
-            ))
+    /// Returns `None` if no minute had enough traffic.
+    pub fn new(rate: &FailureRate, now: Timestamp) -> Option<Self> {
+        let mut trend = Self {
+            bars: String::new(),
+            peak: 0.0,
+            is_raised: rate.raised_since.is_some(),
         };
-        let hours: Vec<_> = (0..24)
-            .filter_map(peak_in)
-            .chain([(24, trend.last()?.open)])
-            .collect();
-        let peak = hours
-            .iter()
-            .map(|(_, open)| *open)
-            .max()
-            .filter(|peak| *peak > 0)?;
-        let bar = |(hour, open): &(i64, i64)| {
-            let scaled = (TREND_HEIGHT * *open as f64 / peak as f64).max(MIN_TREND_BAR_HEIGHT);
-            format!(
-                "M{} {TREND_HEIGHT}v-{:.0}",
-                6 * hour + 3,
-                if *open > 0 { scaled } else { TREND_BASE_HEIGHT }
-            )
-        };
-        Some(Self {
-            bars: hours.iter().map(bar).collect(),
-            peak: text::number(peak),
-        })
+        for point in &rate.history {
+            let slot =
+                FailureRate::HISTORY_MINUTES - now.duration_since(point.minute.0).as_mins().max(0);
+            if slot > 0 {
+                let height = (TREND_HEIGHT * (point.percent / 100.0).sqrt()).max(1.0);
+                trend.bars += &format!("M{} {TREND_HEIGHT}v-{height:.0}", TREND_BAR_SPACING * slot);
+                trend.peak = trend.peak.max(point.percent);
+            }
+        }
+        (!trend.bars.is_empty()).then_some(trend)
     }
 }

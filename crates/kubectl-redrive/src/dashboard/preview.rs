@@ -55,6 +55,7 @@ struct PreviewPage<'a> {
     /// The version of the fragment that counts newer messages. `None` if there cannot be any.
     newer_version: Option<String>,
     start_url: String,
+    reserve_url: Option<String>,
     preview_again_url: String,
     commands: [String; 1],
 }
@@ -123,7 +124,12 @@ pub async fn page(
     } else {
         Some(EditPanel::new(context, replay, preview, preview_again_url.clone()).await?)
     };
+    let has_auto_replay = queue
+        .as_ref()
+        .is_some_and(|queue| queue.auto_replay_policy().is_some());
+    let reserves = has_auto_replay && start_denial.is_none();
     let page = PreviewPage {
+        reserve_url: reserves.then(|| actions::url(replay, "reserve", intent)),
         context,
         replay,
         token: &preview.token,

@@ -4,7 +4,7 @@ use super::charts::{Bar, Trend};
 use super::context::RequestContext;
 use super::page::Page;
 use super::params::Params;
-use super::view::{self, LiveFragment, Pager, Tone};
+use super::view::{self, LiveFragment, Pager};
 use super::{events, queue};
 use crate::api::{Cluster, QueueView, status};
 use crate::failure::Failure;
@@ -27,22 +27,11 @@ struct QueuesPage<'a> {
     /// `None` means all namespaces.
     namespaces: Option<String>,
     params: Params,
-    sections: Vec<HealthSection<'a>>,
-    /// The queues on this page that have nothing to report.
-    quiet: Vec<LinkedRow<'a>>,
-    /// Whether any queue has automatic replay, which then gets a column.
-    has_auto_replay: bool,
+    rows: Vec<LinkedRow<'a>>,
     pager: Pager,
     uncovered: Vec<UncoveredSection<'a>>,
     /// The command that creates the first queues.
     create_command: String,
-}
-
-/// The queues that share a heading.
-struct HealthSection<'a> {
-    tone: Tone,
-    heading: &'static str,
-    rows: Vec<LinkedRow<'a>>,
 }
 
 struct LinkedRow<'a> {
@@ -84,30 +73,15 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
         queue_list::title(&rows, !uncovered.is_empty())
     };
     let (shown, pager) = view::paged(rows.iter().collect(), &context.params, "/");
-    let (quiet, shown): (Vec<_>, Vec<_>) = shown.into_iter().partition(|row| row.is_quiet());
-    let mut sections = Vec::new();
-    for section in shown.chunk_by(|a, b| a.health.heading() == b.health.heading()) {
-        let (tone, heading) = section[0].health.heading();
-        sections.push(HealthSection {
-            tone,
-            heading,
-            rows: section.iter().map(|row| LinkedRow::new(row, now)).collect(),
-        });
-    }
     let page = QueuesPage {
         title,
         lead: queue_list::lead(&rows, now),
         namespaces: visible.namespaces.as_ref().map(|names| names.join(", ")),
         params: context.params.clone(),
-        sections,
-        quiet: quiet
+        rows: shown
             .into_iter()
             .map(|row| LinkedRow::new(row, now))
             .collect(),
-        has_auto_replay: visible
-            .queues
-            .iter()
-            .any(|queue| queue.auto_replay_policy().is_some()),
         pager,
         uncovered,
         create_command: context.cluster.command(queue_list::CREATE_COMMAND),
@@ -126,9 +100,6 @@ impl<'a> LinkedRow<'a> {
             .or(running.map(queue_list::replay_sentence));
         let path = view::queue_path(queue.namespace(), queue.id());
         let shows_finding = detail.is_none() && queue.open_count().is_some_and(|count| count > 0);
-        let backlog = queue
-            .backlog()
-            .filter(|backlog| backlog.not_replayed.is_some());
         Self {
             view: row,
             finding: shows_finding.then(|| LiveFragment {
@@ -147,7 +118,7 @@ impl<'a> LinkedRow<'a> {
                     progress.selected,
                 )
             }),
-            trend: backlog.and_then(|backlog| Trend::new(&backlog.trend, now)),
+            trend: queue.failure_rate().and_then(|rate| Trend::new(rate, now)),
         }
     }
 }

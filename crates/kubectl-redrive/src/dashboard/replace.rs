@@ -27,6 +27,7 @@ struct ReplacePage<'a> {
     is_unconfirmed: bool,
     document: &'a str,
     url: String,
+    reserve_url: Option<String>,
     back_url: String,
     denial: Option<String>,
     commands: [String; 1],
@@ -81,6 +82,8 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
         )));
     }
     let queue_path = context.queue_path();
+    let opened = Params::default().with("open", position(row));
+    let reserves = denial.is_none() && cluster.can_reserve(queue).await?;
     let page = ReplacePage {
         context: &context,
         key: Part::key(row).line(),
@@ -90,9 +93,8 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
         is_unconfirmed: message.is_unconfirmed(),
         document,
         url: url_with(&queue_path, &position(row), &context.params),
-        back_url: Params::default()
-            .with("open", position(row))
-            .url(&queue_path),
+        reserve_url: reserves.then(|| opened.url(&format!("{queue_path}/reserve"))),
+        back_url: opened.url(&queue_path),
         denial,
         commands: [command],
     };

@@ -12,7 +12,7 @@ use crate::api::{OPERATOR_TIMEOUT, Permission, Scope, status};
 use crate::failure::{Failure, sentence, unless_forbidden};
 use crate::views::pace;
 use crate::views::{
-    problems::ProblemView, progress::LabeledCount, settlement, summary, text::number,
+    auto_replay, problems::ProblemView, progress::LabeledCount, settlement, summary, text::number,
 };
 use askama::Template;
 use jiff::Timestamp;
@@ -40,6 +40,8 @@ struct ReplayPage<'a> {
     ending: Option<Ending>,
     /// The replay that this one continues.
     earlier: Option<DLQReplay>,
+    /// Why it has fewer messages than the user has confirmed.
+    overtaken: Option<String>,
     /// The fragment in which a second person approves.
     review: Option<LiveFragment>,
     counts: Vec<LabeledCount>,
@@ -134,6 +136,7 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         ),
         ending,
         earlier: earlier(context, replay).await?,
+        overtaken: overtaken(&context.params, replay),
         review: awaited.map(|id| LiveFragment {
             url: context
                 .params
@@ -170,6 +173,12 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         events::url_for_replay(&context.cluster, replay),
         &page,
     )
+}
+
+fn overtaken(params: &Params, replay: &DLQReplay) -> Option<String> {
+    let previewed: i64 = params.get("previewed")?.parse().ok()?;
+    let left = status::progress(replay).selected;
+    (previewed > left).then(|| auto_replay::overtaken(previewed, left))
 }
 
 async fn earlier(

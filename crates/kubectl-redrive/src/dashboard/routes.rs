@@ -4,7 +4,8 @@ use super::auth::{self, Auth};
 use super::page::{self, Layout};
 use super::{
     actions, activity, approval, assets, check, edit, ending, events, export, find, findings,
-    groups, message, messages, operator, preview, queue, queues, replace, replay, security,
+    groups, message, messages, operator, preview, queue, queues, replace, replay, reservation,
+    security,
 };
 use crate::api::MAX_DOCUMENT_BYTES;
 use crate::failure::FailureKind;
@@ -97,6 +98,18 @@ fn pages() -> Router<Arc<Auth>> {
         .route(
             "/replays/{namespace}/{name}/received",
             post(actions::dismiss_received),
+        )
+        .route(
+            "/queues/{namespace}/{name}/reserve",
+            post(reservation::for_editor),
+        )
+        .route(
+            "/replays/{namespace}/{name}/reserve",
+            post(reservation::for_preview),
+        )
+        .route(
+            "/replays/{namespace}/{name}/release",
+            post(reservation::release),
         )
         .route("/activity", get(activity::page))
         .route("/activity/ledger", get(activity::fragment))

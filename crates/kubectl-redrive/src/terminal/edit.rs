@@ -4,6 +4,7 @@ mod file;
 
 use self::file::WorkingFile;
 use super::launch::Launch;
+use super::previewing::{await_preview, discard};
 use super::{Exit, Session};
 use crate::api::{Checked, MessageToEdit, QueueId, status};
 use crate::args::{EditArgs, ScriptFlags};
@@ -13,7 +14,7 @@ use crate::views::{edit, payload::position, text::shell_quote, uncertain};
 use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay, DLQReplaySpec, Edit, Operation, Target};
 
-/// How often a value is submitted, if the leader keeps changing.
+/// How often a value is submitted, if the leader or the dead letter keeps changing.
 const MAX_SUBMISSIONS: usize = 3;
 
 struct EditSession<'a> {
@@ -41,29 +42,48 @@ pub async fn edit(session: &Session, args: &EditArgs) -> Result<Exit, Failure> {
         at: cluster.locate(&queue, &args.address).await?,
         headers,
     };
-    let message = editing.read_open_message().await?;
-    match &args.file {
-        Some(path) => {
-            let document = file::read(path)?;
-            if file::is_exported_line(&document) {
-                let warning = "Warning: the file looks like a whole line of an export, and all of \
-                               it becomes the new value. To use only its value, pass it through \
-                               jq .value first.";
-                Stream::Err.show(Page::new().colored(Tone::Warning, warning))?;
-            }
-            editing.send(&document).await?.map_err(Failure::new)
-        }
-        None => editing.in_editor(&message).await,
+
+    let message = cluster.message_to_edit(queue.id(), editing.at).await?;
+    let Some(reservation) = cluster.reserve_for_edit(queue.id(), &message).await? else {
+        return editing.run(editing.if_open(message)?).await;
+    };
+    let result = async {
+        // Until then, an automatic run may still be retrying the message.
+        await_preview(cluster, reservation.clone()).await?;
+        editing.run(editing.read_open_message().await?).await
+    };
+    let result = Box::pin(result).await;
+    if let Err(failure) = discard(cluster, &reservation).await {
+        Stream::Err.show(Page::new().colored(Tone::Warning, &failure.message))?;
     }
+    result
 }
 
 impl EditSession<'_> {
+    async fn run(&self, message: MessageToEdit) -> Result<Exit, Failure> {
+        let Some(path) = &self.args.file else {
+            return self.in_editor(&message).await;
+        };
+        let document = file::read(path)?;
+        if file::is_exported_line(&document) {
+            let warning = "Warning: the file looks like a whole line of an export, and all of it \
+                           becomes the new value. To use only its value, pass it through jq \
+                           .value first.";
+            Stream::Err.show(Page::new().colored(Tone::Warning, warning))?;
+        }
+        self.send(&document).await?.map_err(Failure::new)
+    }
+
     async fn read_open_message(&self) -> Result<MessageToEdit, Failure> {
-        let message = self
-            .session
-            .cluster
-            .message_to_edit(self.queue, self.at)
-            .await?;
+        self.if_open(
+            self.session
+                .cluster
+                .message_to_edit(self.queue, self.at)
+                .await?,
+        )
+    }
+
+    fn if_open(&self, message: MessageToEdit) -> Result<MessageToEdit, Failure> {
         edit::ensure_open(&message)?;
         if message.is_unconfirmed() && !self.args.unconfirmed {
             let row = &message.answer.message;
@@ -196,6 +216,13 @@ impl EditSession<'_> {
         let mut message = self.read_open_message().await?;
         let mut script = self.args.script;
         for _ in 0..MAX_SUBMISSIONS {
+            if message.position() != self.at {
+                let note = format!(
+                    "The message was retried and failed again, so the edit follows it to {}.",
+                    position(&message.answer.message)
+                );
+                Stream::Err.show(Page::new().text(note))?;
+            }
             let spec = match self
                 .session
                 .cluster
@@ -215,6 +242,12 @@ impl EditSession<'_> {
             // Reading the message again fails unless the ledger shows that the message was neither
             // sent nor left uncertain.
             let current = self.read_open_message().await?;
+            if current.position() != message.position()
+                && (started.is_some() || exit == Exit::Success)
+            {
+                message = current;
+                continue;
+            }
             let has_new_leader = current.draft.key != message.draft.key;
             if started.is_none() || !has_new_leader || current.is_unconfirmed() {
                 return Ok(Ok(if exit == Exit::Success {
@@ -231,7 +264,8 @@ impl EditSession<'_> {
             script.yes = true;
         }
         Err(Failure::new(
-            "Nothing was sent, because the operator's leader keeps changing. Check its pods.",
+            "Nothing was sent, because the operator's leader or the message keeps changing. Check \
+             the operator's pods.",
         ))
     }
 
@@ -251,7 +285,7 @@ impl EditSession<'_> {
         let cluster = &self.session.cluster;
         spec.target = self.target();
         self.args.overrides.apply(&mut spec);
-        let created = cluster.create_preview(spec).await?;
+        let created = cluster.create_reserved_preview(spec).await?;
         let exit = Launch::new(self.session, Operation::Replay, script)
             .run(created.clone())
             .await?;

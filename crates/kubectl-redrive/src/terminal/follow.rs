@@ -8,7 +8,7 @@ use crate::signals::Interrupt;
 use crate::terminal::{LiveView, Page, Tone};
 use jiff::Timestamp;
 use kube::ResourceExt;
-use redrive_api::DLQReplay;
+use redrive_api::{Action, DLQReplay};
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout, timeout_at};
 
@@ -100,6 +100,12 @@ pub async fn print_result(session: &Session, replay: &DLQReplay) -> Result<Exit,
             }
             None => page.text(format!("Still running. Watch it:   {watch}")),
         };
+        if !replay.spec.cancel && replay.spec.action != Action::Preview {
+            let cancel = session
+                .cluster
+                .command(&format!("cancel {}", replay.name_any()));
+            page.text(format!("Stop it:   {cancel}"));
+        }
     }
     session.printer.print_object(&page, replay)?;
     Ok(Exit::for_replay(replay))

@@ -84,7 +84,7 @@ async fn offer_rest(
     narrow_remainder(&mut spec, filters.selection(Timestamp::now())?)?;
     spec.canary.max_returned = tolerance;
 
-    let created = cluster.create_preview(spec).await?;
+    let created = cluster.create_reserved_preview(spec).await?;
     match interrupt
         .race(ask(
             cluster,

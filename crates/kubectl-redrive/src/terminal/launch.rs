@@ -9,7 +9,7 @@ use crate::args::{Overrides, ScriptFlags};
 use crate::failure::Failure;
 use crate::signals::Interrupt;
 use crate::terminal::{Page, Stream, Tone, can_prompt};
-use crate::views::{approval, problems, text::counted};
+use crate::views::{approval, auto_replay, problems, text::counted};
 use futures::future::LocalBoxFuture;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
@@ -81,7 +81,7 @@ impl<'a> Launch<'a> {
     }
 
     pub async fn preview_and_run(&self, spec: DLQReplaySpec) -> Result<Exit, Failure> {
-        self.run(self.session.cluster.create_preview(spec).await?)
+        self.run(self.session.cluster.create_reserved_preview(spec).await?)
             .await
     }
 
@@ -95,13 +95,18 @@ impl<'a> Launch<'a> {
         let cluster = &self.session.cluster;
         let interrupt = Interrupt::listen();
         let mut wider = None;
+        if !self.owns_preview && !self.script.yes {
+            object = cluster.reserve(object).await?;
+        }
         loop {
             let confirmation = interrupt
                 .race(self.confirm(object.clone(), wider.as_ref()))
                 .await;
             let confirmation = confirmation.unwrap_or(Ok(Confirmation::Declined));
-            if self.owns_preview && !matches!(confirmation, Ok(Confirmation::Confirmed { .. })) {
-                discard(cluster, &object).await?;
+            match &confirmation {
+                Ok(Confirmation::Confirmed { .. }) => {}
+                _ if self.owns_preview => discard(cluster, &object).await?,
+                _ => object = cluster.release(object).await?,
             }
             match confirmation? {
                 Confirmation::Confirmed { preview, token } => {
@@ -112,7 +117,7 @@ impl<'a> Launch<'a> {
                 Confirmation::Narrowed { preview, selection } => {
                     object = cluster
                         .masked()
-                        .create_preview(DLQReplaySpec {
+                        .create_reserved_preview(DLQReplaySpec {
                             selection: Some(*selection),
                             ..object.spec
                         })
@@ -302,6 +307,12 @@ impl<'a> Launch<'a> {
             no_wait: self.script.no_wait && !needs_approval,
             ..self.script
         };
+        // A token stands for exactly its messages.
+        let started = if self.token.is_none() && !script.no_wait {
+            self.go_on_if_overtaken(started, interrupt).await?
+        } else {
+            started
+        };
         if self.is_dialog() && !script.no_wait {
             return Box::pin(going_on::follow(
                 self.session,
@@ -312,6 +323,31 @@ impl<'a> Launch<'a> {
             .await;
         }
         watch_started(self.session, started, script, interrupt).await
+    }
+
+    /// Returns the replay to follow.
+    async fn go_on_if_overtaken(
+        &self,
+        started: DLQReplay,
+        interrupt: &Interrupt,
+    ) -> Result<DLQReplay, Failure> {
+        let cluster = &self.session.cluster;
+        let rest = match interrupt
+            .race(Box::pin(cluster.rest_if_overtaken(&started)))
+            .await
+        {
+            Some(Ok(Some(rest))) => rest,
+            Some(Err(failure)) => {
+                Stream::Err.show(Page::new().colored(Tone::Warning, &failure.message))?;
+                return Ok(started);
+            }
+            Some(Ok(None)) | None => return Ok(started),
+        };
+
+        let [previewed, left] = [&started, &rest].map(|replay| status::progress(replay).selected);
+        Stream::Err
+            .show(Page::new().colored(Tone::Warning, auto_replay::overtaken(previewed, left)))?;
+        cluster.start_rest(&rest, self.operation).await
     }
 }
 

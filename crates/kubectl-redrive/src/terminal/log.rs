@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Stream, Table};
 use crate::views::{
     activity::{self, ActivityRow},
-    summary,
+    run_totals, summary,
     text::{ago, short_user},
 };
 use futures::{StreamExt, stream};
@@ -17,6 +17,10 @@ use redrive_api::dlq_query::{Activity, ActivityAnswer, ActivityQuestion, Expired
 use serde_json::{Value, json};
 
 const MAX_CONCURRENT_QUERIES: usize = 8;
+/// A row can stand for many automatic runs, so this many are read for it: from one queue, and from
+/// all together.
+const RUNS_PER_ROW: usize = 100;
+const RUNS_PER_ROW_OF_ALL: usize = 500;
 
 struct LogEntry {
     row: ActivityRow,
@@ -36,7 +40,19 @@ pub async fn log(
     if queues.is_empty() && session.scope == Scope::Namespace {
         session.cluster.ensure_namespace_exists().await?;
     }
-    let (answers, exit) = read_ledgers(&session.cluster, &queues, i32::from(limit) + 1).await?;
+    let folds = session.printer.output.is_none() && !session.printer.no_headers;
+    let limit_of = |queue: &QueueView| {
+        let runs_per_row = if folds && queue.auto_replay_policy().is_some() {
+            (RUNS_PER_ROW_OF_ALL / queues.len()).clamp(1, RUNS_PER_ROW)
+        } else {
+            1
+        };
+        usize::from(limit) * runs_per_row + 1
+    };
+    let (answers, exit) = read_ledgers(&session.cluster, &queues, limit_of).await?;
+    let is_partial = answers
+        .iter()
+        .any(|(queue, answer)| answer.replays.len() >= limit_of(queue));
     let replays = session.cluster.replays(session.scope).await?;
     let mut entries = Vec::new();
     let mut expired = Vec::new();
@@ -49,7 +65,10 @@ pub async fn log(
         expired.extend(answer.expired_runs.map(|runs| (queue, runs)));
     }
     activity::arrange(&mut entries, |entry| &entry.row);
-    let has_more = entries.len() > limit.into();
+    if folds {
+        entries = run_totals::fold(entries, |entry| &mut entry.row);
+    }
+    let has_more = is_partial || entries.len() > limit.into();
     entries.truncate(limit.into());
 
     let mut page = Page::new();
@@ -62,6 +81,9 @@ pub async fn log(
         }
     } else if exit == Exit::Success && expired.is_empty() {
         page.text(activity::NO_ACTIVITY);
+    }
+    if entries.iter().any(|entry| entry.row.is_folded()) {
+        page.text("To list each automatic run, add -o wide.");
     }
     if has_more {
         page.text("To see older entries, increase --limit.");
@@ -98,11 +120,11 @@ fn expired_data(queue: &QueueView, runs: &ExpiredRuns) -> Value {
 async fn read_ledgers<'q>(
     cluster: &Cluster,
     queues: &'q [QueueView],
-    limit: i32,
+    limit_of: impl Fn(&QueueView) -> usize,
 ) -> Result<(Vec<(&'q QueueView, ActivityAnswer)>, Exit), Failure> {
     let query = async |queue: &'q QueueView| {
         let question = ActivityQuestion {
-            limit: Some(limit),
+            limit: Some(limit_of(queue) as i32),
             ..ActivityQuestion::default()
         };
         (

@@ -61,6 +61,7 @@ fn page(answer: &MessageAnswer, queue: &QueueView, as_hex: bool) -> Page {
     let mut page = Page::new();
     let message = &answer.message;
     let details = MessageDetails::new(answer, queue.id().kind, Some(queue));
+    page.text(sanitize(&format!("Now: {}.", details.now)));
     add_failure(&mut page, &details);
     page.blank_line();
     for event in &details.history {
@@ -173,7 +174,8 @@ mod tests {
         let mut answer = fixtures::message(json!({}));
         answer.message = fixtures::returned_message_list().messages.remove(0);
         let text = page(&answer, &fixtures::queue("orders", json!({})), false).plain();
-        let start = "0@7 (failed again): from orders-1@5, replayed as orders-1@81.
+        let start = "Now: open, failed again once.
+0@7 (failed again): from orders-1@5, replayed as orders-1@81.
 Rejected by the consumer.
 The broker records no reason. Search the consumer's log for orders-1@81.
 

@@ -8,7 +8,7 @@ use crate::views::{
     Words, causes,
     queue_list::{self, QueueRow},
     summary,
-    text::{age, ago},
+    text::{age, ago, exact_time},
     uncovered::Uncovered,
 };
 use futures::future::join_all;
@@ -153,6 +153,9 @@ fn page(session: &Session, rows: &[QueriedRow<'_>], uncovered: &[Uncovered<'_>])
         page.table(table(session, rows));
     }
     add_freshness(&mut page, &session.cluster, rows);
+    if !session.printer.no_headers && rows.iter().any(|row| row.view.failing() == "?") {
+        page.text("FAILING is ? where there is too little traffic to judge.");
+    }
     if rows
         .iter()
         .any(|row| row.cause.is_none() && row.has_cause() && row.liveness != Liveness::Silent)
@@ -191,14 +194,20 @@ fn page(session: &Session, rows: &[QueriedRow<'_>], uncovered: &[Uncovered<'_>])
 }
 
 fn table(session: &Session, rows: &[QueriedRow<'_>]) -> Table {
+    // Scripts get the released columns, in their positions.
+    let is_for_person = !session.printer.no_headers;
+    let has_details = !is_for_person || session.printer.is_wide();
     let columns = [
         Name("NAMESPACE").only_if(session.scope == Scope::AllNamespaces),
         Name("QUEUE"),
         Number("OPEN"),
-        Optional("OLDEST"),
+        Number("FAILING").only_if(is_for_person),
+        Name("STATE").only_if(is_for_person),
+        Optional("OLDEST").only_if(has_details),
         Optional("MAIN CAUSE"),
-        Text("LAST REPLAY"),
-        Text("AUTO REPLAY").only_if(rows.iter().any(|row| row.view.summary.auto_replay.is_on)),
+        Text("LAST REPLAY").only_if(has_details),
+        Text("AUTO REPLAY")
+            .only_if(has_details && rows.iter().any(|row| row.view.summary.auto_replay.is_on)),
         Wide("KIND").only_if(rows.iter().any(|row| row.queue().id().is_consumer_group())),
         Wide("GROUP"),
         Wide("TOPIC"),
@@ -298,7 +307,7 @@ impl QueriedRow<'_> {
             .is_some_and(|open| open.messages > open.unconfirmed)
     }
 
-    fn cells(&self, now: Timestamp, words: Words) -> [String; 10] {
+    fn cells(&self, now: Timestamp, words: Words) -> [String; 12] {
         let (queue, summary) = (self.queue(), &self.view.summary);
         let mark = if self.view.is_provisional() { "~" } else { "" };
         let cause = match &self.cause {
@@ -310,6 +319,8 @@ impl QueriedRow<'_> {
             queue.namespace().into(),
             queue.id().label(),
             format!("{mark}{}", summary.count()),
+            self.view.failing().into(),
+            self.view.state.clone(),
             or_dash(
                 summary
                     .open
@@ -349,6 +360,8 @@ impl QueriedRow<'_> {
             "unowned": open.map(|open| open.uncounted.unowned),
             "expired": open.map(|open| open.uncounted.expired),
             "parked": queue.auto_replay_policy().map(|_| queue.parked_count()),
+            "failingPercent": queue.failure_rate().and_then(|rate| rate.percent),
+            "failingSince": queue.failing_since().map(exact_time),
             "freshness": open.map(|open| open.freshness),
             "mainCause": cause,
             "mainException": exception,

@@ -238,11 +238,13 @@ async fn selection_spec(
 ) -> Result<DLQReplaySpec, Failure> {
     let selection = filters.selection(Timestamp::now())?;
     let queue = session.cluster.find_queue(queue).await?;
-    // The preview itself reports the addresses in source topics.
-    let mut dead_letters = filters.message.clone();
-    dead_letters
-        .retain(|address| address.topic.is_none() || address.topic.as_deref() == queue.topic());
-    session.warn_about_addresses(&queue, &dead_letters).await?;
+    if let Some(warning) = session
+        .cluster
+        .check_addresses(&queue, &filters.message)
+        .await?
+    {
+        Stream::Err.show(Page::new().colored(Tone::Warning, format!("Warning: {warning}")))?;
+    }
     Ok(DLQReplaySpec {
         selection,
         ..queue.preview_spec()

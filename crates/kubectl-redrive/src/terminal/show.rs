@@ -204,6 +204,21 @@ fn headline(
     now: Timestamp,
 ) -> Page {
     let mut page = Page::new();
+    if let Some(rate) = &summary.failure_rate
+        && queue
+            .failure_rate()
+            .is_some_and(|rate| rate.percent.is_some())
+    {
+        let tone = if rate.is_urgent {
+            Tone::Bad
+        } else {
+            Tone::Plain
+        };
+        page.colored(
+            tone,
+            format!("{} of the live traffic fails: {}.", rate.value, rate.note),
+        );
+    }
     page.text(summary.paragraph(now));
     if let Some(topic) = replay_topics(queue) {
         page.text(format!("Replays go to the replay topic {topic}."));

@@ -178,6 +178,8 @@ pub async fn ask(stream: Stream, question: &str) -> Result<String, Failure> {
              skip it.",
         ));
     }
+    #[cfg(unix)]
+    discard_earlier_input()?;
     let prompt = stream.colorize(&stream.lines(Page::new().text(question)));
     stream.write(format!("{} ", prompt.trim_end()).as_bytes())?;
     // A blocking tokio task would keep the process from exiting after Ctrl-C, so this uses a plain
@@ -191,4 +193,15 @@ pub async fn ask(stream: Stream, question: &str) -> Result<String, Failure> {
         ))
     })?;
     Ok(line.unwrap_or_default().trim().to_lowercase())
+}
+
+/// Whatever was typed before the question appeared is no answer to it.
+#[cfg(unix)]
+fn discard_earlier_input() -> Result<(), Failure> {
+    use rustix::termios::{QueueSelector, tcflush};
+    tcflush(stdin(), QueueSelector::IFlush).map_err(|error| {
+        Failure::new(format!(
+            "Nothing was changed: could not prepare the prompt: {error}"
+        ))
+    })
 }

@@ -1,5 +1,6 @@
 //! Who replayed or dismissed what, from DLQReplays and from the ledger.
 
+use super::run_totals::RunTotals;
 use super::text::{counted, exact_time};
 use super::{Tone, Words, edit, summary};
 use crate::api::status;
@@ -46,6 +47,8 @@ pub struct ActivityRow {
     pub rules: Vec<String>,
     /// Whether the DLQReplay still exists.
     pub has_object: bool,
+    /// Set for finished automatic runs.
+    pub totals: Option<RunTotals>,
 }
 
 impl ActivityRow {
@@ -74,6 +77,7 @@ impl ActivityRow {
             edit: None,
             rules: Vec::new(),
             has_object: true,
+            totals: RunTotals::of_replay(replay),
         }
     }
 
@@ -117,7 +121,12 @@ impl ActivityRow {
                 .map(|edit| edit.rules.clone())
                 .unwrap_or_default(),
             has_object: replay.is_some(),
+            totals: replay.map_or_else(|| RunTotals::of_entry(entry), RunTotals::of_replay),
         }
+    }
+
+    pub fn is_folded(&self) -> bool {
+        self.totals.is_some_and(|totals| totals.runs > 1)
     }
 }
 

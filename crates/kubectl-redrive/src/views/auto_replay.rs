@@ -5,6 +5,7 @@ use super::{Tone, pace};
 use crate::api::{QueueView, sanitize};
 use crate::failure::sentence;
 use jiff::Timestamp;
+use redrive_api::dlq_query::NextAttempt;
 use redrive_api::{
     AutoReplay, AutoReplayState as State, AutoReplayStatus, Hold, ProblemType, addresses,
 };
@@ -134,11 +135,56 @@ impl AutoReplaySummary {
     }
 }
 
+/// Explains why a replay has fewer messages than the preview that the user has confirmed.
+pub fn overtaken(previewed: i64, left: i64) -> String {
+    let taken = previewed - left;
+    let text = format!(
+        "{} of the {} previewed messages <was|were> handled in the meantime, probably by automatic \
+         replay. This goes on with the other {}.",
+        number(taken),
+        number(previewed),
+        number(left)
+    );
+    pluralize(taken, &text)
+}
+
+/// Says what automatic replay will do with an open message.
+pub fn next_attempt(next: &NextAttempt, now: Timestamp) -> String {
+    match next {
+        NextAttempt::Scheduled {
+            attempt,
+            max_attempts,
+            not_before,
+            state,
+        } => {
+            let left = not_before.0.duration_since(now);
+            let when = match state {
+                State::Blocked | State::QueueNotReady => "is blocked".into(),
+                State::Suspended => "is suspended".into(),
+                State::StillFailing | State::BackingOff => {
+                    "waits for the consumer to recover".into()
+                }
+                _ if left.as_secs() > 0 => format!("is due in {}", duration(left)),
+                State::WaitingForReplay => "waits for a user's replay".into(),
+                State::WaitingForConsumer => "waits for the consumer".into(),
+                _ => "is due now".into(),
+            };
+            format!("retry {attempt} of {max_attempts} {when}")
+        }
+        NextAttempt::Behind(first) => format!(
+            "waits for {}@{}, an earlier message with its key",
+            first.partition, first.offset
+        ),
+        NextAttempt::Never => "waits for you, and gets no automatic retry".into(),
+        NextAttempt::Other => "its next retry is unknown".into(),
+    }
+}
+
 /// Whether the operator is working on all `open` messages, so that no user needs to.
 pub fn is_recovering(status: &AutoReplayStatus, open: i64) -> bool {
     let is_held =
         status.is_blocked() || matches!(status.state, State::Suspended | State::WaitingForConsumer);
-    !is_held && status.waiting >= open && (open > 0 || status.state == State::Running)
+    !is_held && status.waiting >= open
 }
 
 fn tone(status: &AutoReplayStatus) -> Tone {

@@ -1,7 +1,7 @@
 //! What has happened to a message, and where it is now.
 
 use super::text::{ago, by_user, number, valid_time};
-use super::{Words, messages};
+use super::{Words, auto_replay, messages};
 use jiff::Timestamp;
 use redrive_api::QueueKind;
 use redrive_api::dlq_query::{
@@ -243,9 +243,44 @@ fn requested(action: &str, request: &Request, outcome: &str) -> HistoryEvent {
     }
 }
 
-/// Says in a few words where a listed message is now.
+/// Says where the message is now, and what happens next, even if this is an old dead letter of it.
+pub fn latest_state(answer: &MessageAnswer, now: Timestamp) -> String {
+    let message = &answer.message;
+    let is_closed = matches!(
+        message.state,
+        MessageState::Replayed | MessageState::Dismissed
+    );
+    match answer.history.last() {
+        _ if answer.states_unknown => "unknown".into(),
+        _ if !is_closed => current_state(message, now, Words::Screen),
+        Some(HistoryEntry::Failed(failed)) if !is_shown(failed, message) => {
+            format!(
+                "failed again; see its dead letter {}@{}",
+                failed.partition, failed.offset
+            )
+        }
+        last => state_after(last, message, now, Words::Screen),
+    }
+}
+
+/// Says in a few words where a listed message is now, and what happens next.
 pub fn current_state(message: &Message, now: Timestamp, words: Words) -> String {
-    match (message.closed_by.as_deref(), message.state) {
+    let state = state_after(message.closed_by.as_deref(), message, now, words);
+    match &message.next_attempt {
+        Some(next) if words == Words::Screen => {
+            format!("{state}; {}", auto_replay::next_attempt(next, now))
+        }
+        _ => state,
+    }
+}
+
+fn state_after(
+    closed_by: Option<&HistoryEntry>,
+    message: &Message,
+    now: Timestamp,
+    words: Words,
+) -> String {
+    match (closed_by, message.state) {
         (Some(HistoryEntry::Sent(sent)), _) => after_send(sent, now, words),
         (Some(HistoryEntry::Dismissed(request)), _) => {
             let reason = request

@@ -5,11 +5,14 @@ use super::messages::MessageLabel;
 use super::open::STATES_UNKNOWN;
 use super::{application, causes, pace, uncertain};
 use crate::api::{QueueView, error_text};
+use jiff::Timestamp;
 use redrive_api::dlq_query::{Message, MessageAnswer, MessageState, Origin};
 use redrive_api::{Cause, CopyFidelity, QueueKind};
 
 pub struct MessageDetails {
     pub label: MessageLabel,
+    /// Where the message is now, and what happens next.
+    pub now: String,
     pub is_closed: bool,
     pub is_source_known: bool,
     /// The address of the record that failed, if a replay wrote it.
@@ -43,6 +46,7 @@ impl MessageDetails {
         let is_copy = message.origin == Origin::Copy;
         Self {
             label: MessageLabel::new(message),
+            now: history::latest_state(answer, Timestamp::now()),
             is_closed: matches!(
                 message.state,
                 MessageState::Replayed | MessageState::Dismissed
@@ -120,13 +124,6 @@ fn notes(answer: &MessageAnswer, has_exception: bool, is_source_known: bool) -> 
         ));
     }
     notes.extend(answer.expired_locks.map(pace::expired_locks));
-    if let Some(first) = answer.waits_for {
-        notes.push(format!(
-            "Automatic replay waits until {}@{}, an earlier message with the same key, succeeds, \
-             is parked or is dismissed.",
-            first.partition, first.offset
-        ));
-    }
     if message.original_timestamp {
         notes.push("The dead letter does not record when the message failed.".into());
     }

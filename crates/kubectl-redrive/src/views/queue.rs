@@ -17,6 +17,7 @@ pub struct QueueSummary<'a> {
     pub queue: &'a QueueView,
     pub open: Option<OpenSummary>,
     pub parts: Vec<(OpenPart, String)>,
+    pub failure_rate: Option<Fact>,
     pub last_failure: Option<Fact>,
     pub oldest: Option<Fact>,
     pub deadline: Option<Fact>,
@@ -50,6 +51,7 @@ impl<'a> QueueSummary<'a> {
                 .as_ref()
                 .map(|open| open.parts(queue))
                 .unwrap_or_default(),
+            failure_rate: Fact::failure_rate(queue, now),
             last_failure,
             oldest: open
                 .as_ref()
@@ -109,6 +111,30 @@ impl<'a> QueueSummary<'a> {
 }
 
 impl Fact {
+    fn failure_rate(queue: &QueueView, now: Timestamp) -> Option<Self> {
+        let rate = queue.failure_rate()?;
+        let Some(percent) = rate.percent else {
+            return Some(Self {
+                value: "?".into(),
+                note: "too little traffic to judge".into(),
+                is_urgent: false,
+            });
+        };
+
+        let mut note = match &rate.raised_since {
+            Some(since) => format!("raised for {}", text::duration(now.duration_since(since.0))),
+            None => "no clear rise".into(),
+        };
+        if let Some(usual) = rate.usual_percent {
+            note += &format!(", usually {usual:.1}%");
+        }
+        Some(Self {
+            value: format!("{percent}%"),
+            note,
+            is_urgent: rate.raised_since.is_some(),
+        })
+    }
+
     fn past(queue: &QueueView, time: Timestamp, now: Timestamp) -> Self {
         let verb = if queue.has_original_timestamps() {
             "produced "
@@ -272,7 +298,7 @@ pub fn subtitle(queue: &QueueView) -> String {
 impl QueueView {
     /// Warns that a replay started now would send later, possibly when the user is no longer
     /// watching.
-    pub fn delay_warning(&self, replays: &[DLQReplay], has_edit: bool) -> Option<String> {
+    pub fn delay_warning(&self, replays: &[DLQReplay]) -> Option<String> {
         if let Some(cause) = self.not_ready_message() {
             let cause = sentence(cause);
             return Some(format!(
@@ -280,28 +306,12 @@ impl QueueView {
                 self.name()
             ));
         }
-        // Automatic replay goes on beside a request for approval.
-        let is_request = self
-            .approval()
-            .is_some_and(|approval| approval.covers(redrive_api::Action::Replay, has_edit));
-        let unfinished = self
+        // An automatic run yields to the user.
+        let running = self
             .replays(replays)
             .into_iter()
-            .filter(|replay| !status::is_finished(replay))
-            .filter(|replay| !is_request || replay.auto_replay_run().is_none());
-        let running = unfinished.min_by_key(|replay| {
-            (
-                status::awaited_approval(replay).is_some(),
-                replay.auto_replay_run(),
-            )
-        })?;
-        if running.auto_replay_run().is_some() {
-            return Some(format!(
-                "Starting this cancels the automatic run {}. If that run has sent any of the same \
-                 messages by then, preview again.",
-                running.name_any()
-            ));
-        }
+            .filter(|replay| !status::is_finished(replay) && replay.auto_replay_run().is_none())
+            .min_by_key(|replay| status::awaited_approval(replay).is_some())?;
         if status::awaited_approval(running).is_some() {
             let name = running.name_any();
             return Some(format!(
@@ -309,11 +319,18 @@ impl QueueView {
                  message, cancel that one."
             ));
         }
-        Some(format!(
-            "{} has not finished. A replay waits for it, then starts automatically, unless that \
-             one has sent any of the same messages.",
-            running.name_any()
-        ))
+        let name = running.name_any();
+        let mut warning = format!(
+            "{name} has not finished. A replay waits for it, then starts automatically, unless \
+             that one has sent any of the same messages."
+        );
+        if running.spec.suspend {
+            warning += &format!(
+                " To resume it: kubectl redrive resume {name} -n {}",
+                self.namespace()
+            );
+        }
+        Some(warning)
     }
 }
 
@@ -340,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn replay_waits_for_a_user_but_cancels_an_automatic_run() {
+    fn replay_waits_for_a_user_but_not_for_an_automatic_run() {
         let queue = fixtures::queue(
             "orders",
             json!({"conditions": [fixtures::condition("Ready", "Ready", "")]}),
@@ -348,7 +365,7 @@ mod tests {
         let mut replay = fixtures::replay("other", json!({}), "Sending", json!({}));
         assert!(
             queue
-                .delay_warning(&[replay.clone()], false)
+                .delay_warning(&[replay.clone()])
                 .unwrap()
                 .contains("A replay waits for it")
         );
@@ -356,12 +373,7 @@ mod tests {
         replay
             .labels_mut()
             .insert(redrive_api::AUTO_REPLAY_RUN.into(), "1".into());
-        assert!(
-            queue
-                .delay_warning(&[replay], false)
-                .unwrap()
-                .contains("cancels the automatic run other")
-        );
+        assert_eq!(queue.delay_warning(&[replay]), None);
     }
 
     #[test]

@@ -6,8 +6,8 @@ use super::text::{self, capitalize, counted, number, pluralize};
 use super::{Tone, auto_replay, summary};
 use crate::api::{QueueView, status};
 use jiff::{SignedDuration, Timestamp};
-use redrive_api::DLQReplay;
 use redrive_api::dlq_query::OpenCount;
+use redrive_api::{AutoReplayState, DLQReplay};
 use std::cmp::Reverse;
 
 /// The words of the command that creates the first queues.
@@ -17,10 +17,14 @@ const RECENT: SignedDuration = SignedDuration::from_hours(1);
 /// Ordered from most to least urgent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Health {
+    /// More of the live traffic fails than usual.
+    RateRaised,
     Unhealthy,
     ReplayStalled,
     Expiring,
     AutoReplayBlocked,
+    /// Automatic retries keep failing, or are overdue.
+    NotRecovering,
     ReplayFailed,
     Unconfirmed,
     Lost,
@@ -44,6 +48,8 @@ pub struct QueueRow<'a> {
     /// The running replay, or else the latest one.
     pub replay: Option<&'a DLQReplay>,
     pub health: Health,
+    /// What is going on and who has to act, in a few words.
+    pub state: String,
     /// The most important thing that is wrong.
     pub notice: Option<Notice>,
 }
@@ -84,12 +90,15 @@ impl<'a> QueueRow<'a> {
     fn new(summary: QueueSummary<'a>, replay: Option<&'a DLQReplay>, now: Timestamp) -> Self {
         let reported = queue::notices(summary.queue, false).into_iter().next();
         let is_unhealthy = reported.as_ref().is_some_and(|notice| notice.is_severe);
-        let health = if is_unhealthy {
+        let health = if summary.queue.failing_since().is_some() {
+            Health::RateRaised
+        } else if is_unhealthy {
             Health::Unhealthy
         } else {
             Health::assess(&summary, replay, now)
         };
         Self {
+            state: health.state(&summary, now),
             notice: health.notice(&summary, replay).or(reported),
             summary,
             replay,
@@ -112,8 +121,12 @@ impl<'a> QueueRow<'a> {
         )
     }
 
-    pub fn is_quiet(&self) -> bool {
-        self.health == Health::Empty && self.notice.is_none()
+    /// Returns the failure rate, `?` with too little traffic, or `-` without recent failures.
+    pub fn failing(&self) -> &str {
+        self.summary
+            .failure_rate
+            .as_ref()
+            .map_or("-", |rate| &rate.value)
     }
 
     pub fn is_provisional(&self) -> bool {
@@ -169,20 +182,6 @@ impl<'a> QueueRow<'a> {
             _ => None,
         }
     }
-
-    /// Says how fast messages are failing, if that is news.
-    pub fn rate(&self) -> Option<String> {
-        if self.summary.queue.has_original_timestamps() {
-            return Some("failure time unknown".into());
-        }
-        let count = self
-            .summary
-            .queue
-            .backlog()?
-            .last_hour
-            .filter(|count| *count > 0)?;
-        Some(format!("{} in the last hour", number(count)))
-    }
 }
 
 impl Health {
@@ -199,10 +198,27 @@ impl Health {
         let quiet_time = queue
             .newest_time()
             .map_or(SignedDuration::MAX, |time| now.duration_since(time));
-        let is_recovering = queue
-            .auto_replay_status()
-            .zip(open)
-            .is_some_and(|(status, open)| auto_replay::is_recovering(status, open.messages));
+        // A live count is ahead of the status, whose `waiting` would then seem to leave some out.
+        let automatic = queue.auto_replay_status();
+        let is_recovering = automatic
+            .zip(queue.open_count())
+            .is_some_and(|(status, counted)| {
+                (is_open || is_running) && auto_replay::is_recovering(status, counted)
+            });
+        let is_not_recovering = automatic.is_some_and(|status| {
+            matches!(
+                status.state,
+                AutoReplayState::StillFailing | AutoReplayState::BackingOff
+            ) || status
+                .overdue_time
+                .as_ref()
+                .is_some_and(|time| time.0 < now)
+        });
+        let warning_time = if is_recovering {
+            RECENT
+        } else {
+            EXPIRY_WARNING
+        };
         let uncounted = open.map(|open| open.uncounted).unwrap_or_default();
         let retried = queue
             .auto_replay_status()
@@ -211,13 +227,14 @@ impl Health {
             (is_running && is_stuck, Self::ReplayStalled),
             (is_running && !is_automatic, Self::Replaying),
             (
-                time_left.is_some_and(|left| left < EXPIRY_WARNING),
+                time_left.is_some_and(|left| left < warning_time),
                 Self::Expiring,
             ),
             (
                 summary.auto_replay.problem.is_some(),
                 Self::AutoReplayBlocked,
             ),
+            (is_open && is_not_recovering, Self::NotRecovering),
             (is_recovering, Self::Recovering),
             (is_open && is_stuck && !is_automatic, Self::ReplayFailed),
             (
@@ -242,18 +259,37 @@ impl Health {
             .map_or(Self::Empty, |(_, health)| health)
     }
 
-    /// Returns the section of the queue list that the queue belongs in.
-    pub fn heading(self) -> (Tone, &'static str) {
+    pub fn tone(self) -> Tone {
         match self {
-            Self::FailingNow => (Tone::Attention, "Failing now"),
-            Self::Failing => (Tone::Attention, "Failed in the last hour"),
-            Self::Replaying => (Tone::Running, "Being replayed"),
-            Self::Recovering => (Tone::Running, "Recovering automatically"),
-            Self::Undated => (Tone::Attention, "Failed at an unknown time"),
-            Self::Open => (Tone::Plain, "Failed earlier"),
-            Self::Waiting => (Tone::Plain, "Outcome not known yet"),
-            Self::Empty => (Tone::Plain, "Quiet"),
-            _ => (Tone::Attention, "Needs attention"),
+            Self::Replaying | Self::Recovering => Tone::Running,
+            Self::Open | Self::Waiting | Self::Empty => Tone::Plain,
+            _ => Tone::Attention,
+        }
+    }
+
+    fn state(self, summary: &QueueSummary<'_>, now: Timestamp) -> String {
+        let queue = summary.queue;
+        match self {
+            Self::RateRaised => {
+                let since = queue.failing_since().unwrap_or(now);
+                format!("failing for {}", text::duration(now.duration_since(since)))
+            }
+            Self::Unhealthy if queue.not_ready_message().is_some() => "not ready".into(),
+            Self::Unhealthy => "needs a fix".into(),
+            Self::ReplayStalled => "a replay is held up".into(),
+            Self::Expiring => "messages expire soon".into(),
+            Self::AutoReplayBlocked => "retries are blocked".into(),
+            Self::NotRecovering => "not recovering yet".into(),
+            Self::Uncounted => "not all are handled".into(),
+            Self::Replaying => "being replayed".into(),
+            Self::Recovering => "retrying by itself".into(),
+            Self::Waiting => "waiting for results".into(),
+            Self::Empty => "nothing is open".into(),
+            _ => match left_to_user(summary) {
+                None => "not counted".into(),
+                Some(0) => "waiting for the consumer".into(),
+                Some(count) => pluralize(count, &format!("{} <waits|wait> for you", number(count))),
+            },
         }
     }
 
@@ -299,6 +335,19 @@ impl Health {
     }
 }
 
+/// Counts the open messages that automatic replay will not send.
+fn left_to_user(summary: &QueueSummary<'_>) -> Option<i64> {
+    let open = summary.open.as_ref()?.messages;
+    match summary.queue.auto_replay_status() {
+        Some(status) if status.state != AutoReplayState::Suspended => Some(
+            (summary.queue.open_count()? - status.waiting)
+                .min(open)
+                .max(0),
+        ),
+        _ => Some(open),
+    }
+}
+
 pub fn replay_sentence(replay: &DLQReplay) -> String {
     format!("{}.", capitalize(&summary::brief(replay)))
 }
@@ -307,7 +356,7 @@ pub fn replay_sentence(replay: &DLQReplay) -> String {
 pub fn title(rows: &[QueueRow<'_>], has_uncovered_groups: bool) -> String {
     match rows
         .iter()
-        .filter(|row| row.health.heading().0 == Tone::Attention)
+        .filter(|row| row.health.tone() == Tone::Attention)
         .count()
     {
         0 if has_uncovered_groups => "Not every group has a queue".into(),
@@ -331,21 +380,14 @@ pub fn title(rows: &[QueueRow<'_>], has_uncovered_groups: bool) -> String {
 
 /// Says how many queues are failing, and when the next deadline is. It may be empty.
 pub fn lead(rows: &[QueueRow<'_>], now: Timestamp) -> String {
-    let with_messages = rows
+    let failing = rows
         .iter()
-        .filter(|row| row.summary.queue.open_count() != Some(0));
-    let failing = with_messages
-        .filter(|row| {
-            row.summary
-                .last_failure
-                .as_ref()
-                .is_some_and(|fact| fact.is_urgent)
-        })
+        .filter(|row| row.health == Health::RateRaised)
         .count();
     let mut sentences = Vec::new();
     if failing > 0 {
         sentences.push(format!(
-            "{} {} failing right now.",
+            "{} {} failing more than usual.",
             counted(failing as i64, "queue"),
             pluralize(failing, "<is|are>")
         ));
@@ -413,9 +455,7 @@ mod tests {
             (row.health, row.count_notes(), row.other_parts()),
             (Health::Unconfirmed, vec!["3 unconfirmed"], vec![])
         );
-        assert!(
-            row.recounted(Some(&OpenCount::default()), false, Timestamp::UNIX_EPOCH)
-                .is_quiet()
-        );
+        let row = row.recounted(Some(&OpenCount::default()), false, Timestamp::UNIX_EPOCH);
+        assert!(row.health == Health::Empty && row.notice.is_none());
     }
 }

@@ -95,8 +95,7 @@ pub fn brief_in(replay: &DLQReplay, words: Words) -> String {
     }
 }
 
-/// Like [`brief`], for a ledger entry. That does not say whether every failure would have been
-/// seen.
+/// Like [`brief`], for a ledger entry.
 pub fn brief_from_ledger(activity: &Activity, words: Words) -> String {
     if activity.declined.is_some() {
         return DECLINED.into();
@@ -146,7 +145,7 @@ pub fn brief_from_ledger(activity: &Activity, words: Words) -> String {
             reopened,
             ..Progress::default()
         },
-        if words == Words::Screen {
+        if words == Words::Screen && activity.processed.cast_signed() < settled.max(1) {
             settlement::UNPROVEN
         } else {
             words.processed()

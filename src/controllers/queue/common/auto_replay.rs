@@ -11,6 +11,7 @@ pub mod ledger_loss;
 mod manifest;
 mod message;
 mod pace;
+mod reservations;
 mod runs;
 mod schedule;
 #[cfg(test)]
@@ -103,7 +104,7 @@ pub async fn reconcile(
     let Some(status) = apply(context, kind, &api, decision).await else {
         return (StatusUpdate::Clear, None);
     };
-    let requeue = requeue_delay(&status);
+    let requeue = requeue_delay(&status, &replays);
     (StatusUpdate::Set(Box::new(status)), requeue)
 }
 
@@ -119,7 +120,8 @@ async fn read_replays(
     object: &dyn QueueResource,
 ) -> kube::Result<Vec<ReplaySummary>> {
     let queue = object.dlq_ref();
-    let summarize = |replay: &DLQReplay| ReplaySummary::new(replay, object.approval());
+    let summarize =
+        |replay: &DLQReplay| ReplaySummary::new(replay, object.approval(), jiff::Timestamp::now());
     let mut replays = context
         .replays
         .of_queue(object.queue_namespace(), &queue, summarize);
@@ -219,11 +221,15 @@ async fn apply(
     }
 }
 
-fn requeue_delay(status: &AutoReplayStatus) -> Option<Duration> {
+fn requeue_delay(status: &AutoReplayStatus, replays: &[ReplaySummary]) -> Option<Duration> {
     if status.state == AutoReplayState::Running {
         return Some(RUNNING_INTERVAL);
     }
-    let millis_left = status.next_run_time.as_ref()?.0.as_millisecond() - now();
+    let next_run = status
+        .next_run_time
+        .iter()
+        .map(|time| time.0.as_millisecond());
+    let millis_left = next_run.chain(reservations::next_end(replays)).min()? - now();
     Some(Duration::from_millis(
         u64::try_from(millis_left).unwrap_or(0) + 1,
     ))

@@ -31,9 +31,12 @@ use crate::kafka::settings::Settings;
 use redrive_core::backlog::LastCount;
 use redrive_core::payload::schemas::SchemaHealth;
 use redrive_core::queue::Queue;
+use redrive_core::time::{Millis, now};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;
+
+const RECENT_FAILURE: Millis = 600_000;
 
 /// Counts the open messages of all queues, and checks what their replays may do. Clones share their
 /// state.
@@ -165,11 +168,17 @@ impl CountService {
                 .await;
             if let OpenCount::Counted { summary, .. } = &mut count {
                 summary.traffic = tracker.traffic.measure(&queue);
+                summary.failures = tracker.traffic.recent_failures();
+                // The group is sampled only from its first failure on, so the meter misses that.
+                summary.failures.has_any |=
+                    summary.count > 0 && stats.newest > Some(now() - RECENT_FAILURE);
             }
-            let has_open =
-                !matches!(&count, OpenCount::Counted { summary, .. } if summary.count == 0);
+            let is_sampled = match &count {
+                OpenCount::Counted { summary, .. } => summary.count > 0 || summary.failures.has_any,
+                _ => true,
+            };
             self.open_counts
-                .set_sampled(&name, topic.id, has_open.then(|| Arc::new(queue)));
+                .set_sampled(&name, topic.id, is_sampled.then(|| Arc::new(queue)));
             count
         };
         let mut count = Box::pin(count).await;

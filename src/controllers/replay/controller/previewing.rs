@@ -1,8 +1,9 @@
 //! Takes the preview of a DLQReplay and reports how to start the replay.
 
 use super::runs::RunSlot;
-use super::{ReconcileError, ReplayController};
+use super::{ReconcileError, ReplayController, SHORT_REQUEUE};
 use crate::api::outcome::Reason;
+use crate::api::replay_status;
 use crate::api::{
     Action as ReplayAction, DLQReplay, DLQReplaySpec, DlqReason, Preview, Progress, QueueResource,
 };
@@ -10,6 +11,7 @@ use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::reference;
 use crate::controllers::replay::status::report;
 use crate::controllers::replay::status::state::{after_preview, start_instructions};
+use jiff::{SignedDuration, Timestamp};
 use kube::runtime::controller::Action;
 use kube::{Resource, ResourceExt};
 use redrive_core::preview::observe::PreviewObservation;
@@ -17,6 +19,9 @@ use redrive_core::preview::plan::PreviewPlan;
 use redrive_core::queue::Queue;
 use redrive_core::start::{self, FreshScan, PreviewScan, Purpose, StartError};
 use std::time::Duration;
+
+/// How long the preview for a prompt waits for automatic replay to get out of its way.
+const YIELD_TIMEOUT: SignedDuration = SignedDuration::from_secs(15);
 
 impl ReplayController {
     /// `previous` is an earlier preview of the same object, whose bounds the new one keeps.
@@ -27,6 +32,11 @@ impl ReplayController {
         queue: &Queue,
         previous: Option<&Preview>,
     ) -> Result<Action, ReconcileError> {
+        // The queue cancels the run, which could otherwise send a message just after the scan.
+        if self.awaits_automatic_run(object, |run| !replay_status::is_finished(run)) {
+            return Ok(Action::requeue(SHORT_REQUEUE));
+        }
+
         let referenced = match reference::referenced_from_other(&self.objects.stores, object) {
             Ok(referenced) => referenced,
             // A recreated replay has the token of its own earlier preview.
@@ -45,6 +55,9 @@ impl ReplayController {
             (None, Some(preview)) => Purpose::Refresh(preview),
             (None, None) => Purpose::FirstPreview,
         };
+        let was_unsettled = self.awaits_automatic_run(object, |run| {
+            replay_status::progress(run).unsettled > Some(0)
+        });
         let (observed, planned, slot) = match self.scan(object, queue, &spec, purpose).await {
             Ok(result) => result,
             Err(error) if error.is_terminal() => {
@@ -54,6 +67,11 @@ impl ReplayController {
             }
             Err(error) => return self.report_preview_error(object, &error).await,
         };
+        // The messages that the person means may be about to return from that run.
+        if planned.preview.messages == 0 && was_unsettled {
+            return Ok(Action::requeue(SHORT_REQUEUE));
+        }
+
         let quotes = referenced
             .as_ref()
             .and_then(|referenced| referenced.name.clone());
@@ -150,6 +168,26 @@ impl ReplayController {
         } else {
             Action::await_change()
         })
+    }
+
+    /// Whether this is a new preview for a prompt, and one of the queue's runs is `in_the_way`.
+    fn awaits_automatic_run(&self, object: &DLQReplay, in_the_way: fn(&DLQReplay) -> bool) -> bool {
+        let now = Timestamp::now();
+        let is_new = object
+            .creation_timestamp()
+            .is_some_and(|created| now.duration_since(created.0) < YIELD_TIMEOUT);
+        if !is_new || object.reserved_until(now).is_none() {
+            return false;
+        }
+
+        let namespace = object.namespace().unwrap_or_default();
+        let runs = self
+            .context
+            .replays
+            .of_queue(&namespace, &object.spec.dlq_ref, |other| {
+                Some(other.auto_replay_run().is_some() && in_the_way(other))
+            });
+        runs.contains(&true)
     }
 
     /// A plain preview changes nothing. An object that is about to run may first recover what

@@ -18,6 +18,7 @@ use crate::ledger;
 use futures::FutureExt;
 use jiff::Timestamp;
 use kube::runtime::controller::Action;
+use kube::runtime::reflector::ObjectRef;
 use kube::{Resource, ResourceExt};
 use redrive_core::engine::{self, requests};
 use redrive_core::queue::Queue;
@@ -112,10 +113,13 @@ impl ReplayController {
         object: &DLQReplay,
         other: &str,
     ) -> Result<Action, ReconcileError> {
+        let remedy = self
+            .resume_command(other)
+            .map(|command| format!(". To resume that paused replay: {command}"));
         let message = format!(
-            "DLQReplay {other} has not finished on the same group or dead-letter topic. If it is \
-             paused, resume or cancel it. This one starts after it, or ends as SelectionChanged \
-             if any of its messages are sent by then"
+            "DLQReplay {other} has not finished on the same group or dead-letter topic. This one \
+             starts after it, or ends as SelectionChanged if any of its messages are sent by then{}",
+            remedy.unwrap_or_default()
         );
         let Some(queue) = self.runs.request_turn(object, other) else {
             return self.wait(object, Reason::WaitingForReplay, &message).await;
@@ -130,6 +134,19 @@ impl ReplayController {
         self.write(object, status, Reason::WaitingForReplay, &message)
             .await?;
         Ok(Action::requeue(WAITING_REQUEUE))
+    }
+
+    /// Returns the command that resumes the replay with this `namespace/name`, if it is paused.
+    fn resume_command(&self, replay: &str) -> Option<String> {
+        let (namespace, name) = replay.split_once('/')?;
+        let key = ObjectRef::new(name).within(namespace);
+        let found = self
+            .objects
+            .stores
+            .iter()
+            .find_map(|store| store.get(&key))?;
+        let is_paused = found.0.as_ref().is_ok_and(|replay| replay.spec.suspend);
+        is_paused.then(|| format!("kubectl redrive resume {name} -n {namespace}"))
     }
 
     /// Continues with the object whose status names the approver.

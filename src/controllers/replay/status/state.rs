@@ -3,7 +3,7 @@
 use crate::api::outcome::{self, Reason};
 use crate::api::{
     Action, DLQReplay, DLQReplayStatus, DlqReason, FIELD_MANAGER_FLAG, Preview, Problem,
-    QueueResource, clip, conditions,
+    QueueResource, RESERVE, clip, conditions,
 };
 use kube::ResourceExt;
 pub use redrive_core::start::{has_started, reason_of};
@@ -80,7 +80,7 @@ pub fn has_unobserved_spec(object: &DLQReplay) -> bool {
 }
 
 /// Whether automatic replay has to react: one of its runs has ended or is paused, or a user has
-/// asked for a replay.
+/// asked for a replay or a reservation.
 pub fn concerns_auto_replay(object: &DLQReplay) -> bool {
     if object.auto_replay_run().is_some() {
         return object.spec.suspend || reason_of(object).is_some_and(Reason::is_final);
@@ -91,7 +91,9 @@ pub fn concerns_auto_replay(object: &DLQReplay) -> bool {
         .as_ref()
         .is_some_and(|status| status.approval.is_some())
         && !has_started(object);
-    is_in_review || (object.spec.action != Action::Preview && has_unobserved_spec(object))
+    is_in_review
+        || object.annotations().contains_key(RESERVE)
+        || (object.spec.action != Action::Preview && has_unobserved_spec(object))
 }
 
 /// Whether the preview is for the current generation of the spec.

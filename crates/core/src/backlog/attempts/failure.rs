@@ -34,8 +34,6 @@ pub struct Failure {
 pub struct RecordTraits {
     /// Whether it matches the selection of automatic replay.
     is_selected: bool,
-    /// Whether its key is needed even if it is not retried.
-    pub(super) is_tracked: bool,
     key: Option<KeyDigest>,
     failed_at: Millis,
     expires_at: Option<Millis>,
@@ -86,19 +84,11 @@ impl RecordTraits {
     }
 
     /// A dead letter without a payload has no key, so its original is needed.
-    pub fn fetch(
-        selection: Option<&Matcher>,
-        tracks_all_keys: bool,
-        dead_letters: &[DeadLetter],
-    ) -> Fetch {
-        let Some(selection) = selection else {
-            return Fetch::Needed;
-        };
-        let mut keyless = dead_letters
-            .iter()
-            .filter(|dead_letter| !dead_letter.has_payload);
-        if keyless
-            .any(|dead_letter| tracks_all_keys || selection.miss(dead_letter, false).is_none())
+    pub fn fetch(selection: Option<&Matcher>, dead_letters: &[DeadLetter]) -> Fetch {
+        if selection.is_some()
+            && dead_letters
+                .iter()
+                .any(|dead_letter| !dead_letter.has_payload)
         {
             Fetch::All
         } else {
@@ -132,7 +122,6 @@ impl RecordTraits {
         let failed_at = failure_time(dead_letter.timestamp, sent_at, classifier.sources().now);
         Self {
             is_selected,
-            is_tracked: classifier.scope.tracks_all_keys,
             key,
             failed_at,
             expires_at: expiry(classifier, dead_letter, produced_at),

@@ -137,19 +137,23 @@ impl Attempts {
         keys.filter_map(|failures| blocker(waiting_of_key(failures, policy, held)))
     }
 
-    /// Returns the returned message that this dead letter waits for.
-    pub fn blocker_of(
-        &self,
-        policy: &AutoReplay,
-        held: &PartitionSets,
-        dead_letter: (i32, i64),
-    ) -> Option<BlockingMessage> {
-        let own = self.waiting(policy, held).find(|message| {
-            message.place > 0 && message.dead_letters().any(|at| at == dead_letter)
-        })?;
-        let mut keys = self.failures.chunk_by(|a, b| a.key == b.key);
-        let failures = keys.find(|failures| failures[0].key == own.failure.key)?;
-        blocker(waiting_of_key(failures, policy, held))
+    /// Yields each waiting message, with the returned one that it waits for.
+    pub fn with_blockers<'a>(
+        &'a self,
+        policy: &'a AutoReplay,
+        held: &'a PartitionSets,
+    ) -> impl Iterator<Item = (WaitingMessage<'a>, Option<BlockingMessage>)> {
+        let mut by_key = BTreeMap::new();
+        for failures in self.failures.chunk_by(|a, b| a.key == b.key) {
+            if let Some(first) = blocker(waiting_of_key(failures, policy, held)) {
+                by_key.insert(failures[0].key, first);
+            }
+        }
+        self.waiting(policy, held)
+            .map(move |message| match message.place {
+                0 => (message, None),
+                _ => (message, by_key.get(&message.failure.key).copied()),
+            })
     }
 
     /// Adds to these dead letters the later ones with the same keys.

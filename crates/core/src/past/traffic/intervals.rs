@@ -3,7 +3,8 @@
 //! An interval is measured only once a count has read all its dead letters, so a failure never
 //! passes for a success.
 
-use super::{MIN_RECORDS, Rate, Traffic};
+use super::failure_rate::{RateWindows, RecentFailures};
+use super::{MIN_RECORDS, MIN_WINDOW, Rate, Traffic};
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::OffsetSet;
 use crate::ledger::PositionSet;
@@ -25,6 +26,11 @@ const SUSTAINED_RECORDS: u64 = 1000;
 const USUAL_RECORDS: u64 = 200;
 /// With little traffic, the latest measurement goes back this much further to find enough records.
 const MAX_EXTENSION: Duration = Duration::from_secs(50);
+/// The failure rate in a status covers at least this time, and this many records if there are any.
+const SHORT_WINDOW: Duration = Duration::from_secs(30);
+const SHORT_RECORDS: u64 = 100;
+/// Traffic has stopped once it has paused for the short window and this many of its usual gaps.
+const STOPPED_AFTER_GAPS: f64 = 5.0;
 
 /// The offsets that a group had passed at one time, and the ends of the topics that its failures go
 /// to.
@@ -41,6 +47,7 @@ pub struct OffsetSample {
 /// What a count of the dead letters has found, up to `dead_letter_ends`.
 #[derive(Default)]
 pub struct Count {
+    pub dead_letter_topic: String,
     pub dead_letter_ends: BTreeMap<i32, i64>,
     pub failed: PositionSet,
     pub replayed: BTreeMap<TopicPartition, OffsetSet>,
@@ -159,6 +166,51 @@ impl Intervals {
             }
         }
         Some(traffic)
+    }
+
+    pub fn recent_failures(&self, now: Instant) -> RecentFailures {
+        let mut recent = self
+            .measured
+            .iter()
+            .filter(|interval| now - interval.until < KEPT_FOR);
+        RecentFailures {
+            has_any: recent.any(|interval| interval.rate.failed > 0),
+            windows: self.windows(now),
+        }
+    }
+
+    fn windows(&self, now: Instant) -> Option<RateWindows> {
+        let end = self.measured_until(now)?;
+        let commit_interval = self.samples.back()?.commit_interval;
+        if end - self.measured.front()?.from < MIN_WINDOW + commit_interval {
+            return None;
+        }
+
+        let shortest = SHORT_WINDOW + commit_interval;
+        let mut windows = RateWindows::default();
+        let mut busy = None;
+        for Interval { from, until, rate } in self.measured.iter().rev() {
+            let is_short = end - *until < shortest || windows.short.records < SHORT_RECORDS;
+            if is_short || windows.long.records < SUSTAINED_RECORDS {
+                windows.long += *rate;
+            }
+            if is_short {
+                windows.short += *rate;
+            }
+            if is_short && rate.records > 0 {
+                busy.get_or_insert(*from..*until).start = *from;
+            }
+        }
+
+        let is_flowing = busy.is_some_and(|busy| {
+            let gap = (busy.end - busy.start).div_f64(windows.short.records as f64);
+            end - busy.end < shortest + gap.mul_f64(STOPPED_AFTER_GAPS)
+        });
+        Some(if is_flowing {
+            windows
+        } else {
+            RateWindows::default()
+        })
     }
 
     /// Compares the last `window` with the time before.
@@ -280,7 +332,24 @@ impl Count {
         // A record in a retry topic has failed, although it has no dead letter yet.
         let live_retries = retried(from, until).saturating_sub(replays);
         rate.failed = rate.failed.max(live_retries).min(rate.records);
+        // These may come before the commit of their records, and so can outnumber them.
+        rate.failed += self.without_position(from, until).saturating_sub(replays);
         rate
+    }
+
+    /// Counts the new dead letters that name no record. Each is listed as its own source.
+    fn without_position(&self, from: &OffsetSample, until: &OffsetSample) -> u64 {
+        let mut count = 0;
+        for (partition, &end) in &until.dead_letter_ends {
+            let start = from
+                .dead_letter_ends
+                .get(partition)
+                .map_or(end, |start| end.min(*start));
+            for (_, offsets) in self.failed.of_any_id(&self.dead_letter_topic, *partition) {
+                count += offsets.len_within(start, end);
+            }
+        }
+        count
     }
 }
 
@@ -372,6 +441,38 @@ mod tests {
                 "after {second} s"
             );
         }
+    }
+
+    #[test]
+    fn failures_without_a_position_count_until_the_traffic_stops() {
+        let mut count = Count {
+            dead_letter_topic: "dlq".into(),
+            dead_letter_ends: [(0, 60)].into(),
+            ..Count::default()
+        };
+        for offset in 0..60 {
+            count.failed.insert(Position::new(
+                &Coordinates::new("dlq", 0, offset),
+                TopicId::nil(),
+            ));
+        }
+        let mut intervals = Intervals::default();
+        intervals.add_count(count);
+
+        let mut at = Instant::now();
+        let failed = [0, 60, 60, 60, 60, 60].map(|end| {
+            at += WINDOW;
+            intervals.add_sample(OffsetSample {
+                at,
+                grace_period: Duration::ZERO,
+                commit_interval: Duration::ZERO,
+                passed: [(TopicPartition::new("orders", 0), end)].into(),
+                retry_ends: BTreeMap::new(),
+                dead_letter_ends: [(0, end)].into(),
+            });
+            intervals.windows(at).unwrap_or_default().short.failed
+        });
+        assert_eq!(failed, [0, 60, 60, 60, 60, 0]);
     }
 
     #[test]

@@ -165,7 +165,6 @@ impl Fixture {
         };
         let scope = Scope {
             masks: &redrive_payload::Masks::default(),
-            tracks_all_keys: false,
             admin: &Admin::connect(&settings),
             settings: &settings,
             dead_letter_topic: "dlq.orders",

@@ -4,14 +4,16 @@ use super::manifest::{self, PlannedRun};
 use super::pace::Pace;
 use super::runs::{self, ReplaySummary};
 use super::schedule::{Health, NextRun, Schedule};
-use super::{counts, message, previous_status};
+use super::{counts, message, previous_status, reservations};
 use crate::api::{
     AutoReplay, AutoReplayRun, AutoReplayState as State, AutoReplayStatus, DLQReplay,
     QueueResource, Time,
 };
 use crate::controllers::queue::common::observe::snapshot::{OpenCount, OpenSummary};
 use crate::controllers::queue::common::plan::to_time;
+use crate::kafka::offset_set::PartitionSets;
 use kube::ResourceExt;
+use redrive_core::backlog::Attempts;
 use redrive_core::time::Millis;
 
 pub struct Inputs<'a> {
@@ -71,8 +73,9 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
         status.holds.clear();
     }
 
+    let reserved = reserved(inputs);
     let mut decision = Decision {
-        cancel: to_cancel(object, replays),
+        cancel: to_cancel(object, replays, &reserved),
         delete: runs::outdated(replays),
         ..Decision::default()
     };
@@ -96,7 +99,7 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
             summary,
             is_provisional,
         }) => {
-            decision.create = plan_run(inputs, policy, summary, &mut status);
+            decision.create = plan_run(inputs, policy, summary, &reserved, &mut status);
             if status.waiting == 0 && !is_provisional && runs::unfinished(&status).is_none() {
                 reset_backoff(&mut status);
             }
@@ -114,11 +117,23 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
     decision
 }
 
+fn reserved(inputs: &Inputs<'_>) -> PartitionSets {
+    let Some(policy) = inputs.object.auto_replay() else {
+        return PartitionSets::new();
+    };
+    let attempts = match inputs.count {
+        Some(OpenCount::Counted { summary, .. }) => &summary.attempts,
+        _ => &Attempts::default(),
+    };
+    reservations::reserved(inputs.replays, &policy, attempts, inputs.now)
+}
+
 /// Sets the counts, the state and the times. Returns the next run if it starts now.
 fn plan_run(
     inputs: &Inputs<'_>,
     policy: &AutoReplay,
     summary: &OpenSummary,
+    reserved: &PartitionSets,
     status: &mut AutoReplayStatus,
 ) -> Option<DLQReplay> {
     let now = inputs.now;
@@ -127,9 +142,6 @@ fn plan_run(
 
     let pace = Pace::new(policy, status, inputs.replays, summary.traffic, now);
     let held = holds.dead_letters();
-    let reserved = &summary
-        .attempts
-        .with_successors(&runs::awaiting_approval(inputs.replays));
     let schedule = Schedule {
         policy,
         attempts: &summary.attempts,
@@ -260,18 +272,21 @@ fn reset_backoff(status: &mut AutoReplayStatus) {
 ///
 /// An automatic replay yields to a user's, which would otherwise wait for it and then find its
 /// messages already sent.
-fn to_cancel(object: &dyn QueueResource, replays: &[ReplaySummary]) -> Vec<String> {
+fn to_cancel(
+    object: &dyn QueueResource,
+    replays: &[ReplaySummary],
+    reserved: &PartitionSets,
+) -> Vec<String> {
     let has_user_replay = replays
         .iter()
         .any(|replay| replay.run.is_none() && replay.is_active());
     let stops_all = object.auto_replay().is_none() || object.is_suspended() || has_user_replay;
-    let requested = runs::awaiting_approval(replays);
 
     let running = replays
         .iter()
         .filter(|replay| replay.run.is_some() && replay.is_active() && !replay.is_canceled);
     let in_the_way = running
-        .filter(|replay| stops_all || replay.dead_letters.intersection(&requested).count() > 0);
+        .filter(|replay| stops_all || replay.dead_letters.intersection(reserved).count() > 0);
     in_the_way.map(|replay| replay.name.clone()).collect()
 }
 
@@ -339,7 +354,10 @@ fn state(
     }
 
     if next.is_none()
-        && let Some(request) = inputs.replays.iter().find(|replay| replay.awaits_approval)
+        && let Some(request) = inputs
+            .replays
+            .iter()
+            .find(|replay| replay.reservation.is_some())
     {
         return (State::WaitingForReplay, Some(request.name.clone()));
     }

@@ -29,7 +29,7 @@ pub fn describe(status: &AutoReplayStatus) -> String {
             _ => format!("DLQReplay {replay} is running"),
         },
         State::WaitingForReplay => {
-            format!("DLQReplay {replay} was started by a user, and goes first")
+            format!("DLQReplay {replay} belongs to a user, and goes first")
         }
         State::WaitingForConsumer => "replayed messages have not settled, and nothing more is \
                                       sent until they do. If this lasts, check whether the \

@@ -1,11 +1,13 @@
 //! Follows a queue's automatic replays: how the last one ended, and which old ones can go. Pure.
 
+use super::reservations::{self, Reservation};
 use crate::api::outcome::{self, Reason, Stage};
 use crate::api::{
-    Action, Approval, AutoReplayRun, AutoReplayStatus, DLQReplay, DLQReplayStatus, Hold, Preview,
-    ReplayPace, StepVerdict, Time,
+    Action, Approval, AutoReplayRun, AutoReplayStatus, DLQReplay, DLQReplayStatus, Hold,
+    ReplayPace, StepVerdict, Time, replay_status,
 };
 use crate::kafka::offset_set::PartitionSets;
+use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_core::backlog::{Holds, parse_offsets};
 
@@ -25,8 +27,8 @@ pub struct ReplaySummary {
     pub is_paused: bool,
     pub is_canceled: bool,
     pub rate_limit: i32,
-    pub awaits_approval: bool,
-    /// The dead letters of an unfinished automatic replay, or of one that awaits approval.
+    pub reservation: Option<Reservation>,
+    /// The dead letters of an unfinished automatic replay, or those that are reserved.
     pub dead_letters: PartitionSets,
     pub end: Option<End>,
     pub pace: Option<ReplayPace>,
@@ -48,10 +50,12 @@ pub struct End {
 }
 
 impl ReplaySummary {
-    /// Summarizes a replay or dismissal. Returns `None` for a preview, and for a replay that is
-    /// being deleted.
-    pub fn new(replay: &DLQReplay, approval: Option<Approval>) -> Option<Self> {
-        if replay.spec.action == Action::Preview || replay.metadata.deletion_timestamp.is_some() {
+    /// Summarizes a replay or dismissal. Returns `None` for a preview that reserves nothing, and
+    /// for a replay that is being deleted.
+    pub fn new(replay: &DLQReplay, approval: Option<Approval>, now: Timestamp) -> Option<Self> {
+        let is_plain_preview =
+            replay.spec.action == Action::Preview && replay.reserved_until(now).is_none();
+        if is_plain_preview || replay.metadata.deletion_timestamp.is_some() {
             return None;
         }
         let status = replay.status.as_ref();
@@ -59,14 +63,14 @@ impl ReplaySummary {
             !status.in_doubt.is_empty() || status.watch.as_ref().is_some_and(|watch| watch.active)
         };
         let end = status.and_then(End::new);
-        let awaiting = if end.is_none() {
-            unapproved_preview(replay, approval)
+        let reservation = if end.is_none() {
+            Reservation::of(replay, approval, now)
         } else {
             None
         };
-        let dead_letters = match (awaiting, &replay.spec.selection) {
-            (Some(preview), _) => requested(preview),
-            (None, Some(selection)) if replay.auto_replay_run().is_some() && end.is_none() => {
+        let dead_letters = match (replay_status::preview(replay), &replay.spec.selection) {
+            (Some(preview), _) if reservation.is_some() => reservations::selected_by(preview),
+            (_, Some(selection)) if replay.auto_replay_run().is_some() && end.is_none() => {
                 parse_offsets(&selection.offsets)
             }
             _ => PartitionSets::new(),
@@ -79,7 +83,7 @@ impl ReplaySummary {
             is_paused: replay.spec.suspend,
             rate_limit: replay.spec.messages_per_second,
             is_canceled: replay.spec.cancel,
-            awaits_approval: awaiting.is_some(),
+            reservation,
             dead_letters,
             end,
             pace: status.and_then(|status| status.pace.clone()),
@@ -88,60 +92,13 @@ impl ReplaySummary {
     }
 
     /// Whether the replay is running or about to. One that was paused before it started holds
-    /// nothing up.
+    /// nothing up. A prompt's preview counts until it has been taken, because it could select any
+    /// message.
     pub fn is_active(&self) -> bool {
         self.end.is_none()
-            && !self.awaits_approval
+            && self.reservation.is_none()
             && (self.has_started || !self.is_paused || self.run.is_some())
     }
-}
-
-/// Returns the preview of a replay that needs an approval and has none yet.
-///
-/// The reason `AwaitingApproval` is set too late to rely on: until then, a new request would count
-/// as active and cancel a run.
-fn unapproved_preview(replay: &DLQReplay, approval: Option<Approval>) -> Option<&Preview> {
-    let status = replay.status.as_ref()?;
-    let is_required = approval?.covers(replay.spec.action, replay.spec.edit.is_some())
-        && replay.auto_replay_run().is_none();
-    let may_run = status.owner.is_some()
-        || status
-            .approval
-            .as_ref()
-            .is_some_and(|approval| approval.approved_by.is_some());
-
-    if !is_required || may_run {
-        return None;
-    }
-    status.preview.as_ref()
-}
-
-/// Returns the dead letters that a preview selected. A preview that does not list its dead letters
-/// may have selected any within its bounds.
-fn requested(preview: &Preview) -> PartitionSets {
-    let mut dead_letters = parse_offsets(&preview.selected_offsets);
-    if dead_letters.is_empty() {
-        for bounds in preview
-            .bounds
-            .iter()
-            .filter(|bounds| bounds.from < bounds.until)
-        {
-            dead_letters
-                .partition_mut(bounds.partition)
-                .insert_range(bounds.from..=bounds.until - 1);
-        }
-    }
-    dead_letters
-}
-
-/// Returns the dead letters of all replays that await approval. Sending one of them would void its
-/// request.
-pub fn awaiting_approval(replays: &[ReplaySummary]) -> PartitionSets {
-    let mut dead_letters = PartitionSets::new();
-    for replay in replays.iter().filter(|replay| replay.awaits_approval) {
-        dead_letters.add(&replay.dead_letters);
-    }
-    dead_letters
 }
 
 impl End {

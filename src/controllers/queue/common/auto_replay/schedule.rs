@@ -9,7 +9,7 @@ mod tests;
 use super::manifest;
 use crate::api::AutoReplay;
 use crate::kafka::offset_set::PartitionSets;
-use redrive_core::backlog::{Attempts, Failure, WaitingMessage};
+use redrive_core::backlog::{Attempts, WaitingMessage};
 use redrive_core::time::Millis;
 
 /// A message that waits behind others with its key is not overdue before this time.
@@ -33,9 +33,8 @@ pub struct Schedule<'a> {
     pub attempts: &'a Attempts,
     /// Dead letters that are not safe to send unattended, and wait for a user.
     pub held: &'a PartitionSets,
-    /// Dead letters that no run may send, because a replay of them, or of an earlier message with
-    /// their key, awaits approval. They still become overdue, so a forgotten request raises an
-    /// alert.
+    /// Dead letters that no run may send, because a person is deciding on them, or on an earlier
+    /// message with their key. They still become overdue, so a forgotten request raises an alert.
     pub reserved: &'a PartitionSets,
     pub health: Health,
     /// Whether the group's traffic is known. After a restart it is not, even in an outage.
@@ -69,7 +68,7 @@ impl Schedule<'_> {
         // every other run would keep its key from catching up.
         let latest = not_before + self.policy.delay.as_millis() / 3;
         let catching_up = firsts()
-            .filter(|first| time_behind_others(first) > 0)
+            .filter(|first| first.time_behind_others() > 0)
             .map(|first| self.due_at(&first));
         let at = catching_up
             .filter(|due_at| *due_at <= latest)
@@ -141,51 +140,13 @@ impl Schedule<'_> {
         // The traffic will probably have been measured by the time that a later message is due.
         let is_unknown = !self.is_measured && self.due_at(message) <= self.now;
         let may_be_failing = self.health == Health::Failing || is_unknown;
-        (!may_be_failing || !self.is_last_attempt(failure))
+        (!may_be_failing || !message.is_last_attempt(self.policy))
             && !self.reserved.contains(failure.partition, failure.offset)
     }
 
-    fn is_last_attempt(&self, failure: &Failure) -> bool {
-        failure.attempts + 1 >= self.policy.max_attempts
-    }
-
-    /// Returns when the message's backoff ends. The time is a whole second, because a status holds
-    /// nothing finer.
     fn due_at(&self, message: &WaitingMessage<'_>) -> Millis {
-        let failure = &message.failure;
-        if failure.failed_at > self.now + Failure::MAX_CLOCK_SKEW {
-            return self.now - self.now.rem_euclid(1000);
-        }
-        let backoff = if self.is_last_attempt(failure) && self.health != Health::Normal {
-            self.policy.max_delay.as_millis()
-        } else {
-            self.remaining_backoff(message)
-        };
-        // A message waits for at most half of the time until it expires. The other half is for the
-        // run, and for the one before it.
-        let until_deadline = failure
-            .expires_at
-            .map_or(Millis::MAX, |at| at.saturating_sub(failure.failed_at) / 2);
-        let wait = backoff
-            .min(until_deadline)
-            .max(self.policy.delay.as_millis());
-        ((failure.failed_at + wait) / 1000 + 1) * 1000
+        message.due_at(self.policy, self.health == Health::Normal, self.now)
     }
-
-    /// The time behind other messages counts toward the backoffs, beginning with the first.
-    fn remaining_backoff(&self, message: &WaitingMessage<'_>) -> Millis {
-        let backoff = |attempts| self.policy.delay_after(attempts).as_millis();
-        let attempts = message.failure.attempts;
-        let used: Millis = (0..attempts).map(backoff).sum();
-        backoff(attempts) - (time_behind_others(message) - used).max(0)
-    }
-}
-
-fn time_behind_others(message: &WaitingMessage<'_>) -> Millis {
-    message
-        .released_at
-        .saturating_sub(message.failure.first_failed_at.max(0))
-        .max(0)
 }
 
 fn dead_letters(messages: &[WaitingMessage<'_>]) -> PartitionSets {

@@ -3,7 +3,7 @@ use super::runs::{End, ReplaySummary};
 use crate::api::outcome::Reason;
 use crate::api::{
     Approval, ApprovalScope, AutoReplayState as State, AutoReplayStatus, DLQReplaySpec, Hold,
-    OnUnsendable, PartitionRanges, ShareGroupDLQ,
+    OnUnsendable, PartitionRanges, RESERVE, ShareGroupDLQ,
 };
 use crate::controllers::queue::common::observe::snapshot::{OpenCount, OpenSummary};
 use crate::controllers::queue::common::plan::to_time;
@@ -89,7 +89,11 @@ impl ReconcileCase {
         let mut status = decision.status.clone();
         if let Some(replay) = &decision.create {
             status = status.map(|status| after_creation(status, replay, now));
-            self.replays.extend(ReplaySummary::new(replay, None));
+            self.replays.extend(ReplaySummary::new(
+                replay,
+                None,
+                jiff::Timestamp::UNIX_EPOCH,
+            ));
         }
         let stored = self.object.status.get_or_insert_default();
         stored.auto_replay = status.clone().map(Box::new);
@@ -451,13 +455,17 @@ fn blocked_messages_do_not_starve_those_with_more_attempts() {
     );
 }
 
+fn preview_of(offsets: &str) -> serde_json::Value {
+    let time = "2026-01-01T00:00:00Z";
+    json!({
+        "token": "pv1-0", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 1, "entries": 1,
+        "selectedOffsets": ranges(offsets),
+    })
+}
+
 /// The operator has not yet seen that this preview was started.
 fn request_for(offset: i64) -> ReplaySummary {
-    let time = "2026-01-01T00:00:00Z";
-    let preview = json!({
-        "token": "pv1-0", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 1, "entries": 1,
-        "selectedOffsets": ranges(&offset.to_string()),
-    });
+    let preview = preview_of(&offset.to_string());
     let spec = json!({"dlqRef": {"name": "orders"}, "action": "Replay"});
     let replay =
         json!({"metadata": {"name": "request"}, "spec": spec, "status": {"preview": preview}});
@@ -467,6 +475,7 @@ fn request_for(offset: i64) -> ReplaySummary {
     ReplaySummary::new(
         &serde_json::from_value(replay).expect("a DLQReplay"),
         approval,
+        jiff::Timestamp::UNIX_EPOCH,
     )
     .expect("a summary")
 }
@@ -512,4 +521,58 @@ fn forgotten_request_is_named_and_becomes_overdue() {
         (State::WaitingForReplay, Some("request"))
     );
     assert!(status.overdue_time.is_some());
+}
+
+/// A preview with this annotation, some minutes after its creation.
+fn prompt(annotation: &str, offsets: Option<&str>, minutes: i64) -> Option<ReplaySummary> {
+    let replay = json!({
+        "metadata": {"name": "prompt", "creationTimestamp": to_time(0), "annotations": {RESERVE: annotation}},
+        "spec": {"dlqRef": {"name": "orders"}},
+        "status": {"preview": offsets.map(preview_of)},
+    });
+    ReplaySummary::new(
+        &serde_json::from_value(replay).unwrap(),
+        None,
+        to_time(minutes * MINUTE).unwrap().0,
+    )
+}
+
+#[test]
+fn prompt_reserves_for_ten_minutes() {
+    let later = "1970-01-01T00:20:00Z";
+    for (annotation, minutes, is_reserved) in [
+        ("true", 9, true),
+        ("true", 10, false),
+        ("false", 0, false),
+        (later, 19, false),
+        (later, 29, true),
+        (later, 30, false),
+    ] {
+        assert_eq!(
+            prompt(annotation, Some("0"), minutes).is_some(),
+            is_reserved,
+            "{annotation} at {minutes}"
+        );
+    }
+}
+
+#[test]
+fn prompt_keeps_its_key_until_a_message_is_about_to_expire() {
+    for (expires_at, sent) in [(60 * MINUTE, "2"), (39 * MINUTE, "0-2")] {
+        let mut case = ReconcileCase::new(&[(0, 3)]);
+        let successor = Failure {
+            key: 0,
+            sequence: 1,
+            expires_at: Some(expires_at),
+            ..failure(1)
+        };
+        case.summary.attempts = Attempts::new(vec![failure(0), successor, failure(2)]);
+        case.replays.extend(prompt("true", Some("0"), 0));
+        assert_eq!(case.next_spec(0).selection.unwrap().offsets, ranges(sent));
+        assert!(case.reconcile().1.cancel.is_empty());
+
+        // A preview that has yet to be taken could select anything.
+        case.replays.extend(prompt("true", None, 0));
+        assert_eq!(case.reconcile().1.cancel, ["orders-auto-1"]);
+    }
 }

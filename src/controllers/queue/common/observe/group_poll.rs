@@ -1,4 +1,5 @@
-//! Samples the groups that have open messages, and records their evidence in the ledger.
+//! Samples the groups that have open messages or recent failures, and records their evidence in
+//! the ledger.
 
 use super::CountService;
 use super::ledger_poll::poll_each_cluster;

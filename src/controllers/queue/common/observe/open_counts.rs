@@ -93,7 +93,8 @@ struct QueueCount {
     /// How the ledger was last read. `None` suspends polling.
     ledger_access: Option<LedgerAccess>,
     sources: Vec<String>,
-    /// Set while the queue has open messages, which a rewind could deliver again.
+    /// Set while the queue has open messages, which a rewind could deliver again, or recent
+    /// failures, whose rate is measured.
     sampled: Option<Arc<Queue>>,
     memory: Option<CountMemory>,
 }

@@ -6,7 +6,7 @@ use crate::kafka::{Span, TopicId};
 use redrive_core::backlog::{
     Attempts, Deadline, Deletions, OpenMessages, OtherOwners, open_ranges,
 };
-use redrive_core::past::traffic::Traffic;
+use redrive_core::past::traffic::{RecentFailures, Traffic};
 use redrive_core::queue::replayable::Prerequisites;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -115,6 +115,7 @@ pub struct OpenSummary {
     pub oldest_failure: Option<i64>,
     /// Set once it has been measured, if the queue has automatic replay.
     pub traffic: Option<Traffic>,
+    pub failures: RecentFailures,
     pub attempts: Attempts,
     pub deadline: Option<Deadline>,
     pub size_limited_topic: Option<String>,
@@ -137,6 +138,7 @@ impl OpenSummary {
             ranges: open_ranges(open),
             oldest_failure: open.oldest_failure,
             traffic: None,
+            failures: RecentFailures::default(),
             attempts: open.attempts.clone(),
             deadline: open.deadline.clone(),
             size_limited_topic: open.size_limited_topic.clone(),

@@ -91,7 +91,15 @@ fn build(
         .max(recounted)
         .filter(|expired| expired.is_recent(now));
 
+    let failures = kafka
+        .summary()
+        .map(|summary| summary.failures)
+        .unwrap_or_default();
+    let last_rate = before.failure_rate.as_deref().cloned();
+    let failure_rate = to_time(now).and_then(|now| failures.to_status(last_rate, now.0));
+
     Backlog {
+        failure_rate: failure_rate.map(Box::new),
         messages: stats.messages,
         expired: expired.map(|expired| expired.messages.cast_signed()),
         last_expired_time: expired.and_then(|expired| to_time(expired.last_at)),

@@ -1,4 +1,5 @@
-//! Publishes Events for changes to a queue's conditions, and for open messages that were deleted.
+//! Publishes Events for changes to a queue's conditions and failure rate, and for open messages
+//! that were deleted.
 
 use crate::api::text::counted;
 use crate::api::{Condition, DlqReason, QueueResource, ShareGroupDLQStatus, conditions};
@@ -63,6 +64,42 @@ pub fn publish_replayable(
             "Warn",
             replayable.message.as_str(),
         );
+    }
+}
+
+pub fn publish_failure_rate(
+    context: &Context,
+    object: &dyn QueueResource,
+    before: &ShareGroupDLQStatus,
+    after: &ShareGroupDLQStatus,
+) {
+    let [before, after] =
+        [before, after].map(|status| status.backlog.as_ref()?.failure_rate.as_deref());
+    let [was_raised, is_raised] =
+        [before, after].map(|rate| rate.is_some_and(|rate| rate.raised_since.is_some()));
+    let Some(percent) = after.and_then(|rate| rate.percent) else {
+        return;
+    };
+    if was_raised == is_raised {
+        return;
+    }
+
+    let note = format!("{percent}% of the group's live traffic fails");
+    tracing::info!(
+        namespace = object.queue_namespace(),
+        queue = object.queue_name(),
+        is_raised,
+        "{note}"
+    );
+    let object = object.object_reference();
+    if is_raised {
+        context
+            .events
+            .warning(&object, "FailureRateHigh", "Count", note);
+    } else {
+        context
+            .events
+            .normal(&object, "FailureRateNormal", "Count", note);
     }
 }
 

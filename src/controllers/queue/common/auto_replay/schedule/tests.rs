@@ -2,6 +2,7 @@ use super::Health::{Doubtful, Failing, Normal, Returning};
 use super::*;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
+use redrive_core::backlog::Failure;
 
 const MINUTE: Millis = 60_000;
 

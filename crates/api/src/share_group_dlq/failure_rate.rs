@@ -1,0 +1,48 @@
+//! `status.backlog.failureRate` of a queue.
+
+use super::schema;
+use crate::Time;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// How much of the group's live traffic fails. Replayed messages do not count.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct FailureRate {
+    /// Percentage of the latest records that failed. Omitted if there is too little traffic to
+    /// judge.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 100))]
+    pub percent: Option<f64>,
+
+    /// Percentage that usually fails, once it has been learned. It is never more than 5.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 5))]
+    pub usual_percent: Option<f64>,
+
+    /// Since when clearly more has failed than usual. Omitted while the rate is normal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::DateTime>")]
+    pub raised_since: Option<Time>,
+
+    /// The last 30 minutes, oldest first, without those that had too little traffic.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 30), extend("x-kubernetes-list-type" = "atomic"))]
+    pub history: Vec<FailureRatePoint>,
+}
+
+impl FailureRate {
+    pub const HISTORY_MINUTES: i64 = 30;
+}
+
+/// The failure rate during one minute.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub struct FailureRatePoint {
+    /// Start of the minute.
+    #[schemars(with = "schema::DateTime")]
+    pub minute: Time,
+
+    /// Highest percentage observed in that minute.
+    #[schemars(range(min = 0, max = 100))]
+    pub percent: f64,
+}
