@@ -145,7 +145,7 @@ pub fn brief_from_ledger(activity: &Activity, words: Words) -> String {
             reopened,
             ..Progress::default()
         },
-        if words == Words::Screen && activity.processed.cast_signed() < settled.max(1) {
+        if words == Words::Screen && activity.processed.cast_signed() < sent - returned {
             settlement::UNPROVEN
         } else {
             words.processed()
