@@ -143,7 +143,7 @@ async fn updates_of_one_key_stay_in_order_across_runs() {
     .await;
     let message = || user.run("message auto-order 0@9", 0);
     until("message to name the first", message, |text| {
-        contains_phrase(text, "Automatic replay waits until 0@")
+        contains_phrase(text, "Now: open; waits for 0@")
     })
     .await;
 

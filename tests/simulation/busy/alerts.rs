@@ -79,7 +79,7 @@ fn rule_test(trace: &str, alerts: &[&str]) -> Value {
     assert!(
         series
             .keys()
-            .any(|name| name.starts_with("redrive_parked_messages")),
+            .any(|name| name.starts_with("redrive_open_messages")),
         "the queue has no metrics"
     );
 
