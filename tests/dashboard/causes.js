@@ -24,10 +24,10 @@ async function eachCauseHasARow() {
   user = await BrowserUser.visit(await (await startDashboard(["dashboard", "-n", NAME, "--as", "billing-on-call"])).loginUrl(0));
   await produce(NAME, range(0, 900).map(order));
   await until("the group to finish", async () => (await request("kafka", "shareOffsets", { group: NAME }))[0]?.lag === 0);
-  await user.sees(`88 of ${failing.length}. Looks fixed`);
+  await user.sees(`86 of ${failing.length}. Looks fixed`);
   await user.audit("causes-queues");
   await user.press(NAME);
-  await user.sees(/1\. 88 .total.currency == "CHF" .* UTC Looks fixed: .* 7 of these also match cause 2.* 2\. 46 .payment.method == "voucher"/, "order-4889");
+  await user.sees(/1\. 86 .total.currency == "CHF" .* UTC Looks fixed: .* 5 of these also match cause 2.* 2\. 48 .payment.method == "voucher"/, "order-4889");
   await user.audit("causes-queue");
 }
 
@@ -43,7 +43,7 @@ async function valuesAndTimesAreNotClipped() {
 async function previewCountsByCause() {
   await user.open(QUEUE);
   await user.press("Replay 134…");
-  await user.sees("This is a preview", /Causes 88 .*"CHF".* Looks fixed 46 .*"voucher"/);
+  await user.sees("This is a preview", /Causes 86 .*"CHF".* Looks fixed 48 .*"voucher"/);
   await user.audit("causes-preview");
 }
 
@@ -54,6 +54,18 @@ async function rowReplaysOnlyItsCause() {
   await user.sees(`Done. ${SENT} processed.`, "53 other messages are still open");
   await user.audit("causes-replay");
   assert.equal((await request("replayed", NAME, user.name)).length, SENT);
+}
+
+async function handledCauseStaysOnThePage() {
+  await user.open(QUEUE);
+  await user.sees(/In this period 134 failed, 2 causes. 53 are still open. 86 .*"CHF".* 81 processed.* 5 open/);
+  const colors = async () => {
+    await user.open(QUEUE);
+    await user.sees("In this period", "Handled");
+    return (await user.page.locator("#plot .open.cause-1, #plot .ahead.cause-2").count()) >= 2;
+  };
+  await until("a color for each cause", colors);
+  await user.audit("causes-period");
 }
 
 async function stopShowsEvidenceAndOneActionAboveTheFold() {
@@ -72,4 +84,4 @@ async function stopShowsEvidenceAndOneActionAboveTheFold() {
   await request("stop reader", NAME);
 }
 
-flow(eachCauseHasARow, valuesAndTimesAreNotClipped, previewCountsByCause, rowReplaysOnlyItsCause, stopShowsEvidenceAndOneActionAboveTheFold);
+flow(eachCauseHasARow, valuesAndTimesAreNotClipped, previewCountsByCause, rowReplaysOnlyItsCause, handledCauseStaysOnThePage, stopShowsEvidenceAndOneActionAboveTheFold);

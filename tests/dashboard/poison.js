@@ -46,7 +46,7 @@ async function stoppedReplayOffersTheOthers() {
   await user.sees("Replay stopped: 1 message failed again");
   await user.sees("order-29 failed again", `${NAME}-0@29`, "3 other messages are still open", `Show all 34 open in ${NAME}`);
   // The choices follow results that arrive after the replay has stopped.
-  await user.sees("29 processed, 1 failed again, 30 not sent", "Send the others");
+  await user.sees("29 processed, 1 failed again, 30 not sent", "Send only what was not sent");
   await until("the suggested tolerance", async () => (await user.page.getByLabel("Tolerate").inputValue()) === "5%");
   await user.audit("stopped-by-message");
   stopped = user.name;

@@ -8,6 +8,7 @@ mod transcript;
 
 use self::reader::Reader;
 use self::shop::{GuideShop, MALFORMED, amount, failing, is_swiss};
+use crate::plugin::user::User;
 use crate::support::{Scenario, WAIT_TIMEOUT, accept, reject, until, until_within};
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -262,6 +263,26 @@ async fn why() {
         .await;
     reader.finish(&[]).await;
     shop.assert_processed("orders", (0..300).filter(|id| !is_large(id)))
+        .await;
+}
+
+#[tokio::test]
+async fn after_an_incident() {
+    let shop = after_incident("gy").await;
+    let user = User::in_namespace(&shop.names.actual("shop")).await;
+    let queue = shop.names.actual("orders");
+    user.run(&format!("dismiss {queue} --limit 1 --yes"), 0)
+        .await;
+    user.run(&format!("replay {queue} --yes"), 0).await;
+    user.expect_output(
+        &format!("why {queue}"),
+        0,
+        &["--since 24h --include-replayed"],
+    )
+    .await;
+    Reader::open("after-an-incident", &shop.names)
+        .await
+        .finish(&[])
         .await;
 }
 

@@ -3,6 +3,7 @@
 
 use super::user::{CTRL_C, Terminal, User, assert_contains, contains_phrase, suggested_command};
 use crate::support::{GroupScenario, Python, until};
+use redrive::api::dlq_query::WhyAnswer;
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -23,7 +24,7 @@ struct Billing {
 impl Billing {
     async fn start(name: &str, kind: &str, bugs: [&str; 2]) -> Self {
         let scenario = GroupScenario::start(name).await;
-        if kind == "share" {
+        if kind != "consumer" {
             scenario
                 .base
                 .apply_dlq(json!({"groupConfig": {"share.isolation.level": "read_committed"}}))
@@ -233,4 +234,86 @@ async fn orders_that_hit_a_second_bug_are_not_offered_for_dismissal() {
             && !replay.raw_output().contains("dismiss"),
         "{rest}"
     );
+}
+
+async fn morning_after_agrees_with_the_log(name: &str, kind: &str, poison_error: &str) {
+    let billing = Billing::start(name, kind, ["commas", "rates"]).await;
+    let user = &billing.user;
+    billing.until_why(&format!("2 4 {poison_error}")).await;
+    let failed = billing.unprocessed().len() as u64;
+    let backlog = format!("{name} --where '.id < {BACKLOG}'");
+    let why = async |flags: &str| {
+        let answer = user.json(&format!("why {backlog} {flags}"), 0).await;
+        serde_json::from_value::<WhyAnswer>(answer).unwrap()
+    };
+    let before = until(
+        "the dead letters",
+        || why(""),
+        |answer| answer.messages == failed,
+    )
+    .await;
+
+    user.run(&format!("dismiss {name} --contains 12,50 --yes"), 0)
+        .await;
+    user.run(
+        &format!("replay {backlog} --contains CHF --strategy all-at-once --yes"),
+        2,
+    )
+    .await;
+    let swiss = before.causes[0].messages;
+    let retried = until(
+        "the returns",
+        || why(""),
+        |answer| answer.causes[0].returned == swiss,
+    )
+    .await;
+    assert_eq!(retried.causes[0].first, before.causes[0].first);
+
+    billing.fix("rates");
+    user.run(&format!("replay {backlog} --yes"), 0).await;
+    assert_eq!(billing.unprocessed(), POISON.into());
+
+    let after = why("--since 1h --include-replayed").await;
+    assert_eq!((after.messages, after.open), (failed, Some(0)));
+    let [then, now] = [&before, &after].map(|answer| {
+        Vec::from_iter(
+            answer
+                .causes
+                .iter()
+                .map(|cause| (cause.messages, &cause.first, &cause.last)),
+        )
+    });
+    assert_eq!(then, now);
+    let [recovered, poison] = [0, 1].map(|index| after.causes[index].outcomes.clone().unwrap());
+    assert_eq!(
+        (
+            recovered.processed + recovered.no_failure_seen,
+            poison.dismissed
+        ),
+        (swiss, 4)
+    );
+    assert!(recovered.median_wait_seconds > Some(0));
+    let list = user
+        .json(&format!("messages {backlog} --include-replayed"), 0)
+        .await;
+    assert_eq!(list["matching"], failed);
+
+    // No live order is among these, so only replayed ones can show the fix.
+    until(
+        "the replayed successes",
+        || why("--include-replayed"),
+        |answer| answer.causes[0].looks_fixed(),
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn morning_after_in_a_share_group() {
+    morning_after_agrees_with_the_log("kr-after-share", "releasing", "Rejected by the consumer")
+        .await;
+}
+
+#[tokio::test]
+async fn morning_after_in_a_consumer_group() {
+    morning_after_agrees_with_the_log("kr-after-group", "consumer", "NumberFormatException").await;
 }

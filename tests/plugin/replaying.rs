@@ -105,12 +105,8 @@ async fn suggested_commands_resolve_an_incident() {
     );
 
     user.shell("kubectl delete dlqreplays --all", 0).await;
-    user.expect_output(
-        "log",
-        0,
-        &["all 40 with no failure seen", "stopped, 1 failed again"],
-    )
-    .await;
+    user.expect_output("log", 0, &["all 40 processed", "stopped, 1 failed again"])
+        .await;
     user.expect_output(
         "log --no-headers",
         0,
@@ -447,7 +443,7 @@ async fn reference_page_commands_work_in_order() {
         include_str!("../../docs/reference/kubectl-redrive.md").replace("payments", "kr-manual");
     for block in code_blocks(&page, "sh") {
         let mut terminal = user.on_terminal(block);
-        terminal.press("y\n");
+        terminal.confirm_if_asked().await;
         terminal.wait_for_exit(0).await;
     }
     assert_eq!(
@@ -766,7 +762,7 @@ async fn waiting_replay_is_not_reported_as_stale() {
         !contains_phrase(&status, STALE_WARNING) && !contains_phrase(&list, STALE_WARNING),
         "{status}{list}"
     );
-    assert_contains(&list, &["paused, 10 of 20 sent"]);
+    assert_contains(&list, &["Paused, 10 of 20 sent"]);
 }
 
 /// Replaces the managed fields, which makes the replay look as if it was last updated long ago.

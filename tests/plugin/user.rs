@@ -212,6 +212,16 @@ impl Terminal {
         .await
     }
 
+    pub async fn confirm_if_asked(&mut self) {
+        let poll = || async { (self.reader.is_finished(), self.screen()) };
+        let is_waiting =
+            |(has_exited, screen): &(bool, String)| *has_exited || screen.contains("[y/N");
+        let (has_exited, _) = until("a question or the exit", poll, is_waiting).await;
+        if !has_exited {
+            self.press("y\n");
+        }
+    }
+
     /// Waits for the program to exit, checks its exit code, and returns the screen.
     pub async fn wait_for_exit(&mut self, code: i32) -> String {
         let actual = self.exit_code().await;

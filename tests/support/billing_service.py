@@ -1,9 +1,10 @@
 """A service with live traffic, bugs that are fixed one by one, and a few failures that have no cause.
 
-Usage: billing_service.py BOOTSTRAP_SERVERS NAME share|consumer BUG...
+Usage: billing_service.py BOOTSTRAP_SERVERS NAME share|releasing|consumer BUG...
 
 The group NAME reads the topic NAME. As a consumer group, it writes dead letters to NAME-dlt as Spring does. A bug
 lasts until the file $SCRATCH/fixed-BUG exists. The script prints each order that it processes or fails.
+A share consumer rejects what fails. A releasing one rejects only malformed amounts.
 """
 
 import itertools
@@ -65,12 +66,15 @@ def charge(message: Message, bugs: tuple[str, ...]) -> str | None:
     return error
 
 
-def share(config: dict, name: str, bugs: tuple[str, ...]) -> None:
+def share(config: dict, name: str, bugs: tuple[str, ...], releases: bool) -> None:
     with ShareConsumer(config | {"share.acknowledgement.mode": "explicit"}) as consumer:
         consumer.subscribe([name])
         while True:
             for message in consumer.poll(0.2):
-                verdict = AcknowledgeType.REJECT if charge(message, bugs) else AcknowledgeType.ACCEPT
+                error = charge(message, bugs)
+                verdict = AcknowledgeType.REJECT if error else AcknowledgeType.ACCEPT
+                if releases and error not in (None, BUGS["commas"][1]):
+                    verdict = AcknowledgeType.RELEASE
                 consumer.acknowledge(message, verdict)
             consumer.commit_sync()
 
@@ -106,8 +110,8 @@ def main(servers: str, name: str, kind: str, *bugs: str) -> None:
     producer = Producer({"bootstrap.servers": servers, "enable.idempotence": True})
     threading.Thread(target=produce, args=(producer, name), daemon=True).start()
     config = {"bootstrap.servers": servers, "group.id": name}
-    if kind == "share":
-        share(config, name, bugs)
+    if kind != "consumer":
+        share(config, name, bugs, kind == "releasing")
     else:
         consume(config, name, bugs, producer)
 

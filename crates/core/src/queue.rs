@@ -68,6 +68,8 @@ pub struct Queue {
     pub declared_at: Option<Millis>,
     pub auto_replay: Option<Arc<AutoReplay>>,
     pub auto_replay_status: Option<Arc<AutoReplayStatus>>,
+    /// The percentage of the live traffic that usually fails, if that is known.
+    pub usual_percent: Option<f64>,
     /// The ledger's topic ID when it was last seen.
     pub recorded_ledger_id: Option<String>,
     /// The topic ID of a ledger that a user has accepted despite lost entries.
@@ -121,6 +123,10 @@ impl Queue {
                 .unwrap_or_default(),
             sources: status.sources.clone(),
             auto_replay: dlq.auto_replay().map(|policy| policy.into_owned().into()),
+            usual_percent: status
+                .backlog
+                .as_ref()
+                .and_then(|backlog| backlog.failure_rate.as_ref()?.usual_percent),
             auto_replay_status: status.auto_replay.clone().map(Arc::from),
             recorded_ledger_id: broker.and_then(|broker| broker.ledger_topic_id.clone()),
             accepted_ledger_id: dlq.annotation(ACCEPT_LEDGER).map(str::to_owned),

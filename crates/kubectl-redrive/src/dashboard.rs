@@ -30,6 +30,7 @@ mod messages;
 mod operator;
 mod page;
 mod params;
+mod period_causes;
 mod preview;
 mod problems;
 mod progress;

@@ -34,6 +34,7 @@ mod show;
 mod stale;
 mod stream;
 mod table;
+mod tolerance;
 mod why;
 
 pub use page::{Page, Tone};

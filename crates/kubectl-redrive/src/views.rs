@@ -6,6 +6,7 @@ pub mod application;
 pub mod approval;
 pub mod auto_replay;
 pub mod cause_entry;
+mod cause_outcomes;
 pub mod causes;
 pub mod edit;
 pub mod find;

@@ -5,12 +5,13 @@
 //! - `columns` holds the values that `relations` compares between fields, and `duplicates` between
 //!   messages.
 //! - `runs` groups consecutive failures, and recognizes outages.
+//! - `periods` finds when a cause began and ended.
 //! - `rules` combines conditions, and keeps those that `statistics` shows to be more than chance.
 //! - `coincidences` chooses among conditions that select the same messages.
 //! - `hints` describes failures that are too few for statistics.
 //! - `patterns` runs those searches, and `causes` does so for each error and gives every message
 //!   one cause.
-//! - `recovery` judges from later traffic whether a cause is fixed.
+//! - `recovery` judges from later traffic whether a cause is fixed, by its `fix_odds`.
 //!
 //! Messages are numbered as `rows`: first the failed ones, then the others.
 
@@ -20,8 +21,10 @@ mod columns;
 mod conditions;
 mod duplicates;
 mod fields;
+mod fix_odds;
 mod hints;
 mod patterns;
+mod periods;
 mod recovery;
 mod relations;
 mod rows;
@@ -38,6 +41,7 @@ pub use recovery::{Finished, Recovery, RecoveryCheck, RecoveryState};
 use crate::{DecodeError, DecodedMessage, Filter};
 use conditions::{Condition, Conditions};
 use patterns::PatternSearch;
+use periods::Chronology;
 use rows::Rows;
 use rules::RuleSearch;
 use runs::Runs;
@@ -60,22 +64,30 @@ pub struct Position {
 pub struct Failed<'a> {
     pub message: DecodedMessage<'a>,
     pub position: Position,
-    /// When it was dead-lettered, in milliseconds since the epoch.
+    /// The record's timestamp, and when the message first failed, in milliseconds since the epoch.
+    pub produced: i64,
     pub time: i64,
     /// Whether the records around it could be read. If not, it counts toward findings but is no
     /// evidence for them, because it would be compared with records from another time.
     pub has_neighbors: bool,
     /// Any number that identifies the application's error, if it reported one.
     pub error: Option<usize>,
-    /// Whether it failed again after a replay. `position` is then that of its first failure, and
-    /// `time` that of its last.
-    pub has_returned: bool,
+    /// Set if the message failed again after a replay.
+    pub returned: Option<LastReturn>,
+}
+
+#[derive(Clone, Copy)]
+pub struct LastReturn {
+    pub time: i64,
+    /// The replayed record, if it is in a partition of the sample.
+    pub position: Option<Position>,
 }
 
 /// A record near a failed one that the group processed without failing.
 pub struct Neighbor<'a> {
     pub message: DecodedMessage<'a>,
     pub position: Position,
+    pub produced: i64,
 }
 
 pub struct Sample<'a> {
@@ -173,6 +185,8 @@ pub fn explain(sample: &Sample<'_>) -> Explanation {
         rules: RuleSearch {
             conditions: &conditions,
             runs: &runs,
+            chronology: &Chronology::new(sample),
+            periods_tried: 1.0,
         },
     };
     let patterns = search.run(&table.failed);

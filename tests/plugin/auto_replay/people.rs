@@ -55,6 +55,7 @@ async fn assert_person_goes_first(name: &str, kind: ClientKind) {
     }
     on_call.log_folds_runs_and_keeps_their_results().await;
     on_call.list_shows_an_outage().await;
+    on_call.only_a_dialog_proposes_a_tolerance().await;
 
     let events = async || scenario.events("FailureRateHigh").await;
     until("the Event", events, |events| !events.is_empty()).await;
@@ -159,7 +160,7 @@ impl OnCall {
     async fn edit(&self, order: &PoisonOrder) {
         self.user.write(
             "editor",
-            "echo The editor is open.; read -r _; sed -i s/Poison/Valid/ \"$1\"",
+            "grep -q '^  .iban.: ' \"$1\" && echo The editor is open.; read -r _; sed -i s/Poison/Valid/ \"$1\"",
         );
         let command = self.command("edit", &order.origin);
         let mut terminal = self.user.on_terminal(&format!(
@@ -251,6 +252,21 @@ impl OnCall {
             .run(&self.command("log", "--limit 500 -o wide"), 0)
             .await;
         assert!(!wide.contains("no failure seen"), "{wide}");
+    }
+
+    async fn only_a_dialog_proposes_a_tolerance(&self) {
+        for (flags, is_proposed) in [("", true), ("--tolerate 0", false), ("--limit 5", false)] {
+            let mut terminal = self.user.run_on_terminal(&self.command("replay", flags));
+            let screen = terminal.wait_for("[y/N").await;
+            assert_eq!(screen.contains(", tolerating "), is_proposed, "{screen}");
+            terminal.press("n\n");
+            terminal.wait_for_exit(5).await;
+        }
+        let scripted = self
+            .user
+            .json(&self.command("replay", "--yes --no-wait"), 0)
+            .await;
+        assert_eq!(scripted["spec"]["canary"].get("maxReturned"), None);
     }
 
     async fn list_shows_an_outage(&self) {

@@ -3,6 +3,7 @@
 use super::{ExceptionGroup, Finding, Outage};
 use crate::{PartitionRanges, Selection, Time};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// Messages that failed for one reason. At most one of `condition`, `outage` and `duplicate_of` is
@@ -26,7 +27,19 @@ pub struct FailureCause {
     /// The field in which they repeat an earlier message that did not fail.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub duplicate_of: Option<String>,
-    /// The times of the first and the last failure.
+    /// Whether a share consumer rejected them. It is set only if other messages of the answer
+    /// failed in another way.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub rejected: bool,
+    /// How many failed within a minute of `first`. Unlike `messages`, this soon stops growing.
+    pub in_first_minute: u64,
+    /// How many of the compared dead letters were written in each minute since the epoch.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub by_minute: BTreeMap<i64, u64>,
+    /// Set if the selection includes replayed or dismissed messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outcomes: Option<CauseOutcomes>,
+    /// When the first and the last of the messages first failed.
     pub first: Option<Time>,
     pub last: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -44,6 +57,11 @@ pub struct FailureCause {
 
 impl FailureCause {
     pub fn is_explained(&self) -> bool {
+        self.rejected || self.has_pattern()
+    }
+
+    /// Whether the messages share more than the way in which the broker gave up on them.
+    pub fn has_pattern(&self) -> bool {
         self.exception.is_some()
             || self.condition.is_some()
             || self.outage.is_some()
@@ -68,6 +86,21 @@ impl fmt::Debug for FailureCause {
     }
 }
 
+/// What became of a cause's messages. The counts are extrapolated if the answer is `sampled`.
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", default)]
+pub struct CauseOutcomes {
+    pub open: u64,
+    pub processed: u64,
+    pub no_failure_seen: u64,
+    pub dismissed: u64,
+    /// Messages that were sent and have no known result.
+    pub sent: u64,
+    /// The time from a message's first failure until a replay confirmed its success.
+    pub median_wait_seconds: Option<u64>,
+    pub max_wait_seconds: Option<u64>,
+}
+
 /// What the newest records that the group has finished say about a cause.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 pub struct Recovery {
@@ -78,6 +111,9 @@ pub struct Recovery {
     pub checked: u64,
     /// How many of those are of the kind that failed, and succeeded.
     pub successes: u64,
+    /// How many of that kind failed all the same, as some of any traffic do.
+    #[serde(default)]
+    pub failures: u64,
 }
 
 #[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]

@@ -22,6 +22,9 @@ pub struct WhyQuestion {
 pub struct WhyAnswer {
     /// The number of messages that match the selection.
     pub messages: u64,
+    /// How many of those are open. Set if the selection includes others, and all were counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub open: Option<u64>,
     /// Whether `messages` was extrapolated from a part of the queue.
     pub estimated: bool,
     /// Whether only a sample of `messages` was compared.

@@ -4,10 +4,11 @@ use super::error::QueryError;
 use super::ordered_scan::{OrderedScan, ScanPosition};
 use super::page::{Page, fit};
 use super::snapshot::Snapshot;
-use super::time;
+use super::{history, time};
 use crate::api::dlq_query::{Bucket, Group, GroupsAnswer, GroupsQuestion, Order, Recipient};
 use crate::api::{MAX_QUOTED_CHARS, clip};
 use crate::message::Message;
+use crate::message::identity::MessageSet;
 use crate::scan::scanner::Audience;
 use crate::scan::select::cause;
 
@@ -63,12 +64,25 @@ async fn count_groups(
     .await?;
     scan.scanner.trace_first_failures();
     let mut answer = GroupsAnswer::default();
+    let mut counted = MessageSet::default();
     while answer.groups.len() < MAX_GROUPS
         && answer.buckets.len() < MAX_BUCKETS
         && let Some(message) = scan.next().await?
     {
+        // The scan yields each closed attempt of a message, newest first.
+        if selection.includes_closed()
+            && (history::has_returned_as_new(&snapshot.past, &message) || !counted.insert(&message))
+        {
+            continue;
+        }
+        // A time filter finds an open message only by its latest dead letter.
+        let failed_at = if message.state.is_open() {
+            message.dead_letter.timestamp
+        } else {
+            message.first_failed_at()
+        };
         answer.add_bucket(Bucket {
-            from: time(message.dead_letter.timestamp / bucket_millis * bucket_millis),
+            from: time(failed_at / bucket_millis * bucket_millis),
             count: 1,
         });
         answer.add_group(group_of_one(message));

@@ -106,6 +106,35 @@ pub fn closed_by(past: &Past, message: &Message) -> Option<HistoryEntry> {
     .map(|(entry, _)| entry)
 }
 
+/// Returns the last thing that was done with a message, through any of its dead letters. Its
+/// identity must be [loaded](Past::load).
+pub fn last_action(
+    past: &Past,
+    group: &str,
+    message: &Message,
+) -> Option<(HistoryEntry, StartedReplay)> {
+    let own =
+        PartitionSets::from_pairs([(message.dead_letter.partition, message.dead_letter.offset)]);
+    let mut last = None;
+    for replay in past
+        .history
+        .candidates_for_message(&own, message.identity())
+    {
+        if replay.is_for_group(group)
+            && let Some((entry, _)) = action(&replay, &own, message.identity())
+        {
+            last = Some((entry, replay));
+        }
+    }
+    last
+}
+
+/// Whether the message failed again under a new identity, as one without a position does.
+pub fn has_returned_as_new(past: &Past, message: &Message) -> bool {
+    !message.dead_letter.source.is_known()
+        && matches!(closed_by(past, message), Some(HistoryEntry::Sent(sent)) if sent.outcome == SendOutcome::Returned)
+}
+
 /// The ledger names every dead letter that was sent, but a failure after the last send is only in
 /// the dead-letter topic. Returns whether the search reached its end.
 async fn add_later_failures(

@@ -230,6 +230,10 @@ impl<'a> Snapshot<'a> {
         self.ledger != LedgerState::Complete || self.past.is_provisional
     }
 
+    pub fn usual_percent(&self) -> Option<f64> {
+        self.queue.usual_percent
+    }
+
     pub async fn group_offsets(&self) -> Result<ShareOffsets, ScanError> {
         group_offsets(self.queue).await
     }

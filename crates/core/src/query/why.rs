@@ -12,6 +12,7 @@ mod exceptions;
 mod load;
 mod locate;
 mod neighbors;
+mod outcomes;
 mod payload;
 mod progress;
 mod recent;
@@ -20,6 +21,7 @@ mod wording;
 use self::comparison::Comparison;
 use self::load::Loader;
 use self::neighbors::SourceLogs;
+use self::outcomes::Outcomes;
 use self::progress::GroupProgress;
 use self::recent::RecentTraffic;
 use super::error::QueryError;
@@ -30,6 +32,9 @@ use crate::api::dlq_query::{Recipient, WhyAnswer, WhyQuestion};
 use crate::scan::scanner::Audience;
 use crate::scan::select::Matcher;
 use crate::time::now;
+
+/// Stands in for the usual failure rate until a queue has learned its own.
+const DEFAULT_USUAL_PERCENT: f64 = 1.0;
 
 pub async fn answer(
     snapshot: &Snapshot<'_>,
@@ -60,6 +65,19 @@ pub async fn answer(
         .await?;
     let expired_locks = snapshot.expired_locks(&loaded.delivery_times).await?;
     let exceptions = exceptions::group(snapshot, &choice.messages).await?;
+    let outcomes = if selection.includes_closed() {
+        Some(
+            Outcomes::read(
+                &snapshot.past,
+                snapshot.scope.group,
+                &choice.messages,
+                &open,
+            )
+            .await?,
+        )
+    } else {
+        None
+    };
 
     let failed: Contents = choice
         .messages
@@ -73,6 +91,8 @@ pub async fn answer(
         loaded,
         logs,
         exceptions,
+        outcomes,
+        usual_rate: snapshot.usual_percent().unwrap_or(DEFAULT_USUAL_PERCENT) / 100.0,
     };
     // The comparison can take a few hundred milliseconds, which would delay other tasks.
     let ((explanation, mut check), comparison) =

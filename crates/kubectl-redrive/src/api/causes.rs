@@ -5,6 +5,7 @@ use crate::args::{OffsetRange, by_partition, offset_ranges};
 use crate::failure::{Failure, unless_forbidden};
 use redrive_api::dlq_query::{FailureCause, WhyAnswer};
 use redrive_api::{DLQReplay, PartitionRanges, Period, Selection, addresses};
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 const MALFORMED: &str = "$malformed";
@@ -37,8 +38,19 @@ impl Cluster {
                 .await,
         )?
         .flatten();
-        Ok(answer.filter(|answer| answer.causes.iter().any(FailureCause::is_explained)))
+        Ok(answer
+            .filter(|answer| answer.causes.iter().any(FailureCause::is_explained))
+            .map(in_stable_order))
     }
+}
+
+/// Orders the causes by how hard they first hit. A user chooses one by the number that an earlier
+/// screen gave it, so a cause that grows past another must keep its place.
+pub fn in_stable_order(mut answer: WhyAnswer) -> WhyAnswer {
+    answer
+        .causes
+        .sort_by_key(|cause| (!cause.is_explained(), Reverse(cause.in_first_minute)));
+    answer
 }
 
 /// Returns the replay's selection without the dead letters that are newer than its preview.
@@ -132,6 +144,9 @@ impl CauseSelection {
         }
         base.error_contains = base.error_contains.or(filters.error_contains);
         base.r#where.extend(filters.r#where);
+        if !filters.causes.is_empty() {
+            base.causes = filters.causes;
+        }
         if !filters.source_partitions.is_empty() {
             (base.source_topics, base.source_partitions) =
                 (filters.source_topics, filters.source_partitions);
@@ -201,6 +216,16 @@ mod tests {
                 (expected, left_out)
             );
         }
+    }
+
+    #[test]
+    fn cause_that_outgrows_another_keeps_its_number() {
+        let mut answer = two_causes();
+        (
+            answer.causes[0].in_first_minute,
+            answer.causes[1].in_first_minute,
+        ) = (20, 90);
+        assert_eq!(in_stable_order(answer).causes[0].messages, 93);
     }
 
     #[test]

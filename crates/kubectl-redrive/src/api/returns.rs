@@ -77,7 +77,7 @@ impl Cluster {
                     && all
                         .causes
                         .iter()
-                        .any(|cause| !cause.is_explained() && cause.messages > cause.returned);
+                        .any(|cause| !cause.has_pattern() && cause.messages > cause.returned);
                 (returns.causes, returns.own_causes) = (all.causes, own.causes);
             }
             Err(failure) => returns.failure = Some(failure),
@@ -136,7 +136,7 @@ impl Cluster {
                 .filter(|index| has_cause(&message, &tests, &causes[*index]))
                 .collect();
             let own_cause = own_causes.iter().position(|cause| {
-                cause.is_explained() && dead_letters(&cause.offsets).contains(new)
+                cause.has_pattern() && dead_letters(&cause.offsets).contains(new)
             });
             Some(FailedAgain {
                 message,

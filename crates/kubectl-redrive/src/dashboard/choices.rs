@@ -105,7 +105,11 @@ fn card(step: &NextStep, replay: &DLQReplay) -> Option<StepCard> {
         },
         NextStepType::SendRest => StepCard {
             id: "rest",
-            title: "Send the rest",
+            title: if status::progress(replay).returned > 0 {
+                "Send all that is left, with what failed again"
+            } else {
+                "Send the rest"
+            },
             text: format!(
                 "Once a working consumer is running, replay the {messages} that <is|are> left, in \
                  source order."
@@ -123,7 +127,7 @@ fn card(step: &NextStep, replay: &DLQReplay) -> Option<StepCard> {
         },
         NextStepType::SendOthers => StepCard {
             id: "others",
-            title: "Send the others",
+            title: "Send only what was not sent",
             text: format!(
                 "Replay the {messages} that <was|were> not sent. Those that failed again stay \
                  open."

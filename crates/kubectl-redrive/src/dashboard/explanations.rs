@@ -3,12 +3,12 @@
 
 use super::context::RequestContext;
 use super::queue;
-use crate::api::{Permission, QueueView, Scope};
+use crate::api::{Permission, QueueView, Scope, causes::in_stable_order};
 use crate::failure::{Failure, FailureKind, unless_forbidden};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
-use redrive_api::DlqRef;
 use redrive_api::dlq_query::{Finding, WhyAnswer};
+use redrive_api::{DlqRef, Period, Selection};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -36,6 +36,8 @@ pub struct Explanations(Mutex<VecDeque<CachedExplanation>>);
 struct CachedExplanation {
     /// The queue's UID.
     queue: String,
+    /// Set if the result also covers the handled messages, of this period.
+    period: Option<Period>,
     version: String,
     started: Instant,
     result: Pending,
@@ -53,13 +55,21 @@ impl RequestContext {
         &self,
         queue: &DlqRef,
     ) -> Result<(QueueView, Option<Arc<WhyAnswer>>), Failure> {
-        self.explain(queue, Reuse::Current).await
+        self.explain(queue, None, Reuse::Current).await
+    }
+
+    /// Explains all messages that failed in the period, whatever became of them.
+    pub async fn explanation_of_period(&self, period: Period) -> Explanation {
+        Ok(self
+            .explain(&self.queue, Some(period), Reuse::Current)
+            .await?
+            .1)
     }
 
     /// Returns findings that may be some minutes old. It returns none if they are slow or fail,
     /// which the findings' own fragment reports.
     pub async fn recent_findings(&self, queue: &DlqRef) -> Vec<Finding> {
-        match timeout(RECENT_TIMEOUT, self.explain(queue, Reuse::Recent)).await {
+        match timeout(RECENT_TIMEOUT, self.explain(queue, None, Reuse::Recent)).await {
             Ok(Ok((_, Some(answer)))) => answer.findings.clone(),
             _ => Vec::new(),
         }
@@ -68,6 +78,7 @@ impl RequestContext {
     async fn explain(
         &self,
         id: &DlqRef,
+        period: Option<Period>,
         reuse: Reuse,
     ) -> Result<(QueueView, Option<Arc<WhyAnswer>>), Failure> {
         let replays = async { unless_forbidden(self.cluster.replays(Scope::Namespace).await) };
@@ -85,19 +96,22 @@ impl RequestContext {
         let version = queue::version(&queue, &replays.unwrap_or_default());
         let mut entries = self.login.explanations.0.lock().await;
         entries.retain(|entry| entry.started.elapsed() < RECENT_TTL);
-        let cached = entries
-            .iter()
-            .find(|entry| entry.queue == queue.uid() && entry.is_usable(&version, reuse));
+        let cached = entries.iter().find(|entry| {
+            entry.queue == queue.uid() && entry.period == period && entry.is_usable(&version, reuse)
+        });
         let result = match cached {
             Some(entry) => entry.result.clone(),
             None => {
-                let result = self.start_query(id);
-                entries.retain(|entry| entry.queue != queue.uid());
+                let result = self.start_query(id, period.clone());
+                entries.retain(|entry| {
+                    entry.queue != queue.uid() || entry.period.is_some() != period.is_some()
+                });
                 if entries.len() == MAX_CACHED_QUEUES {
                     entries.pop_front();
                 }
                 entries.push_back(CachedExplanation {
                     queue: queue.uid().into(),
+                    period,
                     version,
                     started: Instant::now(),
                     result: result.clone(),
@@ -109,13 +123,18 @@ impl RequestContext {
         Ok((queue, result.await?))
     }
 
-    fn start_query(&self, queue: &DlqRef) -> Pending {
+    fn start_query(&self, queue: &DlqRef, period: Option<Period>) -> Pending {
+        let selection = period.map(|period| Selection {
+            dead_lettered: Some(period),
+            include_replayed: true,
+            ..Selection::default()
+        });
         let (cluster, queue) = (self.cluster.masked(), queue.clone());
         let query = async move {
             cluster
-                .why(&queue, None)
+                .why(&queue, selection)
                 .await
-                .map(|answer| answer.map(Arc::new))
+                .map(|answer| answer.map(in_stable_order).map(Arc::new))
         };
         let result = query.boxed().shared();
         // The query must finish and delete its object even if every request stops waiting for it.

@@ -4,17 +4,19 @@
 use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
+use super::period_causes;
 use super::syntax::Code;
 use crate::api::{Permission, causes::CauseSelection};
 use crate::failure::FailureKind;
 use crate::views::{
+    Tone,
     cause_entry::{self, CauseEntry},
     text::number,
     why::WhyReport,
 };
 use askama::Template;
 use jiff::Timestamp;
-use redrive_api::dlq_query::WhyAnswer;
+use redrive_api::dlq_query::{FailureCause, WhyAnswer};
 
 #[derive(Template)]
 #[template(path = "queue_findings.html")]
@@ -22,6 +24,13 @@ struct Findings<'a> {
     report: &'a WhyReport<'a>,
     rows: Vec<Row<'a>>,
     denial: Option<String>,
+}
+
+#[derive(Template, Default)]
+#[template(path = "period_causes.html")]
+struct PeriodCauses {
+    headline: String,
+    causes: Vec<CauseEntry>,
 }
 
 struct Row<'a> {
@@ -90,6 +99,27 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     })
 }
 
+/// Renders what became of the messages of the page's period, unless all are still open.
+pub async fn of_period(context: RequestContext) -> Fragment {
+    let queue = context.cluster.queue(&context.queue).await?;
+    let answer = period_causes::read(&context, &queue)
+        .await?
+        .unwrap_or_default();
+    let has_handled = |cause: &FailureCause| {
+        cause
+            .outcomes
+            .as_ref()
+            .is_some_and(|outcomes| outcomes.open < cause.messages)
+    };
+    if !answer.causes.iter().any(has_handled) {
+        return render(&PeriodCauses::default());
+    }
+    let WhyReport {
+        headline, causes, ..
+    } = WhyReport::new(&answer, &queue, true, Timestamp::now());
+    render(&PeriodCauses { headline, causes })
+}
+
 /// Renders the largest cause, for a row in the list of queues.
 pub async fn top(context: RequestContext) -> Fragment {
     render(&match context.explanation(&context.queue).await {
@@ -116,7 +146,17 @@ pub async fn of_preview(context: RequestContext) -> Fragment {
 
 impl TopCause {
     fn new(report: &WhyReport<'_>) -> Self {
-        let Some(cause) = report.causes.first() else {
+        let explained = report
+            .answer
+            .causes
+            .iter()
+            .enumerate()
+            .filter(|(_, cause)| cause.is_explained());
+        let largest = explained
+            .rev()
+            .max_by_key(|(_, cause)| cause.messages)
+            .map_or(0, |(index, _)| index);
+        let Some(cause) = report.causes.get(largest) else {
             return Self {
                 detail: report
                     .verdict

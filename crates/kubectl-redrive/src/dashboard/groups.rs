@@ -4,6 +4,7 @@
 use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
+use super::period_causes::CauseColors;
 use super::queue::OpenHeadline;
 use super::timeline::{Series, Timeline, Window};
 use super::view::{self, LinkedNote};
@@ -100,7 +101,19 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         oldest_time(&queue, &selection),
         now,
     );
-    let (counts, background) = count_with_background(&context, &queue, &selection, &window).await?;
+    // With a filter, the colors tell the matching messages from the others.
+    let colors = async {
+        if is_filtered(&selection) {
+            CauseColors::default()
+        } else {
+            CauseColors::read(&context, &queue).await
+        }
+    };
+    let (counted, colors) = tokio::join!(
+        count_with_background(&context, &queue, &selection, &window),
+        Box::pin(colors)
+    );
+    let (counts, background) = counted?;
     let answer = &counts.answer;
     let open = OpenSummary::above_table(
         &queue,
@@ -110,7 +123,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let summary = QueueSummary::new(&queue, open.clone(), now);
     let table = CauseTable::new(&queue, &answer.groups, MAX_CAUSES);
     let path = context.queue_path();
-    let series = series(&selection, answer, &background, open.as_ref());
+    let series = series(&selection, answer, &background, &colors, open.as_ref());
     let events = events(&queue, &replays.unwrap_or_default());
     let has_failures = series.iter().any(|series| !series.buckets.is_empty());
     let title = if queue.has_original_timestamps() {
@@ -151,13 +164,18 @@ pub async fn fragment(context: RequestContext) -> Fragment {
 }
 
 /// Returns the time that the timeline should reach back to.
-fn oldest_time(queue: &QueueView, selection: &Selection) -> Option<Timestamp> {
+pub fn oldest_time(queue: &QueueView, selection: &Selection) -> Option<Timestamp> {
     let oldest = queue.backlog()?.oldest_time.as_ref().map(|time| time.0);
     if selection.includes_closed() {
         oldest
     } else {
         queue.oldest_open_time().or(oldest)
     }
+}
+
+pub fn has_handled_messages(queue: &QueueView) -> bool {
+    let total = queue.backlog().map_or(0, |backlog| backlog.messages);
+    queue.open_count().is_some_and(|open| open < total)
 }
 
 async fn count(
@@ -186,8 +204,7 @@ async fn count_with_background(
     let total = queue.backlog().map_or(0, |backlog| backlog.messages);
     let is_affordable = total <= MAX_BACKGROUND_MESSAGES;
     let needs_open = is_affordable && is_filtered(selection) && !selection.may_resend();
-    let needs_all = is_affordable
-        && (selection.may_resend() || queue.open_count().is_some_and(|open| open < total));
+    let needs_all = is_affordable && (selection.may_resend() || has_handled_messages(queue));
     let (counts, open, all) = tokio::try_join!(
         count(context, selection, window),
         buckets(context, needs_open.then(Selection::default), window),
@@ -233,6 +250,7 @@ fn series<'a>(
     selection: &Selection,
     answer: &'a GroupsAnswer,
     background: &'a Background,
+    colors: &'a CauseColors,
     open: Option<&OpenSummary>,
 ) -> [Series<'a>; 3] {
     let rest = if selection.may_resend() {
@@ -251,16 +269,19 @@ fn series<'a>(
                 "Open"
             },
             buckets: &answer.buckets,
+            causes: &colors.open,
         },
         Series {
             class: "open-other",
             label: "Other open",
             buckets: &background.open,
+            causes: &[],
         },
         Series {
             class: "ahead",
             label: rest,
             buckets: &background.all,
+            causes: &colors.all,
         },
     ]
 }

@@ -52,6 +52,10 @@ fn pages() -> Router<Arc<Auth>> {
             "/queues/{namespace}/{name}/findings",
             get(findings::fragment),
         )
+        .route(
+            "/queues/{namespace}/{name}/outcomes",
+            get(findings::of_period),
+        )
         .route("/queues/{namespace}/{name}/top-finding", get(findings::top))
         .route("/queues/{namespace}/{name}/export", get(export::download))
         .route(

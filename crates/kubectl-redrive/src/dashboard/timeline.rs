@@ -12,6 +12,7 @@ use askama::Template;
 use jiff::Timestamp;
 use redrive_api::Period;
 use redrive_api::dlq_query::Bucket;
+use std::collections::BTreeMap;
 use window::{AxisBand, RangeOption};
 
 /// The bars grow from the baseline, in pixels from the top of the chart.
@@ -48,6 +49,26 @@ pub struct Series<'a> {
     pub class: &'static str,
     pub label: &'static str,
     pub buckets: &'a [Bucket],
+    pub causes: &'a [CausePart],
+}
+
+/// The failures of a series that have one cause. They may be a sample, so they only divide its bars.
+pub struct CausePart {
+    /// Empty for the color of the series.
+    pub class: &'static str,
+    pub label: String,
+    pub by_minute: BTreeMap<i64, u64>,
+}
+
+impl CausePart {
+    fn count(&self, window: &Window, column: usize) -> u64 {
+        let [from, until] = [column, column + 1]
+            .map(|edge| (window.start + edge as i64 * window.column_seconds) / 60);
+        self.by_minute
+            .range(from..until)
+            .map(|(_, count)| count)
+            .sum()
+    }
 }
 
 struct Column {
@@ -60,12 +81,13 @@ struct Column {
 
 struct ColumnBar {
     class: &'static str,
+    cause: &'static str,
     height: f64,
 }
 
 struct LegendEntry {
     class: &'static str,
-    label: &'static str,
+    label: String,
 }
 
 struct GridLine {
@@ -110,10 +132,25 @@ impl Timeline {
             url: params.with("range", name).url(path),
             is_current: name == window.range,
         };
-        let legend = series
-            .iter()
-            .enumerate()
-            .filter(|(index, _)| shown(*index) > 0);
+        let mut legend = Vec::<LegendEntry>::new();
+        let with_bars = || {
+            series
+                .iter()
+                .enumerate()
+                .filter(|(index, _)| shown(*index) > 0)
+        };
+        for cause in with_bars().flat_map(|(_, series)| series.causes) {
+            if !cause.class.is_empty() && legend.iter().all(|entry| entry.class != cause.class) {
+                legend.push(LegendEntry {
+                    class: cause.class,
+                    label: cause.label.clone(),
+                });
+            }
+        }
+        legend.extend(with_bars().map(|(_, series)| LegendEntry {
+            class: series.class,
+            label: series.label.into(),
+        }));
         let columns = counts
             .iter()
             .enumerate()
@@ -121,12 +158,7 @@ impl Timeline {
         Self {
             title: "Failures",
             ranges: window.ranges(period).into_iter().map(range_link).collect(),
-            legend: legend
-                .map(|(_, series)| LegendEntry {
-                    class: series.class,
-                    label: series.label,
-                })
-                .collect(),
+            legend,
             columns: columns
                 .map(|(index, counts)| column(&window, index, series, counts, scale))
                 .collect(),
@@ -190,13 +222,27 @@ fn column(
 ) -> Column {
     let mut bars = Vec::new();
     let mut labels = Vec::new();
-    let mut total = 0;
+    let mut total = 0.0;
     for (series, count) in series.iter().zip(counts).filter(|(_, count)| **count > 0) {
-        total += count;
-        bars.push(ColumnBar {
-            class: series.class,
-            height: (total as f64 / scale as f64 * PLOT_HEIGHT).max(MIN_BAR_HEIGHT),
-        });
+        let mut parts = Vec::from_iter(
+            series
+                .causes
+                .iter()
+                .map(|cause| (cause.class, cause.count(window, index))),
+        );
+        parts.retain(|(_, sampled)| *sampled > 0);
+        if parts.is_empty() {
+            parts.push(("", 1));
+        }
+        let all_sampled: u64 = parts.iter().map(|(_, sampled)| sampled).sum();
+        for (cause, sampled) in parts {
+            total += *count as f64 * sampled as f64 / all_sampled as f64;
+            bars.push(ColumnBar {
+                class: series.class,
+                cause,
+                height: (total / scale as f64 * PLOT_HEIGHT).max(MIN_BAR_HEIGHT),
+            });
+        }
         labels.push(format!(
             "{} {}",
             text::number(count.cast_signed()),
@@ -297,11 +343,13 @@ mod tests {
                 class: "open",
                 label: "Matching",
                 buckets: &matching,
+                causes: &[],
             },
             Series {
                 class: "open-other",
                 label: "Other open",
                 buckets: &open,
+                causes: &[],
             },
         ];
         let timeline = Timeline::new(

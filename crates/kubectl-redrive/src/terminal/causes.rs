@@ -1,6 +1,6 @@
 //! Lists the causes of a preview's messages, and asks which to send.
 
-use super::why;
+use super::{preview::tolerance_clause, why};
 use crate::api::{Cluster, causes::CauseSelection};
 use crate::failure::Failure;
 use crate::terminal::{self, LiveView, Page, Stream, Tone, confirm, is_yes};
@@ -62,10 +62,11 @@ pub async fn ask(
     };
     let numbers =
         Vec::from_iter((1..=answer.causes.len()).map(|number| number.to_string())).join(",");
+    let tolerance = tolerance_clause(&preview.spec);
     loop {
         let typed = terminal::ask(
             stream,
-            &format!("Send all, or which causes? [y/N/{numbers}]"),
+            &format!("Send all, or which causes{tolerance}? [y/N/{numbers}]"),
         )
         .await?;
         if is_yes(&typed) || typed == "all" {

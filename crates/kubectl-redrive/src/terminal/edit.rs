@@ -1,8 +1,10 @@
 //! The `edit` command, which replaces the value of one message and sends it.
 
 mod file;
+mod layout;
 
 use self::file::WorkingFile;
+use self::layout::JsonLayout;
 use super::launch::Launch;
 use super::previewing::{await_preview, discard};
 use super::{Exit, Session};
@@ -112,7 +114,10 @@ impl EditSession<'_> {
                 position(row)
             ))
         })?;
-        let file = WorkingFile::create(original)?;
+        let indented = self
+            .layout(message)
+            .and_then(|_| JsonLayout::Indented.apply(original));
+        let file = WorkingFile::create(indented.as_deref().unwrap_or(original))?;
         let mut page = Page::new();
         page.text(format!(
             "Editing {} in {}",
@@ -124,8 +129,8 @@ impl EditSession<'_> {
         }
         Stream::Err.show(&page)?;
         let result = self.edit_and_send(message, &file).await;
-        let has_no_edit = file
-            .read()
+        let has_no_edit = self
+            .read_back(message, &file)
             .is_ok_and(|text| text.is_empty() || message.is_unchanged(&text));
         if has_no_edit || (matches!(result, Ok(Exit::Success)) && !self.args.script.no_wait) {
             file.remove()?;
@@ -143,6 +148,24 @@ impl EditSession<'_> {
             Ok(exit) => Stream::Err.show(Page::new().text(note)).map(|()| exit),
             Err(failure) => Err(failure.kind.with_message(format!("{failure}\n{note}"))),
         }
+    }
+
+    /// The value's own layout, if the editor gets it indented. A script's editor gets it as it is.
+    fn layout(&self, message: &MessageToEdit) -> Option<JsonLayout> {
+        if self.args.script.yes {
+            None
+        } else {
+            JsonLayout::of_line(message.document().ok()?)
+        }
+    }
+
+    /// Invalid JSON stays as it was typed, so that the error names the editor's line.
+    fn read_back(&self, message: &MessageToEdit, file: &WorkingFile) -> Result<String, Failure> {
+        let text = file.read()?;
+        Ok(self
+            .layout(message)
+            .and_then(|layout| layout.apply(&text))
+            .unwrap_or(text))
     }
 
     fn kept_file_note(&self, file: &WorkingFile, result: &Result<Exit, Failure>) -> String {
@@ -187,7 +210,7 @@ impl EditSession<'_> {
     ) -> Result<Exit, Failure> {
         loop {
             file.open_in_editor().await?;
-            let document = file.read()?;
+            let document = self.read_back(message, file)?;
             if message.is_unchanged(&document) {
                 let note = "Nothing was sent, because the file is unchanged. If your editor \
                             returns at once, make it wait, as in KUBE_EDITOR='code --wait'.";

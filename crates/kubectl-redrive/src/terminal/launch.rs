@@ -3,6 +3,7 @@
 
 use super::causes::{self, Answer};
 use super::previewing::{await_preview, discard};
+use super::tolerance::ProposedTolerance;
 use super::{Exit, Session, diffs, filter_notes, follow, going_on, preview, sample};
 use crate::api::{Cluster, status};
 use crate::args::{Overrides, ScriptFlags};
@@ -13,7 +14,7 @@ use crate::views::{approval, auto_replay, problems, text::counted};
 use futures::future::LocalBoxFuture;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{DLQReplay, DLQReplaySpec, Operation, Selection};
+use redrive_api::{DLQReplay, DLQReplaySpec, Operation, Tolerance};
 use std::time::Duration;
 
 pub struct Launch<'a> {
@@ -27,6 +28,8 @@ pub struct Launch<'a> {
     /// started.
     pub owns_preview: bool,
     pub rest_of: Option<RestOrigin<'a>>,
+    /// Set if the spec's tolerance is ours, and not the user's.
+    pub proposal: Option<ProposedTolerance>,
 }
 
 /// The replay that `rest` continues.
@@ -57,10 +60,11 @@ enum Confirmation {
         preview: Box<DLQReplay>,
         token: String,
     },
-    /// The user wants only some of the causes.
-    Narrowed {
-        preview: Box<DLQReplay>,
-        selection: Box<Selection>,
+    /// Another preview takes this one's place.
+    Revised {
+        spec: Box<DLQReplaySpec>,
+        /// Set if the user wants only some causes of this preview.
+        wider: Option<Box<DLQReplay>>,
     },
     Declined,
     NotStartable(Exit),
@@ -77,6 +81,7 @@ impl<'a> Launch<'a> {
             overrides: Overrides::default(),
             owns_preview: true,
             rest_of: None,
+            proposal: None,
         }
     }
 
@@ -100,11 +105,11 @@ impl<'a> Launch<'a> {
         }
         loop {
             let confirmation = interrupt
-                .race(self.confirm(object.clone(), wider.as_ref()))
+                .race(self.confirm(object.clone(), wider.as_deref()))
                 .await;
             let confirmation = confirmation.unwrap_or(Ok(Confirmation::Declined));
             match &confirmation {
-                Ok(Confirmation::Confirmed { .. }) => {}
+                Ok(Confirmation::Confirmed { .. } | Confirmation::Revised { .. }) => {}
                 _ if self.owns_preview => discard(cluster, &object).await?,
                 _ => object = cluster.release(object).await?,
             }
@@ -114,22 +119,26 @@ impl<'a> Launch<'a> {
                 }
                 Confirmation::Declined => return report_aborted(),
                 Confirmation::NotStartable(exit) => return Ok(exit),
-                Confirmation::Narrowed { preview, selection } => {
-                    object = cluster
-                        .masked()
-                        .create_reserved_preview(DLQReplaySpec {
-                            selection: Some(*selection),
-                            ..object.spec
-                        })
-                        .await?;
-                    wider = Some(*preview);
+                Confirmation::Revised {
+                    spec,
+                    wider: chosen_from,
+                } => {
+                    // The old preview reserves the messages until the new one exists.
+                    let revised = if chosen_from.is_some() {
+                        cluster.masked().create_reserved_preview(*spec).await
+                    } else {
+                        cluster.create_reserved_preview(*spec).await
+                    };
+                    discard(cluster, &object).await?;
+                    object = revised?;
+                    wider = chosen_from.or(wider);
                 }
             }
         }
     }
 
     /// Whether a person is there to answer questions about a replay.
-    fn is_dialog(&self) -> bool {
+    pub fn is_dialog(&self) -> bool {
         self.operation == Operation::Replay
             && !self.script.yes
             && self.session.printer.is_text()
@@ -150,6 +159,18 @@ impl<'a> Launch<'a> {
         let is_older = status::is_previewed(&object);
         let stop_if_blocked = !is_older && self.operation == Operation::Replay;
         let mut ready = await_preview(cluster, object).await?;
+        let proposal = if ready.spec.canary.max_returned.is_zero() {
+            None
+        } else {
+            self.proposal
+        };
+        if proposal.is_some() && ProposedTolerance::is_needless_for(&ready) {
+            ready.spec.canary.max_returned = Tolerance::default();
+            return Ok(Confirmation::Revised {
+                spec: ready.spec.into(),
+                wider: None,
+            });
+        }
         if is_older
             && let Some(status) = &mut ready.status
             && let Some(preview) = &mut status.preview
@@ -222,6 +243,12 @@ impl<'a> Launch<'a> {
             page.text(approval::REQUIRED);
         }
 
+        if let Some(proposal) = proposal
+            && wider.is_none()
+        {
+            page.text(proposal.reason());
+        }
+
         let stream = prompt_stream(self.session, self.script);
         stream.show(&page)?;
         let token = self.token.unwrap_or(&shown.token).to_owned();
@@ -235,9 +262,13 @@ impl<'a> Launch<'a> {
                 Answer::All => {}
                 Answer::None => return Ok(Confirmation::Declined),
                 Answer::Only(selection) => {
-                    return Ok(Confirmation::Narrowed {
-                        preview: ready.into(),
-                        selection,
+                    let spec = DLQReplaySpec {
+                        selection: Some(*selection),
+                        ..ready.spec.clone()
+                    };
+                    return Ok(Confirmation::Revised {
+                        spec: spec.into(),
+                        wider: Some(ready.into()),
                     });
                 }
             }

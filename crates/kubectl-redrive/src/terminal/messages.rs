@@ -10,7 +10,7 @@ use crate::views::{
     application, history,
     messages::{self, MessageList},
     payload::{self, position},
-    text::{age, number, shell_quote, without_unknown_times},
+    text::{age, counted, number, shell_quote, without_unknown_times},
     uncertain,
 };
 use jiff::Timestamp;
@@ -63,12 +63,17 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
 
     let shown = answer.messages.len() as u64;
     let is_complete = before.is_none() && args.before.is_none();
-    let matching = if is_complete {
+    let lists_attempts = selection.as_ref().is_some_and(Selection::includes_closed)
+        && answer
+            .messages
+            .iter()
+            .any(|message| message.first_source.is_some());
+    let matching = if is_complete && !lists_attempts {
         Some(shown)
     } else {
         count(session, queue, selection.clone()).await?
     };
-    let before = if matching == Some(shown) {
+    let before = if matching == Some(shown) && !lists_attempts {
         None
     } else {
         before
@@ -120,12 +125,26 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     page.colored(Tone::Warning, columns_problem.unwrap_or_default());
     if let Some(before) = &before {
         let total = matching.map_or("shown".into(), |all| {
-            format!("of {} matching", number(all.cast_signed()))
+            let all = number(all.cast_signed());
+            if lists_attempts {
+                format!("attempts of {all} matching messages")
+            } else {
+                format!("of {all} matching")
+            }
         });
         page.text(format!(
             "{} {total}. For older messages, add --before={}",
             number(shown.cast_signed()),
             shell_quote(before)
+        ));
+    } else if lists_attempts
+        && !session.printer.no_headers
+        && let Some(all) = matching
+        && all < shown
+    {
+        page.text(format!(
+            "{}, with a row for each failed attempt.",
+            counted(all, "message")
         ));
     }
     add_notes(
@@ -271,7 +290,7 @@ fn table(list: &MessageList<'_>, explains_state: bool, now: Timestamp, printer: 
         Wide("FROM")
     };
     let failure = if list.has_causes {
-        Optional("CAUSE")
+        Optional("FAILURE")
     } else {
         Text("EXCEPTION").only_if(list.has_exceptions)
     };

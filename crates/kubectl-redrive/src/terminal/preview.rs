@@ -319,6 +319,15 @@ fn steps(spec: &DLQReplaySpec, preview: &Preview) -> String {
     )
 }
 
+/// Ends a question with the replay's tolerance, if it has one.
+pub fn tolerance_clause(spec: &DLQReplaySpec) -> String {
+    if spec.canary.max_returned.is_zero() {
+        String::new()
+    } else {
+        format!(", tolerating {}", spec.canary.max_returned)
+    }
+}
+
 pub fn confirmation_prompt(
     spec: &DLQReplaySpec,
     preview: &Preview,
@@ -335,6 +344,7 @@ pub fn confirmation_prompt(
         .problems
         .iter()
         .any(|problem| problem.type_ == ProblemType::Superseded);
+    let unless = tolerance_clause(spec);
     let skips_unchanged = spec.edit.as_ref().is_some_and(|edit| edit.skip_unchanged);
     let edited = preview
         .edit
@@ -347,7 +357,7 @@ pub fn confirmation_prompt(
     ) {
         (Operation::Dismiss, _) => format!("Dismiss {messages} of {}?", spec.dlq_ref.name),
         (Operation::Reopen, _) => format!("Reopen {messages} of {}?", spec.dlq_ref.name),
-        (_, true) => format!("Send up to {messages} to {topics}{edited}?"),
-        (_, false) => format!("Send {messages} to {topics}{edited}?"),
+        (_, true) => format!("Send up to {messages} to {topics}{edited}{unless}?"),
+        (_, false) => format!("Send {messages} to {topics}{edited}{unless}?"),
     }
 }

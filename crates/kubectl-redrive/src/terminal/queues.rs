@@ -5,7 +5,9 @@ use crate::api::{Cluster, Liveness, QueueList, QueueView, Scope, object_json, sa
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Table, Tone};
 use crate::views::{
-    Words, causes,
+    Words,
+    cause_entry::CauseEntry,
+    causes,
     queue_list::{self, QueueRow},
     summary,
     text::{age, ago, exact_time},
@@ -14,13 +16,15 @@ use crate::views::{
 use futures::future::join_all;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Group, GroupsQuestion, OpenCount};
-use redrive_api::{DLQReplay, QueueKind};
+use redrive_api::{DLQReplay, QueueKind, clip};
+use redrive_payload::explain::MIN_SUPPORT;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The list must be fast even if the operator is down, so only the first queues are queried.
 const MAX_QUERIED: usize = 10;
+const MAX_FINDING_CHARS: usize = 40;
 const CAUSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A row with what the operator answered about its queue.
@@ -28,6 +32,8 @@ struct QueriedRow<'a> {
     view: QueueRow<'a>,
     liveness: Liveness,
     cause: Option<Group>,
+    /// The largest cause according to `why`.
+    finding: Option<String>,
 }
 
 pub async fn list(session: &Session) -> Result<Exit, Failure> {
@@ -40,7 +46,13 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
     }
     let now = Timestamp::now();
     let ranked = queue_list::rank(&queues, &replays, now);
-    let (details, liveness) = tokio::join!(
+    let (findings, details, liveness) = tokio::join!(
+        join_all(
+            ranked
+                .iter()
+                .take(MAX_QUERIED)
+                .map(|row| main_finding(session, row.summary.queue))
+        ),
         join_all(
             ranked
                 .iter()
@@ -50,6 +62,7 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
         liveness_by_namespace(cluster, &ranked)
     );
     let mut details = details.into_iter();
+    let mut findings = findings.into_iter();
     let mut rows = Vec::new();
     for row in &ranked {
         let (live, cause) = details.next().unwrap_or_default();
@@ -61,6 +74,7 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
             view: row.recounted(live.as_ref(), liveness == Liveness::Silent, now),
             liveness,
             cause,
+            finding: findings.next().flatten(),
         });
     }
     let uncovered = Uncovered::find(&queues);
@@ -133,6 +147,35 @@ async fn main_cause(cluster: &Cluster, queue: &QueueView) -> Option<Group> {
     causes::most_frequent(queue, &result.answer?.groups).cloned()
 }
 
+/// Returns `None` for a script, and if `why` is slow, fails or explains little. The list then shows
+/// what the dead letters say.
+async fn main_finding(session: &Session, queue: &QueueView) -> Option<String> {
+    let is_for_person = session.printer.is_text()
+        && !session.printer.no_headers
+        && session.printer.stream().is_terminal();
+    if !is_for_person || queue.open_count()? < MIN_SUPPORT as i64 {
+        return None;
+    }
+    let cluster = session.cluster.in_namespace(queue.namespace());
+    let answer = tokio::time::timeout(CAUSE_TIMEOUT, cluster.why(queue.id(), None))
+        .await
+        .ok()?
+        .ok()??;
+    let (largest, last) = (answer.causes.first()?, answer.causes.last()?);
+    if !largest.is_explained() || largest.messages < last.messages {
+        return None;
+    }
+    let title = CauseEntry::list(&answer, Timestamp::now())
+        .first()?
+        .title(&[]);
+    let state = if largest.looks_fixed() {
+        ", looks fixed"
+    } else {
+        ""
+    };
+    Some(clip(&title, MAX_FINDING_CHARS) + state)
+}
+
 fn page(session: &Session, rows: &[QueriedRow<'_>], uncovered: &[Uncovered<'_>]) -> Page {
     let mut page = Page::new();
     if rows.is_empty() {
@@ -156,10 +199,12 @@ fn page(session: &Session, rows: &[QueriedRow<'_>], uncovered: &[Uncovered<'_>])
     if !session.printer.no_headers && rows.iter().any(|row| row.view.failing() == "?") {
         page.text("FAILING is ? where there is too little traffic to judge.");
     }
-    if rows
-        .iter()
-        .any(|row| row.cause.is_none() && row.has_cause() && row.liveness != Liveness::Silent)
-    {
+    if rows.iter().any(|row| {
+        row.cause.is_none()
+            && row.finding.is_none()
+            && row.has_cause()
+            && row.liveness != Liveness::Silent
+    }) {
         page.text("? marks a cause that this list could not count quickly. Use show to see it.");
     }
     for row in rows {
@@ -204,7 +249,11 @@ fn table(session: &Session, rows: &[QueriedRow<'_>]) -> Table {
         Number("FAILING").only_if(is_for_person),
         Name("STATE").only_if(is_for_person),
         Optional("OLDEST").only_if(has_details),
-        Optional("MAIN CAUSE"),
+        if rows.iter().any(|row| row.finding.is_some()) {
+            Text("MAIN CAUSE")
+        } else {
+            Optional("MAIN CAUSE")
+        },
         Text("LAST REPLAY").only_if(has_details),
         Text("AUTO REPLAY")
             .only_if(has_details && rows.iter().any(|row| row.view.summary.auto_replay.is_on)),
@@ -328,7 +377,7 @@ impl QueriedRow<'_> {
                     .and_then(|open| open.oldest_time)
                     .map(|time| age(time, now)),
             ),
-            cause.into(),
+            self.finding.as_deref().unwrap_or(cause).into(),
             or_dash(
                 self.view
                     .replay

@@ -3,6 +3,7 @@
 
 use super::launch::{Launch, RestOrigin, nothing_remains, report_aborted, warn_about_delay};
 use super::previewing::{await_preview, discard};
+use super::tolerance::ProposedTolerance;
 use super::{Exit, Session, control, filter_notes, preview, sample};
 use crate::api::{Cluster, narrow_remainder, status};
 use crate::args::{
@@ -15,7 +16,7 @@ use crate::terminal::{Page, Stream, Tone};
 use crate::views::{approval, text::counted};
 use jiff::Timestamp;
 use kube::ResourceExt;
-use redrive_api::{Action, ClosedState, DLQReplay, DLQReplaySpec, Operation};
+use redrive_api::{Action, ClosedState, DLQReplay, DLQReplaySpec, Operation, Strategy};
 
 pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
@@ -67,9 +68,15 @@ pub async fn replay(
     args: &ReplayArgs,
     script: ScriptFlags,
 ) -> Result<Exit, Failure> {
-    Launch::new(session, Operation::Replay, script)
-        .preview_and_run(build_spec(session, args).await?)
-        .await
+    let mut spec = build_spec(session, args).await?;
+    let mut launch = Launch::new(session, Operation::Replay, script);
+    if launch.is_dialog() && args.steps.tolerate.is_none() && spec.strategy == Strategy::Canary {
+        launch.proposal = ProposedTolerance::of(&session.cluster.queue(&spec.dlq_ref).await?);
+    }
+    if let Some(proposal) = launch.proposal {
+        spec.canary.max_returned = proposal.tolerance();
+    }
+    launch.preview_and_run(spec).await
 }
 
 pub async fn dismiss(session: &Session, args: &DismissArgs) -> Result<Exit, Failure> {
@@ -227,6 +234,7 @@ pub async fn start(session: &Session, args: &StartArgs) -> Result<Exit, Failure>
         overrides: args.overrides.clone(),
         owns_preview: false,
         rest_of: None,
+        proposal: None,
     };
     launch.run(updated).await
 }

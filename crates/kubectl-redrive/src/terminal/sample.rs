@@ -8,9 +8,10 @@ use crate::terminal::{Column::*, Page, Stream, Table};
 use crate::views::{application, causes, messages::MessageLabel, payload::Part, text::number};
 use redrive_api::DeadLetterFormat;
 use redrive_api::dlq_query::{Message, MessagesQuestion};
-use redrive_api::{DLQReplay, Operation, Preview, SampleMessage, Selection};
+use redrive_api::{DLQReplay, Operation, Preview, SampleMessage, Selection, clip};
 
 const MAX_LISTED: i64 = 10;
+const MAX_ERROR_CHARS: usize = 40;
 const FEW: usize = 5;
 
 /// A replay starts with a small step, but a dismissal or a reopening takes all messages at once, so
@@ -93,9 +94,10 @@ pub fn add(page: &mut Page, preview: &Preview, operation: Operation, messages: &
             ),
             or_dash(sample.origin.as_ref().or(sample.source.as_ref())),
             match preview.format {
-                Some(DeadLetterFormat::Custom) if sample.message.is_empty() => {
-                    application::NO_CLASS.into()
-                }
+                Some(DeadLetterFormat::Custom) if sample.message.is_empty() => message
+                    .map_or(application::NO_CLASS.into(), |message| {
+                        clip(&application::exception_line(message), MAX_ERROR_CHARS)
+                    }),
                 format => causes::keyword(format.is_some(), sample.cause, &sample.message).into(),
             },
             or_dash(message.map(|message| Part::key(message).line())),
@@ -107,7 +109,7 @@ pub fn add(page: &mut Page, preview: &Preview, operation: Operation, messages: &
     let cause = Optional(if preview.format.is_some() {
         "EXCEPTION"
     } else {
-        "CAUSE"
+        "FAILURE"
     });
     // A status does not say whether an origin is ambiguous.
     let columns = [

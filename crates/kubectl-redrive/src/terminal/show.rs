@@ -1,6 +1,7 @@
 //! The `show` command: a queue's open messages by cause, what they have in common, and its replays.
 
 use super::{Exit, Session, hints, lost, or_dash, why};
+use crate::api::causes::in_stable_order;
 use crate::api::{Cluster, QueueId, QueueView, Scope, object_json, status};
 use crate::args::TypedName;
 use crate::failure::{Failure, FailureKind};
@@ -57,7 +58,7 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
 
     let answer = explanation.as_ref().ok().and_then(Option::as_ref);
     let causes = answer
-        .map(|answer| WhyReport::new(answer, &queue, false, now).causes)
+        .map(|answer| WhyReport::new(&in_stable_order(answer.clone()), &queue, false, now).causes)
         .unwrap_or_default();
     let open = match &result {
         Ok((table, cursor)) => OpenSummary::above_table(&queue, table, cursor.is_none()),
@@ -251,9 +252,9 @@ fn add_causes(
         (Text("EXCEPTION"), Wide("CLASS"))
     } else if table.rows.iter().any(|row| row.group.cause == Cause::Other) {
         // Only the error text distinguishes rows whose cause is `Other`.
-        (Name("CAUSE"), Text("ERROR"))
+        (Name("FAILURE"), Text("ERROR"))
     } else {
-        (Name("CAUSE"), Wide("ERROR"))
+        (Name("FAILURE"), Wide("ERROR"))
     };
     let columns = [
         Number("OPEN"),

@@ -1,7 +1,7 @@
 //! The `why` command, which shows each cause of a queue's failures and whether it is fixed.
 
 use super::{Exit, Session};
-use crate::api::QueueId;
+use crate::api::{QueueId, causes::in_stable_order};
 use crate::args::{TypedFilters, WhyArgs, flag_with_value};
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Table, Tone};
@@ -30,23 +30,23 @@ pub async fn why(session: &Session, args: &WhyArgs) -> Result<Exit, Failure> {
         Err(failure) if failure.is_unknown_query() => return Err(too_old()),
         result => result?.0,
     };
+    let data = json!(answer);
+    let answer = in_stable_order(answer);
+    let is_filtered = !args.typed.flags_without(&[]).is_empty();
     let command = |words: &str| cluster.command(&format!("{words}{}", cluster.unmask_flags()));
-    let report = WhyReport::new(
-        &answer,
-        &view,
-        !args.typed.flags_without(&[]).is_empty(),
-        Timestamp::now(),
-    );
+    let report = WhyReport::new(&answer, &view, is_filtered, Timestamp::now());
     let suggestions = Suggestions {
         queue,
         filters: &args.typed,
         command: &command,
     };
-    session.printer.print(
-        &page(&report, &suggestions, session.printer.is_wide()),
-        &json!(answer),
-        [],
-    )?;
+    let mut page = page(&report, &suggestions, session.printer.is_wide());
+    let has_dead_letters = view.backlog().is_some_and(|backlog| backlog.messages > 0);
+    if answer.messages == 0 && !is_filtered && has_dead_letters {
+        let earlier = command(&format!("why {queue} --since 24h --include-replayed"));
+        page.verbatim(format!("What failed earlier:   {earlier}"));
+    }
+    session.printer.print(&page, &data, [])?;
     Ok(Exit::Success)
 }
 
@@ -134,6 +134,7 @@ fn lines(cause: &CauseEntry) -> Vec<String> {
 
     let mut lines = vec![error.clone(), format!("{pattern}{separator}{period}")];
     lines.extend_from_slice(&cause.notes);
+    lines.push(cause.outcome.clone());
     if !state.is_empty() {
         lines.push(format!("{state}: {evidence}"));
     }

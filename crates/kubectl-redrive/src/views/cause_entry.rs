@@ -1,12 +1,13 @@
 //! One cause of a queue's failures: its error, its condition, its time, and whether it is fixed.
 
-use super::text::{ago, clock, counted, exact_time, number, pluralize, valid_time};
-use super::{Tone, application};
+use super::text::{self, ago, clock, counted, exact_time, number, pluralize, valid_time};
+use super::{Tone, application, cause_outcomes};
 use crate::api::{causes::CauseSelection, sanitize};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{FailureCause, Outage, Recovery, RecoveryState, WhyAnswer};
 use redrive_api::{Selection, addresses, clip};
 
+const REJECTED: &str = "Rejected by the consumer";
 const MAX_ERROR_CHARS: usize = 160;
 /// Keeps a command short enough to paste, and a URL short enough for proxies.
 const MAX_ADDRESS_BYTES: usize = 600;
@@ -25,6 +26,8 @@ pub struct CauseEntry {
     pub pattern: String,
     pub notes: Vec<String>,
     pub period: String,
+    /// What became of the messages, or empty if only open ones are selected.
+    pub outcome: String,
     /// Whether it is fixed, in two or three words, and the evidence.
     pub state: &'static str,
     pub evidence: String,
@@ -52,7 +55,8 @@ impl CauseEntry {
         let error = cause
             .exception
             .as_ref()
-            .map(|group| application::error_line(&group.class, group.example.as_ref()));
+            .map(|group| application::error_line(&group.class, group.example.as_ref()))
+            .or(cause.rejected.then(|| REJECTED.into()));
         let mut notes = Vec::from_iter(
             cause
                 .condition
@@ -67,13 +71,19 @@ impl CauseEntry {
         notes.extend(hint.map(|hint| format!("or a bad batch with {}", hint.expression)));
 
         let has_kind = cause.condition.is_some() || hint.is_some();
+        let is_over = cause
+            .outcomes
+            .as_ref()
+            .is_some_and(|outcomes| outcomes.open == 0);
         let RecoveryWords {
             tone,
             state,
             evidence,
         } = match &cause.recovery {
-            Some(found) => recovery(found, has_kind, now),
-            None => RecoveryWords {
+            Some(found) if !is_over || found.state == RecoveryState::StillFailing => {
+                recovery(found, has_kind, now)
+            }
+            _ => RecoveryWords {
                 tone: Tone::Plain,
                 state: "",
                 evidence: String::new(),
@@ -97,6 +107,11 @@ impl CauseEntry {
                 .unwrap_or_default(),
             pattern: pattern(cause),
             notes,
+            outcome: cause
+                .outcomes
+                .as_ref()
+                .map(|outcomes| cause_outcomes::describe(outcomes, is_estimate))
+                .unwrap_or_default(),
             period: period(cause, now).unwrap_or_default(),
             state,
             evidence,
@@ -112,7 +127,7 @@ impl CauseEntry {
         } else {
             &self.condition
         };
-        if self.error.is_empty() {
+        if self.error.is_empty() || (self.error == REJECTED && !pattern.is_empty()) {
             pattern.clone()
         } else if !pattern.is_empty()
             && entries
@@ -183,6 +198,10 @@ pub fn filter_flags(selection: &Selection) -> FilterFlags {
                 .map(|time| exact_time(time.0))
                 .unwrap_or_default(),
         ),
+        (
+            "cause",
+            Vec::from_iter(selection.causes.iter().copied().map(text::cause)).join(","),
+        ),
         ("source-topic", selection.source_topics.join(",")),
         (
             "source-partition",
@@ -242,12 +261,19 @@ struct RecoveryWords {
 }
 
 fn recovery(recovery: &Recovery, has_kind: bool, now: Timestamp) -> RecoveryWords {
-    let since = clock(recovery.since.0, now);
+    let last_failure = valid_time(&recovery.since);
+    let since = last_failure.map_or("the last failure".into(), |time| clock(time, now));
     let successes = counted(
         recovery.successes,
         if has_kind { "such message" } else { "message" },
     );
-    let passed = format!("{successes} since {since} did not fail.");
+    let mut passed = format!("{successes} since {since} did not fail.");
+    if recovery.failures > 0 {
+        passed += &format!(
+            " {} did, as some of any kind do.",
+            number(recovery.failures.cast_signed())
+        );
+    }
     match recovery.state {
         RecoveryState::LooksFixed => RecoveryWords {
             tone: Tone::Good,
@@ -257,7 +283,10 @@ fn recovery(recovery: &Recovery, has_kind: bool, now: Timestamp) -> RecoveryWord
         RecoveryState::StillFailing => RecoveryWords {
             tone: Tone::Attention,
             state: "Still failing",
-            evidence: format!("the last one {}.", ago(recovery.since.0, now)),
+            evidence: format!(
+                "the last one {}.",
+                last_failure.map_or("has no valid time".into(), |time| ago(time, now))
+            ),
         },
         RecoveryState::NoSuchMessage => {
             let checked = counted(recovery.checked, "newer message");

@@ -58,11 +58,20 @@ impl<'a> ReturnEvidence<'a> {
             let others = cause.messages.saturating_sub(own as u64);
             if own > 0 && others > 0 {
                 let shared = condition(cause, shows_payloads).unwrap_or_else(|| error_name(cause));
-                evidence.sentences.push(format!(
-                    "{} {shared}, like {}.",
-                    subject(own),
-                    counted(others, "other open message")
-                ));
+                let like = format!("like {}", counted(others, "other open message"));
+                let comparison = match &cause.recovery {
+                    Some(recovery) if cause.looks_fixed() => format!(
+                        "but that looks fixed: {} did not fail",
+                        counted(recovery.successes, "such message")
+                    ),
+                    Some(recovery) if recovery.successes > 0 && cause.condition.is_some() => {
+                        format!("{like} and {} that did not fail", recovery.successes)
+                    }
+                    _ => like,
+                };
+                evidence
+                    .sentences
+                    .push(format!("{} {shared}, {comparison}.", subject(own)));
                 alone.retain(|failed| !failed.causes.contains(&index));
             }
         }
@@ -177,6 +186,17 @@ mod tests {
                 expected
             );
         }
+    }
+
+    #[test]
+    fn fixed_cause_is_not_blamed() {
+        let returns = returns("A", "B", &[0]);
+        let evidence = ReturnEvidence::new(&returns, true);
+        assert_eq!(
+            evidence.sentences,
+            [r#"It has .currency == "CHF", but that looks fixed: 41 such messages did not fail."#]
+        );
+        assert!(evidence.suspects.is_empty());
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Why a queue's messages failed, cause by cause.
 
 use super::application;
-use super::cause_entry::CauseEntry;
+use super::cause_entry::{CauseEntry, count};
 use super::messages::filter_notes;
 use super::open::STATES_UNKNOWN;
 use super::text::{self, counted};
@@ -16,7 +16,7 @@ pub struct WhyReport<'a> {
     pub headline: String,
     /// What could not be compared, and why.
     pub warnings: Vec<String>,
-    /// Empty if no message is explained.
+    /// Empty if all messages are open, and none is explained.
     pub causes: Vec<CauseEntry>,
     /// The conclusion if there are messages, but no causes.
     pub verdict: Option<WhyVerdict>,
@@ -46,7 +46,7 @@ impl<'a> WhyReport<'a> {
                 .count();
         let mut warnings = warnings(answer, queue);
         if explained == 0 {
-            causes.clear();
+            causes.retain(|cause| !cause.outcome.is_empty());
         } else if answer.causes.is_empty() {
             warnings.push(
                 "These causes can overlap. Upgrade the operator to separate them, and to see \
@@ -69,11 +69,22 @@ impl<'a> WhyReport<'a> {
 fn headline(answer: &WhyAnswer, queue: &QueueView, is_filtered: bool, causes: usize) -> String {
     let state = if is_filtered { "matching" } else { "open" };
     let about = if answer.estimated { "About " } else { "" };
-    let total = format!("{about}{} {state}", number(answer.messages));
-    let total = if causes > 0 {
-        format!("{total}, {}.", counted(causes, "cause"))
-    } else {
-        format!("{total}.")
+    let has_outcomes = answer.causes.iter().any(|cause| cause.outcomes.is_some());
+    let label = if has_outcomes { "failed" } else { state };
+    let mut total = format!("{about}{} {label}", number(answer.messages));
+    if causes > 0 {
+        total += &format!(", {}", counted(causes, "cause"));
+        if let Some(rest) = answer.causes.iter().find(|cause| !cause.is_explained()) {
+            total += &format!(
+                " and {} not explained",
+                count(rest.messages, answer.sampled)
+            );
+        }
+    }
+    total += &match answer.open {
+        None => ".".into(),
+        Some(0) => ". None is still open.".into(),
+        Some(open) => text::pluralize(open, &format!(". {} <is|are> still open.", number(open))),
     };
     match (answer.messages, answer.sampled) {
         (0, true) => {

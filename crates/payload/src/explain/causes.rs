@@ -5,8 +5,7 @@ use super::patterns::{PatternSearch, Patterns};
 use super::rows::Rows;
 use super::{Finding, MIN_SUPPORT, Outage, Position, Sample};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
+use std::collections::BTreeSet;
 
 const MAX_CAUSES: usize = 8;
 
@@ -64,7 +63,7 @@ pub(super) fn divide(search: &PatternSearch<'_>, overall: &Patterns) -> Vec<Caus
                 .find(|(_, rows)| rows.count_in(&group) == group.count());
             patterns.findings.extend(shared.cloned());
         }
-        causes.extend(of_error(sample, error, &group, patterns));
+        causes.extend(of_error(search, error, &group, patterns));
     }
     causes.sort_by_key(|cause| Reverse(cause.members.len()));
     causes.truncate(MAX_CAUSES);
@@ -72,7 +71,7 @@ pub(super) fn divide(search: &PatternSearch<'_>, overall: &Patterns) -> Vec<Caus
 }
 
 fn of_error(
-    sample: &Sample<'_>,
+    search: &PatternSearch<'_>,
     error: Option<usize>,
     group: &Rows,
     patterns: Patterns,
@@ -93,7 +92,7 @@ fn of_error(
         if cause.certain.is_empty() {
             cause.certain.clone_from(&cause.members);
         }
-        causes.push(cause.with_condition(sample, finding, rows));
+        causes.push(cause.with_condition(search, finding, rows));
     }
 
     causes.extend(
@@ -138,51 +137,29 @@ impl Cause {
 
     /// Matching messages succeed before a cause begins and after it ends. If any did, only the
     /// neighbors in between count.
-    fn with_condition(self, sample: &Sample<'_>, finding: &Finding, rows: &Rows) -> Self {
-        let spans = self.spans(sample);
-        let is_within = |at: Position| {
-            spans
-                .get(&at.partition)
-                .is_some_and(|span| span.contains(&at.offset))
-        };
-        let mut neighbors = Vec::from_iter(
-            sample
-                .others
-                .iter()
-                .map(|other| other.position)
-                .zip(sample.failed.len()..),
-        );
-        if finding.others > 0 && neighbors.iter().any(|(at, _)| is_within(*at)) {
-            neighbors.retain(|(at, _)| is_within(*at));
+    fn with_condition(self, search: &PatternSearch<'_>, finding: &Finding, rows: &Rows) -> Self {
+        let PatternSearch { table, rules, .. } = search;
+        let mut neighbors = table.others();
+        let meanwhile = rules.chronology.spanned_by(&self.certain).and(&neighbors);
+        if finding.others > 0 && meanwhile.count() > 0 {
+            neighbors = meanwhile;
         }
 
-        let others = neighbors
-            .iter()
-            .filter(|(_, row)| rows.contains(*row))
-            .count();
+        // A message from another time would fail too, if it were replayed while the cause is there.
+        let matching = match table.evaluate(finding.expression.clone(), None) {
+            Some((_, all)) => all,
+            None => rows.clone(),
+        };
         Self {
             pattern: Pattern::Condition(Finding {
                 failed: self.members.len(),
-                others,
+                others: rows.count_in(&neighbors),
                 ..finding.clone()
             }),
-            matching: rows
-                .iter()
-                .take_while(|row| *row < sample.failed.len())
-                .collect(),
-            neighbors: neighbors.len(),
+            matching: matching.and(&table.failed).iter().collect(),
+            neighbors: neighbors.count(),
             ..self
         }
-    }
-
-    /// The offsets from its first to its last failure in each partition.
-    pub(super) fn spans(&self, sample: &Sample<'_>) -> BTreeMap<usize, RangeInclusive<i64>> {
-        let mut spans = BTreeMap::new();
-        for Position { partition, offset } in self.positions(sample) {
-            let span = spans.entry(partition).or_insert(offset..=offset);
-            *span = *span.start()..=offset;
-        }
-        spans
     }
 
     pub(super) fn positions(&self, sample: &Sample<'_>) -> BTreeSet<Position> {

@@ -23,7 +23,7 @@ pub(super) struct PatternSearch<'a> {
 
 #[derive(Clone)]
 pub struct Patterns {
-    /// Largest first, each with all rows that match it.
+    /// Largest first, each with the neighbors that match it, and the failures of its time that do.
     pub findings: Vec<(Finding, Rows)>,
     pub duplicates: Option<Duplicates>,
     pub outages: Vec<(Outage, Rows)>,
@@ -100,17 +100,25 @@ impl PatternSearch<'_> {
         } else {
             vec![&isolated, &comparable]
         };
+        let next_rule = |scope: &Rows, explained: &Rows| {
+            let (failed, others) = (scope.without(explained), table.others().without(explained));
+            match rules.best_rule(&failed, &others) {
+                None if *scope == isolated => rules.best_rule_of_a_period(&failed, &others),
+                rule => rule,
+            }
+        };
         for scope in scopes {
             while findings.len() < MAX_FINDINGS
-                && let Some(rule) = rules.best_rule(
-                    &scope.without(&explained),
-                    &table.others().without(&explained),
-                )
+                && let Some(rule) = next_rule(scope, &explained)
                 && let Some((finding, rows)) = table.evaluate(rule.expression, rule.note)
                 && rows.without(&explained).count_in(scope) > 0
             {
                 explained = explained.or(&rows);
-                findings.push((finding, rows));
+                let lifetime = rules
+                    .chronology
+                    .lifetime(&rows, failed, &isolated, &table.others());
+                let strays = comparable.without(&lifetime);
+                findings.push((finding, rows.without(&strays)));
             }
         }
         findings.sort_by_key(|(_, rows)| Reverse(rows.count_in(failed)));

@@ -1,21 +1,17 @@
 //! Judges whether each cause is fixed, from the newest records that the group has finished.
 //!
-//! A cause looks fixed once so many of its kind have succeeded since its last failure that its
-//! earlier failure rate would hardly have let them. Whatever is uncertain counts against that: a
-//! success must be known to be later, and a failure to have another cause.
+//! A cause looks fixed once the messages of its kind, live or replayed, fail no more than any do.
+//! Whatever is uncertain counts against that: a success must be known to be later, and a failure to
+//! have another cause.
 
 use super::causes::{Cause, Pattern};
-use super::{MIN_SUPPORT, Position, Sample};
+use super::fix_odds::{BrokenRate, FixOdds, RecordResult};
+use super::{Failed, LastReturn, Position, Sample};
 use crate::{DecodedMessage, Filter};
 use std::collections::{BTreeMap, BTreeSet};
 
-const MIN_SUCCESSES: usize = 5;
-/// The accepted probability that a cause that is still there lets that many succeed.
-const MAX_CHANCE: f64 = 0.002;
-/// Successes that are more likely than this are no sign of a fix at all.
-const ORDINARY_CHANCE: f64 = 0.05;
-/// If none of the neighbors matches, this many might have in another sample of them.
-const UNSEEN_MATCHES: usize = 3;
+/// A partition is read back to this many failures of a cause's kind.
+const FAILURES_READ: usize = 10;
 /// A cause is still failing for this many of its usual intervals after its last failure, and at
 /// least for the time below.
 const RECENT_INTERVALS: i64 = 3;
@@ -47,17 +43,24 @@ pub struct Recovery {
     pub state: RecoveryState,
     /// The time of the last failure that may have had this cause.
     pub since: i64,
-    /// The later records that were read, and those of its kind that succeeded.
+    /// The later records that were read, and those of its kind that succeeded and that failed.
     pub checked: usize,
     pub successes: usize,
+    pub failures: usize,
 }
 
 /// Collects the evidence for all causes. In each partition, it must be given all finished records
 /// from some offset on.
 pub struct RecoveryCheck {
     causes: Vec<CauseEvidence>,
-    /// The sampled failures, with their errors.
-    known: BTreeMap<Position, (FailureTime, Option<usize>)>,
+    known: BTreeMap<Position, SampledFailure>,
+    usual_rate: f64,
+}
+
+#[derive(Clone, Copy)]
+struct SampledFailure {
+    time: i64,
+    error: Option<usize>,
 }
 
 struct CauseEvidence {
@@ -71,89 +74,113 @@ struct CauseEvidence {
     is_testable: bool,
     /// The partitions of the cause in which records are waiting.
     lagging: BTreeSet<usize>,
-    rate: Option<Rate>,
+    rate: Option<BrokenRate>,
     recent_millis: i64,
     /// The time of the last failure that probably had this cause.
     last_seen: i64,
-    /// The last failure that may have had it, and the offset of the last such in each partition.
-    last: FailureTime,
-    last_offsets: BTreeMap<usize, i64>,
-    records: Vec<Observation>,
+    /// The records of each partition of the cause by offset, from its first failure there.
+    records: BTreeMap<usize, BTreeMap<i64, Observation>>,
+    /// The failures of replayed records in other partitions.
+    returns_elsewhere: Vec<Observation>,
 }
 
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct FailureTime {
-    time: i64,
-    /// The partition, if the group had not passed the failure's offset there at that time.
-    partition: Option<usize>,
-}
-
-struct Observation {
-    position: Position,
-    produced: i64,
-    is_of_kind: bool,
-    has_failed: bool,
-}
-
-/// How the messages of a cause's kind fared while it was there.
 #[derive(Clone, Copy)]
-struct Rate {
-    /// How often failures resumed. Consecutive ones count once, because they are not independent.
-    relapses: f64,
-    /// A high estimate of the successes in between.
-    successes: f64,
+struct Observation {
+    partition: usize,
+    /// When the record failed, if that is known, or else when it was produced.
+    time: i64,
+    is_of_kind: bool,
+    /// `None` if the record says nothing about the cause.
+    result: Option<RecordResult>,
+}
+
+impl Observation {
+    fn is_failure(&self) -> bool {
+        self.result
+            .is_some_and(|result| result != RecordResult::Succeeded)
+    }
+}
+
+/// The records since the last failure that counts against a cause.
+struct QuietSpell {
+    since: i64,
+    records: Vec<Observation>,
+    odds: FixOdds,
+    is_lagging: bool,
+}
+
+impl QuietSpell {
+    fn looks_fixed(&self) -> bool {
+        matches!(self.odds, FixOdds::Fixed(_)) && !self.is_lagging
+    }
+
+    fn count(&self, result: RecordResult) -> usize {
+        self.records
+            .iter()
+            .filter(|record| record.result == Some(result))
+            .count()
+    }
 }
 
 impl RecoveryCheck {
-    /// Starts a check of `causes`. Each sampled failure stands for `weight` messages.
-    pub fn new(sample: &Sample<'_>, causes: &[Cause], weight: f64) -> Self {
-        let failed = sample.failed.iter().enumerate();
+    /// Starts a check of `causes`. Each sampled failure stands for `weight` messages, and
+    /// `usual_rate` is the share of any traffic that fails.
+    pub fn new(sample: &Sample<'_>, causes: &[Cause], weight: f64, usual_rate: f64) -> Self {
+        let mut known = BTreeMap::new();
+        for failed in &sample.failed {
+            let (time, error) = (failed.time, failed.error);
+            known.insert(failed.position, SampledFailure { time, error });
+            if let Some(LastReturn {
+                time,
+                position: Some(position),
+            }) = failed.returned
+            {
+                known.insert(position, SampledFailure { time, error });
+            }
+        }
         Self {
             causes: causes
                 .iter()
                 .map(|cause| CauseEvidence::new(sample, cause, weight))
                 .collect(),
-            known: failed
-                .map(|(row, failed)| {
-                    (
-                        failed.position,
-                        (FailureTime::of(sample, row), failed.error),
-                    )
-                })
-                .collect(),
+            known,
+            usual_rate,
         }
     }
 
     /// Notes that records are waiting in the partition. Its consumer may be the one that does not
     /// have the fix.
     pub fn add_lag(&mut self, partition: usize) {
-        for cause in self
-            .causes
-            .iter_mut()
-            .filter(|cause| cause.last_offsets.contains_key(&partition))
-        {
-            cause.lagging.insert(partition);
+        for cause in &mut self.causes {
+            if cause.records.contains_key(&partition) {
+                cause.lagging.insert(partition);
+            }
         }
     }
 
-    /// The lowest offset of the partition that may still change an answer.
-    pub fn first_needed(&self, partition: usize) -> Option<i64> {
-        let undecided = self
-            .causes
-            .iter()
-            .filter(|cause| cause.is_testable && !cause.looks_fixed());
-        undecided
-            .filter_map(|cause| Some(cause.last_offsets.get(&partition)?.saturating_add(1)))
-            .min()
+    /// The lowest offset of each partition that may still change an answer.
+    pub fn first_needed(&self) -> BTreeMap<usize, i64> {
+        let mut needed = BTreeMap::new();
+        for cause in &self.causes {
+            if !cause.is_testable || cause.quiet_spell(self.usual_rate).looks_fixed() {
+                continue;
+            }
+            for (&partition, records) in &cause.records {
+                let failures = records
+                    .iter()
+                    .rev()
+                    .filter(|(_, record)| record.is_failure());
+                for (&offset, _) in failures.take(FAILURES_READ) {
+                    let first = needed.entry(partition).or_insert(offset);
+                    *first = offset.min(*first);
+                }
+            }
+        }
+        needed
     }
 
     pub fn add(&mut self, record: &Finished<'_>) {
-        let Finished {
-            position,
-            produced,
-            has_failed,
-            ..
-        } = *record;
+        let Position { partition, offset } = record.position;
         let matches = self.causes.iter().map(|cause| {
             cause
                 .filter
@@ -167,36 +194,35 @@ impl RecoveryCheck {
             .zip(&matches)
             .filter(|(cause, matches)| cause.has_condition && **matches)
             .count();
+        let sampled = self.known.get(&record.position);
         // A failure outside the sample came at some time after its record was produced.
-        let unsampled = (
-            FailureTime {
-                time: produced,
-                partition: Some(position.partition),
-            },
-            None,
-        );
-        let (failure, error) = self.known.get(&position).copied().unwrap_or(unsampled);
+        let time = sampled.map_or(record.produced, |failure| failure.time);
 
         for (cause, matches) in self.causes.iter_mut().zip(matches) {
-            if cause
-                .last_offsets
-                .get(&position.partition)
-                .is_none_or(|last| position.offset <= *last)
-            {
+            let Some(records) = cause.records.get_mut(&partition) else {
+                continue;
+            };
+            if records.range(..offset).next().is_none() {
                 continue;
             }
-            let has_other_cause = error.is_some_and(|error| Some(error) != cause.error)
+
+            let has_other_cause = sampled.is_some_and(|failure| failure.error != cause.error)
                 || conditions > usize::from(cause.has_condition);
-            if matches && has_failed && !has_other_cause {
-                cause.add_failure(position, failure);
-            } else {
-                cause.records.push(Observation {
-                    position,
-                    produced,
-                    is_of_kind: matches && cause.is_testable,
-                    has_failed,
-                });
+            let is_of_kind = matches && cause.is_testable;
+            let result = match record.has_failed {
+                true if matches && !has_other_cause => Some(RecordResult::Failed),
+                false if is_of_kind => Some(RecordResult::Succeeded),
+                _ => None,
+            };
+            if cause.has_condition && result == Some(RecordResult::Failed) {
+                cause.last_seen = cause.last_seen.max(time);
             }
+            records.entry(offset).or_insert(Observation {
+                partition,
+                time,
+                is_of_kind,
+                result,
+            });
         }
     }
 
@@ -205,18 +231,8 @@ impl RecoveryCheck {
     pub fn judge(&self, now: i64, grace_millis: i64) -> Vec<Recovery> {
         self.causes
             .iter()
-            .map(|cause| cause.judge(now, grace_millis))
+            .map(|cause| cause.judge(self.usual_rate, now, grace_millis))
             .collect()
-    }
-}
-
-impl FailureTime {
-    fn of(sample: &Sample<'_>, row: usize) -> Self {
-        let failed = &sample.failed[row];
-        Self {
-            time: failed.time,
-            partition: (!failed.has_returned).then_some(failed.position.partition),
-        }
     }
 }
 
@@ -228,165 +244,149 @@ impl CauseEvidence {
             Pattern::Outage(outage) => outage.hints.first(),
             _ => None,
         };
-        let failures = cause
-            .certain
-            .iter()
-            .map(|row| FailureTime::of(sample, *row));
-        let (first, last) = (
-            failures.clone().min().unwrap_or_default(),
-            failures.max().unwrap_or_default(),
-        );
-        let interval = (last.time.saturating_sub(first.time) as f64
-            / (cause.certain.len() as f64 * weight)) as i64;
+        let times = cause.certain.iter().map(|row| sample.failed[*row].time);
+        let (first, last) = (times.clone().min().unwrap_or(0), times.max().unwrap_or(0));
+        let interval = last.saturating_sub(first) as f64 / (cause.certain.len() as f64 * weight);
         let returned = cause
             .members
             .iter()
-            .filter(|row| sample.failed[**row].has_returned)
-            .count();
-        Self {
+            .filter_map(|row| sample.failed[*row].returned);
+        // A retry during an outage fails whatever the message contains.
+        let is_outage = matches!(cause.pattern, Pattern::Outage(_));
+        let returned = returned.filter(|returned| !is_outage || returned.time > last);
+
+        let mut evidence = Self {
             error: cause.error,
             filter: kind.and_then(|finding| Filter::parse(&finding.expression).ok()),
             has_condition: matches!(cause.pattern, Pattern::Condition(_)),
-            is_testable: kind.is_some() || returned * 2 <= cause.members.len(),
+            is_testable: kind.is_some() || returned.count() * 2 <= cause.members.len(),
             lagging: BTreeSet::new(),
-            rate: Rate::measure(sample, cause, weight),
-            recent_millis: interval
+            rate: BrokenRate::measure(sample, cause, weight),
+            recent_millis: (interval as i64)
                 .saturating_mul(RECENT_INTERVALS)
                 .max(MIN_RECENT_MILLIS),
-            last_seen: last.time,
-            last,
-            last_offsets: cause
-                .spans(sample)
-                .into_iter()
-                .map(|(partition, span)| (partition, *span.end()))
-                .collect(),
-            records: Vec::new(),
+            last_seen: last,
+            records: BTreeMap::new(),
+            returns_elsewhere: Vec::new(),
+        };
+        for row in &cause.certain {
+            evidence.add_member(&sample.failed[*row]);
         }
+        evidence
     }
 
-    fn add_failure(&mut self, position: Position, failure: FailureTime) {
-        self.last_offsets
-            .insert(position.partition, position.offset);
-        self.last = self.last.max(failure);
-        if self.has_condition {
-            self.last_seen = self.last.time;
-        }
-    }
-
-    /// Yields the records that were certainly consumed after the last failure, however much each
-    /// partition lags.
-    fn later(&self) -> impl Iterator<Item = &Observation> {
-        self.records.iter().filter(|record| {
-            let Position { partition, offset } = record.position;
-            offset > self.last_offsets[&partition]
-                && (record.produced > self.last.time || Some(partition) == self.last.partition)
-        })
-    }
-
-    fn successes(&self) -> usize {
-        self.later()
-            .filter(|record| record.is_of_kind && !record.has_failed)
-            .count()
-    }
-
-    fn chance(&self) -> f64 {
-        self.rate
-            .map_or(1.0, |rate| rate.chance_of(self.successes()))
-    }
-
-    fn is_lagging(&self) -> bool {
-        self.is_testable
-            && !self.lagging.is_subset(
-                &self
-                    .later()
-                    .map(|record| record.position.partition)
-                    .collect(),
-            )
-    }
-
-    fn looks_fixed(&self) -> bool {
-        self.successes() >= MIN_SUCCESSES && self.chance() < MAX_CHANCE && !self.is_lagging()
-    }
-
-    fn judge(&self, now: i64, grace_millis: i64) -> Recovery {
-        let (checked, successes) = (self.later().count(), self.successes());
-        let quiet_millis = now.saturating_sub(self.last_seen).max(0);
-        let (state, since) = if self.looks_fixed() && quiet_millis >= grace_millis {
-            (RecoveryState::LooksFixed, self.last.time)
-        } else if quiet_millis <= self.recent_millis && self.chance() > ORDINARY_CHANCE {
-            (RecoveryState::StillFailing, self.last_seen)
-        } else if self.is_lagging() {
-            (RecoveryState::Lagging, self.last.time)
-        } else if checked > 0
-            && self.filter.is_some()
-            && !self.later().any(|record| record.is_of_kind)
-        {
-            (RecoveryState::NoSuchMessage, self.last.time)
+    fn add_member(&mut self, failed: &Failed<'_>) {
+        let Position { partition, offset } = failed.position;
+        let result = if self.error.is_some() {
+            RecordResult::FailedWithOwnError
         } else {
-            (RecoveryState::Unknown, self.last.time)
+            RecordResult::Failed
+        };
+        let first = Observation {
+            partition,
+            time: failed.time,
+            is_of_kind: true,
+            result: Some(result),
+        };
+        let records = self.records.entry(partition).or_default();
+        records.insert(offset, first);
+
+        let Some(LastReturn { time, position }) = failed.returned else {
+            return;
+        };
+        self.last_seen = self.last_seen.max(time);
+        let last = Observation { time, ..first };
+        if let Some(at) = position
+            && at.partition == partition
+        {
+            records.insert(at.offset, last);
+        } else {
+            self.returns_elsewhere.push(last);
+        }
+    }
+
+    /// Places each success as early as it may have been consumed, however much its partition lags:
+    /// after it was produced, and between the failures around it.
+    fn newest_first(&self) -> Vec<Observation> {
+        let mut all = Vec::new();
+        for records in self.records.values() {
+            let mut records: Vec<_> = records.values().copied().collect();
+            let mut earliest = i64::MIN;
+            for record in &mut records {
+                record.time = record.time.max(earliest);
+                if record.is_failure() {
+                    earliest = record.time;
+                }
+            }
+            let mut latest = i64::MAX;
+            for record in records.iter_mut().rev() {
+                record.time = record.time.min(latest);
+                if record.is_failure() {
+                    latest = record.time;
+                }
+            }
+            all.extend(records);
+        }
+        all.extend(&self.returns_elsewhere);
+        all.sort_by_key(|record| record.time);
+        all.reverse();
+        all
+    }
+
+    fn quiet_spell(&self, usual_rate: f64) -> QuietSpell {
+        let mut records = self.newest_first();
+        let results: Vec<_> = records.iter().filter_map(|record| record.result).collect();
+        let odds = self
+            .rate
+            .map_or(FixOdds::Low, |rate| rate.weigh(&results, usual_rate));
+        let everyday_failures = match odds {
+            FixOdds::Fixed(length) => results[..length]
+                .iter()
+                .filter(|result| **result == RecordResult::Failed)
+                .count(),
+            FixOdds::Hopeful | FixOdds::Low => 0,
+        };
+
+        let mut failures = records
+            .iter()
+            .enumerate()
+            .filter(|(_, record)| record.is_failure());
+        let (length, since) = failures
+            .nth(everyday_failures)
+            .map_or((0, self.last_seen), |(index, record)| (index, record.time));
+        records.truncate(length);
+        let reached = records.iter().map(|record| record.partition).collect();
+        QuietSpell {
+            since,
+            records,
+            odds,
+            is_lagging: self.is_testable && !self.lagging.is_subset(&reached),
+        }
+    }
+
+    fn judge(&self, usual_rate: f64, now: i64, grace_millis: i64) -> Recovery {
+        let spell = self.quiet_spell(usual_rate);
+        let age = |time: i64| now.saturating_sub(time).max(0);
+        let has_none_of_kind = !spell.records.iter().any(|record| record.is_of_kind);
+        let mut since = spell.since;
+        let state = if spell.looks_fixed() && age(since.min(self.last_seen)) >= grace_millis {
+            RecoveryState::LooksFixed
+        } else if age(self.last_seen) <= self.recent_millis && spell.odds == FixOdds::Low {
+            since = self.last_seen;
+            RecoveryState::StillFailing
+        } else if spell.is_lagging {
+            RecoveryState::Lagging
+        } else if !spell.records.is_empty() && self.filter.is_some() && has_none_of_kind {
+            RecoveryState::NoSuchMessage
+        } else {
+            RecoveryState::Unknown
         };
         Recovery {
             state,
             since,
-            checked,
-            successes,
+            checked: spell.records.len(),
+            successes: spell.count(RecordResult::Succeeded),
+            failures: spell.count(RecordResult::Failed),
         }
-    }
-}
-
-impl Rate {
-    /// Returns `None` if the failures are too few to show a rate, or if nothing tells the messages
-    /// of their kind.
-    fn measure(sample: &Sample<'_>, cause: &Cause, weight: f64) -> Option<Self> {
-        let positions = Vec::from_iter(cause.positions(sample));
-        let mut rate = Self {
-            relapses: 0.0,
-            successes: 0.0,
-        };
-        let mut consecutive = 0;
-        for pair in positions
-            .windows(2)
-            .filter(|pair| pair[0].partition == pair[1].partition)
-        {
-            if sample.passed.range(pair[0]..pair[1]).next().is_none() {
-                consecutive += 1;
-                continue;
-            }
-            let failures =
-                (sample.count_failures)(pair[0].partition, pair[0].offset..pair[1].offset);
-            rate.relapses += 1.0;
-            rate.successes += pair[1]
-                .offset
-                .abs_diff(pair[0].offset)
-                .saturating_sub(failures) as f64;
-        }
-
-        let is_scattered = consecutive * 2 < positions.len();
-        if positions.len() < MIN_SUPPORT || (is_scattered && rate.relapses == 0.0) {
-            return None;
-        }
-        rate.relapses = if is_scattered {
-            rate.relapses * weight
-        } else {
-            rate.relapses.max(1.0)
-        };
-        match &cause.pattern {
-            Pattern::Duplicates(_) => return None,
-            Pattern::Condition(finding) => {
-                rate.successes *=
-                    super::share(finding.others + UNSEEN_MATCHES, cause.neighbors).min(1.0);
-            }
-            _ => {}
-        }
-        Some(rate)
-    }
-
-    /// The probability of this many successes in a row, allowing for how little a few failures say
-    /// about the rate.
-    fn chance_of(self, streak: usize) -> f64 {
-        let successes = (0..streak).map(|earlier| self.successes + earlier as f64);
-        successes
-            .map(|successes| successes / (successes + self.relapses))
-            .product()
     }
 }

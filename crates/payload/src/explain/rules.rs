@@ -3,6 +3,7 @@
 
 use super::coincidences;
 use super::conditions::{Condition, Conditions, Kind};
+use super::periods::Chronology;
 use super::rows::Rows;
 use super::runs::Runs;
 use super::statistics::{ContingencyTable, SIGNIFICANCE};
@@ -24,11 +25,16 @@ const FURTHER_CONDITION_WEIGHT: f64 = 0.99;
 const MIN_RUN_COVERAGE: f64 = 0.9;
 /// With fewer others than this, it means little that none of them matches.
 const MIN_OTHERS: usize = 10;
+/// How many periods are searched for a cause that began or ended.
+const MAX_PERIODS: usize = 2;
 const MAX_HINTS: usize = 2;
 
 pub struct RuleSearch<'a> {
     pub conditions: &'a Conditions,
     pub runs: &'a Runs,
+    pub chronology: &'a Chronology,
+    /// About how many periods could have been chosen in place of the one that is searched.
+    pub periods_tried: f64,
 }
 
 /// The messages that are left to compare.
@@ -175,6 +181,44 @@ impl<'a> RuleSearch<'a> {
             }
         }
         Some(rule.joined())
+    }
+
+    /// Returns a rule that holds only for a time, so that the messages before or after hide it.
+    pub fn best_rule_of_a_period(&self, failed: &Rows, others: &Rows) -> Option<Condition> {
+        let whole = Contrast::new(failed.clone(), others.clone());
+        if whole.all_failed < MIN_SUPPORT || whole.all_others == 0 {
+            return None;
+        }
+        let rate = |failed, others| whole.with_matches(failed, others).difference();
+        let scales = self.conditions.scales.iter();
+        let thresholds: Vec<_> = scales
+            .filter_map(|scale| scale.best(failed, others, rate))
+            .collect();
+        let mut peaks = Vec::new();
+        for Condition { rows, .. } in self.conditions.fixed.iter().chain(&thresholds) {
+            if rows.count_in(failed) >= MIN_SUPPORT && rows.count_in(others) > 0 {
+                peaks.push((self.chronology.peak(rows, failed, others), rows));
+            }
+        }
+        peaks.sort_by(|(a, _), (b, _)| b.score.total_cmp(&a.score));
+
+        let mut periods = Vec::new();
+        for (peak, rows) in peaks.into_iter().take(MAX_SINGLES) {
+            let period = whole.within(&self.chronology.rows(peak.ranks));
+            let p_value = period.counts(rows).p_value();
+            if p_value < SIGNIFICANCE {
+                periods.push((p_value, period));
+            }
+        }
+        periods.sort_by(|(a, _), (b, _)| a.total_cmp(b));
+        periods.iter().take(MAX_PERIODS).find_map(|(_, period)| {
+            let periods_tried = share(whole.all_failed, period.all_failed).powi(2);
+            Self {
+                periods_tried,
+                ..*self
+            }
+            .best_rule(&period.failed, &period.others)
+        })
     }
 
     /// A condition such as `.orderId > 2700` helps to find a cause that began or ended, but only
@@ -342,7 +386,7 @@ impl<'a> RuleSearch<'a> {
                 0
             };
         let candidates = tests * MAX_BASES.pow(rule.len() as u32 - 1);
-        counts.p_value() * (candidates as f64) < SIGNIFICANCE
+        counts.p_value() * candidates as f64 * self.periods_tried < SIGNIFICANCE
     }
 }
 

@@ -10,6 +10,8 @@ use crate::error::ScanError;
 use crate::kafka::Span;
 use crate::kafka::offset_set::OffsetSet;
 use crate::message::Message;
+use crate::message::identity::MessageSet;
+use crate::query::history;
 use crate::query::ordered_scan::selected_spans;
 use crate::query::snapshot::Snapshot;
 use crate::scan::scanner::incremental::IncrementalScanner;
@@ -32,6 +34,8 @@ pub struct Choice {
     pub messages: Vec<Message>,
     /// The number of selected messages in the whole queue.
     pub matching: u64,
+    /// How many of those are open, if others are selected too and all were scanned.
+    pub open: Option<u64>,
     pub is_estimate: bool,
     pub scanned: u64,
 }
@@ -93,6 +97,17 @@ pub async fn choose(
         }
     }
 
+    let mut still_open = None;
+    if selection.includes_closed() {
+        matches.retain(|message| !history::has_returned_as_new(&snapshot.past, message));
+        keep_first_attempts(&mut matches, scanned == total);
+        if scanned == total {
+            let is_open =
+                |message: &&Message| message.state.is_open() || open.messages.contains(message);
+            still_open = Some(matches.iter().filter(is_open).count() as u64);
+        }
+    }
+
     let is_unfiltered = *selection == Selection::default();
     let matching = if scanned == total {
         matches.len() as u64
@@ -104,9 +119,22 @@ pub async fn choose(
     Ok(Choice {
         messages: thin_out(matches),
         matching,
+        open: still_open,
         is_estimate: scanned < total && !is_unfiltered,
         scanned,
     })
+}
+
+/// Keeps the earliest dead letter of each message, which shows why and when it first failed.
+fn keep_first_attempts(matches: &mut Vec<Message>, has_all: bool) {
+    // In a sample, the first attempts already stand for all messages.
+    let is_first = |message: &Message| message.returned_from().is_none();
+    if !has_all && matches.iter().any(is_first) {
+        matches.retain(is_first);
+    }
+    matches.sort_by_key(Message::returns);
+    let mut seen = MessageSet::default();
+    matches.retain(|message| seen.insert(message));
 }
 
 fn thin_out(mut messages: Vec<Message>) -> Vec<Message> {

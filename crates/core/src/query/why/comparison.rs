@@ -4,38 +4,59 @@ use super::choose::Choice;
 use super::exceptions::Exceptions;
 use super::load::{Loaded, LoadedFailure};
 use super::neighbors::SourceLogs;
+use super::outcomes::Outcomes;
 use crate::api::dlq_query::{
     Duplicates, ExceptionGroup, FailureCause, Finding, Outage, Recovery, RecoveryState, WhyAnswer,
 };
-use crate::api::{PartitionRanges, Period, Selection};
+use crate::api::{self, PartitionRanges, Period, Selection};
 use crate::kafka::offset_set::PartitionSets;
 use crate::query::time;
 use redrive_payload::explain::{
     self, Cause, Explanation, Failed, Neighbor, Pattern, RecoveryCheck, Sample,
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+const MINUTE: i64 = 60_000;
 
 pub struct Comparison {
     pub choice: Choice,
     pub loaded: Loaded,
     pub logs: SourceLogs,
     pub exceptions: Exceptions,
+    pub outcomes: Option<Outcomes>,
+    pub usual_rate: f64,
 }
 
 impl Comparison {
     pub fn run(&self) -> (Explanation, RecoveryCheck) {
         let loaded = &self.loaded;
+        // A reject is all that a share consumer can say about its error.
+        let separates_rejects = self.separates_rejects();
+        let error = |failure: &LoadedFailure| {
+            if separates_rejects && failure.cause == api::Cause::Rejected {
+                Some(0)
+            } else {
+                self.exceptions.group_of(failure.dead_letter)
+            }
+        };
         let failed = loaded.failed.iter().map(|failed| Failed {
             message: failed.payload.message(),
             position: failed.position,
-            time: failed.failure.time,
+            // A replayed record is newer than its message's first failure.
+            produced: failed
+                .payload
+                .record
+                .timestamp
+                .min(failed.failure.first_failed_at),
+            time: failed.failure.first_failed_at,
             has_neighbors: failed.has_neighbors,
-            error: self.exceptions.group_of(failed.failure.dead_letter),
-            has_returned: failed.failure.has_returned,
+            error: error(&failed.failure),
+            returned: failed.failure.returned,
         });
         let others = loaded.others.iter().map(|(&position, payload)| Neighbor {
             message: payload.message(),
             position,
+            produced: payload.record.timestamp,
         });
         let sample = Sample {
             failed: failed.collect(),
@@ -45,7 +66,8 @@ impl Comparison {
             count_failures: &|partition, offsets| self.logs.count_failures(partition, offsets),
         };
         let explanation = explain::explain(&sample);
-        let check = RecoveryCheck::new(&sample, &explanation.causes, self.weight());
+        let check =
+            RecoveryCheck::new(&sample, &explanation.causes, self.weight(), self.usual_rate);
         (explanation, check)
     }
 
@@ -62,6 +84,7 @@ impl Comparison {
         WhyAnswer {
             expired_locks: None,
             messages: choice.matching,
+            open: choice.open,
             estimated: choice.is_estimate,
             sampled: choice.is_estimate || self.sample_size() < choice.matching,
             failed: loaded.failed.len() as u64,
@@ -90,6 +113,15 @@ impl Comparison {
             filters: None,
             states_unknown: false,
         }
+    }
+
+    /// Whether some of the messages were rejected, and others were not.
+    fn separates_rejects(&self) -> bool {
+        let failed = &self.loaded.failed;
+        let rejects = failed
+            .iter()
+            .filter(|failed| failed.failure.cause == api::Cause::Rejected);
+        (1..failed.len()).contains(&rejects.count())
     }
 
     fn sample_size(&self) -> u64 {
@@ -136,10 +168,28 @@ impl Comparison {
     fn count(&self, members: &[LoadedFailure], certain: &[LoadedFailure]) -> FailureCause {
         let returned = members
             .iter()
-            .filter(|failure| failure.has_returned)
+            .filter(|failure| failure.returned.is_some())
             .count();
-        let times = certain.iter().map(|failure| failure.time);
+        let times = certain.iter().map(|failure| failure.first_failed_at);
+        let minute_end = times.clone().min().unwrap_or(0).saturating_add(MINUTE);
+        let in_first_minute = members
+            .iter()
+            .filter(|failure| failure.first_failed_at < minute_end);
+        let mut by_minute = BTreeMap::new();
+        for failure in members {
+            *by_minute.entry(failure.time / MINUTE).or_default() += 1;
+        }
+        let starts = members
+            .iter()
+            .map(|failure| (failure.dead_letter, failure.first_failed_at));
+
         FailureCause {
+            in_first_minute: (in_first_minute.count() as f64 * self.weight()) as u64,
+            by_minute,
+            outcomes: self
+                .outcomes
+                .as_ref()
+                .map(|outcomes| outcomes.count(starts, self.weight())),
             messages: (members.len() as f64 * self.weight()) as u64,
             returned: (returned as f64 * self.weight()) as u64,
             first: times.clone().min().map(time),
@@ -158,6 +208,7 @@ impl Comparison {
                 failed: members.len() as u64,
                 ..group
             }),
+            rejected: found.error.is_some() && self.separates_rejects(),
             neighbors: found.neighbors as u64,
             recovery: Some(recovery(judged)),
             also_matches: offsets(
@@ -179,12 +230,12 @@ impl Comparison {
             Pattern::None => {}
         }
         FailureCause {
-            selection: self.selection(&cause),
+            selection: self.selection(&cause, &members),
             ..cause
         }
     }
 
-    fn selection(&self, cause: &FailureCause) -> Option<Selection> {
+    fn selection(&self, cause: &FailureCause, members: &[LoadedFailure]) -> Option<Selection> {
         let mut selection = Selection {
             error_contains: cause
                 .exception
@@ -197,13 +248,14 @@ impl Comparison {
                 .collect(),
             ..Selection::default()
         };
-        if let Some(Outage {
-            from,
-            until,
-            partitions,
-            ..
-        }) = &cause.outage
-        {
+        if self.separates_rejects() {
+            for failure in members {
+                if !selection.causes.contains(&failure.cause) {
+                    selection.causes.push(failure.cause);
+                }
+            }
+        }
+        if let Some(Outage { partitions, .. }) = &cause.outage {
             selection.source_topics = Vec::from_iter(BTreeSet::from_iter(
                 partitions.iter().map(|at| at.topic.clone()),
             ));
@@ -211,7 +263,10 @@ impl Comparison {
                 partitions.iter().map(|at| at.partition),
             ));
             // The filters take whole seconds, and `until` is exclusive.
-            let [from, until] = [from.0.as_second(), until.0.as_second() + 1]
+            let seconds = members
+                .iter()
+                .map(|failure| time(failure.time).0.as_second());
+            let [from, until] = [seconds.clone().min()?, seconds.max()? + 1]
                 .map(|second| Some(time(second * 1000)));
             selection.dead_lettered = partitions.is_empty().then_some(Period { from, until });
         }
@@ -288,6 +343,7 @@ fn recovery(
         since,
         checked,
         successes,
+        failures,
     }: explain::Recovery,
 ) -> Recovery {
     let state = match state {
@@ -302,5 +358,6 @@ fn recovery(
         since: time(since),
         checked: checked as u64,
         successes: successes as u64,
+        failures: failures as u64,
     }
 }

@@ -2,6 +2,7 @@
 
 use super::neighbors::{Side, SourceLogs};
 use super::payload::{FetchBudget, MAX_FETCHED_BYTES, Payload};
+use crate::api::Cause;
 use crate::error::ScanError;
 use crate::kafka::Coordinates;
 use crate::kafka::reader::Fetcher;
@@ -12,9 +13,9 @@ use crate::pace::locks::DeliveryTimes;
 use crate::payload::schemas::RecordRef;
 use crate::query::snapshot::Snapshot;
 use crate::scan::scanner::incremental::IncrementalScanner;
-use crate::scan::select::Matcher;
+use crate::scan::select::{Matcher, cause};
 use redrive_payload::Decoder;
-use redrive_payload::explain::{Position, neighbors_per_side};
+use redrive_payload::explain::{LastReturn, Position, neighbors_per_side};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::{Duration, Instant};
 
@@ -68,16 +69,25 @@ impl Loaded {
 #[derive(Clone, Copy)]
 pub struct LoadedFailure {
     pub dead_letter: DeadLetterId,
+    /// The time of that dead letter, which may be of a later attempt.
     pub time: i64,
-    pub has_returned: bool,
+    pub first_failed_at: i64,
+    pub returned: Option<LastReturn>,
+    pub cause: Cause,
 }
 
 impl LoadedFailure {
-    fn of(message: &Message) -> Self {
+    fn new(message: &Message, first_failed_at: i64, logs: &SourceLogs) -> Self {
+        let last_return = || LastReturn {
+            time: message.last_failed_at(),
+            position: logs.position_of_return(message),
+        };
         Self {
             dead_letter: message.dead_letter.id(),
             time: message.dead_letter.timestamp,
-            has_returned: message.returns() > 0,
+            first_failed_at,
+            returned: (message.returns() > 0).then(last_return),
+            cause: cause(message.dead_letter.cause),
         }
     }
 }
@@ -214,17 +224,21 @@ impl<'a> Loader<'a> {
             .await?;
         let mut records = Vec::new();
         for (message, resolved) in messages.iter().zip(resolved) {
+            let traced = resolved
+                .as_ref()
+                .map_or(message, |resolved| &resolved.message);
+            let failure = LoadedFailure::new(message, traced.first_failed_at(), logs);
             let original = logs.located(message).and_then(|at| originals.take(at));
             match original.or(resolved.and_then(|resolved| resolved.record)) {
-                Some(copy) => records.extend(copy.map(|record| (message, record))),
-                None => self.loaded.unreadable.push(LoadedFailure::of(message)),
+                Some(copy) => records.extend(copy.map(|record| (message, failure, record))),
+                None => self.loaded.unreadable.push(failure),
             }
         }
         let references = records
             .iter()
-            .map(|(message, record)| RecordRef::new(message.main_topic(), record));
+            .map(|(message, _, record)| RecordRef::new(message.main_topic(), record));
         let decoder = self.snapshot.scope.payloads.decoder(references).await?;
-        for (message, record) in records {
+        for (message, failure, record) in records {
             if self.failed_bytes >= MAX_DECODED_BYTES / 2 {
                 break;
             }
@@ -240,7 +254,7 @@ impl<'a> Loader<'a> {
             self.failed_bytes += payload.memory();
             self.loaded.failed.push(FailedMessage {
                 payload,
-                failure: LoadedFailure::of(message),
+                failure,
                 position: self.logs.position(message),
                 has_neighbors: false,
             });

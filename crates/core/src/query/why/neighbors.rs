@@ -177,6 +177,19 @@ impl SourceLogs {
         }
     }
 
+    /// The replayed record that the message returned from, if it is in one of these partitions.
+    pub fn position_of_return(&self, message: &Message) -> Option<Position> {
+        let (_, record) = message.last_return()?;
+        let key = LogKey {
+            partition: record.topic_partition(),
+            is_replaced: message.resolution.replaced,
+        };
+        Some(Position {
+            partition: *self.indexes.get(&key)?,
+            offset: record.offset,
+        })
+    }
+
     /// The original of a message that has no position, if it was found.
     pub fn located(&self, message: &Message) -> Option<&Coordinates> {
         self.located.originals.get(&message.dead_letter.id())
@@ -216,7 +229,7 @@ impl SourceLogs {
         logs.map(|(index, log)| (index, &log.partition, log.processed.clone()))
     }
 
-    pub fn is_replayed(&self, position: Position) -> bool {
+    fn is_replayed(&self, position: Position) -> bool {
         self.logs[position.partition]
             .replayed
             .contains(position.offset)

@@ -59,10 +59,11 @@ impl RecentTraffic<'_> {
         }
         let deadline = Instant::now() + LAST_ROUND;
         for _ in 0..MAX_RECORDS / ROUND {
+            let needed = check.first_needed();
             unread.retain(|partition, offsets| {
                 offsets.start = offsets
                     .start
-                    .max(check.first_needed(*partition).unwrap_or(offsets.end));
+                    .max(needed.get(partition).copied().unwrap_or(offsets.end));
                 !offsets.is_empty()
             });
             let each = ROUND
@@ -119,11 +120,10 @@ impl RecentTraffic<'_> {
     async fn add_round(
         &self,
         fetcher: &Fetcher,
-        mut positions: Vec<Position>,
+        positions: Vec<Position>,
         check: &mut RecoveryCheck,
     ) -> Result<bool, ScanError> {
         let scope = &self.snapshot.scope;
-        positions.retain(|position| !self.logs.is_replayed(*position));
         let coordinates = Vec::from_iter(
             positions
                 .iter()

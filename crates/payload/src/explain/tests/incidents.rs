@@ -1,12 +1,10 @@
 //! Seeded incidents in which a cause begins, and may be fixed, while traffic and background
 //! failures go on.
 
-use super::log::{self, PARTITIONS, Random, Record};
-use crate::explain::{Cause, Finished, Pattern, RecoveryCheck, RecoveryState, explain};
+use super::log::{self, PARTITIONS, Random, Record, index_of, millis};
+use crate::explain::{Cause, Finished, LastReturn, Pattern, RecoveryCheck, RecoveryState, explain};
 
-const MILLIS_PER_RECORD: i64 = 100;
 const TRIALS: u64 = 300;
-const BACKGROUND_RATE: f64 = 0.003;
 /// A fixed cause has enough traffic if this many of the finished records would have failed without
 /// the fix.
 const ENOUGH_AVOIDED: f64 = 20.0;
@@ -20,6 +18,8 @@ struct ConsumedOrder {
     error: Option<usize>,
     consumed: i64,
     has_returned: bool,
+    /// The order that this record replays.
+    replay_of: Option<usize>,
 }
 
 #[derive(Debug)]
@@ -35,10 +35,11 @@ struct Trial {
     lag: [usize; PARTITIONS],
     retry_delay: usize,
     has_errors: bool,
-}
-
-fn millis(records: usize) -> i64 {
-    records as i64 * MILLIS_PER_RECORD
+    background_rate: f64,
+    /// Whether each failed order is replayed once, a third of the length later.
+    has_retries: bool,
+    /// Whether most orders are of the cause's kind for a while after the fix.
+    has_burst: bool,
 }
 
 fn record(orders: &[ConsumedOrder], index: usize, has_errors: bool) -> Record {
@@ -79,32 +80,50 @@ fn diagnose(
     now: i64,
     retry_delay: i64,
     has_errors: bool,
+    usual_rate: f64,
 ) -> Vec<JudgedCause> {
     let failures = Vec::from_iter(
         orders
             .iter()
             .map(|order| order.error.map(|_| order.consumed + retry_delay)),
     );
-    let index_of = |at: crate::explain::Position| at.offset as usize * PARTITIONS + at.partition;
     let record = |index| record(orders, index, has_errors);
     log::with_sample(&failures, record, |mut sample| {
-        sample.failed.retain(|failed| failed.time <= now);
-        sample.failed.iter_mut().for_each(|failed| {
-            failed.has_returned = orders[index_of(failed.position)].has_returned
-        });
+        let is_live = |at| orders[index_of(at)].replay_of.is_none();
         sample
-            .others
-            .retain(|other| orders[index_of(other.position)].consumed <= now);
+            .failed
+            .retain(|failed| failed.time <= now && is_live(failed.position));
+        for failed in &mut sample.failed {
+            let index = index_of(failed.position);
+            let retry = orders
+                .iter()
+                .position(|order| order.replay_of == Some(index));
+            if let Some(time) = retry.and_then(|retry| failures[retry])
+                && time <= now
+            {
+                failed.returned = Some(LastReturn {
+                    time,
+                    position: retry.map(log::position),
+                });
+            } else if orders[index].has_returned {
+                failed.returned = Some(LastReturn {
+                    time: failed.time,
+                    position: None,
+                });
+            }
+        }
+        sample.others.retain(|other| {
+            orders[index_of(other.position)].consumed <= now && is_live(other.position)
+        });
         let causes = explain(&sample).causes;
 
-        let mut check = RecoveryCheck::new(&sample, &causes, 1.0);
+        let mut check = RecoveryCheck::new(&sample, &causes, 1.0, usual_rate);
         (0..orders.len())
             .filter(|index| orders[*index].consumed > now)
             .for_each(|index| check.add_lag(index % PARTITIONS));
         for (index, order) in orders
             .iter()
             .enumerate()
-            .skip(orders.len() / 3)
             .filter(|(_, order)| order.consumed <= now)
         {
             let (position, has_failed) = (log::position(index), order.error.is_some());
@@ -141,6 +160,7 @@ impl Trial {
             (0.1, 1.0),
             (0.01, 1.0),
             (0.3, 0.5),
+            (0.1, 1.0 / 3.0),
             (0.1, 0.2),
             (0.03, 0.5),
             (1.0, 1.0),
@@ -158,86 +178,177 @@ impl Trial {
             ],
             retry_delay: random.pick(&[0, length / 3]),
             has_errors: prevalence == 1.0 && failure_rate < 1.0 || random.below(2) == 0,
+            background_rate: random.pick(&[0.0, 0.003, 0.01, 0.03, 0.05]),
+            has_retries: random.below(2) == 0,
+            has_burst: is_fixed && random.below(2) == 0,
         }
     }
 
-    /// Returns the state of the largest cause with mostly planted failures, if there is one, and
-    /// the failures that the fix avoided.
-    fn run(&self, random: &mut Random) -> (Option<RecoveryState>, f64) {
+    /// Returns the orders, and how many failures the fix avoided.
+    fn orders(&self, random: &mut Random) -> (Vec<ConsumedOrder>, f64) {
         let [began, fixed, now] = [1, 2, 3].map(|part| millis(part * self.length));
+        let burst = fixed..fixed + millis(self.length / 4);
         let mut avoided = 0.0;
-        let mut orders = Vec::new();
+        let mut orders = Vec::<ConsumedOrder>::new();
         for index in 0..3 * self.length {
             let consumed = millis(index + self.lag[index % PARTITIONS]);
-            let applies = random.fraction() < self.prevalence && consumed <= now;
+            let earlier = index.checked_sub((self.length / 3).next_multiple_of(PARTITIONS));
+            let replay_of = earlier.filter(|earlier| {
+                let order = orders[*earlier];
+                self.has_retries && order.error.is_some() && order.replay_of.is_none()
+            });
+            let is_swiss = match replay_of {
+                _ if self.prevalence == 1.0 => false,
+                Some(earlier) => orders[earlier].is_swiss,
+                None if self.has_burst && burst.contains(&consumed) => random.fraction() < 0.8,
+                None => random.fraction() < self.prevalence,
+            };
+
+            let applies = (is_swiss || self.prevalence == 1.0) && consumed <= now;
             let is_broken = consumed >= began && !(self.is_fixed && consumed >= fixed);
             let error = if applies && is_broken && random.fraction() < self.failure_rate {
                 Some(PLANTED)
             } else {
-                (consumed <= now && random.fraction() < BACKGROUND_RATE).then_some(OTHER)
+                (consumed <= now && random.fraction() < self.background_rate).then_some(OTHER)
             };
             if applies && consumed >= fixed {
                 avoided += self.failure_rate;
             }
             orders.push(ConsumedOrder {
-                is_swiss: applies && self.prevalence < 1.0,
-                is_voucher: false,
+                is_swiss,
                 error,
                 consumed,
-                has_returned: false,
+                replay_of,
+                ..ConsumedOrder::default()
             });
         }
+        (orders, avoided)
+    }
 
-        let causes = diagnose(&orders, now, millis(self.retry_delay), self.has_errors);
-        let planted = causes.iter().find(|JudgedCause { errors, .. }| {
-            errors.iter().filter(|error| **error == PLANTED).count() * 2 > errors.len()
-        });
-        (planted.map(|judged| judged.state), avoided)
+    /// Returns the largest cause with mostly planted failures, at the time of the last order.
+    fn planted_cause(&self, orders: &[ConsumedOrder]) -> Option<JudgedCause> {
+        let (now, delay) = (millis(orders.len()), millis(self.retry_delay));
+        let causes = diagnose(orders, now, delay, self.has_errors, self.background_rate);
+        causes.into_iter().find(|judged| {
+            let planted = judged.errors.iter().filter(|error| **error == PLANTED);
+            planted.count() * 2 > judged.errors.len() || judged.names_the_currency()
+        })
     }
 }
 
-/// Returns how many trials said "looks fixed", of those with enough traffic or, for a broken cause,
-/// with any answer.
-fn count_looks_fixed(is_fixed: bool) -> (usize, usize) {
-    let mut answers = Vec::new();
-    for seed in 0..TRIALS {
-        let mut random = Random(seed);
-        let trial = Trial::new(&mut random, is_fixed);
-        let (state, avoided) = trial.run(&mut random);
-        let counts = if is_fixed {
-            avoided >= ENOUGH_AVOIDED
-        } else {
-            state.is_some()
-        };
-        if !counts {
-            continue;
-        }
-        let looks_fixed = state == Some(RecoveryState::LooksFixed);
-        if looks_fixed != is_fixed {
-            println!("seed {seed}: {state:?} for {trial:?}");
-        }
-        answers.push(looks_fixed);
+impl JudgedCause {
+    fn names_the_currency(&self) -> bool {
+        matches!(&self.cause.pattern, Pattern::Condition(finding) if finding.expression.contains("CHF"))
     }
-    let count = answers.iter().filter(|looks_fixed| **looks_fixed).count();
-    println!(
-        "{count} of {} {} causes look fixed",
-        answers.len(),
-        if is_fixed { "fixed" } else { "broken" }
-    );
-    assert!(answers.len() as u64 * 2 > TRIALS);
-    (count, answers.len())
 }
 
 #[test]
 fn at_most_1_percent_of_broken_causes_look_fixed() {
-    let (wrong, all) = count_looks_fixed(false);
-    assert!(wrong * 100 <= all);
+    for fails_one_in_three in [false, true] {
+        let (mut wrong, mut found) = (0, 0);
+        for seed in 0..TRIALS {
+            let mut random = Random(seed);
+            let mut trial = Trial::new(&mut random, false);
+            if fails_one_in_three {
+                trial.failure_rate = 1.0 / 3.0;
+            }
+            let Some(judged) = trial.planted_cause(&trial.orders(&mut random).0) else {
+                continue;
+            };
+            found += 1;
+            if judged.state == RecoveryState::LooksFixed {
+                println!("seed {seed} looks fixed: {trial:?}");
+                wrong += 1;
+            }
+        }
+        println!("{wrong} of {found} broken causes look fixed");
+        assert!(found * 2 > TRIALS && wrong * 100 <= found);
+    }
 }
 
 #[test]
-fn recognizes_90_percent_of_fixes_with_enough_traffic() {
-    let (recognized, all) = count_looks_fixed(true);
-    assert!(recognized * 10 >= all * 9);
+fn recognizes_95_percent_of_fixes_with_enough_traffic_and_loses_no_cause() {
+    let (mut recognized, mut lost, mut never_found, mut all) = (0, 0, 0, 0);
+    for seed in 0..TRIALS {
+        let mut random = Random(seed);
+        let trial = Trial::new(&mut random, true);
+        let (orders, avoided) = trial.orders(&mut random);
+        if avoided < ENOUGH_AVOIDED {
+            continue;
+        }
+        let before = trial.planted_cause(&orders[..2 * trial.length]);
+        let after = trial.planted_cause(&orders);
+        all += 1;
+        never_found += u64::from(before.is_none() && after.is_none());
+        if after.as_ref().map(JudgedCause::names_the_currency)
+            < before.as_ref().map(JudgedCause::names_the_currency)
+        {
+            println!("seed {seed} is lost: {trial:?}");
+            lost += 1;
+        }
+        match after.map(|judged| judged.state) {
+            Some(RecoveryState::LooksFixed) => recognized += 1,
+            state => println!("seed {seed}: {state:?} for {trial:?}"),
+        }
+    }
+    println!(
+        "{recognized} of {all} fixed causes look fixed, {lost} lost, {never_found} never found"
+    );
+    assert!(all * 2 > TRIALS && recognized * 100 >= all * 95 && lost == 0);
+}
+
+/// Diagnoses a share group in which 1% usually fails. `order` says whether an order is Swiss, and
+/// whether it fails.
+fn diagnose_orders(count: usize, order: impl Fn(usize) -> (bool, bool)) -> Vec<JudgedCause> {
+    let orders = Vec::from_iter((0..count).map(|index| {
+        let (is_swiss, fails) = order(index);
+        ConsumedOrder {
+            is_swiss,
+            error: fails.then_some(PLANTED),
+            consumed: millis(index),
+            ..ConsumedOrder::default()
+        }
+    }));
+    diagnose(&orders, millis(count), 0, false, 0.01)
+}
+
+#[test]
+fn cause_of_three_outlasts_ten_successes() {
+    let causes = diagnose_orders(70, |index| {
+        let fails = [7, 30, 49].contains(&index);
+        (fails || index >= 60, fails)
+    });
+    assert!(causes[0].names_the_currency());
+    assert_eq!(causes[0].state, RecoveryState::LooksFixed);
+}
+
+#[test]
+fn everyday_failures_are_told_from_a_relapse() {
+    for (relapse, state) in [
+        (3000, RecoveryState::LooksFixed),
+        (2975, RecoveryState::StillFailing),
+    ] {
+        let causes = diagnose_orders(3000, |index| {
+            let is_swiss = index % 7 == 3;
+            let is_broken = index < 1000 || index >= relapse;
+            (is_swiss, (is_swiss && is_broken) || index % 53 == 2999 % 53)
+        });
+        assert_eq!(causes[0].state, state);
+    }
+}
+
+#[test]
+fn cause_has_only_the_failures_of_its_time() {
+    let causes = diagnose_orders(20_000, |index| {
+        let is_swiss = index % 7 == 3;
+        let is_hit = is_swiss && (5000..5770).contains(&index);
+        (
+            is_swiss,
+            is_hit || (9000..9300).contains(&index) || index % 101 == 0,
+        )
+    });
+    let sizes = causes.iter().map(|judged| judged.cause.members.len());
+    assert_eq!(Vec::from_iter(sizes), [300, 110]);
 }
 
 /// Swiss orders fail from 300 to 400, and vouchers from 300 on. There are Swiss orders until
@@ -261,10 +372,10 @@ fn two_causes(has_errors: bool, last_swiss: usize) -> Vec<(String, RecoveryState
             is_voucher,
             error,
             consumed: millis(index),
-            has_returned: false,
+            ..ConsumedOrder::default()
         }
     }));
-    let causes = diagnose(&orders, millis(900), 0, has_errors);
+    let causes = diagnose(&orders, millis(900), 0, has_errors, 0.0);
     let failures = orders.iter().filter(|order| order.error.is_some()).count();
     assert_eq!(
         causes
@@ -322,7 +433,7 @@ fn state_after_a_quiet_time(
             },
         )
     }));
-    diagnose(&orders, millis(900), 0, true)[0].state
+    diagnose(&orders, millis(900), 0, true, 0.0)[0].state
 }
 
 #[test]
@@ -370,7 +481,7 @@ fn error_without_a_condition_does_not_borrow_that_of_another() {
             ..ConsumedOrder::default()
         }
     }));
-    let causes = diagnose(&orders, millis(1500), 0, true);
+    let causes = diagnose(&orders, millis(1500), 0, true, 0.0);
     let sizes = causes
         .iter()
         .filter(|judged| judged.cause.error == Some(PLANTED))

@@ -72,6 +72,18 @@ pub fn position(index: usize) -> Position {
     }
 }
 
+pub fn index_of(position: Position) -> usize {
+    position.offset as usize * PARTITIONS + position.partition
+}
+
+pub fn millis(records: usize) -> i64 {
+    records as i64 * 100
+}
+
+fn produced(position: Position) -> i64 {
+    millis(index_of(position))
+}
+
 /// `failures` has an item for each record, which is the time at which it failed, if it did.
 pub fn explain_log(failures: &[Option<i64>], record: impl Fn(usize) -> Record) -> Explanation {
     with_sample(failures, record, |sample| explain(&sample))
@@ -132,7 +144,8 @@ pub fn with_sample<T>(
         time: failures[*index].unwrap(),
         has_neighbors: true,
         error: record.error,
-        has_returned: false,
+        produced: produced(position(*index)),
+        returned: None,
     });
     run(Sample {
         failed: failed.collect(),
@@ -141,6 +154,7 @@ pub fn with_sample<T>(
             .map(|(position, record)| Neighbor {
                 message: record.message(),
                 position: *position,
+                produced: produced(*position),
             })
             .collect(),
         passed: others.iter().map(|(position, _)| *position).collect(),
