@@ -44,10 +44,10 @@ async function listHasBothKinds() {
   await request("kafka", "produce", { topic: CONNECT_TOPIC, records: [{ key: base64("row-1"), value: base64("{}"), timestamp: Date.now() - 3 * 3_600_000 }] });
   await grant(NAME, "admin", `--user ${NAME}`);
   user = await BrowserUser.visit(await (await startDashboard(["dashboard", "-n", NAME, "--as", NAME])).loginUrl(0));
-  await user.sees("Quiet");
+  await user.sees("Nothing is open");
   await declare(NAME, SPRING_TOPIC, { format: "Spring" });
   await declare("sink", CONNECT_TOPIC, { format: "Connect", gracePeriodSeconds: 1 });
-  await user.sees(`${NAME} · consumer group 5`, `${NAME} · share group`, `IllegalStateException: no IBAN in ${MARKUP} 4 of 5`, "produced 3 h ago");
+  await user.sees(`${NAME} · consumer group 5`, `${NAME} · share group`, `IllegalStateException: no IBAN in ${MARKUP} 4 of 5`);
   await user.audit("both-kinds");
 }
 

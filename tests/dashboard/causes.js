@@ -65,6 +65,7 @@ async function handledCauseStaysOnThePage() {
     return (await user.page.locator("#plot .open.cause-1, #plot .ahead.cause-2").count()) >= 2;
   };
   await until("a color for each cause", colors);
+  assert.equal(await user.page.locator("#plot .ahead.cause-1").count(), 0);
   await user.audit("causes-period");
 }
 

@@ -22,9 +22,9 @@ async function failuresAppearWithoutReload() {
   user = await BrowserUser.visit(await server.loginUrl(0));
   await user.sees("Nothing needs attention", "Live");
   await produce(NAME, orders(1000, 6, "voucher"));
-  await user.sees("1 queue needs attention", /checkout 6 \d+ \w+ ago 6 in the last hour/);
+  await user.sees("1 queue needs attention", "6 wait for you");
   await produce(NAME, orders(2000, 630, "sepa"));
-  await user.sees(/checkout 636 \d+ \w+ ago 636 in the last hour/);
+  await user.sees("checkout 636");
   await user.press(NAME);
   await user.sees("checkout 636 open", "Rejected by the consumer 630 Delivery limit reached 6 ");
 }

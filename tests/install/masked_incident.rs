@@ -231,7 +231,7 @@ impl Incident {
         })
         .await;
         self.user
-            .expect_output("queues", 0, &["waiting for approval"])
+            .expect_output("queues", 0, &["Waiting for approval"])
             .await;
 
         self.user

@@ -256,8 +256,8 @@ async fn morning_after_agrees_with_the_log(name: &str, kind: &str, poison_error:
     user.run(&format!("dismiss {name} --contains 12,50 --yes"), 0)
         .await;
     user.run(
-        &format!("replay {backlog} --contains CHF --strategy all-at-once --yes"),
-        2,
+        &format!("replay {backlog} --contains CHF --tolerate 1000 --yes"),
+        0,
     )
     .await;
     let swiss = before.causes[0].messages;
@@ -293,10 +293,12 @@ async fn morning_after_agrees_with_the_log(name: &str, kind: &str, poison_error:
         (swiss, 4)
     );
     assert!(recovered.median_wait_seconds > Some(0));
-    let list = user
-        .json(&format!("messages {backlog} --include-replayed"), 0)
-        .await;
-    assert_eq!(list["matching"], failed);
+    user.expect_output(
+        &format!("messages {backlog} --include-replayed"),
+        0,
+        &[&format!("{failed} messages, with a row")],
+    )
+    .await;
 
     // No live order is among these, so only replayed ones can show the fix.
     until(

@@ -195,6 +195,8 @@ pub enum Command {
     #[command(aliases = ["get", "describe"])]
     Show(QueueArg),
     /// Show each cause of the failures, and whether it looks fixed
+    ///
+    /// After an incident, add --since 24h --include-replayed to see what became of the messages.
     Why(WhyArgs),
     /// List a queue's open messages, newest first
     Messages(MessagesArgs),

@@ -10,9 +10,9 @@ use tokio::signal::ctrl_c;
 pub struct Interrupt(Shared<BoxFuture<'static, ()>>);
 
 impl Interrupt {
-    /// Listens for Ctrl-C.
+    /// Listens for Ctrl-C, and for the terminal to be closed.
     pub fn listen() -> Self {
-        Self::new(ctrl_c())
+        Self::new(ctrl_c_or_hangup())
     }
 
     /// Also listens for SIGTERM, for a command that must clean up when a script or a CI job stops
@@ -42,6 +42,20 @@ impl Interrupt {
             output = work => Some(output),
         }
     }
+}
+
+async fn ctrl_c_or_hangup() -> io::Result<()> {
+    // Under `nohup`, stderr is no terminal, and the signal must stay ignored.
+    #[cfg(unix)]
+    if io::IsTerminal::is_terminal(&io::stderr()) {
+        use tokio::signal::unix::{SignalKind, signal};
+        let mut hangup = signal(SignalKind::hangup())?;
+        return tokio::select! {
+            pressed = ctrl_c() => pressed,
+            _ = hangup.recv() => Ok(()),
+        };
+    }
+    ctrl_c().await
 }
 
 #[cfg(unix)]

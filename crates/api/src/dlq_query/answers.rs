@@ -300,6 +300,9 @@ impl MessageAnswer {
 pub struct GroupsAnswer {
     /// The total number of matching messages.
     pub messages: u64,
+    /// The earlier dead letters of those messages that match too. A list has a row for each.
+    #[serde(default)]
+    pub earlier_attempts: u64,
     /// Largest first.
     pub groups: Vec<Group>,
     /// Oldest first, without empty buckets.

@@ -33,7 +33,8 @@ pub struct FailureCause {
     pub rejected: bool,
     /// How many failed within a minute of `first`. Unlike `messages`, this soon stops growing.
     pub in_first_minute: u64,
-    /// How many of the compared dead letters were written in each minute since the epoch.
+    /// How many of the compared dead letters were written in each minute since the epoch. With
+    /// `outcomes`, only those of handled messages count.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub by_minute: BTreeMap<i64, u64>,
     /// Set if the selection includes replayed or dismissed messages.

@@ -79,7 +79,7 @@ impl ReplayPace {
         let cause = self.limit.cause();
         match (self.limit, self.max_step_size) {
             (PaceLimit::RateLimit, _) => format!("up to {rate} per second"),
-            (PaceLimit::RetryBudget, _) => format!("{rate} per second, limited by {cause}"),
+            (PaceLimit::RetryBudget, _) => format!("up to {rate} per second, limited by {cause}"),
             (PaceLimit::RecordLock, Some(size)) => {
                 format!("{} at a time, limited by {cause}", with_separators(size))
             }

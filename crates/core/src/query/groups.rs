@@ -73,6 +73,7 @@ async fn count_groups(
         if selection.includes_closed()
             && (history::has_returned_as_new(&snapshot.past, &message) || !counted.insert(&message))
         {
+            answer.earlier_attempts += 1;
             continue;
         }
         // A time filter finds an open message only by its latest dead letter.

@@ -281,7 +281,7 @@ fn series<'a>(
             class: "ahead",
             label: rest,
             buckets: &background.all,
-            causes: &colors.all,
+            causes: &colors.handled,
         },
     ]
 }

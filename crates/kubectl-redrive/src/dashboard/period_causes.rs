@@ -20,11 +20,11 @@ const MAX_LABEL_CHARS: usize = 32;
 /// The timeline does not wait longer than this for its colors.
 const COLOR_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The causes of the open messages, and those of all in the period.
+/// The causes of the open messages, and those of the handled ones of the period.
 #[derive(Default)]
 pub struct CauseColors {
     pub open: Vec<CausePart>,
-    pub all: Vec<CausePart>,
+    pub handled: Vec<CausePart>,
 }
 
 /// Returns `None` if no message of the queue has been handled.
@@ -60,7 +60,7 @@ impl CauseColors {
             colors.open = parts(&answer, &mut colored);
         }
         if let Ok(Ok(Some(answer))) = all {
-            colors.all = parts(&answer, &mut colored);
+            colors.handled = parts(&answer, &mut colored);
         }
         colors
     }

@@ -29,7 +29,7 @@ pub struct Timeline {
     title: &'static str,
     window: Window,
     ranges: Vec<NavLink>,
-    /// The series that have a bar.
+    /// The causes and the series that have a bar.
     legend: Vec<LegendEntry>,
     columns: Vec<Column>,
     grid: [GridLine; 2],
@@ -132,36 +132,18 @@ impl Timeline {
             url: params.with("range", name).url(path),
             is_current: name == window.range,
         };
-        let mut legend = Vec::<LegendEntry>::new();
-        let with_bars = || {
-            series
-                .iter()
-                .enumerate()
-                .filter(|(index, _)| shown(*index) > 0)
-        };
-        for cause in with_bars().flat_map(|(_, series)| series.causes) {
-            if !cause.class.is_empty() && legend.iter().all(|entry| entry.class != cause.class) {
-                legend.push(LegendEntry {
-                    class: cause.class,
-                    label: cause.label.clone(),
-                });
-            }
-        }
-        legend.extend(with_bars().map(|(_, series)| LegendEntry {
-            class: series.class,
-            label: series.label.into(),
-        }));
         let columns = counts
             .iter()
             .enumerate()
             .filter(|(_, counts)| counts.iter().any(|count| *count > 0));
+        let columns: Vec<_> = columns
+            .map(|(index, counts)| column(&window, index, series, counts, scale))
+            .collect();
         Self {
             title: "Failures",
             ranges: window.ranges(period).into_iter().map(range_link).collect(),
-            legend,
-            columns: columns
-                .map(|(index, counts)| column(&window, index, series, counts, scale))
-                .collect(),
+            legend: legend(series, &columns),
+            columns,
             grid: [
                 GridLine {
                     height: PLOT_HEIGHT / 2.0,
@@ -189,6 +171,37 @@ impl Timeline {
     pub fn titled(self, title: &'static str) -> Self {
         Self { title, ..self }
     }
+}
+
+fn legend(series: &[Series<'_>], columns: &[Column]) -> Vec<LegendEntry> {
+    let bars = || columns.iter().flat_map(|column| &column.bars);
+    let mut legend = Vec::<LegendEntry>::new();
+    for CausePart { class, label, .. } in series.iter().flat_map(|series| series.causes) {
+        let is_new = !class.is_empty() && legend.iter().all(|entry| entry.class != *class);
+        if is_new && bars().any(|bar| bar.cause == *class) {
+            legend.push(LegendEntry {
+                class,
+                label: label.clone(),
+            });
+        }
+    }
+
+    for (index, &Series { class, label, .. }) in series.iter().enumerate() {
+        let own = || bars().filter(|bar| bar.class == class);
+        // Behind the first series, the colors of the causes are pale.
+        if index > 0 && own().any(|bar| !bar.cause.is_empty()) {
+            legend.push(LegendEntry {
+                class,
+                label: format!("{label} (pale)"),
+            });
+        } else if own().any(|bar| bar.cause.is_empty()) {
+            legend.push(LegendEntry {
+                class,
+                label: label.into(),
+            });
+        }
+    }
+    legend
 }
 
 /// Returns, for each column, how many messages each series adds to the ones before it.

@@ -131,7 +131,7 @@ impl EditSession<'_> {
         let result = self.edit_and_send(message, &file).await;
         let has_no_edit = self
             .read_back(message, &file)
-            .is_ok_and(|text| text.is_empty() || message.is_unchanged(&text));
+            .is_ok_and(|text| text.trim().is_empty() || message.is_unchanged(&text));
         if has_no_edit || (matches!(result, Ok(Exit::Success)) && !self.args.script.no_wait) {
             file.remove()?;
             return result;
@@ -164,7 +164,7 @@ impl EditSession<'_> {
         let text = file.read()?;
         Ok(self
             .layout(message)
-            .and_then(|layout| layout.apply(&text))
+            .and_then(|layout| layout.apply(text.trim_start_matches('\u{feff}')))
             .unwrap_or(text))
     }
 

@@ -14,7 +14,9 @@ use crate::views::{
     uncertain,
 };
 use jiff::Timestamp;
-use redrive_api::dlq_query::{GroupsQuestion, MessagesAnswer, MessagesQuestion, QueryPager};
+use redrive_api::dlq_query::{
+    GroupsAnswer, GroupsQuestion, MessagesAnswer, MessagesQuestion, QueryPager,
+};
 use redrive_api::{DlqRef, Selection};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
@@ -68,12 +70,19 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
             .messages
             .iter()
             .any(|message| message.first_source.is_some());
-    let matching = if is_complete && !lists_attempts {
-        Some(shown)
+    let totals = if is_complete && !lists_attempts {
+        None
     } else {
         count(session, queue, selection.clone()).await?
     };
-    let before = if matching == Some(shown) && !lists_attempts {
+    let matching = if is_complete {
+        Some(shown)
+    } else {
+        totals
+            .as_ref()
+            .map(|totals| totals.messages + totals.earlier_attempts)
+    };
+    let before = if matching == Some(shown) {
         None
     } else {
         before
@@ -123,28 +132,28 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         );
     }
     page.colored(Tone::Warning, columns_problem.unwrap_or_default());
+    let repeated = totals.filter(|totals| totals.earlier_attempts > 0);
+    if let Some(totals) = &repeated
+        && !session.printer.no_headers
+    {
+        page.text(format!(
+            "{}, with a row for each failed attempt.",
+            counted(totals.messages, "message")
+        ));
+    }
     if let Some(before) = &before {
+        let unit = if repeated.is_some() {
+            "rows"
+        } else {
+            "matching"
+        };
         let total = matching.map_or("shown".into(), |all| {
-            let all = number(all.cast_signed());
-            if lists_attempts {
-                format!("attempts of {all} matching messages")
-            } else {
-                format!("of {all} matching")
-            }
+            format!("of {} {unit}", number(all.cast_signed()))
         });
         page.text(format!(
             "{} {total}. For older messages, add --before={}",
             number(shown.cast_signed()),
             shell_quote(before)
-        ));
-    } else if lists_attempts
-        && !session.printer.no_headers
-        && let Some(all) = matching
-        && all < shown
-    {
-        page.text(format!(
-            "{}, with a row for each failed attempt.",
-            counted(all, "message")
         ));
     }
     add_notes(
@@ -254,7 +263,7 @@ async fn count(
     session: &Session,
     queue: &DlqRef,
     selection: Option<Selection>,
-) -> Result<Option<u64>, Failure> {
+) -> Result<Option<GroupsAnswer>, Failure> {
     let mut pager = QueryPager::new(
         queue.clone(),
         GroupsQuestion {
@@ -266,7 +275,7 @@ async fn count(
     if has_more {
         return Ok(None);
     }
-    Ok(pager.answer.map(|answer| answer.messages))
+    Ok(pager.answer)
 }
 
 /// With `explains_state`, the STATE column says how each message was closed.

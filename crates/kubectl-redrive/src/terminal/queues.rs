@@ -25,6 +25,7 @@ use std::time::Duration;
 /// The list must be fast even if the operator is down, so only the first queues are queried.
 const MAX_QUERIED: usize = 10;
 const MAX_FINDING_CHARS: usize = 40;
+const FINDING_TIMEOUT: Duration = Duration::from_secs(2);
 const CAUSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A row with what the operator answered about its queue.
@@ -46,13 +47,7 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
     }
     let now = Timestamp::now();
     let ranked = queue_list::rank(&queues, &replays, now);
-    let (findings, details, liveness) = tokio::join!(
-        join_all(
-            ranked
-                .iter()
-                .take(MAX_QUERIED)
-                .map(|row| main_finding(session, row.summary.queue))
-        ),
+    let (details, liveness) = tokio::join!(
         join_all(
             ranked
                 .iter()
@@ -61,6 +56,12 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
         ),
         liveness_by_namespace(cluster, &ranked)
     );
+    // An operator that was too busy to count gets no further work.
+    let findings = ranked.iter().zip(&details).map(async |(row, (_, cause))| {
+        cause.as_ref()?;
+        main_finding(session, row.summary.queue).await
+    });
+    let findings = join_all(findings).await;
     let mut details = details.into_iter();
     let mut findings = findings.into_iter();
     let mut rows = Vec::new();
@@ -157,7 +158,7 @@ async fn main_finding(session: &Session, queue: &QueueView) -> Option<String> {
         return None;
     }
     let cluster = session.cluster.in_namespace(queue.namespace());
-    let answer = tokio::time::timeout(CAUSE_TIMEOUT, cluster.why(queue.id(), None))
+    let answer = tokio::time::timeout(FINDING_TIMEOUT, cluster.why(queue.id(), None))
         .await
         .ok()?
         .ok()??;
@@ -199,12 +200,10 @@ fn page(session: &Session, rows: &[QueriedRow<'_>], uncovered: &[Uncovered<'_>])
     if !session.printer.no_headers && rows.iter().any(|row| row.view.failing() == "?") {
         page.text("FAILING is ? where there is too little traffic to judge.");
     }
-    if rows.iter().any(|row| {
-        row.cause.is_none()
-            && row.finding.is_none()
-            && row.has_cause()
-            && row.liveness != Liveness::Silent
-    }) {
+    if rows
+        .iter()
+        .any(|row| row.cause.is_none() && row.has_cause() && row.liveness != Liveness::Silent)
+    {
         page.text("? marks a cause that this list could not count quickly. Use show to see it.");
     }
     for row in rows {

@@ -23,13 +23,15 @@ impl ProposedTolerance {
         Tolerance::BasisPoints((2.0 * self.usual_percent + 2.0).ceil() as u32 * 100)
     }
 
-    /// A replay of one step has nothing to stop, and a tolerance would only hide its failures.
+    /// A small replay could hardly exceed a tolerance, which would only hide its failures.
     pub fn is_needless_for(preview: &DLQReplay) -> bool {
         let messages = status::preview(preview).map_or(0, |preview| preview.messages);
-        status::planned_steps(&preview.spec, messages)
-            .take(2)
-            .count()
-            == 1
+        let allowed = preview.spec.canary.max_returned.allowed(0).cast_signed();
+        (1..=2 * allowed).contains(&messages)
+            || status::planned_steps(&preview.spec, messages)
+                .take(2)
+                .count()
+                == 1
     }
 
     pub fn reason(self) -> String {

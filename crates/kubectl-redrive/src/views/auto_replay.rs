@@ -180,6 +180,10 @@ pub fn next_attempt(next: &NextAttempt, now: Timestamp) -> String {
     }
 }
 
+pub fn is_probing(status: &AutoReplayStatus) -> bool {
+    matches!(status.state, State::StillFailing | State::BackingOff)
+}
+
 /// Whether the operator is working on all `open` messages, so that no user needs to.
 pub fn is_recovering(status: &AutoReplayStatus, open: i64) -> bool {
     let is_held =

@@ -172,7 +172,12 @@ impl<'a> QueueRow<'a> {
         ) {
             return None;
         }
-        self.summary.open.as_ref()?.uncounted.sentence()
+        let mut uncounted = self.summary.open.as_ref()?.uncounted;
+        // Automatic replay nearly always has a few messages on their way.
+        if self.health == Health::Recovering {
+            uncounted.unsettled = 0;
+        }
+        uncounted.sentence()
     }
 
     /// Returns the replay if it is what the row is about.
@@ -206,13 +211,11 @@ impl Health {
                 (is_open || is_running) && auto_replay::is_recovering(status, counted)
             });
         let is_not_recovering = automatic.is_some_and(|status| {
-            matches!(
-                status.state,
-                AutoReplayState::StillFailing | AutoReplayState::BackingOff
-            ) || status
-                .overdue_time
-                .as_ref()
-                .is_some_and(|time| time.0 < now)
+            auto_replay::is_probing(status)
+                || status
+                    .overdue_time
+                    .as_ref()
+                    .is_some_and(|time| time.0 < now)
         });
         let warning_time = if is_recovering {
             RECENT
@@ -279,7 +282,16 @@ impl Health {
             Self::ReplayStalled => "a replay is held up".into(),
             Self::Expiring => "messages expire soon".into(),
             Self::AutoReplayBlocked => "retries are blocked".into(),
-            Self::NotRecovering => "not recovering yet".into(),
+            Self::NotRecovering => match left_to_user(summary) {
+                Some(count @ 1..) => waiting_for_user(count),
+                _ if queue
+                    .auto_replay_status()
+                    .is_some_and(auto_replay::is_probing) =>
+                {
+                    "not recovering yet".into()
+                }
+                _ => "retries are overdue".into(),
+            },
             Self::Uncounted => "not all are handled".into(),
             Self::Replaying => "being replayed".into(),
             Self::Recovering => "retrying by itself".into(),
@@ -288,7 +300,7 @@ impl Health {
             _ => match left_to_user(summary) {
                 None => "not counted".into(),
                 Some(0) => "waiting for the consumer".into(),
-                Some(count) => pluralize(count, &format!("{} <waits|wait> for you", number(count))),
+                Some(count) => waiting_for_user(count),
             },
         }
     }
@@ -321,6 +333,11 @@ impl Health {
                 "Retention has deleted originals".into(),
                 open::lost(summary.open.as_ref()?.lost),
             ),
+            Self::Waiting
+                if summary.auto_replay.is_on && summary.open.as_ref()?.uncounted.held_back == 0 =>
+            {
+                return None;
+            }
             Self::Uncounted | Self::Waiting => (
                 "Not everything is handled".into(),
                 summary.open.as_ref()?.uncounted.sentence()?,
@@ -333,6 +350,10 @@ impl Health {
             is_severe: false,
         })
     }
+}
+
+fn waiting_for_user(count: i64) -> String {
+    pluralize(count, &format!("{} <waits|wait> for you", number(count)))
 }
 
 /// Counts the open messages that automatic replay will not send.

@@ -19,6 +19,8 @@ const MAX_SUCCESS_FACTOR: f64 = 4.0;
 const MIN_CLUSTER: f64 = 5.0;
 /// The neighbors are a sample, so this many stray failures may precede the first sampled success.
 const MAX_EARLY_STRAYS: usize = 2;
+/// Among this many everyday failures, one may well meet a condition by chance.
+const UNRELATED_PER_STRAY: usize = 4;
 
 /// The rows in the order in which the group consumed them.
 pub struct Chronology {
@@ -215,15 +217,17 @@ impl EndSearch<'_> {
         let count =
             |rows: &[usize], among: &Rows| rows.iter().filter(|row| among.contains(**row)).count();
         let tail = &order[self.end_of_last_cluster(order)..];
-        let Some(first_success) = tail.iter().position(|row| self.successes.contains(*row)) else {
+        let first_success = tail.iter().position(|row| self.successes.contains(*row));
+        let (early, late) = tail.split_at(first_success.unwrap_or(tail.len()));
+        let [early_strays, late_strays] = [early, late].map(|rows| count(rows, &self.failures));
+        let unrelated = count(tail, &self.unrelated);
+        if unrelated == 0 || late_strays > count(late, &self.successes) {
             return &[];
-        };
+        }
 
-        let (early, late) = tail.split_at(first_success);
-        let strays = count(late, &self.failures);
-        if count(late, &self.unrelated) == 0 || strays > count(late, &self.successes) {
-            &[]
-        } else if count(early, &self.failures) <= strays.min(MAX_EARLY_STRAYS) {
+        let expected_strays = late_strays.max(unrelated / UNRELATED_PER_STRAY);
+        let has_ended = first_success.is_some() || early_strays > 0;
+        if has_ended && early_strays <= expected_strays.min(MAX_EARLY_STRAYS) {
             tail
         } else {
             late

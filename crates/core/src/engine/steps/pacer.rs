@@ -307,7 +307,13 @@ impl Pacer {
         }
         steps += left.div_ceil(max_size);
 
-        let sending = 1000.0 * unsent as f64 / self.rate;
+        let mut millis_per_send = 1000.0 / self.rate;
+        if job.start.automatic {
+            // A run has small batches, so a slow broker can keep it below its budget.
+            millis_per_send =
+                millis_per_send.max(last.timing.sending as f64 / last.timing.sent as f64);
+        }
+        let sending = millis_per_send * unsent as f64;
         let working = work as f64 * (unsent + step.sent) as f64 / last.timing.sent as f64;
         let waiting = steps as f64 * (last.settling - work) as f64;
         Some(timer.last_send.unwrap_or(step.started_at) + (sending + working + waiting) as Millis)

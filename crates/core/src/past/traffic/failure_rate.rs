@@ -14,6 +14,7 @@ const MARGIN_PERCENT: f64 = 2.0;
 /// Fewer records give no percentage, unless they are enough to show a raised rate.
 const MIN_JUDGED_RECORDS: u64 = 50;
 const MIN_LEARNED_RECORDS: u64 = 500;
+const LONG_WINDOW_MINUTES: usize = 10;
 /// The usual rate is a moving average over about this many minutes.
 const LEARNING_MINUTES: f64 = 120.0;
 /// How long the last result stands while a new leader takes its first samples.
@@ -59,12 +60,12 @@ impl RecentFailures {
         }
 
         let minute = round_down(now, 60);
-        if last_minute < Some(minute) {
-            learn(&mut rate, windows.long);
-        }
         let percent = rounded(percent(windows.short));
         rate.percent = Some(percent);
         add_point(&mut rate.history, minute, percent);
+        if last_minute < Some(minute) {
+            learn(&mut rate, windows.long);
+        }
         Some(rate)
     }
 }
@@ -84,11 +85,19 @@ fn is_raised(RateWindows { short, long }: RateWindows, before: &FailureRate) -> 
 
 fn learn(rate: &mut FailureRate, window: Rate) {
     let seen = percent(window);
-    if window.records < MIN_LEARNED_RECORDS || seen > MAX_USUAL_PERCENT {
+    // The edge of an incident would pass for a steady rate.
+    let mut recent = rate.history.iter().rev().take(LONG_WINDOW_MINUTES);
+    let has_incident = recent.any(|point| point.percent > 2.0 * MAX_USUAL_PERCENT);
+    if has_incident || window.records < MIN_LEARNED_RECORDS || seen > MAX_USUAL_PERCENT {
         return;
     }
     let usual = rate.usual_percent.unwrap_or(seen);
-    let usual = usual + (seen - usual) / LEARNING_MINUTES;
+    // The first estimate rests on few records, so it is corrected quickly.
+    let minutes = match rate.history.len() {
+        few @ ..LONG_WINDOW_MINUTES => few as f64,
+        _ => LEARNING_MINUTES,
+    };
+    let usual = usual + (seen - usual) / minutes;
     rate.usual_percent = Some((usual * 1000.0).round() / 1000.0);
 }
 
@@ -170,6 +179,12 @@ mod tests {
         let rate = after(1000, &[(5, 10), (10_000, 100)]);
         assert_eq!(rate.raised_since, Some(Time(at(5))));
         assert_eq!((rate.usual_percent, rate.history.len()), (Some(1.0), 30));
+    }
+
+    #[test]
+    fn edge_of_an_incident_is_not_learned() {
+        let rate = after(1000, &[(2, 300), (3, 44), (15, 10)]);
+        assert_eq!(rate.usual_percent, Some(1.0));
     }
 
     #[test]

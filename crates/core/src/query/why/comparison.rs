@@ -177,7 +177,13 @@ impl Comparison {
             .filter(|failure| failure.first_failed_at < minute_end);
         let mut by_minute = BTreeMap::new();
         for failure in members {
-            *by_minute.entry(failure.time / MINUTE).or_default() += 1;
+            if self
+                .outcomes
+                .as_ref()
+                .is_none_or(|outcomes| !outcomes.is_open(failure.dead_letter))
+            {
+                *by_minute.entry(failure.time / MINUTE).or_default() += 1;
+            }
         }
         let starts = members
             .iter()

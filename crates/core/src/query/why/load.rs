@@ -14,6 +14,7 @@ use crate::payload::schemas::RecordRef;
 use crate::query::snapshot::Snapshot;
 use crate::scan::scanner::incremental::IncrementalScanner;
 use crate::scan::select::{Matcher, cause};
+use crate::time::{Millis, now};
 use redrive_payload::Decoder;
 use redrive_payload::explain::{LastReturn, Position, neighbors_per_side};
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,6 +33,8 @@ const SPARE_OFFSETS: usize = 2;
 const MAX_HEALTHY_PARTITIONS: usize = 64;
 /// With filters on the payload, only some of the neighbors qualify.
 const FILTERED_OFFSETS_FACTOR: usize = 4;
+/// A timestamp further ahead than this is wrong, and not merely from another clock.
+pub const MAX_CLOCK_SKEW: Millis = 300_000;
 
 #[derive(Default)]
 pub struct Loaded {
@@ -57,6 +60,32 @@ impl Loaded {
             .map(|failed| failed.payload.record.size())
             .sum();
         (MAX_FETCHED_BYTES / (1 + bytes / self.failed.len().max(1))).max(1)
+    }
+
+    /// A failure in the future would keep its cause from ever looking fixed. It takes the time of the
+    /// nearest dead letter that has a possible one.
+    fn replace_impossible_times(&mut self, now: Millis) {
+        let is_possible = |time: Millis| (1..now + MAX_CLOCK_SKEW).contains(&time);
+        let failures = self
+            .failed
+            .iter()
+            .map(|failed| (failed.failure.dead_letter, failed.failure.time));
+        let possible: BTreeMap<_, _> = failures.filter(|(_, time)| is_possible(*time)).collect();
+        for FailedMessage { failure, .. } in &mut self.failed {
+            let before = possible.range(..=failure.dead_letter).next_back();
+            let Some((_, &nearest)) = before.or(possible.first_key_value()) else {
+                return;
+            };
+            let last_return = failure.returned.as_mut().map(|returned| &mut returned.time);
+            for time in last_return
+                .into_iter()
+                .chain([&mut failure.first_failed_at])
+            {
+                if !is_possible(*time) {
+                    *time = nearest;
+                }
+            }
+        }
     }
 
     pub fn has_success_after(&self, partition: usize, offset: i64) -> bool {
@@ -153,6 +182,7 @@ impl<'a> Loader<'a> {
             self.load_neighbors(first_new, per_side).await?;
             done += round.len();
         }
+        self.loaded.replace_impossible_times(now());
         self.loaded.healthy_partitions = self.count_healthy_partitions().await?;
         Ok(self.loaded)
     }

@@ -58,6 +58,10 @@ impl Outcomes {
         ))
     }
 
+    pub fn is_open(&self, dead_letter: DeadLetterId) -> bool {
+        matches!(self.0[&dead_letter], MessageOutcome::Open)
+    }
+
     /// Takes each dead letter with the time of its message's first failure. Each stands for `weight`
     /// messages.
     pub fn count(

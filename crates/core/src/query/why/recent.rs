@@ -1,6 +1,7 @@
 //! Reads the source backward from where the group is, until it is clear which causes are fixed or a
 //! limit is reached.
 
+use super::load::MAX_CLOCK_SKEW;
 use super::neighbors::SourceLogs;
 use super::payload::{FetchBudget, Payload};
 use crate::error::ScanError;
@@ -10,7 +11,7 @@ use crate::kafka::reader::Fetcher;
 use crate::payload::schemas::RecordRef;
 use crate::query::snapshot::Snapshot;
 use crate::scan::select::Matcher;
-use crate::time::Millis;
+use crate::time::{Millis, now};
 use redrive_payload::explain::{Finished, Position, RecoveryCheck};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -151,8 +152,9 @@ impl RecentTraffic<'_> {
             )
             .await?;
         for (position, topic, record) in records {
-            let (produced, has_failed) =
-                (record.timestamp, self.logs.has_failed(position, &record));
+            let has_failed = self.logs.has_failed(position, &record);
+            let is_in_future = record.timestamp > now() + MAX_CLOCK_SKEW;
+            let produced = if is_in_future { 0 } else { record.timestamp };
             let payload = Payload::decode(&decoder, scope.masks, topic, record);
             if payload.matches(self.matcher) {
                 check.add(&Finished {

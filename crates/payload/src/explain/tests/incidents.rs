@@ -351,6 +351,15 @@ fn cause_has_only_the_failures_of_its_time() {
     assert_eq!(Vec::from_iter(sizes), [300, 110]);
 }
 
+#[test]
+fn one_early_failure_does_not_date_a_cause() {
+    let causes = diagnose_orders(2000, |index| {
+        let is_swiss = index == 101 || (index >= 1300 && index % 7 == 3);
+        (is_swiss, is_swiss || index % 101 == 0)
+    });
+    assert_eq!(causes[0].cause.members.len(), 100);
+}
+
 /// Swiss orders fail from 300 to 400, and vouchers from 300 on. There are Swiss orders until
 /// `last_swiss`.
 fn two_causes(has_errors: bool, last_swiss: usize) -> Vec<(String, RecoveryState)> {
