@@ -56,7 +56,7 @@ async function messagesCanBeSearchedAndRead() {
 }
 
 async function replayBeforeFixStopsAtFirstStep() {
-  await user.press("Rejected by the consumer");
+  await user.press("Rejected by the consumer 630");
   await user.press("Replay 630…");
   await user.sees(`Replay 630 messages to ${NAME}?`, "order-2000");
   await user.type("Reason", "Restarted the consumers", "Enter");

@@ -13,10 +13,10 @@ function queue(name, open, lastHour, ageHours = 0, ready = condition("Ready", "T
 /** A queue with automatic replay, whose failure rate has changed from 1% to `percent` two minutes ago. */
 function busyQueue(name, waiting, parked, percent) {
   const busy = queue(name, waiting + parked, waiting + parked, 0.2);
-  const history = Array.from({ length: 30 }, (_, i) => ({ minute: inHours((i - 29) / 60), percent: i < 27 ? 1 : percent }));
+  const history = Array.from({ length: 30 }, (_, i) => ({ minute: inHours((i - 29) / 60), percent: String(i < 27 ? 1 : percent) }));
   busy.spec.autoReplay = {};
   busy.status.broker = {};
-  busy.status.backlog.failureRate = { percent, usualPercent: 1, history, raisedSince: percent > 5 ? inHours(-2 / 60) : undefined };
+  busy.status.backlog.failureRate = { percent: String(percent), usualPercent: "1", history, raisedSince: percent > 5 ? inHours(-2 / 60) : undefined };
   busy.status.autoReplay = { state: "Scheduled", message: "", waiting, parked, outsideSelection: 0, stoppedRuns: 0 };
   return busy;
 }

@@ -54,7 +54,7 @@ spec:
       type: string
     - jsonPath: .status.backlog.failureRate.percent
       name: Failing%
-      type: number
+      type: string
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -1778,10 +1778,9 @@ spec:
                               type: string
                             percent:
                               description: Highest percentage observed in that minute.
-                              format: double
-                              maximum: 100
-                              minimum: 0
-                              type: number
+                              maxLength: 24
+                              pattern: ^[0-9]+([.][0-9]+)?$
+                              type: string
                           required:
                           - minute
                           - percent
@@ -1794,10 +1793,9 @@ spec:
                         description: >-
                           Percentage of the latest records that failed. Omitted if there is too little
                           traffic to judge.
-                        format: double
-                        maximum: 100
-                        minimum: 0
-                        type: number
+                        maxLength: 24
+                        pattern: ^[0-9]+([.][0-9]+)?$
+                        type: string
                       raisedSince:
                         description: Since when clearly more has failed than usual. Omitted while the rate is normal.
                         format: date-time
@@ -1806,10 +1804,9 @@ spec:
                         description: >-
                           Percentage that usually fails, once it has been learned. It is never more than
                           5.
-                        format: double
-                        maximum: 5
-                        minimum: 0
-                        type: number
+                        maxLength: 24
+                        pattern: ^[0-9]+([.][0-9]+)?$
+                        type: string
                     type: object
                   heldBack:
                     description: >-

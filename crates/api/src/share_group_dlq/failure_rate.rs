@@ -11,13 +11,29 @@ use serde::{Deserialize, Serialize};
 pub struct FailureRate {
     /// Percentage of the latest records that failed. Omitted if there is too little traffic to
     /// judge.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 0, max = 100))]
+    #[serde(
+        default,
+        with = "optional_decimal",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schemars(
+        with = "Option<String>",
+        length(max = 24),
+        pattern(r"^[0-9]+([.][0-9]+)?$")
+    )]
     pub percent: Option<f64>,
 
     /// Percentage that usually fails, once it has been learned. It is never more than 5.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 0, max = 5))]
+    #[serde(
+        default,
+        with = "optional_decimal",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schemars(
+        with = "Option<String>",
+        length(max = 24),
+        pattern(r"^[0-9]+([.][0-9]+)?$")
+    )]
     pub usual_percent: Option<f64>,
 
     /// Since when clearly more has failed than usual. Omitted while the rate is normal.
@@ -43,6 +59,41 @@ pub struct FailureRatePoint {
     pub minute: Time,
 
     /// Highest percentage observed in that minute.
-    #[schemars(range(min = 0, max = 100))]
+    #[serde(with = "decimal")]
+    #[schemars(with = "String", length(max = 24), pattern(r"^[0-9]+([.][0-9]+)?$"))]
     pub percent: f64,
+}
+
+/// Kubernetes APIs avoid floating-point numbers, so a percentage is stored as text, such as "0.4".
+mod decimal {
+    use serde::{Deserialize, Deserializer, Serializer, de};
+
+    pub fn serialize<S: Serializer>(number: &f64, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(number)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<f64, D::Error> {
+        String::deserialize(deserializer)?
+            .parse()
+            .map_err(de::Error::custom)
+    }
+}
+
+mod optional_decimal {
+    use serde::{Deserializer, Serialize, Serializer};
+
+    pub fn serialize<S: Serializer>(
+        number: &Option<f64>,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        number
+            .map(|number| number.to_string())
+            .serialize(serializer)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Option<f64>, D::Error> {
+        super::decimal::deserialize(deserializer).map(Some)
+    }
 }

@@ -70,7 +70,7 @@ struct TooOld;
 #[derive(Template)]
 #[template(
     ext = "html",
-    source = r#"<span class="cut">{% if is_condition %}<code>{{ Code::colored(title)|safe }}</code>{% else %}{{ title }}{% endif %}</span> <small>{{ detail }}</small>"#
+    source = r#"<span class="cut">{% if is_condition %}<code>{{ Code::colored(title)|safe }}</code>{% else %}{{ title }}{% endif %}</span><small> {{ detail }}</small>"#
 )]
 #[derive(Default)]
 struct TopCause {

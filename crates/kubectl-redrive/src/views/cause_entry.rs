@@ -80,9 +80,7 @@ impl CauseEntry {
             state,
             evidence,
         } = match &cause.recovery {
-            Some(found) if !is_over || found.state == RecoveryState::StillFailing => {
-                recovery(found, has_kind, now)
-            }
+            Some(found) if !is_over => recovery(found, has_kind, now),
             _ => RecoveryWords {
                 tone: Tone::Plain,
                 state: "",
@@ -270,7 +268,7 @@ fn recovery(recovery: &Recovery, has_kind: bool, now: Timestamp) -> RecoveryWord
     let mut passed = format!("{successes} since {since} did not fail.");
     if recovery.failures > 0 {
         passed += &format!(
-            " {} did, as some of any kind do.",
+            " {} did, which is about the usual rate.",
             number(recovery.failures.cast_signed())
         );
     }

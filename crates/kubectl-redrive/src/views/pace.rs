@@ -24,7 +24,7 @@ pub fn of_replay(replay: &DLQReplay, now: Timestamp) -> String {
 pub fn line(pace: &ReplayPace, now: Timestamp) -> String {
     let limit = sanitize(&sentence(&pace.describe()));
     match &pace.finish_time {
-        Some(time) if time.0 > now => format!(
+        Some(time) if time.0.duration_since(now).as_secs() > 0 => format!(
             "{limit}. About {} left.",
             duration(time.0.duration_since(now))
         ),

@@ -206,7 +206,9 @@ mod tests {
         let shared = returns("A", "B", &[1]);
         assert_eq!(
             ReturnEvidence::new(&shared, false).sentences,
-            ["It has a cause in .payment.method, like 92 other open messages."]
+            [
+                "It has a cause in .payment.method, like 92 other open messages and 41 that did not fail."
+            ]
         );
         let slow = Returns {
             failure: Some(Failure::new("Timeout.")),
