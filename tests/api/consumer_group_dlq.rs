@@ -325,7 +325,7 @@ async fn kubectl_prints_columns() {
         assert_eq!(
             rows[0],
             [
-                "NAME", "READY", "GROUP", "TOPIC", "FORMAT", "OPEN", "REASON", "AGE"
+                "NAME", "READY", "GROUP", "TOPIC", "FORMAT", "OPEN", "REASON", "AGE", "FAILING%"
             ],
             "{table}"
         );
