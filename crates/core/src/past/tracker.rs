@@ -90,6 +90,16 @@ impl RedeliveryTracker {
         self.state.lock().sources = topics;
     }
 
+    /// Looks up the sources if no reconcile has seen any yet. Without them, another queue's replay
+    /// to this group would go unnoticed.
+    pub async fn ensure_sources(&self, queue: &Queue) -> Result<(), AdminError> {
+        if self.sources(queue).is_empty() && queue.declared_sources.is_empty() {
+            let offsets = queue.settlement.offsets(&queue.admin, &queue.group).await?;
+            self.set_sources(offsets.into_keys().map(|at| at.topic).collect());
+        }
+        Ok(())
+    }
+
     fn sources(&self, queue: &Queue) -> BTreeSet<String> {
         queue
             .sources
