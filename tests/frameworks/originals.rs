@@ -1,5 +1,9 @@
 //! Dead letters without a position, from `create` to what a Python service receives.
 
+mod repeats;
+mod searching;
+mod share_groups;
+
 use super::handmade::{commit, write_dead_letters};
 use super::{assert_blockers, problem};
 use crate::compat::dashboard::Dashboard;
@@ -35,7 +39,12 @@ fn record(id: usize, key: &str) -> Value {
 impl ParsingScenario {
     /// Starts the service on one topic or on two. It has no orders yet.
     async fn open(name: &str, style: &str, topic_count: usize) -> Self {
-        let scenario = GroupScenario::start(name).await;
+        Self::open_in(GroupScenario::start(name).await, style, topic_count).await
+    }
+
+    async fn open_in(scenario: GroupScenario, style: &str, topic_count: usize) -> Self {
+        let name = scenario.base.name.clone();
+        let name = name.as_str();
         for topic in [format!("{name}-refunds"), format!("{name}.later")] {
             scenario
                 .base
@@ -77,6 +86,11 @@ impl ParsingScenario {
     }
 
     async fn produce_orders(&self) {
+        self.fail_orders().await;
+        self.scenario.until_committed().await;
+    }
+
+    async fn fail_orders(&self) {
         for (first, topic) in self.topics.iter().enumerate() {
             let ids = (first..ORDERS).step_by(self.topics.len());
             self.produce(topic, ids.map(|id| record(id, &format!("k{id}"))).collect())
@@ -94,7 +108,6 @@ impl ParsingScenario {
             |records| records.len() >= FAILED,
         )
         .await;
-        self.scenario.until_committed().await;
     }
 
     async fn create(&self) -> String {
@@ -218,7 +231,8 @@ async fn rest_includes_the_returned_canary_after_a_restart() {
     let mut shop = ParsingScenario::start("og-rest", "plain", 1).await;
     shop.shorten_grace_period().await;
     let stopped = shop.replay("", STOPPED).await;
-    assert_contains(&stopped, &["1 failed again"]);
+    assert_contains(&stopped, &["1 failed again", "(from og-rest-"]);
+    assert!(!stopped.contains("other message"), "{stopped}");
 
     let base = &mut shop.scenario.base;
     base.operator.terminate();
@@ -320,9 +334,6 @@ async fn uncertain_or_repeated_originals_are_not_sent() {
     assert_contains(&blocked, &causes);
     assert!(!blocked.contains("--to "), "{blocked}");
     shop.replay("--skip-unsendable", 0).await;
-    let again = shop.replay("--skip-unsendable", BLOCKED).await;
-    shop.follow_advice(&again, "redrive dismiss cgdlq/og-doubt --message", "--yes")
-        .await;
     shop.scenario.until_open(3).await;
     shop.assert_received_all_but(&[3]);
 }

@@ -383,7 +383,10 @@ async fn pack_expires_once_nothing_depends_on_it_and_late_failures_are_unconfirm
         assert!(error.contains("log packs-expiry"), "{error}");
     }
     let log = String::from_utf8(session.run("log {queue}").await.stdout).unwrap();
-    let page = Dashboard::local(name).await.page(&format!("/activity/ledger?queue={name}")).await;
+    let page = Dashboard::local(name)
+        .await
+        .page(&format!("/activity/ledger?queue={name}"))
+        .await;
     for text in [log, page] {
         assert!(
             text.contains("no longer listed: 1 automatic run of"),

@@ -17,6 +17,7 @@ mod user;
 use self::cast::{Actor, Moment};
 use self::consumer::Consumer;
 use self::oracle::{Facts, Oracle};
+use super::applications::framework::Framework;
 use super::faults::{Fault, FaultPlan};
 use super::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
 use super::operators::{Operators, all_controllers};
@@ -71,7 +72,7 @@ impl<K: Kind> Actors<K> {
     fn world(mut rng: Rng) -> World<Self> {
         let mut kafka = Kafka::new(1, rng.fork());
         kafka.create_topic(SOURCE, rng.pick(&[1, 1, 1, 2]));
-        let consumer = Consumer::deploy(K::KIND, &mut kafka, &mut rng);
+        let mut consumer = Consumer::deploy(K::KIND, &mut kafka, &mut rng);
         let is_automatic = consumer.has_coordinates() && !rng.one_in(3);
         let replay_topic = replay_topic::deploy(&consumer, &mut kafka, &mut rng);
         let cast = cast::choose(&consumer, replay_topic.is_some(), &mut rng);
@@ -79,6 +80,10 @@ impl<K: Kind> Actors<K> {
             "automatic replay: {is_automatic}; actors: {cast:?}"
         ));
         let is_compacted = cast.iter().any(|(actor, _)| *actor == Actor::Update);
+        // Once compaction has removed an original, nothing relates its dead letters.
+        if consumer.framework() == Some(Framework::SearchedCopy) && !is_compacted {
+            consumer.application().duplicates_dead_letters = true;
+        }
         let diverts_failures = cast
             .iter()
             .any(|(actor, _)| matches!(actor, Actor::Skip | Actor::SecondTopic));

@@ -21,6 +21,8 @@ use tokio::sync::OnceCell;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum KafkaVersion {
     V4_4,
+    /// The first version with share groups. Its brokers write no dead letters.
+    V4_2,
     /// The last version in which a fetch's wait is the timeout of a remote read.
     V3_7,
     /// The oldest version that can replay. It has no share groups.
@@ -340,6 +342,7 @@ impl Node {
             }
             old => {
                 let jars = cache(match old {
+                    KafkaVersion::V4_2 => "old-kafka/4.2.2",
                     KafkaVersion::V3_5 => "old-kafka/3.5.2",
                     KafkaVersion::V3_6 => "old-kafka/3.6.2",
                     _ => "old-kafka/3.7.2",

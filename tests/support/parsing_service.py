@@ -8,6 +8,9 @@ and one that is marked as poison always does. The clients have their default set
 - plain
 - busy: live traffic on every topic, of which each tenth message is poison.
 - traceback: the dead letter has a header with the traceback.
+- late: it gives up on a message after 20 s, in the background, and writes an envelope.
+- share: a share consumer with implicit acknowledgment.
+- share-position: the same, and the dead letter has the key and the position.
 - retry: another group tries a failed message again after a delay. Its dead letter names a position in the retry topic.
 """
 
@@ -21,9 +24,10 @@ import traceback
 from collections.abc import Iterator
 from pathlib import Path
 
-from confluent_kafka import Consumer, Message, Producer
+from confluent_kafka import Consumer, Message, Producer, ShareConsumer
 
 RETRY_DELAY_SECONDS = 40
+GIVE_UP_SECONDS = 20
 
 SERVERS, GROUP, STYLE, *TOPICS = sys.argv[1:]
 PRODUCER = Producer({"bootstrap.servers": SERVERS})
@@ -36,6 +40,17 @@ def consume(group: str, topics: list[str]) -> Iterator[Message]:
         message = consumer.poll(1)
         if message is not None and not message.error():
             yield message
+
+
+def consume_shared(group: str, topics: list[str]) -> Iterator[Message]:
+    consumer = ShareConsumer({"bootstrap.servers": SERVERS, "group.id": group})
+    consumer.subscribe(topics)
+    while True:
+        yield from (message for message in consumer.poll(1) if not message.error())
+
+
+def position(message: Message) -> dict[str, str]:
+    return {"topic": message.topic(), "partition": str(message.partition()), "offset": str(message.offset())}
 
 
 def charge(message: Message, order: dict) -> None:
@@ -62,15 +77,20 @@ def handle(message: Message, failure_topic: str, headers: dict[str, str]) -> Non
     except (RuntimeError, ValueError):
         if STYLE == "traceback":
             headers = {"stacktrace": traceback.format_exc()}
-        PRODUCER.produce(failure_topic, json.dumps(order, sort_keys=True), headers=headers)
+        if STYLE == "late":
+            envelope = json.dumps({"payload": order, "error": "gave up"})
+            threading.Timer(GIVE_UP_SECONDS, PRODUCER.produce, [failure_topic, envelope]).start()
+        elif STYLE == "share-position":
+            PRODUCER.produce(failure_topic, message.value(), message.key(), headers=position(message))
+        else:
+            PRODUCER.produce(failure_topic, json.dumps(order, sort_keys=True), headers=headers)
         PRODUCER.flush()
 
 
 def retry() -> None:
     for message in consume(f"{GROUP}-worker", [f"{GROUP}.later"]):
         time.sleep(max(0, message.timestamp()[1] / 1000 + RETRY_DELAY_SECONDS - time.time()))
-        position = {"topic": message.topic(), "partition": str(message.partition()), "offset": str(message.offset())}
-        handle(message, f"{GROUP}-dlt", position)
+        handle(message, f"{GROUP}-dlt", position(message))
 
 
 def traffic() -> None:
@@ -82,5 +102,5 @@ def traffic() -> None:
 
 if background := {"busy": traffic, "retry": retry}.get(STYLE):
     threading.Thread(target=background).start()
-for received in consume(GROUP, TOPICS):
+for received in (consume_shared if STYLE.startswith("share") else consume)(GROUP, TOPICS):
     handle(received, f"{GROUP}.later" if STYLE == "retry" else f"{GROUP}-dlt", {})

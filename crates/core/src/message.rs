@@ -209,6 +209,15 @@ impl Message {
         }
     }
 
+    /// The record that the group failed on. It differs from a found original if the message has
+    /// returned.
+    pub fn failed_record(&self) -> &Coordinates {
+        match &self.returned {
+            Some(returned) => &returned.record,
+            None => self.dead_letter.source.stored_at(),
+        }
+    }
+
     /// Whether the record that failed may have been written by the replay with this UID, even in a
     /// topic that is gone.
     pub fn may_have_returned_from(&self, uid: &str) -> bool {

@@ -5,9 +5,11 @@
 
 pub mod closed;
 pub mod rewind_detector;
+pub mod same_original;
 pub mod tracker;
 pub mod traffic;
 
+use self::same_original::SameOriginals;
 use super::message::State;
 use crate::error::ScanError;
 use crate::kafka::offset_set::PartitionSets;
@@ -49,9 +51,10 @@ pub struct Past {
     pub redeliveries: Arc<Redeliveries>,
     /// What the queue's last count found closed. Without it, a scan reads every dead letter.
     pub closed: ClosedDeadLetters,
-    /// The originals of dead letters without a position. No state depends on them, so a count has
-    /// none.
+    /// The originals of dead letters without a position. They open and close no message, so a count
+    /// needs none.
     pub lookups: Arc<Lookups>,
+    pub same_originals: SameOriginals,
 }
 
 /// The lookups that may need an evicted replay.
@@ -68,7 +71,13 @@ impl Past {
             redeliveries,
             closed: ClosedDeadLetters::default(),
             lookups: Arc::default(),
+            same_originals: SameOriginals::default(),
         }
+    }
+
+    pub fn set_lookups(&mut self, lookups: Arc<Lookups>, group: &str) {
+        self.same_originals = SameOriginals::new(&lookups, &self.recorded, group);
+        self.lookups = lookups;
     }
 
     /// Loads the replays that may have written these records, or handled their messages.

@@ -70,7 +70,8 @@ pub async fn answer(
     )
     .await?;
     if queue.finds_originals && !needs_ledger {
-        snapshot.past.lookups = Box::pin(originals::find(spec, &snapshot, queue, backlogs)).await?;
+        let lookups = Box::pin(originals::find(spec, &snapshot, queue, backlogs)).await?;
+        snapshot.past.set_lookups(lookups, &queue.group);
     }
 
     let snapshot = &snapshot;

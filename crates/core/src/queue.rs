@@ -19,6 +19,7 @@ pub mod samples;
 pub mod scope;
 pub mod settlement;
 pub mod stream;
+pub mod timestamps;
 pub mod topics;
 
 use self::handle::{Connector, QueueHandle, Services, SharedKafkaSpec};
@@ -114,7 +115,7 @@ impl Queue {
             finds_originals: application.is_some_and(|spec| spec.find_originals),
             is_format_pending: dlq.is_format_pending(),
             settlement: application
-                .map(|spec| SettlementRule::of_reader(spec, &status.sources))
+                .map(|spec| SettlementRule::of_reader(spec, status))
                 .unwrap_or_default(),
             declared_sources: application.map(declared_sources).unwrap_or_default(),
             replay_topic: dlq.replay_topic().cloned(),

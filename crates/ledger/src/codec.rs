@@ -101,10 +101,7 @@ pub fn encode(entry: &LedgerEntry) -> Vec<u8> {
 /// A reader of format 1 would pair reordered dead letters with the wrong records, count a tolerated
 /// return as settled, and resume an edited replay without its edit.
 fn version_of(entry: &LedgerEntry) -> u32 {
-    if matches!(
-        entry,
-        LedgerEntry::Pack(_) | LedgerEntry::Digest(_) | LedgerEntry::Format(_)
-    ) {
+    if needs_format_5(entry) {
         return 5;
     }
     if needs_format_4(entry) {
@@ -126,6 +123,15 @@ fn version_of(entry: &LedgerEntry) -> u32 {
         _ => false,
     };
     if needs_format_2 { 2 } else { 1 }
+}
+
+/// A reader of format 4 would miss the packed runs, or send a message again through its sibling.
+fn needs_format_5(entry: &LedgerEntry) -> bool {
+    match entry {
+        LedgerEntry::Start(start) => !start.siblings.is_empty(),
+        LedgerEntry::Pack(_) | LedgerEntry::Digest(_) | LedgerEntry::Format(_) => true,
+        _ => false,
+    }
 }
 
 /// A reader of format 3 would send messages that the group has already received, or copies in place

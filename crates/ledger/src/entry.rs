@@ -2,7 +2,7 @@
 
 use super::moves::{Move, Origins};
 use super::position::Partition;
-use crate::{Digest, Evidence, FormatMarker, FoundOriginals, Pack, Rewinds};
+use crate::{Digest, Evidence, FormatMarker, FoundOriginals, Pack, Rewinds, Siblings};
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive_kafka::{TopicId, TopicPartition};
 use serde::{Deserialize, Serialize};
@@ -94,6 +94,8 @@ pub struct Start {
     /// The records to send for dead letters that name no position.
     #[serde(default, skip_serializing_if = "FoundOriginals::is_empty")]
     pub originals: FoundOriginals,
+    #[serde(default, skip_serializing_if = "Siblings::is_empty")]
+    pub siblings: Siblings,
     /// The IDs of the source and target topics, to detect that one was recreated.
     pub topics: BTreeMap<String, TopicId>,
     /// Older versions omit this even when the target is another topic.
@@ -153,7 +155,8 @@ impl Start {
             .selected
             .spans()
             .into_iter()
-            .chain(self.redundant.spans());
+            .chain(self.redundant.spans())
+            .chain(self.siblings.all().spans());
         let handled_ends = handled.map(|span| (span.partition, span.until));
         for (partition, end) in handled_ends.chain(self.dead_letter_ends.clone()) {
             let highest = ends.entry(partition).or_default();

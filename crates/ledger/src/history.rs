@@ -208,6 +208,15 @@ impl History {
         self.recent_and(self.loaded(self.finished.archive.blocks()))
     }
 
+    /// Like [`Self::replays`], without the packs. Those hold only automatic runs.
+    pub fn unpacked_replays(&self) -> impl Iterator<Item = StartedReplay> {
+        let archive = &self.finished.archive;
+        let blocks = archive
+            .blocks()
+            .filter(|block| archive.block(*block).pack().is_none());
+        self.recent_and(self.loaded(blocks))
+    }
+
     /// Returns the replays with this UID or name.
     pub fn named(&self, name: &str) -> impl Iterator<Item = StartedReplay> {
         let replays = self.recent_and(self.loaded(self.finished.archive.blocks_with(name)));
@@ -383,7 +392,9 @@ impl History {
         let replays = self
             .unfinished()
             .filter(|(_, replay)| replay.is_for_group(group) && include(replay));
-        let unresolved: Vec<_> = replays.map(|(_, replay)| replay.unresolved()).collect();
+        let unresolved: Vec<_> = replays
+            .map(|(_, replay)| replay.with_siblings(replay.unresolved()))
+            .collect();
         merged(unresolved.iter())
     }
 

@@ -51,6 +51,7 @@ mod replay_ref;
 mod reread;
 mod rewinds;
 mod rewrite;
+mod siblings;
 mod summary;
 #[cfg(test)]
 mod tests;
@@ -80,6 +81,7 @@ pub use replay_history::{ReplayHistory, StartedReplay};
 pub use replay_ref::ReplayRef;
 pub use rewinds::{Rewind, RewindSet, Rewinds};
 pub use rewrite::Rewrite;
+pub use siblings::{Sibling, Siblings};
 pub use summary::LedgerSummary;
 pub use topic::{
     CONFIG_REMEDY, Completeness, DEFAULT_TRANSACTIONAL_ID_PREFIX, Ledger, LedgerProblem,

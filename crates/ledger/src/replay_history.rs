@@ -340,10 +340,19 @@ impl ReplayHistory {
                 add_move(&mut handled, sent_move);
             }
         }
+        let mut handled = self.with_siblings(handled);
         if let Some(entry) = &self.unconfirmed {
             handled.subtract(&entry.taken_back);
         }
         handled
+    }
+
+    /// Adds the siblings of these selected dead letters.
+    pub fn with_siblings(&self, mut selected: PartitionSets) -> PartitionSets {
+        if let Some(start) = &self.start {
+            selected.add(&start.siblings.of(&selected));
+        }
+        selected
     }
 
     /// Returns the dead letters that were skipped as unsendable, at the start or later.

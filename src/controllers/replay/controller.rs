@@ -308,6 +308,7 @@ impl ReplayController {
         !reason_of(object).is_some_and(Reason::is_final)
             || is_in_doubt(object)
             || watch::is_active(object)
+            || watch::awaits_late_returns(object, redrive_core::time::now())
             || self.runs.holds_slot(&object.uid().unwrap_or_default())
     }
 
@@ -415,7 +416,12 @@ impl ReplayController {
                     .await
             }
             Continuation::Pending => Ok(Action::requeue(self.objects.backoff.next_delay(&object))),
-            Continuation::None => self.clean_up(&object).await,
+            Continuation::None => match dlq {
+                Some(dlq) if watch::awaits_late_returns(&object, redrive_core::time::now()) => {
+                    self.watch_late_returns(&object, dlq).boxed().await
+                }
+                _ => self.clean_up(&object).await,
+            },
         }
     }
 

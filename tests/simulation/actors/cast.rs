@@ -100,7 +100,9 @@ impl Actor {
             Restart => consumer.framework() == Some(Framework::Spring),
             Rewind => consumer.has_coordinates(),
             // Such a copy keeps the first failure's position, and skips the retries.
-            Script => consumer.framework() != Some(Framework::SpringRetryTopics),
+            Script if consumer.framework() == Some(Framework::SpringRetryTopics) => false,
+            // The copy would be an identical record, which `histories::originals` covers.
+            Script => consumer.framework() != Some(Framework::SearchedCopy),
             _ => true,
         }
     }

@@ -30,6 +30,10 @@ impl Consumer {
             let copy_records = !rng.one_in(3);
             return Self::deploy_share(kafka, rng.one_in(2), copy_records);
         }
+        if rng.one_in(6) {
+            return Self::deploy_share_writer(kafka, rng.one_in(2));
+        }
+
         // These take several times as long to settle.
         let slow = rng.pick(&[SpringRetryTopics, SmallRye, Connect, Streams]);
         let framework = rng.pick(&[
@@ -39,6 +43,8 @@ impl Consumer {
             Spring,
             PositionOnly,
             BareCopy,
+            SearchedCopy,
+            SearchedCopy,
             slow,
             slow,
         ]);
@@ -51,6 +57,15 @@ impl Consumer {
         kafka.enable_dead_letters(GROUP, read_committed, copy_records);
         kafka.group.behavior = ConsumerBehavior::Accepts;
         Self::Share { copy_records }
+    }
+
+    pub fn deploy_share_writer(kafka: &mut Kafka, read_committed: bool) -> Self {
+        trace("the share consumer writes its own dead letters");
+        kafka.create_topic(DEAD_LETTERS, 1);
+        kafka.configure_delivery(GROUP, read_committed);
+        kafka.group.behavior = ConsumerBehavior::Accepts;
+        kafka.group.writes_its_own = true;
+        Self::Share { copy_records: true }
     }
 
     pub fn deploy_application(framework: Framework, kafka: &mut Kafka, rng: Rng) -> Self {

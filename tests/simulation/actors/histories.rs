@@ -3,7 +3,9 @@
 
 mod cases;
 mod events;
+mod originals;
 mod packs;
+mod searches;
 mod views;
 
 use super::consumer::Consumer;
@@ -82,14 +84,18 @@ struct History<K> {
 }
 
 impl<K: Kind> History<K> {
-    fn start(mut rng: Rng, facts: Facts) -> Self {
+    fn start(rng: Rng, facts: Facts) -> Self {
+        Self::start_with(Framework::Spring, rng, facts)
+    }
+
+    /// The framework applies only to a consumer group.
+    fn start_with(framework: Framework, mut rng: Rng, facts: Facts) -> Self {
         let mut kafka = Kafka::new(1, rng.fork());
         kafka.create_topic(SOURCE, PARTITIONS);
         let consumer = match K::KIND {
             QueueKind::ShareGroupDLQ => Consumer::deploy_share(&mut kafka, true, true),
             QueueKind::ConsumerGroupDLQ => {
-                let consumer =
-                    Consumer::deploy_application(Framework::Spring, &mut kafka, rng.fork());
+                let consumer = Consumer::deploy_application(framework, &mut kafka, rng.fork());
                 kafka.create_topic(DEAD_LETTERS, PARTITIONS);
                 consumer
             }

@@ -31,6 +31,14 @@ impl<K: Kind> World<Actors<K>> {
         let spec = json!({"kafka": kafka_spec(), "groupId": GROUP, "topic": {"name": topic}, "autoReplay": self.policy()});
         let spec = merge_patch(&spec, json!({"replayTopic": self.workload.replay_topic}));
         match &self.workload.consumer {
+            Consumer::Share { .. } if self.kafka.group.writes_its_own => {
+                let spec = merge_patch(&spec, Framework::PositionOnly.spec());
+                let spec =
+                    serde_json::from_value(merge_patch(&spec, json!({"gracePeriodSeconds": 1})));
+                self.api
+                    .consumer_queues
+                    .create(ConsumerGroupDLQ::new(name, spec.expect("a spec")), &uid);
+            }
             Consumer::Share { copy_records } => {
                 let spec = serde_json::from_value(merge_patch(
                     &spec,

@@ -53,6 +53,10 @@ pub struct ConsumerApp {
     pub poison: BTreeSet<Bytes>,
     /// Whether it has stopped committing, like a transactional listener after a failure.
     pub withholds_commits: bool,
+    /// Whether some dead letters are written twice, as by a producer that retries.
+    pub duplicates_dead_letters: bool,
+    /// How long after its commit a record is dead-lettered, if the application retries in the background.
+    pub gives_up_after: Option<Millis>,
     pub dead_letter_topic: &'static str,
     /// When each record of the source topic was first processed successfully, in any stage.
     pub accepted: BTreeMap<RecordPosition, Millis>,
@@ -151,6 +155,8 @@ impl ConsumerApp {
             stall: Stall::default(),
             pace: 0,
             withholds_commits: false,
+            duplicates_dead_letters: false,
+            gives_up_after: None,
             poison: BTreeSet::new(),
             dead_letter_topic: DEAD_LETTERS,
             accepted: BTreeMap::new(),
@@ -319,8 +325,11 @@ impl ConsumerApp {
             &kafka.topic_by_id(source.0).name,
             source,
         );
-        if self.framework.commits_first() {
-            let due = now() + self.rng.within(0..self.framework.max_write_delay());
+        if self.framework.commits_first() || self.gives_up_after.is_some() {
+            let delay = self
+                .gives_up_after
+                .unwrap_or_else(|| self.rng.within(0..self.framework.max_write_delay()));
+            let due = now() + delay;
             self.in_flight.push((
                 due,
                 Write::Failure {
@@ -330,6 +339,9 @@ impl ConsumerApp {
                 },
             ));
         } else {
+            if self.duplicates_dead_letters && self.rng.one_in(2) {
+                self.write_failure(kafka, task.stage, source, record.clone());
+            }
             self.write_failure(kafka, task.stage, source, record);
         }
         true

@@ -25,6 +25,8 @@ pub enum Framework {
     PositionOnly,
     /// An application's own code that copies only the key and the value.
     BareCopy,
+    /// The same, with a queue that finds the originals.
+    SearchedCopy,
 }
 
 use Framework::*;
@@ -39,7 +41,7 @@ impl Framework {
                     custom[part] = json!({"header": format!("source-{part}")});
                 }
             }
-            return json!({"format": "Custom", "custom": custom, "commitIntervalSeconds": 0});
+            return json!({"format": "Custom", "custom": custom, "commitIntervalSeconds": 0, "findOriginals": self == SearchedCopy});
         }
         let format = if self == ConnectWithoutHeaders {
             Connect
@@ -81,11 +83,11 @@ impl Framework {
     }
 
     pub fn has_coordinates(self) -> bool {
-        !matches!(self, ConnectWithoutHeaders | BareCopy)
+        !matches!(self, ConnectWithoutHeaders | BareCopy | SearchedCopy)
     }
 
     pub fn drops_headers(self) -> bool {
-        matches!(self, PositionOnly | BareCopy)
+        matches!(self, PositionOnly | BareCopy | SearchedCopy)
     }
 
     pub fn exception_header(self) -> Option<&'static str> {
@@ -94,7 +96,7 @@ impl Framework {
             SpringRetryTopics => Some("kafka_exception-fqcn"),
             SmallRye => Some("dead-letter-exception-class-name"),
             Connect => Some("__connect.errors.exception.class.name"),
-            ConnectWithoutHeaders | PositionOnly | BareCopy => None,
+            ConnectWithoutHeaders | PositionOnly | BareCopy | SearchedCopy => None,
             Streams => Some("__streams.errors.exception"),
         }
     }
@@ -148,7 +150,7 @@ impl Framework {
             Connect => "__connect.errors.",
             Streams => "__streams.errors.",
             PositionOnly => "source-",
-            ConnectWithoutHeaders | BareCopy => return Vec::new(),
+            ConnectWithoutHeaders | BareCopy | SearchedCopy => return Vec::new(),
         };
         let (partition, offset): (Vec<u8>, Vec<u8>) = if self.is_spring() {
             (

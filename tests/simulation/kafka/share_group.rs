@@ -7,6 +7,7 @@ use super::configs::{DELIVERY_COUNT_LIMIT, ISOLATION, LOCK_DURATION, Resource};
 use super::log::{Log, record};
 use super::wire::text;
 use super::{DEAD_LETTERS, GROUP, Kafka, OTHER_GROUP, REPLAY_TOPIC, SOURCE};
+use crate::simulation::applications::framework::Framework;
 use crate::simulation::rng::Rng;
 use crate::simulation::system::Millis;
 use bytes::Bytes;
@@ -55,6 +56,8 @@ pub struct ShareGroup {
     pub epoch: i32,
     /// Whether some dead letters are written twice, as can happen after a broker crash.
     pub duplicates_dead_letters: bool,
+    /// Whether the consumer writes [`DEAD_LETTERS`] itself, as [`Framework::PositionOnly`] does.
+    pub writes_its_own: bool,
     /// The records that the consumer accepted. This is for the oracle; Kafka does not expose it.
     pub accepted: BTreeSet<RecordPosition>,
     pub failed: BTreeSet<RecordPosition>,
@@ -207,6 +210,10 @@ impl Kafka {
         self.configure_topic(DEAD_LETTERS, DLQ_ENABLED, true);
         self.configure_group(group, TOPIC_NAME, DEAD_LETTERS);
         self.configure_group(group, COPY_RECORD, copy_records);
+        self.configure_delivery(group, read_committed);
+    }
+
+    pub fn configure_delivery(&mut self, group: &str, read_committed: bool) {
         self.configure_group(group, OFFSET_RESET, "earliest");
         self.configure_group(group, DELIVERY_COUNT_LIMIT, DELIVERY_LIMIT);
         self.configure_group(group, LOCK_DURATION, LOCK_MILLIS);
@@ -281,6 +288,9 @@ impl Kafka {
     }
 
     fn dead_letter_topic(&self, group: &str) -> Option<String> {
+        if self.share_group(group).writes_its_own {
+            return Some(DEAD_LETTERS.into());
+        }
         let topic = self.config(Resource::Group, group, TOPIC_NAME)?;
         (self.config(Resource::Topic, topic, DLQ_ENABLED)? == "true").then(|| topic.into())
     }
@@ -466,6 +476,12 @@ impl Kafka {
         dead_letter.headers.extend(
             headers.map(|(key, value)| (text(&format!("__dlq.errors.{key}")), Some(value.into()))),
         );
+        if self.share_group(group).writes_its_own {
+            let source_topic = &self.topic_by_id(source.0).name;
+            dead_letter =
+                Framework::PositionOnly.failure_record(group, failed, source_topic, source);
+        }
+
         let logs = self.logs(topic);
         let partition = source.1 % logs.len();
         let location = (partition as i32, logs[partition].append_plain(dead_letter));

@@ -1006,8 +1006,9 @@ spec:
                 type: integer
               groupId:
                 description: >-
-                  ID of the consumer group. It is connect-NAME for a connector, and the
-                  application.id for Kafka Streams. Immutable.
+                  ID of the consumer group, or of a share group that writes its own dead letters.
+                  It is connect-NAME for a connector, and the application.id for Kafka Streams.
+                  Immutable.
                 maxLength: 249
                 minLength: 1
                 type: string
@@ -2418,6 +2419,11 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              shareGroup:
+                description: >-
+                  Whether the group of a ConsumerGroupDLQ is a share group, whose consumers write
+                  their own dead letters. A ShareGroupDLQ omits it.
+                type: boolean
               sources:
                 description: >-
                   The topics that the group reads or has read. A dead letter identifies its

@@ -1988,9 +1988,9 @@ spec:
                     type: string
                   groupsWithoutDLQ:
                     description: >-
-                      Share groups in the cluster that have neither a dead-letter topic nor a
-                      ShareGroupDLQ, and therefore drop failed messages. Lists the first 20 by name, among the
-                      groups that the operator is authorized to describe.
+                      Share groups in the cluster that have neither a dead-letter topic nor a queue,
+                      and therefore drop failed messages. Lists the first 20 by name, among the groups
+                      that the operator is authorized to describe.
                     items:
                       maxLength: 249
                       minLength: 1
@@ -2145,6 +2145,11 @@ spec:
                   this object removes nothing from Kafka.
                 maxLength: 317
                 type: string
+              shareGroup:
+                description: >-
+                  Whether the group of a ConsumerGroupDLQ is a share group, whose consumers write
+                  their own dead letters. A ShareGroupDLQ omits it.
+                type: boolean
               sources:
                 description: >-
                   The topics that the group reads or has read. A dead letter identifies its

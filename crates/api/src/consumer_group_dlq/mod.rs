@@ -63,8 +63,8 @@ pub struct ConsumerGroupDLQSpec {
     /// How to connect to Kafka.
     pub kafka: Kafka,
 
-    /// ID of the consumer group. It is connect-NAME for a connector, and the application.id for
-    /// Kafka Streams. Immutable.
+    /// ID of the consumer group, or of a share group that writes its own dead letters. It is
+    /// connect-NAME for a connector, and the application.id for Kafka Streams. Immutable.
     #[schemars(with = "schema::GroupId")]
     #[x_kube(validation = Rule::new("self == oldSelf")
         .message("groupId cannot change; create a new ConsumerGroupDLQ")

@@ -29,6 +29,11 @@ pub struct ShareGroupDLQStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub broker: Option<BrokerStatus>,
 
+    /// Whether the group of a ConsumerGroupDLQ is a share group, whose consumers write their own
+    /// dead letters. A ShareGroupDLQ omits it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub share_group: bool,
+
     /// The dead-letter topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topic: Option<TopicStatus>,
@@ -109,7 +114,7 @@ pub struct BrokerStatus {
     #[schemars(length(max = 64))]
     pub ledger_topic_id: Option<String>,
 
-    /// Share groups in the cluster that have neither a dead-letter topic nor a ShareGroupDLQ, and
+    /// Share groups in the cluster that have neither a dead-letter topic nor a queue, and
     /// therefore drop failed messages. Lists the first 20 by name, among the groups that the
     /// operator is authorized to describe.
     #[serde(

@@ -132,6 +132,8 @@ impl<'a> LedgerChanges<'a> {
         ] {
             self.handled_dead_letters.add(handled);
         }
+        let siblings = replay.start().siblings.of(&self.handled_dead_letters);
+        self.handled_dead_letters.add(&siblings);
         self.sent.add(&sent);
         self.dismissed.add(&dismissed);
         for (partition, offsets) in replay.messages() {

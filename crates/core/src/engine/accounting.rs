@@ -36,6 +36,8 @@ pub struct Account {
     /// What the ledger lists as unconfirmed. Nothing is added before the ledger has it.
     pub unconfirmed: UnconfirmedMessages,
     returned: PartitionSets,
+    /// The new dead letters of returned messages that this process has read in the queue's own topic.
+    pub new_dead_letters: PartitionSets,
     /// The first returned messages that this process has read, for the status.
     pub listed_returns: Vec<Returned>,
 }
@@ -113,6 +115,10 @@ impl Account {
         returned.sort_by_key(|message| message.open_in == OpenIn::ReplayedDeadLetter);
         let mut without_queue = PartitionSets::new();
         for message in returned {
+            if message.open_in == OpenIn::SameQueue {
+                self.new_dead_letters
+                    .insert(message.at.partition, message.at.offset);
+            }
             let (partition, offset) = message.replayed;
             if !self.returned.insert(partition, offset) {
                 continue;

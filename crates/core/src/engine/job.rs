@@ -9,6 +9,7 @@ use super::settle::hold::GracePeriod;
 use super::settle::offsets::SettlingKind;
 use super::settle::returns::SentIndex;
 use super::settle::sampler::SettlingGroup;
+use crate::api::CommitOrder;
 use crate::api::outcome::Reason;
 use crate::api::{ReplayPace, RetryTopic};
 use crate::kafka::TopicId;
@@ -121,10 +122,24 @@ impl Job {
         self.settling_group.as_ref().map(|group| group.kind)
     }
 
-    /// The rule for an application's commits, if a consumer group settles the messages of its
-    /// queue.
+    /// The rule for an application's commits, if the settling group writes its own dead letters.
     pub(super) fn commit_rule(&self) -> Option<&CommitRule> {
         self.settling_group.as_ref()?.commit_rule.as_deref()
+    }
+
+    /// Whether a dead letter can appear after its message has settled.
+    pub(super) fn may_return_late(&self) -> bool {
+        self.commit_rule()
+            .is_some_and(|rule| rule.order == CommitOrder::Unordered)
+    }
+
+    /// Whether brokers write this topic, which must be one in which failures are expected. A share
+    /// group can have such a topic besides those of its application.
+    pub(super) fn is_written_by_brokers(&self, topic: &str) -> bool {
+        let is_of_application = self.commit_rule().is_some()
+            && (topic == self.dead_letter_topic
+                || self.retry_topics().iter().any(|retry| retry.name == topic));
+        self.settling_kind() == Some(SettlingKind::Share) && !is_of_application
     }
 
     pub(super) fn retry_topics(&self) -> &[RetryTopic] {
@@ -147,13 +162,14 @@ impl Job {
         topics
     }
 
-    /// Whether the replay relies on failed messages returning as dead letters. `AllAtOnce` does not
+    /// Whether the replay relies on the brokers to dead-letter failed messages. `AllAtOnce` does not
     /// require that of a share group other than the one that produced the dead letters.
     pub(super) fn relies_on_dead_letters(&self) -> bool {
         let Some(settling_group) = &self.settling_group else {
             return false;
         };
         settling_group.kind == SettlingKind::Share
+            && settling_group.commit_rule.is_none()
             && (settling_group.group == self.group || !self.policy.all_at_once)
     }
 

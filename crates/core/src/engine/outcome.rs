@@ -187,11 +187,21 @@ pub fn revise(
     outstanding: &Outstanding,
     failed_step: u64,
 ) -> Option<(Reason, String)> {
-    use Reason::{Expired, MessagesReturned, NoneSettled, SettledLate, Unconfirmed, Unsettled};
+    use Reason::{
+        AllSettled, Expired, MessagesReturned, NoneSettled, SettledLate, Unconfirmed, Unsettled,
+        WithinTolerance,
+    };
     // The other reasons do not depend on what happened to the sent messages.
     if !matches!(
         reason,
-        NoneSettled | Unsettled | SettledLate | MessagesReturned | Expired | Unconfirmed
+        AllSettled
+            | WithinTolerance
+            | NoneSettled
+            | Unsettled
+            | SettledLate
+            | MessagesReturned
+            | Expired
+            | Unconfirmed
     ) {
         return None;
     }

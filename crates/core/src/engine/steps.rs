@@ -217,7 +217,8 @@ impl ActiveSteps {
     }
 
     pub fn poll_interval(&self, job: &Job) -> Duration {
-        let shortest = if !job.start.automatic || job.commit_rule().is_none() {
+        let commits_periodically = job.commit_rule().is_some_and(|rule| !rule.is_share_group);
+        let shortest = if !job.start.automatic || !commits_periodically {
             POLL_INTERVAL
         } else if matches!(self.canary.phase(), Phase::Sending) {
             AUTOMATIC_SENDING_INTERVAL
@@ -249,7 +250,8 @@ impl ActiveSteps {
     }
 
     pub fn settled(&self) -> u64 {
-        self.settlement.settled + self.earlier_settlement.settled
+        let judged = self.settlement.settled + self.earlier_settlement.settled;
+        judged.saturating_sub(self.returns.late.count())
     }
 
     /// Set if the group has yet to reach the step, but is on its way.

@@ -10,6 +10,8 @@ use std::collections::BTreeMap;
 pub enum Miss {
     /// No earlier record has its value.
     NoMatch,
+    /// No record shortly before the failure has its value, and the search went no further.
+    NotNearby,
     /// Records with its value differ in topic, key, headers or bytes.
     Ambiguous,
     /// A source may have deleted records from the time before the failure.
@@ -51,6 +53,13 @@ impl Lookups {
             .values()
             .flat_map(|lookup| &lookup.original)
             .map(|original| &original.at)
+    }
+
+    /// Returns the dead letters that have an original.
+    pub fn found(&self) -> impl Iterator<Item = (DeadLetterId, &Original)> {
+        self.0
+            .iter()
+            .filter_map(|(id, lookup)| Some((*id, lookup.original.as_ref().ok()?)))
     }
 
     pub fn returned(&self, dead_letter: DeadLetterId) -> Option<&Return> {

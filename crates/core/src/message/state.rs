@@ -68,6 +68,8 @@ pub struct MessageEvidence {
     pub is_untraceable: bool,
     /// The message is below a floor, so the ledger may have forgotten that it was sent.
     pub may_be_forgotten: bool,
+    /// The dead letter has no position, and a replay has sent its original for another one.
+    pub is_original_sent: bool,
     pub is_lost: bool,
     pub need: Need,
 }
@@ -116,7 +118,7 @@ pub fn decide(evidence: MessageEvidence) -> State {
     if evidence.is_lost {
         return State::Pending;
     }
-    if evidence.is_untraceable || evidence.may_be_forgotten {
+    if evidence.is_untraceable || evidence.may_be_forgotten || evidence.is_original_sent {
         return State::Unconfirmed(Doubt::Ambiguous);
     }
     match evidence.need {

@@ -2,7 +2,7 @@
 //! dead letter.
 
 use super::choice::Wanted;
-use super::lookup::Sources;
+use super::lookup::{Sources, Widening};
 use crate::error::ScanError;
 use crate::format::content::ContentHash;
 use crate::kafka::offset_set::PartitionSets;
@@ -20,13 +20,15 @@ use crate::queue::stream::{DeadLetterStream, Kept};
 use crate::scan::select::Matcher;
 use crate::task;
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
 /// Keeps the cache, a search and a replay's ledger entry each within a few tens of megabytes.
 pub const MAX_DEAD_LETTERS: usize = 100_000;
 const MAX_SPANS: usize = 10_000;
+/// If an application changes its copies, each new dead letter would have the whole source read.
+const MAX_FRUITLESS_WIDENINGS: u32 = 2;
 
 pub struct LookupRequest<'a> {
     pub queue: &'a Queue,
@@ -39,6 +41,9 @@ pub struct LookupRequest<'a> {
     /// Whether to search again for what was past a limit. Only a new preview does, so that its
     /// replay finds the same.
     pub continues: bool,
+    /// Where to look for other dead letters with the same values. A replay must know those even if
+    /// it does not select them.
+    pub sibling_spans: &'a [Span],
 }
 
 #[derive(Default)]
@@ -55,6 +60,10 @@ struct CachedLookups {
     lookups: Arc<Lookups>,
     /// The offsets that have a lookup or need none.
     done: PartitionSets,
+    /// The values of the dead letters that have a lookup.
+    contents: BTreeMap<DeadLetterId, ContentHash>,
+    /// How many searches in a row have read wider windows and found nothing there.
+    fruitless_widenings: u32,
 }
 
 impl Kept for Wanted {
@@ -80,18 +89,20 @@ impl OriginalCache {
         .await?;
         request.past.history.load_retained().await?;
         self.state.lock().prepare(&sources, &request);
-        let wanted = self.read_wanted(&request).await?;
+        let wanted = self.find_wanted(&request).await?;
         if wanted.is_empty() {
             return Ok(self.latest());
         }
 
+        let may_widen =
+            request.insists() || self.state.lock().fruitless_widenings < MAX_FRUITLESS_WIDENINGS;
         let state = self.state.clone();
         let (sender, receiver) = oneshot::channel();
         let search = task::spawn(async move {
             let result = sources
-                .look_up(&wanted)
+                .look_up(&wanted, may_widen)
                 .await
-                .map(|lookups| state.lock().add(lookups));
+                .map(|(lookups, widening)| state.lock().add(&wanted, lookups, widening));
             drop(updating);
             if let Err(Err(error)) = sender.send(result) {
                 tracing::warn!(%error, sources.queue.group, "cannot search for originals");
@@ -103,28 +114,48 @@ impl OriginalCache {
             .expect("the search for originals has panicked")
     }
 
-    /// Returns the oldest dead letters that need a lookup, as many as there is room for.
-    async fn read_wanted(&self, request: &LookupRequest<'_>) -> Result<Vec<Wanted>, ScanError> {
-        let LookupRequest {
-            queue,
-            past,
-            spans,
-            matcher,
-            ..
-        } = *request;
-
-        let mut unread = if matcher.reads_only_addressed() {
+    /// Returns the oldest dead letters that need a lookup and their possible siblings, as many as
+    /// there is room for.
+    async fn find_wanted(&self, request: &LookupRequest<'_>) -> Result<Vec<Wanted>, ScanError> {
+        let LookupRequest { spans, matcher, .. } = *request;
+        let selectable = if matcher.reads_only_addressed() {
             offsets_of(&matcher.addressed(spans))
         } else {
             offsets_of(spans)
         };
+        let room = MAX_DEAD_LETTERS.saturating_sub(self.latest().0.len());
+        let in_time = |wanted: &Wanted| matcher.matches_time(wanted.time);
+        let mut wanted = self.read_wanted(request, selectable, room, in_time).await?;
+
+        let mut others = offsets_of(request.sibling_spans);
+        let mut contents: HashSet<_> = self.state.lock().contents.values().copied().collect();
+        for Wanted { id, content, .. } in &wanted {
+            others.remove(id.partition, id.offset);
+            contents.insert(*content);
+        }
+        let has_same_value = |other: &Wanted| contents.contains(&other.content);
+        let room = room - wanted.len();
+        wanted.extend(
+            self.read_wanted(request, others, room, has_same_value)
+                .await?,
+        );
+        Ok(wanted)
+    }
+
+    async fn read_wanted(
+        &self,
+        request: &LookupRequest<'_>,
+        mut unread: PartitionSets,
+        room: usize,
+        is_wanted: impl Fn(&Wanted) -> bool,
+    ) -> Result<Vec<Wanted>, ScanError> {
+        let LookupRequest { queue, past, .. } = *request;
         unread.subtract(&self.state.lock().done);
         if !request.takes_closed {
             unread.subtract(&past.closed.skippable);
         }
         unread.remove_empty_partitions();
 
-        let room = MAX_DEAD_LETTERS.saturating_sub(self.latest().0.len());
         let scope = Scope::new(queue);
         let mut stream =
             DeadLetterStream::new(&scope, unread.runs_or_spans(MAX_SPANS), Order::ByTime);
@@ -134,11 +165,12 @@ impl OriginalCache {
                 Ok(dead_letter)
                     if dead_letter.group == queue.group && !dead_letter.source.is_known() =>
                 {
-                    if !dead_letter.id().is_in(&unread) || !request.may_select(&dead_letter) {
+                    if !dead_letter.id().is_in(&unread) || request.skips_as_closed(dead_letter.id())
+                    {
                         return None;
                     }
                     let wanted = describe(queue, &dead_letter, &record);
-                    Some((dead_letter, wanted))
+                    is_wanted(&wanted).then_some((dead_letter, wanted))
                 }
                 _ => {
                     let mut state = self.state.lock();
@@ -155,8 +187,9 @@ impl OriginalCache {
 }
 
 impl LookupRequest<'_> {
-    fn may_select(&self, dead_letter: &DeadLetter) -> bool {
-        self.matcher.matches_time(dead_letter.timestamp) && !self.skips_as_closed(dead_letter.id())
+    /// A new preview of certain messages searches as far as it can, whatever came of other searches.
+    fn insists(&self) -> bool {
+        self.continues && self.matcher.reads_only_addressed()
     }
 
     fn skips_as_closed(&self, id: DeadLetterId) -> bool {
@@ -186,19 +219,28 @@ impl CachedLookups {
             let is_past_limit =
                 count >= MAX_DEAD_LETTERS || matches!(lookup.original, Err(Miss::PastLimit));
             let makes_room = count >= MAX_DEAD_LETTERS / 10 && request.skips_as_closed(id);
-            if (request.continues && is_past_limit) || makes_room {
+            let searches_further =
+                request.insists() && matches!(lookup.original, Err(Miss::NotNearby));
+            if (request.continues && is_past_limit) || searches_further || makes_room {
                 dropped.push(id);
             }
         }
         for id in dropped {
             Arc::make_mut(&mut self.lookups).0.remove(&id);
             self.done.remove(id.partition, id.offset);
+            self.contents.remove(&id);
         }
     }
 
-    fn add(&mut self, lookups: Lookups) -> Arc<Lookups> {
-        for id in lookups.0.keys() {
+    fn add(&mut self, wanted: &[Wanted], lookups: Lookups, widening: Widening) -> Arc<Lookups> {
+        match widening {
+            Widening::None => {}
+            Widening::Fruitless => self.fruitless_widenings += 1,
+            Widening::Successful => self.fruitless_widenings = 0,
+        }
+        for Wanted { id, content, .. } in wanted {
             id.add_to(&mut self.done);
+            self.contents.insert(*id, *content);
         }
         Arc::make_mut(&mut self.lookups).0.extend(lookups.0);
         self.lookups.clone()

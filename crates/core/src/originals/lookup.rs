@@ -21,6 +21,19 @@ use crate::queue::topics::{TopicInfo, look_up};
 use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+/// What the reader of a search takes at most, and for each record of a small source.
+const READER_BYTES: usize = 32 << 20;
+const BYTES_PER_RECORD: usize = 1 << 10;
+
+/// What came of reading beyond the smallest window.
+#[derive(Clone, Copy, Debug)]
+pub enum Widening {
+    /// Nothing more was read.
+    None,
+    Fruitless,
+    Successful,
+}
+
 /// The topics in which a queue's originals can be.
 pub struct Sources {
     pub queue: Queue,
@@ -53,10 +66,14 @@ impl Sources {
 
         // A consumer that commits only its successes has no offset on a topic whose messages all
         // fail.
-        let (committed, assigned) = tokio::try_join!(
-            admin.consumer_group_offsets(group),
+        let (offsets, assigned) = tokio::try_join!(
+            queue.settlement.offsets(admin, group),
             admin.partition_owners(group)
         )?;
+        let committed: BTreeMap<_, _> = offsets
+            .into_iter()
+            .filter_map(|(at, offset)| Some((at, offset.start?)))
+            .collect();
         let mut names = BTreeSet::from_iter(queue.declared_sources.iter().cloned());
         if names.is_empty() {
             names.extend(
@@ -82,7 +99,14 @@ impl Sources {
 
     /// Searches the smallest window for every dead letter, and wider ones for those without a
     /// match.
-    pub async fn look_up(&self, wanted: &[Wanted]) -> Result<Lookups, ScanError> {
+    pub async fn look_up(
+        &self,
+        wanted: &[Wanted],
+        may_widen: bool,
+    ) -> Result<(Lookups, Widening), ScanError> {
+        let share = self.queue.memory().request(self.reader_bytes());
+        share.granted().await;
+
         let Queue {
             admin,
             settings,
@@ -98,44 +122,70 @@ impl Sources {
         let mut search = OriginalSearch::new(admin, settings, topics, &self.committed, contents);
         let mut sends = Sends::new();
 
-        let mut times = BTreeSet::from_iter(wanted.iter().map(|wanted| wanted.time));
-        let past_limit = search.read_around(&times, WINDOWS[0]).await?;
+        let times = BTreeSet::from_iter(wanted.iter().map(|wanted| wanted.time));
+        let unread = search.read_around(&times, WINDOWS[0]).await?;
         self.replace_sends(&mut search, &mut sends).await?;
+
+        let (mut past_limit, mut missing): (Vec<_>, Vec<_>) = wanted
+            .iter()
+            .partition(|wanted| unread.contains(&wanted.time));
+        let has_no_match = |wanted: &Wanted, search: &OriginalSearch<'_>| {
+            self.choose(wanted, search, &retained).err() == Some(Miss::NoMatch)
+        };
+        missing.retain(|wanted| has_no_match(wanted, &search));
+        let (not_nearby, nearby_records) = (missing.clone(), search.records_read());
         for window in &WINDOWS[1..] {
-            let missing = wanted.iter().filter(|wanted| {
-                self.choose(wanted, &search, &retained).err() == Some(Miss::NoMatch)
-            });
-            times = missing
-                .map(|wanted| wanted.time)
-                .filter(|time| !past_limit.contains(time))
-                .collect();
-            if times.is_empty() {
+            if missing.is_empty() || !may_widen {
                 break;
             }
-            search.read_around(&times, *window).await?;
+            let times = missing.iter().map(|wanted| wanted.time).collect();
+            let unread = search.read_around(&times, *window).await?;
             self.replace_sends(&mut search, &mut sends).await?;
+            past_limit.extend(missing.extract_if(.., |wanted| unread.contains(&wanted.time)));
+            missing.retain(|wanted| has_no_match(wanted, &search));
         }
 
+        let past_limit = BTreeSet::from_iter(past_limit.iter().map(|wanted| wanted.id));
         let mut lookups = Lookups::default();
         for wanted in wanted {
-            let original = if past_limit.contains(&wanted.time) {
-                Err(Miss::PastLimit)
-            } else {
-                self.choose(wanted, &search, &retained)
+            let original = match self.choose(wanted, &search, &retained) {
+                _ if past_limit.contains(&wanted.id) => Err(Miss::PastLimit),
+                Err(Miss::NoMatch) if !may_widen => Err(Miss::NotNearby),
+                original => original,
             };
             let returned = last_send(wanted, &sends, search.candidates(wanted.content));
             lookups.0.insert(wanted.id, Lookup { original, returned });
             tokio::task::coop::consume_budget().await;
         }
 
+        let widening = if search.records_read() == nearby_records {
+            Widening::None
+        } else if not_nearby
+            .iter()
+            .any(|wanted| lookups.original(wanted.id).is_ok())
+        {
+            Widening::Successful
+        } else {
+            Widening::Fruitless
+        };
         tracing::info!(
             group,
+            ?widening,
             dead_letters = wanted.len(),
             found = lookups.originals().count(),
             records = search.records_read(),
             "searched for originals"
         );
-        Ok(lookups)
+        Ok((lookups, widening))
+    }
+
+    fn reader_bytes(&self) -> usize {
+        let logs = self
+            .topics
+            .values()
+            .flat_map(|topic| topic.log_ranges.values());
+        let records: i64 = logs.map(|log| log.end - log.start).sum();
+        READER_BYTES.min(BYTES_PER_RECORD.saturating_mul(records as usize))
     }
 
     /// Chooses the original, unless a topic that may hold it is unreadable or was recreated since.

@@ -7,7 +7,7 @@
 use crate::error::ScanError;
 use crate::format::REDRIVE_PREFIX;
 use crate::format::content::ContentHash;
-use crate::kafka::admin::{Admin, OffsetSpec};
+use crate::kafka::admin::Admin;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::Record;
@@ -16,6 +16,7 @@ use crate::kafka::{Coordinates, Isolation, TopicPartition};
 use crate::message::resolve::KeyDigest;
 use crate::past::closed::runs;
 use crate::payload::prepare::REPLAY;
+use crate::queue::timestamps;
 use crate::queue::topics::TopicInfo;
 use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -26,9 +27,12 @@ pub const MAX_RECORDS: u64 = 10_000_000;
 const MAX_BYTES: u64 = 16 << 30;
 /// A producer's clock may be this far ahead of the consumer's.
 const CLOCK_TOLERANCE: Millis = 2000;
-/// The failures are divided into at most this many periods, because each costs requests for its
-/// offsets.
-const MAX_PERIODS: usize = 32;
+/// Each period of failures costs requests for its offsets. Beyond these numbers, neighbors are
+/// merged, and the records between them are read too.
+const MAX_PERIODS: usize = 4096;
+const MAX_QUICK_PERIODS: usize = 32;
+/// The margins on one side of all periods, so that many sparse failures stay within the limit.
+const MAX_MARGINS: i64 = MAX_RECORDS as i64 / 5;
 /// Every value may have this many candidates. Further ones share [`SPARE_CANDIDATES`], up to
 /// [`MAX_CANDIDATES`] each.
 const FREE_CANDIDATES: usize = 4;
@@ -72,7 +76,7 @@ pub const WINDOWS: [Window; 5] = [
     },
     Window {
         time: Millis::MAX,
-        margin: MAX_RECORDS as i64,
+        margin: MAX_MARGINS,
     },
 ];
 
@@ -140,6 +144,7 @@ pub struct OriginalSearch<'a> {
     /// The offsets that were read, by topic.
     read: BTreeMap<&'a str, PartitionSets>,
     bytes: u64,
+    max_periods: usize,
     spare_candidates: usize,
     pub by_content: HashMap<ContentHash, Candidates>,
     /// For each compacted topic, the time of the latest record that follows a missing one.
@@ -165,6 +170,7 @@ impl<'a> OriginalSearch<'a> {
             committed,
             read: BTreeMap::new(),
             bytes: 0,
+            max_periods: MAX_PERIODS,
             spare_candidates: SPARE_CANDIDATES,
             by_content: contents
                 .into_iter()
@@ -191,6 +197,7 @@ impl<'a> OriginalSearch<'a> {
         failures: &[(Millis, Vec<ContentHash>)],
         limit: Duration,
     ) -> Result<(), ScanError> {
+        self.max_periods = MAX_QUICK_PERIODS;
         let search = async {
             for window in [GLANCE].into_iter().chain(WINDOWS) {
                 let mut times = BTreeSet::new();
@@ -216,8 +223,14 @@ impl<'a> OriginalSearch<'a> {
         failures: &BTreeSet<Millis>,
         window: Window,
     ) -> Result<BTreeSet<Millis>, ScanError> {
+        let periods = periods(failures, window.time, self.max_periods);
+        let window = Window {
+            margin: window.margin.min(MAX_MARGINS / periods.len().max(1) as i64),
+            ..window
+        };
+
         let mut unread = BTreeSet::new();
-        for period in periods(failures, window.time) {
+        for period in periods {
             let offsets = self.unread_offsets(period, window).await?;
             let count: u64 = offsets.values().map(PartitionSets::count).sum();
             let fits = self.records_read() + count <= MAX_RECORDS;
@@ -271,29 +284,13 @@ impl<'a> OriginalSearch<'a> {
 
     /// Returns the first offset of each partition from this time on, or else its end.
     async fn offsets_at(&self, time: Millis) -> Result<BTreeMap<TopicPartition, i64>, ScanError> {
-        let mut offsets = BTreeMap::new();
+        let mut ends = BTreeMap::new();
         for (&name, topic) in &self.sources {
             for (&partition, log) in &topic.log_ranges {
-                offsets.insert(TopicPartition::new(name, partition), log.end);
+                ends.insert(TopicPartition::new(name, partition), log.end);
             }
         }
-
-        let partitions = offsets.keys().cloned().collect();
-        let spec = OffsetSpec::AtTime(time.max(0));
-        let found = self
-            .admin
-            .offsets(&partitions, spec, Isolation::ReadUncommitted)
-            .await?;
-        for (partition, offset) in found {
-            match offset {
-                Ok(offset) if offset >= 0 => {
-                    offsets.insert(partition, offset);
-                }
-                Ok(_) => {}
-                Err(error) => return Err(ScanError::ReadOffsets { partition, error }),
-            }
-        }
-        Ok(offsets)
+        timestamps::offsets_at(self.admin, self.settings, ends, time).await
     }
 
     /// Collects the candidates at these offsets. Uncommitted records count too, because a consumer
@@ -324,8 +321,11 @@ impl<'a> OriginalSearch<'a> {
             for record in batch? {
                 if is_compacted {
                     let previous = last_offsets.insert(record.partition, record.offset);
-                    let follows_gap = previous.unwrap_or(-1) != record.offset - 1
-                        && offsets.contains(record.partition, record.offset - 1);
+                    let gap = previous.map_or(0, |previous| previous + 1)..record.offset;
+                    // Transaction markers take offsets too.
+                    let follows_gap = !gap.is_empty()
+                        && offsets[&record.partition].len_within(gap.start, gap.end)
+                            > reader.count_markers(record.partition, gap);
                     if follows_gap {
                         let until = self.compacted_until.entry(topic).or_default();
                         *until = record.timestamp.max(*until);
@@ -367,7 +367,7 @@ struct Period {
 
 /// Groups the times into periods. A period is longer than `length` only if
 /// there would be too many.
-fn periods(times: &BTreeSet<Millis>, length: Millis) -> Vec<Period> {
+fn periods(times: &BTreeSet<Millis>, length: Millis, max_count: usize) -> Vec<Period> {
     let mut periods: Vec<Period> = Vec::new();
     for &time in times {
         match periods.last_mut() {
@@ -378,8 +378,8 @@ fn periods(times: &BTreeSet<Millis>, length: Millis) -> Vec<Period> {
             }),
         }
     }
-    if periods.len() > MAX_PERIODS {
-        self::periods(times, length.saturating_mul(2))
+    if periods.len() > max_count {
+        self::periods(times, length.saturating_mul(2), max_count)
     } else {
         periods
     }

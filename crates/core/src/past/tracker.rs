@@ -130,6 +130,7 @@ impl RedeliveryTracker {
         let commit_interval = queue
             .settlement
             .commits()
+            .filter(|rule| !rule.is_share_group)
             .map(|rule| Millis::from(rule.interval_seconds) * 1000);
         let topic_names = sample
             .as_ref()

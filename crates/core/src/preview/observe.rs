@@ -25,9 +25,11 @@ use crate::kafka::admin::share_groups::ShareOffsets;
 use crate::kafka::admin::{GroupVisibility, Topic};
 use crate::kafka::share_groups::Reader as GroupReader;
 use crate::kafka::{Span, TopicPartition};
+use crate::ledger::Siblings;
 use crate::ledger::{History, Ledger, Lineage};
 use crate::message::lookups::Lookups;
 use crate::originals;
+use crate::past::same_original;
 use crate::past::{Past, Recorded};
 use crate::payload::edit::{EditKey, Editor, queue_name};
 use crate::queue::Queue;
@@ -85,6 +87,7 @@ pub struct PreviewObservation {
     pub scan: ScanResult,
     /// Set if originals were searched for.
     pub lookups: Option<Arc<Lookups>>,
+    pub siblings: Siblings,
     pub subject_changes: Vec<SubjectChange>,
     /// `None` if the queue's open messages could not be counted in time.
     pub others: Option<OtherMessages>,
@@ -197,15 +200,14 @@ pub async fn observe(
             spans: &spans,
             matcher: &matcher,
             continues: is_first_preview,
+            sibling_spans: &full_spans(&log),
             takes_closed: scope.copies_to().is_some() || matcher.includes_replayed(),
         };
-        past.lookups = Box::pin(
-            backlogs
-                .originals(queue, dead_letter_topic.id)
-                .update(request),
-        )
-        .await?;
+        let cache = backlogs.originals(queue, dead_letter_topic.id);
+        let lookups = Box::pin(cache.update(request)).await?;
+        past.set_lookups(lookups, &queue.group);
     }
+
     let scans_all = matcher.selects_all()
         && scope.copies_to().is_none()
         && spans == clip(&full_spans(&log), &log);
@@ -280,6 +282,7 @@ pub async fn observe(
             .format
             .with_recognizable_copies(scan.without_source.is_empty()),
         lookups: finds_originals.then(|| past.lookups.clone()),
+        siblings: same_original::siblings(&past.lookups, &past, &scan.selected),
         subject_changes: Box::pin(subjects::observe(&scope, &scan)).await,
         has_original_timestamps,
         application,

@@ -63,13 +63,14 @@ pub fn plan(
         None
     };
 
+    let commits_offsets = application.is_some_and(|application| !application.rule.is_share_group);
     let mut policy = policy(
         request.spec,
         settling.map(|group| &group.configs),
-        application.is_some(),
+        commits_offsets,
     );
     let targets = targets::targets(request, observed, settling_group.as_deref());
-    if (settling_group.is_none() || application.is_some()) && !targets::has_share_group(&targets) {
+    if (settling_group.is_none() || commits_offsets) && !targets::has_share_group(&targets) {
         policy.max_per_partition = None;
     }
     let problems::Evaluation {
@@ -184,7 +185,7 @@ pub fn new_blocking<'a>(before: &[Problem], after: &'a [Problem]) -> Vec<&'a Pro
 }
 
 /// Builds the canary policy from the spec and the settling group's configs. `is_application` says
-/// that the group writes its own dead letters.
+/// that it is a consumer group that writes its own dead letters.
 pub fn policy(
     spec: &api::DLQReplaySpec,
     configs: Option<&Configs>,

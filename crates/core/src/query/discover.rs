@@ -38,8 +38,8 @@ pub async fn answer(
     let supports_share_group_dlq = cluster.max_share_version >= MIN_SHARE_VERSION;
     if supports_share_group_dlq {
         add_share_configs(admin, &mut groups).await?;
-        add_share_sources(admin, &mut groups).await?;
     }
+    add_share_sources(admin, &mut groups).await?;
     let ids = listed.iter().map(|group| group.id.clone()).collect();
     Box::pin(topics::add(
         admin,
@@ -156,9 +156,13 @@ async fn add_share_sources(
     let share_groups = groups
         .iter()
         .filter(|group| group.kind == Some(QueueKind::ShareGroupDLQ));
-    let mut topics = admin
-        .share_group_sources(&share_groups.map(|group| group.id.clone()).collect())
-        .await?;
+    let ids = BTreeSet::from_iter(share_groups.map(|group| group.id.clone()));
+    // The cluster may not have share groups at all.
+    if ids.is_empty() {
+        return Ok(());
+    }
+
+    let mut topics = admin.share_group_sources(&ids).await?;
     for group in groups {
         group
             .source_topics

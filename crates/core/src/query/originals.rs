@@ -32,6 +32,7 @@ pub async fn find(
         matcher,
         takes_closed: matcher.includes_replayed(),
         continues: false,
+        sibling_spans: &[],
     });
     if spec.export.is_some() || depends_on_originals(selection) {
         return Ok(update.await?);

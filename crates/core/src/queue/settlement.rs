@@ -1,7 +1,7 @@
 //! What shows that a queue's group is done with a record.
 
 use crate::api::{CommitOrder, ConsumerGroupDLQSpec, RetryTopic};
-use crate::api::{DeadLetterFormat, SourceStatus};
+use crate::api::{ConsumerGroupDLQStatus, DeadLetterFormat};
 use crate::format::is_internal_topic;
 use crate::kafka::admin::{Admin, AdminError, TopicLookup};
 use crate::kafka::share_groups::{ShareOffset, ShareOffsets};
@@ -19,7 +19,7 @@ pub enum SettlementRule {
     /// failed one.
     #[default]
     Acknowledged,
-    /// An application commits offsets, and writes its own dead letters.
+    /// An application writes its own dead letters, and commits offsets or acknowledges records.
     Committed(Arc<CommitRule>),
 }
 
@@ -28,6 +28,8 @@ pub struct CommitRule {
     pub order: CommitOrder,
     /// Whether it is a Kafka Streams application, whichever handler writes its dead letters.
     pub is_streams: bool,
+    /// Whether the consumers are in a share group, whose acknowledgments take the place of commits.
+    pub is_share_group: bool,
     pub interval_seconds: i32,
     /// How long a dead letter may take to appear after its record was committed.
     pub grace_period: Millis,
@@ -37,10 +39,20 @@ pub struct CommitRule {
 }
 
 impl SettlementRule {
-    /// Like [`Self::of_application`], but a group that reads an internal topic of Kafka Streams
-    /// commits as Streams does.
-    pub fn of_reader(spec: &ConsumerGroupDLQSpec, sources: &[SourceStatus]) -> Self {
-        if sources
+    /// Like [`Self::of_application`], with what the status shows: the group may be a share group, or
+    /// read an internal topic of Kafka Streams and commit as Streams does.
+    pub fn of_reader(spec: &ConsumerGroupDLQSpec, status: &ConsumerGroupDLQStatus) -> Self {
+        if status.share_group {
+            return Self::Committed(Arc::new(CommitRule {
+                // At the delivery limit, the group passes a record without the application's dead letter.
+                order: CommitOrder::Unordered,
+                is_share_group: true,
+                interval_seconds: 0,
+                ..CommitRule::new(spec)
+            }));
+        }
+        if status
+            .sources
             .iter()
             .any(|source| is_internal_topic(&source.topic, Some(&spec.group_id)))
         {
@@ -53,14 +65,11 @@ impl SettlementRule {
     }
 
     pub fn of_application(spec: &ConsumerGroupDLQSpec) -> Self {
-        Self::Committed(Arc::new(CommitRule {
-            order: spec.mapping().commit,
-            is_streams: spec.format == DeadLetterFormat::Streams,
-            interval_seconds: spec.commit_interval(),
-            grace_period: Millis::from(spec.grace_period()) * 1000,
-            step_timeout_seconds: spec.canary().step_timeout_seconds,
-            declared_retry_topics: spec.retry_topics.clone(),
-        }))
+        Self::Committed(Arc::new(CommitRule::new(spec)))
+    }
+
+    pub fn is_share_group(&self) -> bool {
+        self.commits().is_none_or(|rule| rule.is_share_group)
     }
 
     pub fn commits(&self) -> Option<&Arc<CommitRule>> {
@@ -81,7 +90,7 @@ impl SettlementRule {
 
     /// Reads the group's position in every partition that it has one for.
     pub async fn offsets(&self, admin: &Admin, group: &str) -> Result<ShareOffsets, AdminError> {
-        if self.commits().is_none() {
+        if self.is_share_group() {
             return admin.share_group_offsets(group, None).await;
         }
         let committed = admin.consumer_group_offsets(group).await?.into_iter();
@@ -100,6 +109,18 @@ impl SettlementRule {
 }
 
 impl CommitRule {
+    fn new(spec: &ConsumerGroupDLQSpec) -> Self {
+        Self {
+            order: spec.mapping().commit,
+            is_streams: spec.format == DeadLetterFormat::Streams,
+            is_share_group: false,
+            interval_seconds: spec.commit_interval(),
+            grace_period: Millis::from(spec.grace_period()) * 1000,
+            step_timeout_seconds: spec.canary().step_timeout_seconds,
+            declared_retry_topics: spec.retry_topics.clone(),
+        }
+    }
+
     /// Returns the topics that a message of the `targets` passes through before it is
     /// dead-lettered. Unless they are declared, they are found by their names.
     pub async fn retry_topics(

@@ -1,7 +1,8 @@
 //! Finds selected messages that a user or a script has copied back to their source topic.
 //!
 //! A later record is a copy if it has the key and value of the original or of the dead letter. It
-//! also is if it has the key and the dead letter's headers, as after a correction.
+//! also is if it has the key and the dead letter's headers, as after a correction. A record
+//! without a key needs only the value, because many scripts drop the key.
 
 use super::classifier::Classifier;
 use super::newer_records::MAX_MESSAGES;
@@ -12,9 +13,13 @@ use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Isolation, Span, TopicPartition};
 use crate::message::Message;
+use crate::message::resolve::VALUE_PART;
 use crate::message::resolve::{Fingerprint, KeyDigest, RecordInfo, fingerprint};
 use crate::time::Millis;
 use std::collections::{BTreeMap, HashMap};
+
+/// A record without a key is compared with the messages of this many keys that have its value.
+const MAX_KEYS: usize = 100;
 
 #[derive(Clone, Debug, Default)]
 pub struct Republished {
@@ -35,7 +40,7 @@ pub struct CopySearch {
 #[derive(Default)]
 struct WantedInTopic {
     /// Each list is sorted before the search, the oldest message last.
-    by_content: HashMap<Fingerprint, Vec<Wanted>>,
+    by_content: BTreeMap<Fingerprint, Vec<Wanted>>,
     by_position: HashMap<(i32, i64), Wanted>,
 }
 
@@ -210,12 +215,27 @@ impl WantedInTopic {
             }
         }
         // One copy stands for one message, even if several have the same key and value.
-        let messages = self.by_content.get_mut(&fingerprint(record));
-        if let Some(message) =
-            messages.and_then(|messages| messages.pop_if(|oldest| oldest.precedes(record)))
-        {
+        if let Some(message) = self.take_copied(record) {
             found.insert(message.dead_letter.0, message.dead_letter.1);
         }
+    }
+
+    /// Removes the oldest message that the record may be a copy of.
+    fn take_copied(&mut self, record: &Record) -> Option<Wanted> {
+        let first = fingerprint(record);
+        let mut last = first;
+        if record.key.is_none() {
+            last[VALUE_PART..].fill(u8::MAX);
+        }
+
+        let mut candidates = self.by_content.range_mut(first..=last).take(MAX_KEYS);
+        let (content, message) = candidates.find_map(|(content, messages)| {
+            Some((*content, messages.pop_if(|oldest| oldest.precedes(record))?))
+        })?;
+        if self.by_content[&content].is_empty() {
+            self.by_content.remove(&content);
+        }
+        Some(message)
     }
 }
 

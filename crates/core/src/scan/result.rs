@@ -414,9 +414,7 @@ impl ScanResult {
             let record = message
                 .state
                 .redelivery()
-                .map_or(dead_letter.source.stored_at(), |redelivery| {
-                    &redelivery.record
-                });
+                .map_or(message.failed_record(), |redelivery| &redelivery.record);
             let last = self
                 .records
                 .last_uncommitted

@@ -9,6 +9,7 @@ mod exclusions;
 pub mod incremental;
 mod limit;
 mod matching;
+mod siblings;
 mod skipping;
 #[cfg(test)]
 mod tests;
@@ -71,6 +72,7 @@ pub struct Scanner<'a> {
     deferred: [PartitionSets; 2],
     /// The source records that the selection names and that have a dead letter.
     named: PositionSet,
+    shared_originals: siblings::SharedOriginals,
     shifts: Shifts,
     /// Set while the scan looks for republished messages.
     copies: Option<CopySearch>,
@@ -133,6 +135,7 @@ impl<'a> Scanner<'a> {
             held: MessageSet::default(),
             deferred: Default::default(),
             named: PositionSet::default(),
+            shared_originals: Default::default(),
             shifts: Shifts::default(),
             copies: None,
             result: ScanResult::default(),
@@ -239,6 +242,7 @@ impl<'a> Scanner<'a> {
         self.result = ScanResult::default();
         self.limit = None;
         self.held = MessageSet::default();
+        self.shared_originals.selected.clear();
         self.shifts = Shifts::default();
         self.survey = self.is_surveying.then(Survey::default);
         self.copies = self.copies.as_ref().map(|_| CopySearch::default());
@@ -451,7 +455,10 @@ impl<'a> Scanner<'a> {
             {
                 survey.add(message);
             }
-            let priority = if self.was_dismissed_directly(message) {
+            let priority = if self.shared_original(message).is_some() {
+                // Siblings can be in any partition.
+                1
+            } else if self.was_dismissed_directly(message) {
                 0
             } else {
                 priority(message)
@@ -460,7 +467,12 @@ impl<'a> Scanner<'a> {
                 self.deferred[priority - 1].insert(partition, offset);
             } else if self.result.seen.contains(message) {
                 self.result.add_duplicate(message);
-            } else if self.limit.as_mut().is_none_or(|limit| limit.take(message)) {
+            } else if !self.skip_sibling(message)
+                && self.limit.as_mut().is_none_or(|limit| limit.take(message))
+            {
+                if let Some(original) = self.shared_original(message) {
+                    self.shared_originals.selected.insert(original.at.clone());
+                }
                 self.note_if_unproven(message);
                 if let (Some(copies), Some(record)) = (&mut self.copies, &record) {
                     copies.insert(

@@ -85,6 +85,7 @@ pub async fn new_job(
         } else {
             observed.scan.originals.clone()
         },
+        siblings: observed.siblings.clone(),
         topics: ids.clone(),
         destination: Destination {
             is_elsewhere: target.is_some_and(|target| !observed.is_source(&target)),

@@ -23,6 +23,8 @@ use tokio::time::{Duration, Instant, sleep};
 /// A client commits in its first poll after the interval, which is a little later.
 const COMMIT_MARGIN: Duration = Duration::from_secs(2);
 const MAX_COMMIT_WAIT: Duration = Duration::from_secs(60);
+/// A share consumer acknowledges a record within its lock.
+const DEFAULT_RECORD_LOCK: Duration = Duration::from_secs(30);
 const COMMIT_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Why a scan is made. A scan that follows an earlier preview stays within its bounds.
@@ -137,15 +139,19 @@ impl PreviewScan<'_> {
         );
         let deadline = Instant::now() + limit;
         while Instant::now() < deadline {
-            let committed = self
-                .queue
-                .admin
-                .consumer_group_offsets(&self.queue.group)
-                .await?;
-            if awaited
-                .iter()
-                .all(|(partition, offset)| committed.get(partition) > Some(offset))
-            {
+            let Queue {
+                settlement,
+                admin,
+                group,
+                ..
+            } = self.queue;
+            let offsets = settlement.offsets(admin, group).await?;
+            let is_passed = |(partition, offset): (_, &i64)| {
+                offsets
+                    .get(partition)
+                    .is_some_and(|group| group.start > Some(*offset) || group.lag == Some(0))
+            };
+            if awaited.iter().all(is_passed) {
                 break;
             }
             sleep(COMMIT_POLL_INTERVAL).await;
@@ -162,14 +168,12 @@ impl PreviewScan<'_> {
         {
             return None;
         }
-        let interval = Duration::from_secs(
-            self.queue
-                .settlement
-                .commits()?
-                .interval_seconds
-                .unsigned_abs()
-                .into(),
-        );
+        let rule = self.queue.settlement.commits()?;
+        let interval = if rule.is_share_group {
+            DEFAULT_RECORD_LOCK
+        } else {
+            Duration::from_secs(rule.interval_seconds.unsigned_abs().into())
+        };
         let not_committed = api::ProblemSubtype::NotCommitted.to_string();
         let is_blocked = preview
             .problems

@@ -23,6 +23,7 @@ pub use limit::{DEFAULT_MAX_DECOMPRESSED_MIB, set_max_decompressed_mib};
 pub(crate) use reuse::Reuse;
 pub use reuse::expect_rereads;
 
+use crate::offset_set::PartitionSets;
 use crate::record::Record;
 use crate::settings::Settings;
 use crate::{Isolation, Span};
@@ -30,7 +31,9 @@ use by_partition::ByPartition;
 use by_time::ByTime;
 use cursor::Cursor;
 use log_client::LogClient;
+use parking_lot::Mutex;
 use partition::{Chunk, OutOfRangePolicy, PartitionReader, ReadOptions};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc};
@@ -57,6 +60,7 @@ const MAX_OUTPUT_BYTES: usize = 1 << 20;
 /// partitions.
 pub struct Reader {
     records: Records,
+    markers: Arc<Mutex<PartitionSets>>,
     failed: bool,
 }
 
@@ -140,8 +144,11 @@ impl Reader {
             max_bytes: chunk_size(cursors.len()),
             idle_timeout,
         };
+        let markers = Arc::default();
         let readers = cursors.into_iter().map(|(partition, cursor)| {
-            PartitionReader::new(&client, topic, partition, cursor, options)
+            let mut reader = PartitionReader::new(&client, topic, partition, cursor, options);
+            reader.markers = Some(Arc::clone(&markers));
+            reader
         });
         let records = match order {
             Order::ByPartition => Records::ByPartition(ByPartition::start(readers, max_fetches)),
@@ -149,8 +156,17 @@ impl Reader {
         };
         Self {
             records,
+            markers,
             failed: false,
         }
+    }
+
+    /// Counts the transaction markers among offsets of the spans that the read has passed.
+    pub fn count_markers(&self, partition: i32, offsets: Range<i64>) -> u64 {
+        let markers = self.markers.lock();
+        markers
+            .get(&partition)
+            .map_or(0, |markers| markers.len_within(offsets.start, offsets.end))
     }
 
     /// Returns at least one record, or `None` at the end and after an error. This is cancel safe.

@@ -7,7 +7,9 @@ use super::batch_error::BatchError;
 use super::cursor::{Cursor, OffsetRanges};
 use super::log_client::{FetchError, FetchLimits, LogClient, LogData};
 use crate::Coordinates;
+use crate::offset_set::PartitionSets;
 use crate::record::Record;
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -61,6 +63,8 @@ pub(super) struct PartitionReader {
     cursor: Cursor,
     options: ReadOptions,
     pub(super) last_fetch: LastFetch,
+    /// If set, it receives the wanted offsets that hold a transaction marker.
+    pub(super) markers: Option<Arc<Mutex<PartitionSets>>>,
 }
 
 /// What the last response showed. The next reader of the partition can start with it.
@@ -134,6 +138,7 @@ impl PartitionReader {
             cursor,
             options,
             last_fetch: LastFetch::default(),
+            markers: None,
         }
     }
 
@@ -282,8 +287,15 @@ impl PartitionReader {
             .filter(|entry| entry.batch.last_offset >= from)
         {
             self.cursor.advance_to(batch.last_offset + 1);
-            if *has_records && wanted.has_any(batch.base_offset.max(from), batch.last_offset) {
+            if !wanted.has_any(batch.base_offset.max(from), batch.last_offset) {
+                continue;
+            }
+            if *has_records {
                 batches.push_back(batch.clone());
+            } else if batch.is_control()
+                && let Some(markers) = &self.markers
+            {
+                markers.lock().insert(self.partition, batch.base_offset);
             }
         }
         fetched.from = wanted.end();

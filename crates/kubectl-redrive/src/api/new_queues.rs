@@ -124,6 +124,9 @@ impl Planner<'_> {
                     self.add_consumer_group(group, &mut names, &mut plan)
                 }
                 None if names_topic => self.add_consumer_group(group, &mut names, &mut plan),
+                Some(_) if self.writes_its_own(group) => {
+                    self.add_consumer_group(group, &mut names, &mut plan)
+                }
                 _ => self.add_share_group(group, &mut names, &mut plan),
             };
             plan.skipped.extend(result.err().map(|cause| SkippedGroup {
@@ -138,7 +141,7 @@ impl Planner<'_> {
                 .any(|queue| queue.kind() == QueueKind::ConsumerGroupDLQ)
         {
             plan.warnings.push(
-                "--retention does not apply to a consumer group, whose topic Redrive only reads."
+                "--retention does not apply to a topic that the application writes, which Redrive only reads."
                     .into(),
             );
         }

@@ -152,6 +152,11 @@ impl QueueView {
         self.object.resource().kafka()
     }
 
+    /// Whether the group is a share group, whoever writes its dead letters.
+    pub fn has_share_group(&self) -> bool {
+        !self.id().is_consumer_group() || self.status().is_some_and(|status| status.share_group)
+    }
+
     pub fn broker(&self) -> Option<&BrokerStatus> {
         self.status()?.broker.as_ref()
     }

@@ -125,6 +125,9 @@ impl<'a> LinkedRow<'a> {
 
 fn place(queue: &QueueView) -> String {
     match queue.id() {
+        id if id.is_consumer_group() && queue.has_share_group() => {
+            format!("{} · share group, own dead letters", queue.namespace())
+        }
         id if id.is_consumer_group() => format!("{} · consumer group", queue.namespace()),
         id if id.is_ambiguous => format!("{} · share group", queue.namespace()),
         _ => queue.namespace().into(),

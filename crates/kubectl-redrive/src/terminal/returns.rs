@@ -45,10 +45,18 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
         } else {
             causes::keyword(has_exceptions, message.cause, &message.error).into()
         };
-        rows.push(ReturnedRow {
-            address: MessageLabel::new(message).address,
-            error,
-        });
+        let MessageLabel {
+            mut address,
+            source,
+            ..
+        } = MessageLabel::new(message);
+        // A message whose original is unknown has its dead letter as its source.
+        let has_original = (message.source.partition, message.source.offset)
+            != (message.partition, message.offset);
+        if address != source && has_exceptions && has_original {
+            address = format!("{address} (from {source})");
+        }
+        rows.push(ReturnedRow { address, error });
     }
     if rows.is_empty() {
         rows.extend(replays.iter().flat_map(rows_from_status));

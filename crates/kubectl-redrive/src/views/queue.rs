@@ -286,13 +286,16 @@ pub fn subtitle(queue: &QueueView) -> String {
     let replays = replay_topics(queue)
         .map(|topic| format!(" · replays to {topic}"))
         .unwrap_or_default();
-    match queue.format() {
-        Some(format) => format!(
-            "Consumer group {}{topic} · {format} format{replays}",
-            queue.group_id()
-        ),
-        None => format!("Share group {}{topic}{replays}", queue.group_id()),
-    }
+    let kind = if queue.has_share_group() {
+        "Share"
+    } else {
+        "Consumer"
+    };
+    let format = queue
+        .format()
+        .map(|format| format!(" · {format} format"))
+        .unwrap_or_default();
+    format!("{kind} group {}{topic}{format}{replays}", queue.group_id())
 }
 
 impl QueueView {

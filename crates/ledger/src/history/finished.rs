@@ -36,6 +36,7 @@ impl FinishedReplays {
         let dead_letters = [
             &start.selected,
             &start.redundant,
+            &start.siblings.all(),
             &replay.sent(),
             &replay.dismissed(),
             &replay.reopened(),

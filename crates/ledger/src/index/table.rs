@@ -177,6 +177,35 @@ impl ActionTable {
                 );
             }
         }
+        if !start.siblings.is_empty() {
+            self.add_siblings(replay, target, action);
+        }
+    }
+
+    /// Closes the duplicates of what the replay has sent or dismissed. If such a message becomes open
+    /// again, the selected dead letter stands for it. Any other sibling of a handled one is in doubt.
+    fn add_siblings(
+        &mut self,
+        replay: &StartedReplay,
+        target: Option<&str>,
+        action: impl Fn(ActionKind) -> Action,
+    ) {
+        let start = replay.start();
+        let (closed, kind) = if start.dismisses {
+            (replay.dismissed(), ActionKind::Dismissed)
+        } else if may_have_sent_to(start, target) {
+            (replay.sent(), ActionKind::Sent)
+        } else {
+            return;
+        };
+
+        let duplicates = start.siblings.duplicates_of(&closed);
+        self.add_dead_letters(&duplicates, &action(kind));
+
+        let mut doubted = start.siblings.of(&closed);
+        doubted.add(&start.siblings.of(&replay.uncertain_offsets()));
+        doubted.subtract(&duplicates);
+        self.add_dead_letters(&doubted, &action(ActionKind::Ambiguous));
     }
 
     /// Removes the dead letters that an earlier replay had sent. An interrupted attempt to send a

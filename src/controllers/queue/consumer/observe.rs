@@ -77,6 +77,19 @@ pub struct ClusterInfo {
     pub cleartext_warning: Option<String>,
 }
 
+impl ClusterInfo {
+    /// A group that Kafka does not list keeps the type that it last had.
+    pub fn is_share_group(&self, object: &ConsumerGroupDLQ) -> bool {
+        match self.groups.get(&object.spec.group_id) {
+            Some(kind) => *kind == GroupKind::Share,
+            None => object
+                .status
+                .as_ref()
+                .is_some_and(|status| status.share_group),
+        }
+    }
+}
+
 /// The state of the topic, the group and their cluster.
 pub struct KafkaState {
     pub cluster: Arc<ClusterInfo>,
@@ -241,6 +254,20 @@ async fn read_cluster(
     }))
 }
 
+/// Returns the topics on which the group has offsets.
+async fn read_topics(
+    admin: &Admin,
+    group: &str,
+    is_share_group: bool,
+) -> Result<BTreeSet<String>, AdminError> {
+    if is_share_group {
+        let offsets = admin.share_group_offsets(group, None).await?;
+        return Ok(offsets.into_keys().map(|at| at.topic).collect());
+    }
+    let offsets = admin.batched_committed_offsets(group).await?;
+    Ok(offsets.into_keys().map(|at| at.topic).collect())
+}
+
 async fn read_kafka_state(
     context: &Context,
     admin: &Admin,
@@ -249,25 +276,20 @@ async fn read_kafka_state(
 ) -> Result<KafkaState, AdminError> {
     let spec = &object.spec;
     let topic_name = spec.topic.name.clone();
-    let (topic, committed) = tokio::join!(
+    let (topic, read) = tokio::join!(
         admin.topic(&topic_name),
-        admin.batched_committed_offsets(&spec.group_id)
+        read_topics(admin, &spec.group_id, cluster.is_share_group(object))
     );
     let topic = topic?;
-    let (committed, group_error) = match committed {
-        Err(error) if error.is_not_authorized() => (BTreeMap::new(), Some(error)),
-        committed => (committed?, None),
+    let (mut read, group_error) = match read {
+        Err(error) if error.is_not_authorized() => (BTreeSet::new(), Some(error)),
+        read => (read?, None),
     };
-    let reads_topic = committed
-        .keys()
-        .any(|partition| partition.topic == topic_name);
+    let reads_topic = read.remove(&topic_name);
+
     let mut sources: BTreeSet<_> = spec.source_topics.iter().cloned().collect();
     // An internal topic shows that the application commits as Kafka Streams does, so it counts even
     // if it is not declared. So does a replay topic.
-    let read = committed
-        .into_keys()
-        .map(|partition| partition.topic)
-        .filter(|topic| *topic != topic_name);
     let is_implied = |topic: &String| {
         is_internal_topic(topic, Some(&spec.group_id))
             || spec
@@ -275,7 +297,10 @@ async fn read_kafka_state(
                 .as_ref()
                 .is_some_and(|replay_topic| replay_topic.matches(topic))
     };
-    sources.extend(read.filter(|topic| spec.source_topics.is_empty() || is_implied(topic)));
+    sources.extend(
+        read.into_iter()
+            .filter(|topic| spec.source_topics.is_empty() || is_implied(topic)),
+    );
     let described = describe_sources(admin, &sources).await?;
     let (topic, topic_configs, backlog) = match topic {
         TopicLookup::Found(topic) => {

@@ -20,7 +20,6 @@ use crate::controllers::queue::common::plan::{
 use crate::controllers::queue::common::replay_topic;
 use crate::controllers::queue::common::status::set_conditions;
 use crate::kafka::admin::{TopicLookup, required_acl};
-use crate::kafka::share_groups::GroupKind;
 use crate::kafka::{ErrorKind, topic_id_text};
 use redrive_core::format::Format;
 use redrive_core::queue::samples::Writer;
@@ -31,6 +30,8 @@ use redrive_core::queue::topics::TIMESTAMP_TYPE;
 pub struct Plan {
     pub checks: Checks,
     broker: StatusUpdate<BrokerStatus>,
+    /// `None` keeps the current value.
+    share_group: Option<bool>,
     topic: StatusUpdate<TopicStatus>,
     backlog: StatusUpdate<Backlog>,
     /// `None` keeps the current value.
@@ -52,6 +53,7 @@ impl Plan {
         let mut status = object.status.clone().unwrap_or_default();
         set_conditions(&mut status, &self.checks, object.metadata.generation, now);
         status.broker = self.broker.apply(status.broker);
+        status.share_group = self.share_group.unwrap_or(status.share_group);
         status.topic = self.topic.apply(status.topic);
         status.backlog = self.backlog.apply(status.backlog);
         status.auto_replay = self.auto_replay.apply(status.auto_replay);
@@ -90,6 +92,7 @@ fn unobserved(object: &ConsumerGroupDLQ, cause: Check) -> Plan {
     Plan {
         checks: Checks::without_kafka(cause, KIND, object.spec.suspend),
         broker: StatusUpdate::Keep,
+        share_group: None,
         topic: StatusUpdate::Keep,
         backlog: StatusUpdate::Keep,
         sources: None,
@@ -124,7 +127,7 @@ fn plan_with_state(
         kind: KIND,
         supported: Check::passed(Reason::Supported, "Kafka is reachable"),
         topic,
-        group: check_group(object, kafka),
+        group: check_group(kafka),
         replayable: replayable::check(object, &state),
         schemas: None,
         conflict: None,
@@ -143,6 +146,7 @@ fn plan_with_state(
     Plan {
         checks,
         broker: StatusUpdate::Set(broker),
+        share_group: Some(kafka.cluster.is_share_group(object)),
         topic: topic_status,
         backlog,
         sources: Some(source_ids::status(
@@ -258,16 +262,9 @@ fn check_format(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
     )
 }
 
-fn check_group(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
-    let group = &object.spec.group_id;
+fn check_group(kafka: &KafkaState) -> Check {
     if let Some(error) = &kafka.group_error {
         return Check::stalled(Reason::NotAuthorized, error.to_string());
-    }
-    if kafka.cluster.groups.get(group) == Some(&GroupKind::Share) {
-        return Check::stalled(
-            Reason::NotAConsumerGroup,
-            format!("{group} is a share group. Use a ShareGroupDLQ instead"),
-        );
     }
     Check::passed(Reason::Ready, "")
 }

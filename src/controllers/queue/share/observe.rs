@@ -92,7 +92,9 @@ pub async fn observe(
         _ => vec![],
     };
     let uncovered_groups = match &kafka {
-        KafkaObservation::Reached(kafka) => uncovered_groups(object, &kafka.cluster, index),
+        KafkaObservation::Reached(kafka) => {
+            uncovered_groups(context, object, &kafka.cluster, index)
+        }
         _ => vec![],
     };
     let now = jiff::Timestamp::now().as_millisecond();
@@ -112,6 +114,7 @@ pub async fn observe(
 /// An object that has no status yet counts too. Otherwise queues that are created together would
 /// report each other's groups until the next resync.
 fn uncovered_groups(
+    context: &Context,
     object: &ShareGroupDLQ,
     cluster: &ClusterInfo,
     index: &ObjectIndex,
@@ -124,8 +127,20 @@ fn uncovered_groups(
         other.conditions().is_empty()
             || broker.is_some_and(|broker| broker.cluster_id.as_ref() == Some(&cluster.id))
     };
+    let with_own_dead_letters = context.queues.filter(|queue| {
+        queue.queue_status().is_some_and(|status| {
+            status.share_group
+                && status
+                    .broker
+                    .as_ref()
+                    .is_some_and(|broker| broker.cluster_id.as_ref() == Some(&cluster.id))
+        })
+    });
     let has_object = |group: &str| {
         group == object.spec.group_id
+            || with_own_dead_letters
+                .iter()
+                .any(|queue| queue.group_id() == group)
             || index
                 .with_group(group)
                 .iter()

@@ -99,7 +99,12 @@ impl ReplayController {
         loop {
             interval.tick().await;
             self.runs.apply_spec(|uid, name| self.find(uid, name));
-            let is_watched = |guarded: Arc<Guarded>| guarded.0.as_ref().is_ok_and(watch::is_active);
+            let is_watched = |guarded: Arc<Guarded>| {
+                guarded.0.as_ref().is_ok_and(|object| {
+                    watch::is_active(object)
+                        || watch::awaits_late_returns(object, redrive_core::time::now())
+                })
+            };
             self.post_run_watches
                 .retain(|uid, name| self.find(uid, name).is_some_and(is_watched));
         }

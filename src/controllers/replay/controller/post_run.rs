@@ -78,6 +78,21 @@ impl PostRunWatches {
             .retain(|uid, state| is_watched(uid, &state.name));
     }
 
+    fn take(&self, uid: &str) -> Option<PostRunWatch> {
+        self.0.lock().remove(uid)?.watcher
+    }
+
+    fn keep(&self, object: &DLQReplay, watcher: Option<PostRunWatch>, interval: Duration) {
+        let state = WatchState {
+            name: start::qualified_name(object),
+            next_poll: Instant::now() + interval,
+            watcher,
+        };
+        self.0
+            .lock()
+            .insert(object.uid().unwrap_or_default(), state);
+    }
+
     fn time_until_poll(&self, uid: &str) -> Option<Duration> {
         self.0
             .lock()
@@ -99,24 +114,15 @@ impl ReplayController {
         if let Some(delay) = self.post_run_watches.time_until_poll(&uid) {
             return Ok(Action::requeue(delay));
         }
-        let mut watcher = self
-            .post_run_watches
-            .0
-            .lock()
-            .remove(&uid)
-            .and_then(|state| state.watcher);
+        let mut watcher = self.post_run_watches.take(&uid);
         let mut status = object.status.clone().unwrap_or_default();
         let result = self
             .poll_watch(object, dlq, &mut watcher, &mut status)
             .boxed()
             .await;
         let interval = poll_interval(watch::completion_millis(&status), started.elapsed());
-        let state = WatchState {
-            name: start::qualified_name(object),
-            next_poll: Instant::now() + interval,
-            watcher,
-        };
-        self.post_run_watches.0.lock().insert(uid, state);
+        self.post_run_watches.keep(object, watcher, interval);
+
         let (reason, message) = match result {
             Ok(outcome) => outcome,
             Err(error) if error.is_terminal() => watch::abandon(&mut status, &error.to_string()),
@@ -127,6 +133,74 @@ impl ReplayController {
         Ok(Action::requeue(
             ttl_remaining(object).map_or(interval, |time_left| time_left.min(interval)),
         ))
+    }
+
+    /// Unlike the watch above, this leaves the status alone unless a message returns, and does not
+    /// postpone the TTL.
+    pub(super) async fn watch_late_returns(
+        &self,
+        object: &DLQReplay,
+        dlq: &dyn QueueResource,
+    ) -> Result<Action, ReconcileError> {
+        if ttl_remaining(object).is_some_and(|left| left < LATE_POLL_INTERVAL) {
+            return self.clean_up(object).await;
+        }
+        let uid = object.uid().unwrap_or_default();
+        if let Some(delay) = self.post_run_watches.time_until_poll(&uid) {
+            return Ok(Action::requeue(delay));
+        }
+
+        let mut watcher = self.post_run_watches.take(&uid);
+        let mut status = object.status.clone().unwrap_or_default();
+        let result = self
+            .poll_late_returns(object, dlq, &mut watcher, &mut status)
+            .boxed()
+            .await;
+        self.post_run_watches
+            .keep(object, watcher, LATE_POLL_INTERVAL);
+
+        match result {
+            Ok(Some((reason, message))) => {
+                let written = self.write(object, status, reason, &message).await?;
+                if let (Some(before), Some(after)) = (&object.status, &written.status) {
+                    writer::record_progress(&self.context, before, after);
+                }
+            }
+            Ok(None) => {}
+            Err(error) => {
+                tracing::warn!(replay = object.name_any(), %error, "cannot look for late returns")
+            }
+        }
+        Ok(Action::requeue(LATE_POLL_INTERVAL))
+    }
+
+    /// Returns the reason and the message if more messages have returned than the status shows.
+    async fn poll_late_returns(
+        &self,
+        object: &DLQReplay,
+        dlq: &dyn QueueResource,
+        watcher: &mut Option<PostRunWatch>,
+        status: &mut DLQReplayStatus,
+    ) -> Result<Option<(Reason, String)>, PollError> {
+        let watcher = match watcher {
+            Some(watcher) => watcher,
+            None => watcher.insert(self.begin_watch(object, dlq, status).boxed().await?),
+        };
+        watcher.reconnect(requests::verified_connection(dlq));
+
+        let (reason, _) = watch::stop_outcome(status);
+        let result = watcher.poll_late_returns(reason).await?;
+        if result.account.returned().cast_signed() <= replay_status::progress(object).returned {
+            return Ok(None);
+        }
+        watch::apply_counts(status, &result);
+        let unrevised = || {
+            (
+                reason,
+                "messages returned after the replay had stopped".to_owned(),
+            )
+        };
+        Ok(Some(result.revised.unwrap_or_else(unrevised)))
     }
 
     async fn poll_watch(

@@ -3,8 +3,10 @@
 
 use crate::api::outcome::Reason;
 use crate::controllers::context::Context;
+use crate::ledger::Partition;
 use crate::ledger::{PositionSet, ReplayHistory};
 use redrive_core::backlog::OpenMessages;
+use redrive_core::engine::Snapshot;
 use redrive_core::queue::Queue;
 use redrive_core::queue::handle::QueueHandle;
 use std::time::Duration;
@@ -19,9 +21,9 @@ pub async fn find(
     queue: &Queue,
     handle: &QueueHandle,
     uid: &str,
-    reason: Reason,
+    snapshot: &Snapshot,
 ) -> Option<u64> {
-    let timeout = if reason == Reason::Cancelled {
+    let timeout = if snapshot.reason == Reason::Cancelled {
         CANCEL_COUNT_TIMEOUT
     } else {
         COUNT_TIMEOUT
@@ -34,24 +36,43 @@ pub async fn find(
         .ok()?;
     let open = open?;
     let replay = history.replay(uid)?;
-    Some(open.count.saturating_sub(count_own(&open, &replay)))
+
+    // Without a position, a returned message has its new dead letter as its origin.
+    let mut origins = PositionSet::default();
+    for (&partition, offsets) in &snapshot.account.new_dead_letters {
+        let (topic, id) = (&queue.dead_letter_topic, handle.dead_letter_topic_id);
+        origins.add(
+            Partition {
+                topic,
+                id,
+                partition,
+            },
+            offsets,
+        );
+    }
+    Some(
+        open.count
+            .saturating_sub(count_own(&open, &replay, origins)),
+    )
 }
 
 /// Counts the open messages that the replay selected. Sent ones are matched by origin, because one
 /// that returned has a new dead letter, which the replay may not have seen yet.
-fn count_own(open: &OpenMessages, replay: &ReplayHistory) -> u64 {
+fn count_own(open: &OpenMessages, replay: &ReplayHistory, mut origins: PositionSet) -> u64 {
     let mut unsent = replay
         .start
         .as_ref()
         .map(|start| start.selected.clone())
         .unwrap_or_default();
-    let mut origins = PositionSet::default();
     for sent_move in replay.sent_moves().chain(replay.uncertain_moves()) {
         unsent
             .partition_mut(sent_move.dlq_partition)
             .subtract(&sent_move.dlq_offsets);
         let (partition, offsets) = sent_move.origins_or_sources();
         origins.add(partition, offsets);
+    }
+    if let Some(start) = &replay.start {
+        unsent.add(&start.siblings.duplicates_of(&unsent));
     }
     let mut closed = unsent.clone();
     closed.subtract(&open.dead_letters);

@@ -3,6 +3,7 @@
 //! watching.
 
 use super::report;
+use crate::api::QueueKind;
 use crate::api::outcome::{self, Reason};
 use crate::api::{DLQReplay, DLQReplayStatus, Watch, clip, conditions};
 use redrive_core::backlog::parse_offsets;
@@ -13,6 +14,7 @@ use redrive_core::signed;
 use redrive_core::time::Millis;
 
 const MAX_DOUBT_CHARS: usize = 1024;
+const LATE_RETURN_PERIOD: Millis = 15 * 60_000;
 
 pub fn is_active(object: &DLQReplay) -> bool {
     object
@@ -20,6 +22,23 @@ pub fn is_active(object: &DLQReplay) -> bool {
         .as_ref()
         .and_then(|status| status.watch.as_ref())
         .is_some_and(|watch| watch.active)
+}
+
+/// Whether the replay has just ended with settled messages that its application may still fail on.
+/// An automatic run's messages are retried whenever they return, and no user acts on its result.
+pub fn awaits_late_returns(object: &DLQReplay, now: Millis) -> bool {
+    let Some(status) = &object.status else {
+        return false;
+    };
+    let (Some(progress), Some(report)) = (&status.progress, &status.settlement) else {
+        return false;
+    };
+    object.spec.dlq_ref.kind == QueueKind::ConsumerGroupDLQ
+        && object.auto_replay_run().is_none()
+        && !report.sees_all_failures()
+        && progress.settled > 0
+        && progress.unsettled == Some(0)
+        && now - completion_millis(status) < LATE_RETURN_PERIOD
 }
 
 /// Starts the watch at the end of a run. The status must already have its final counts.
@@ -69,6 +88,11 @@ fn new_watch(has_pending: bool, reason: Reason, message: &str) -> Watch {
 
 /// Applies the result of a poll to the status.
 pub fn apply_poll(status: &mut DLQReplayStatus, poll_result: &PollResult<'_>) {
+    status.watch.get_or_insert_default().active = poll_result.can_change;
+    apply_counts(status, poll_result);
+}
+
+pub fn apply_counts(status: &mut DLQReplayStatus, poll_result: &PollResult<'_>) {
     let mut progress = report::progress(
         poll_result.account,
         None,
@@ -77,7 +101,7 @@ pub fn apply_poll(status: &mut DLQReplayStatus, poll_result: &PollResult<'_>) {
     progress.settled = signed(poll_result.settled);
     status.progress = Some(progress);
     status.settlement = poll_result.report.clone();
-    status.watch.get_or_insert_default().active = poll_result.can_change;
+
     set_outstanding(status, &poll_result.outstanding);
     report::fill_lists(status, poll_result.account, &poll_result.outstanding);
 }

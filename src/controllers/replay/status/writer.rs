@@ -209,7 +209,7 @@ impl StatusWriter {
             &self.queue,
             &self.handle,
             &self.object.uid()?,
-            snapshot.reason,
+            snapshot,
         )
         .boxed()
         .await

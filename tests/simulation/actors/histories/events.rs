@@ -178,7 +178,7 @@ impl<K: Kind> History<K> {
         self.messages[id].dead_letters.push(dead_letter);
     }
 
-    fn prepare_consumer(&mut self, id: usize, delivery: NextDelivery) {
+    pub(super) fn prepare_consumer(&mut self, id: usize, delivery: NextDelivery) {
         if delivery == NextDelivery::Succeeds {
             self.world.poison().remove(&self.messages[id].value);
         }
@@ -191,7 +191,7 @@ impl<K: Kind> History<K> {
             .expect("the message has a dead letter")
     }
 
-    fn selection_of(&self, id: usize) -> Value {
+    pub(super) fn selection_of(&self, id: usize) -> Value {
         let (partition, offset) = self.latest(id).location;
         json!({"offsets": [{"partition": partition, "ranges": offset.to_string()}]})
     }

@@ -4,7 +4,9 @@ use super::{ExpectedState, History};
 use crate::simulation::actors::Kind;
 use crate::simulation::kafka::GROUP;
 use bytes::Bytes;
+use redrive::api::Preview;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 impl<K: Kind> History<K> {
     pub(super) fn check(&mut self) {
@@ -23,7 +25,13 @@ impl<K: Kind> History<K> {
             unconfirmed,
             "the unconfirmed list"
         );
-        assert_eq!(self.preview(), pending.len() as i64, "the preview");
+        // Dead letters without a position are listed one by one, but each original is sent once.
+        let distinct = BTreeSet::from_iter(&pending).len();
+        assert_eq!(
+            self.preview(json!({})).messages,
+            distinct as i64,
+            "the preview"
+        );
     }
 
     fn values(&self, state: ExpectedState) -> Vec<Bytes> {
@@ -61,8 +69,8 @@ impl<K: Kind> History<K> {
         values
     }
 
-    fn preview(&mut self) -> i64 {
-        let name = self.create(json!({}));
+    pub(super) fn preview(&mut self, fields: Value) -> Preview {
+        let name = self.create(fields);
         self.world.wait_until("the preview", |world| {
             world.api.replays.objects[&name]
                 .status
@@ -76,6 +84,5 @@ impl<K: Kind> History<K> {
             .status
             .and_then(|status| status.preview)
             .expect("a preview")
-            .messages
     }
 }

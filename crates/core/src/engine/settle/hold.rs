@@ -1,5 +1,6 @@
 //! Holds back messages that an application has committed but may still fail on. No I/O.
 
+use super::offsets::SettlingKind;
 use super::offsets::{Offsets, SettlementSample, UnsettledCause, WatchedMessages};
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::OffsetSet;
@@ -76,20 +77,35 @@ impl GracePeriod {
             return;
         }
         if let Some(ended) = self.running.take_if(|period| now >= period.ends_at) {
-            self.elapsed.extend(ended.commits);
+            for (partition, offset) in ended.commits {
+                // A share group's start offset can trail an earlier sample without lag.
+                let elapsed = self.elapsed.entry(partition).or_default();
+                *elapsed = if sample.group.kind == SettlingKind::Share {
+                    offset.max(*elapsed)
+                } else {
+                    offset
+                };
+            }
         }
-        let mut passed = watched.iter().flat_map(|watched| watched.passed(sample));
+        let commits: Commits = sample
+            .partitions
+            .iter()
+            .filter_map(|(partition, sampled)| Some((partition.clone(), sampled.finished_until()?)))
+            .collect();
+        let needs_period = |(partition, offsets): (&TopicPartition, &OffsetSet)| {
+            let [elapsed, committed] = [&self.elapsed, &commits]
+                .map(|commits| commits.get(partition).copied().unwrap_or(0));
+            elapsed < committed && offsets.len_within(elapsed, committed) > 0
+        };
         if self.running.is_none()
-            && passed
-                .any(|(partition, offsets)| offsets.last() >= self.elapsed.get(&partition).copied())
-        {
-            let commits = sample
-                .partitions
+            && watched
                 .iter()
-                .filter_map(|(partition, sampled)| Some((partition.clone(), sampled.start?)));
+                .flat_map(|watched| watched.unsettled())
+                .any(needs_period)
+        {
             self.running = Some(RunningPeriod {
                 ends_at: now + self.length,
-                commits: commits.collect(),
+                commits,
             });
         }
     }
@@ -108,7 +124,7 @@ impl GracePeriod {
 
 #[cfg(test)]
 mod tests {
-    use super::super::offsets::{GroupSample, PartitionSample, SettlingKind};
+    use super::super::offsets::{GroupSample, PartitionSample};
     use super::*;
 
     fn partition() -> TopicPartition {

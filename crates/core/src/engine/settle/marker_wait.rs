@@ -82,8 +82,8 @@ impl MarkerWait {
         let marker = self.waiting_for.as_ref()?;
         Some(format!(
             "The consumers may not have acknowledged the transaction marker at {marker}: waiting \
-             up to {} s for Kafka to skip it. To avoid such waits, set share.isolation.level: \
-             read_committed in spec.groupConfig of the group's ShareGroupDLQ after this replay",
+             up to {} s for Kafka to skip it. To avoid such waits, set the group's \
+             share.isolation.level to read_committed after this replay",
             self.timeout / 1000
         ))
     }

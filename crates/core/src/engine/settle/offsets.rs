@@ -38,7 +38,7 @@ const START_OFFSET_DELETED: &str = "group's start offset (deleted)";
 /// The kind of the settling group, which decides what its offsets prove.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SettlingKind {
-    /// A share group. It has a start offset and a lag, and brokers write its dead letters.
+    /// A share group. It has a start offset and a lag.
     #[default]
     Share,
     /// A consumer group of which only the committed offsets are known. Its consumers may assign
@@ -81,6 +81,16 @@ pub struct PartitionSample {
 }
 
 impl PartitionSample {
+    /// The offset below which the group is done with every record. The start offset of an idle share
+    /// group trails behind that.
+    pub fn finished_until(&self) -> Option<i64> {
+        if self.lag == Some(0) {
+            Some(self.high_watermark)
+        } else {
+            self.start
+        }
+    }
+
     /// The number of offsets that the group is done with, in order or not.
     pub fn processed(&self) -> Option<i64> {
         Some(self.high_watermark - self.lag?)
@@ -165,6 +175,15 @@ impl WatchedMessages {
             .entry(partition)
             .or_default()
             .union_with(offsets);
+    }
+
+    /// Whether the message is unsettled, expired or skipped.
+    pub fn lacks_success(&self, target: &Coordinates) -> bool {
+        let partition = target.topic_partition();
+        [&self.unsettled, &self.expired, &self.skipped]
+            .iter()
+            .filter_map(|offsets| offsets.get(&partition))
+            .any(|offsets| offsets.contains(target.offset))
     }
 
     /// Stops watching a message that returned.

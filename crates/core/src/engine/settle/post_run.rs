@@ -3,7 +3,9 @@
 //!
 //! The watch has no transactional producer, so the next replay of the same dead-letter topic can
 //! run alongside it. All that it writes is the replay's `unconfirmed` entry, which holds its
-//! verdicts.
+//! verdicts, and corrections of its `end`.
+
+mod late_returns;
 
 use super::checkpoint::{find_unobserved_loss, restore_return_watcher};
 use super::hold::GracePeriod;
@@ -129,6 +131,8 @@ pub struct PostRunWatch {
     settled_at_end: u64,
     /// The group's epoch then, if it had members.
     active_epoch: Option<i32>,
+    /// How many returned messages the ledger's end entry lists.
+    returns_in_end: u64,
     /// The messages that have no final verdict in the ledger, and those that had one before this
     /// watch began.
     awaited: PartitionSets,
@@ -184,6 +188,7 @@ impl PostRunWatch {
                 .and_then(|end| end.counts.get(SETTLED))
                 .copied()
                 .unwrap_or(0),
+            returns_in_end: history.end.as_ref().map_or(0, |end| end.returned.count()),
             active_epoch: history.end.as_ref().and_then(|end| end.active_epoch),
             awaited,
             resolved_earlier: account.unconfirmed.resolved.clone(),

@@ -7,7 +7,9 @@
 use super::offsets::Offsets;
 use crate::api::RetryTopic;
 use crate::engine::Job;
-use crate::kafka::admin::{Admin, AdminError};
+use crate::kafka::Isolation;
+use crate::kafka::admin::share_groups::GroupKind;
+use crate::kafka::admin::{Admin, AdminError, OffsetSpec};
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::time::Millis;
 use std::collections::BTreeMap;
@@ -81,11 +83,41 @@ pub async fn read_commits(
                 .iter()
                 .any(|retry| retry.name == topic && retry.group_id == group)
         };
+        let mut offsets = offsets?;
+        if offsets.is_empty() && admin.group_kind(&group).await? == Some(GroupKind::Share) {
+            offsets = share_group_progress(admin, &group, topics).await?;
+        }
         commits.extend(
-            offsets?
+            offsets
                 .into_iter()
                 .filter(|(partition, _)| is_own(&partition.topic)),
         );
     }
     Ok(commits)
+}
+
+/// Returns the offsets below which a share group has finished every record of the retry topics.
+async fn share_group_progress(
+    admin: &Admin,
+    group: &str,
+    topics: &[RetryTopic],
+) -> Result<RetryCommits, AdminError> {
+    let started = admin.share_group_offsets(group, None).await?.into_keys();
+    let partitions = started
+        .filter(|at| topics.iter().any(|retry| retry.name == at.topic))
+        .collect();
+    // The ends come first, so that a lag of zero covers them.
+    let ends = admin
+        .offsets(&partitions, OffsetSpec::Latest, Isolation::ReadUncommitted)
+        .await?;
+
+    let mut progress = RetryCommits::new();
+    for (at, offset) in admin.share_group_offsets(group, Some(&partitions)).await? {
+        let finished = match (offset.lag, ends.get(&at)) {
+            (Some(0), Some(Ok(end))) => *end,
+            _ => offset.start.unwrap_or(0),
+        };
+        progress.insert(at, finished);
+    }
+    Ok(progress)
 }

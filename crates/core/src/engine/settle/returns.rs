@@ -14,7 +14,7 @@ pub use self::cursor::TopicCursor;
 pub use self::sent_index::SentIndex;
 use super::compaction;
 
-use self::contents::SentContents;
+use self::contents::ReplayContents;
 use self::other_topics::OtherTopics;
 use self::search::{Findings, ReturnSearch};
 use super::hold::{GracePeriod, Hold};
@@ -75,6 +75,18 @@ pub struct ReturnPoll<'a> {
     pub current: &'a SettlementSample,
 }
 
+impl ReturnPoll<'_> {
+    fn has_settled(&self, message: &Returned) -> bool {
+        let (partition, offset) = message.replayed;
+        self.account.sent.contains(partition, offset)
+            && !self.account.returned_offsets().contains(partition, offset)
+            && !self
+                .watched
+                .iter()
+                .any(|watched| watched.lacks_success(&message.target))
+    }
+}
+
 /// Watches for the failures of one group.
 #[derive(Debug)]
 pub struct ReturnWatcher {
@@ -82,13 +94,15 @@ pub struct ReturnWatcher {
     cursors: Vec<TopicCursor>,
     others: OtherTopics,
     retries: Retries,
-    contents: SentContents,
+    contents: ReplayContents,
     /// The dead letters whose messages may or may not have returned, and a topic with such a
     /// record.
     ambiguous: PartitionSets,
     ambiguous_topic: Option<String>,
     /// Whether compaction may have removed a message that counts as settled.
     pub may_be_compacted: bool,
+    /// The dead letters whose messages had settled when they returned.
+    pub late: PartitionSets,
 }
 
 impl ReturnWatcher {
@@ -115,10 +129,11 @@ impl ReturnWatcher {
             cursors: starts.into_iter().map(TopicCursor::new).collect(),
             others: OtherTopics::default(),
             retries: Retries::default(),
-            contents: SentContents::default(),
+            contents: ReplayContents::default(),
             ambiguous: PartitionSets::new(),
             ambiguous_topic: None,
             may_be_compacted: false,
+            late: PartitionSets::new(),
         }
     }
 
@@ -274,6 +289,9 @@ impl ReturnWatcher {
         }
         self.retries.remove_finished(&retry_commits, now);
 
+        for message in returned.iter().filter(|message| poll.has_settled(message)) {
+            self.late.insert(message.replayed.0, message.replayed.1);
+        }
         for watched in &mut poll.watched {
             for message in returned.iter() {
                 watched.forget(&message.target);
@@ -325,7 +343,7 @@ impl ReturnWatcher {
     /// An application has one expected dead-letter topic, so any other is a retry topic, even if it
     /// is no longer known as one.
     fn is_retry_topic(&self, job: &Job, topic: &str) -> bool {
-        job.settling_kind() != Some(SettlingKind::Share)
+        !job.is_written_by_brokers(topic)
             && topic != job.dead_letter_topic
             && self
                 .cursors
@@ -337,15 +355,18 @@ impl ReturnWatcher {
     /// group.
     pub fn report(&self, job: &Job) -> Option<SettlementReport> {
         let kind = job.settling_kind()?;
+        let is_by_brokers = kind == SettlingKind::Share && job.commit_rule().is_none();
         let visibility = Visibility {
             order: job
                 .commit_rule()
                 .map_or(CommitOrder::AfterDeadLetter, |rule| rule.order),
-            are_returns_recognizable: kind == SettlingKind::Share
+            are_returns_recognizable: is_by_brokers
                 || job.route.provenance.format.are_returns_recognizable(),
             is_route_known: match kind {
-                SettlingKind::Share => job.relies_on_dead_letters() || !self.cursors.is_empty(),
-                SettlingKind::Application => !job.start.is_failure_route_unknown,
+                _ if is_by_brokers => job.relies_on_dead_letters() || !self.cursors.is_empty(),
+                SettlingKind::Share | SettlingKind::Application => {
+                    !job.start.is_failure_route_unknown
+                }
                 SettlingKind::Consumer => false,
             },
         };
@@ -375,7 +396,7 @@ impl ReturnWatcher {
 
         Some(SettlementReport {
             read_committed: false,
-            strength: (kind != SettlingKind::Share || blind_spot.is_some())
+            strength: (!is_by_brokers || blind_spot.is_some())
                 .then(|| returns::strength(blind_spot.as_ref())),
             topics: topics.take(MAX_REPORTED_TOPICS).cloned().collect(),
             blind_spot: blind_spot.map(|cause| cause.to_string()),

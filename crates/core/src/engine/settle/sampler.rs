@@ -70,16 +70,16 @@ impl SettlingGroup {
         let admin = &queue.admin;
         let rule = queue.settlement.commits();
         // Only a share group's queue is known to be on a cluster that can describe share groups.
-        let is_share = rule.is_none()
+        let is_share = queue.settlement.is_share_group()
             && admin
                 .share_groups(&BTreeSet::from([group.into()]))
                 .await?
                 .values()
                 .any(Option::is_some);
-        let default = if rule.is_some() {
-            GroupKind::Classic
-        } else {
+        let default = if queue.settlement.is_share_group() {
             GroupKind::Share
+        } else {
+            GroupKind::Classic
         };
         let protocol = if is_share {
             default
@@ -87,6 +87,11 @@ impl SettlingGroup {
             admin.group_kind(group).await?.unwrap_or(default)
         };
         let (kind, commit_rule, retry_topics) = match rule {
+            Some(rule) if protocol == GroupKind::Share && group == queue.group => (
+                SettlingKind::Share,
+                Some(rule.clone()),
+                rule.retry_topics(admin, group, targets).await?,
+            ),
             _ if protocol == GroupKind::Share => (SettlingKind::Share, None, Vec::new()),
             Some(rule) if group == queue.group => (
                 SettlingKind::Application,

@@ -183,11 +183,7 @@ pub fn finished(watched: &WatchedMessages, sample: &SettlementSample) -> Offsets
         let Some(sampled) = sample.partitions.get(partition) else {
             continue;
         };
-        let until = if sampled.lag == Some(0) {
-            sampled.high_watermark
-        } else {
-            sampled.start.unwrap_or(0)
-        };
+        let until = sampled.finished_until().unwrap_or(0);
         if until > sampled.log_start {
             finished.insert(partition.clone(), offsets.within(sampled.log_start, until));
         }

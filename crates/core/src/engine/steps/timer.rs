@@ -24,6 +24,8 @@ pub struct StepTimer {
     total_latency: Millis,
     /// The time by which the offsets may trail the consumers.
     pub reporting_delay: Millis,
+    /// Whether messages can stay unsettled after the group is done with them.
+    pub has_grace_period: bool,
     /// The record lock, if a transaction marker has been in the way.
     marker_lock: Option<Millis>,
 }
@@ -70,7 +72,9 @@ impl StepTimer {
                 .or(sampled.start)
                 .unwrap_or(first_offset);
             // After its commit, a message waits only for a grace period or in a retry topic.
-            if !is_share_group && Some(position) > offsets.last() {
+            if (self.has_grace_period || !is_share_group)
+                && sampled.finished_until() > offsets.last()
+            {
                 continue;
             }
 

@@ -32,17 +32,18 @@ pub async fn read(
         .filter_map(|lookup| lookup.found())
         .flat_map(partitions)
         .collect();
-    let samples = match queue.settlement.commits() {
-        Some(_) => consumer_group(queue, &sources).await?,
-        None => share_group(queue, &sources).await?,
+    let is_share_group = queue.settlement.is_share_group();
+    let samples = if is_share_group {
+        share_group(queue, &sources).await?
+    } else {
+        consumer_group(queue, &sources).await?
     };
 
     // A position from before a migration can lie beyond the log's end, where it would look like a
     // failure that is never committed.
     let behind = samples.iter().filter(|(at, sample)| {
         let committed = sample.progress.map_or(0, |progress| progress.at_least);
-        queue.settlement.commits().is_some()
-            && known.highest_failure(at, i64::MAX) >= Some(committed)
+        !is_share_group && known.highest_failure(at, i64::MAX) >= Some(committed)
     });
     let behind = behind.map(|(at, _)| at.clone()).collect();
     let (dlq_ends, source_ends, ids) = tokio::try_join!(

@@ -88,7 +88,7 @@ pub async fn observe(
     let kinds: BTreeMap<_, _> = listed.iter().map(|group| (&group.id, group.kind)).collect();
     // A group that does not exist yet is taken for one of the queue's own type. The cluster may not
     // have share groups at all.
-    let default_kind = scope.settlement.commits().map(|_| GroupKind::Classic);
+    let default_kind = (!scope.settlement.is_share_group()).then_some(GroupKind::Classic);
     let kind = |name: &String| kinds.get(name).copied().or(default_kind);
     let share_group_names: BTreeSet<String> = names
         .iter()
@@ -100,22 +100,27 @@ pub async fn observe(
         admin.group_configs(&share_group_names)
     )?;
     let mut configs = require_configs(configs)?;
-    let brokers = if share_group_names.is_empty() {
+    let writes_its_own =
+        |name: &String| name == scope.group && scope.settlement.commits().is_some();
+    let brokers = if share_group_names.iter().all(writes_its_own) {
         None
     } else {
         Some(read_broker_state(admin).await?)
     };
+
     let mut groups = BTreeMap::new();
     for name in names {
         let mut group = GroupInfo {
             kind: kind(&name),
             ..GroupInfo::default()
         };
-        if let Some(brokers) = &brokers
-            && share_group_names.contains(&name)
-        {
+        if share_group_names.contains(&name) {
             group.configs = configs.remove(&name).unwrap_or_default();
-            group.losses = losses(admin, brokers, &name).await?;
+            if let Some(brokers) = &brokers
+                && !writes_its_own(&name)
+            {
+                group.losses = losses(admin, brokers, &name).await?;
+            }
             group.share = described.remove(&name).flatten();
             let partition_filter = if name == scope.group {
                 None

@@ -50,6 +50,7 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
         lineage: Default::default(),
         scan,
         lookups: None,
+        siblings: Default::default(),
         subject_changes: Vec::new(),
         others: None,
         superseded: Default::default(),

@@ -43,7 +43,6 @@ type ReplayRule = fn(&RuleInput<'_>) -> Vec<Problem>;
 /// Rules for problems that can be avoided by skipping the affected messages.
 const MESSAGE_RULES: &[MessageRule] = &[
     originals::no_coordinates,
-    originals::same_original,
     subjects::encrypted_for_source,
     applications::internal_topic,
     applications::not_committed,

@@ -1,4 +1,4 @@
-//! Finds the dead-letter topics of consumer groups, and detects their formats.
+//! Finds the dead-letter topics that applications write, and detects their formats.
 
 use super::inference::{Inspector, search};
 use super::names::{DeadLetterNames, framework_defaults, names_group};
@@ -20,8 +20,8 @@ const PAGE_TIMEOUT: Duration = Duration::from_secs(4);
 
 type Offsets = BTreeMap<TopicPartition, i64>;
 
-/// Adds the `named` topic to each group that is not a share group. Without one, adds those that
-/// have a usual name. Drops the groups that it has no time for.
+/// Adds the `named` topic to each group. Without one, adds those that have a usual name. Drops the
+/// groups that it has no time for.
 pub async fn add(
     admin: &Admin,
     settings: &Settings,
@@ -39,15 +39,17 @@ pub async fn add(
             break;
         }
         let group = &mut groups[index];
-        if group.kind == Some(QueueKind::ShareGroupDLQ) {
-            continue;
-        }
+
         let committed = offsets.remove(&group.id).unwrap_or_default();
         let mut sources: BTreeSet<_> = committed
             .keys()
             .map(|partition| partition.topic.clone())
             .collect();
-        if named.is_some() && group.kind.is_some() && group.error.is_none() {
+        sources.extend(group.source_topics.drain(..));
+        if named.is_some()
+            && group.kind == Some(QueueKind::ConsumerGroupDLQ)
+            && group.error.is_none()
+        {
             // A consumer that commits only its successes may have no offsets yet.
             sources.extend(
                 admin

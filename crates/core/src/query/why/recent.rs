@@ -5,11 +5,10 @@ use super::load::MAX_CLOCK_SKEW;
 use super::neighbors::SourceLogs;
 use super::payload::{FetchBudget, Payload};
 use crate::error::ScanError;
-use crate::kafka::Isolation;
-use crate::kafka::admin::OffsetSpec;
 use crate::kafka::reader::Fetcher;
 use crate::payload::schemas::RecordRef;
 use crate::query::snapshot::Snapshot;
+use crate::queue::timestamps;
 use crate::scan::select::Matcher;
 use crate::time::{Millis, now};
 use redrive_payload::explain::{Finished, Position, RecoveryCheck};
@@ -91,28 +90,15 @@ impl RecentTraffic<'_> {
 
     /// Returns the offsets of each partition whose failures are all known.
     async fn settled(&self) -> Result<BTreeMap<usize, Range<i64>>, ScanError> {
-        let mut firsts = BTreeMap::new();
+        let processed = || self.logs.processed();
+        let mut ends: BTreeMap<_, _> = processed()
+            .map(|(_, at, offsets)| (at.clone(), offsets.end))
+            .collect();
         if let Some(time) = self.unsettled_since {
-            let partitions = self.logs.processed().map(|(_, at, _)| at.clone()).collect();
-            firsts = self
-                .snapshot
-                .scope
-                .admin
-                .offsets(
-                    &partitions,
-                    OffsetSpec::AtTime(time),
-                    Isolation::ReadCommitted,
-                )
-                .await?;
+            let scope = &self.snapshot.scope;
+            ends = timestamps::offsets_at(scope.admin, scope.settings, ends, time).await?;
         }
-        let settled =
-            self.logs
-                .processed()
-                .filter_map(|(index, at, offsets)| match firsts.get(at) {
-                    Some(Err(_)) => None,
-                    Some(Ok(first @ 0..)) => Some((index, offsets.start..offsets.end.min(*first))),
-                    _ => Some((index, offsets)),
-                });
+        let settled = processed().map(|(index, at, offsets)| (index, offsets.start..ends[at]));
         Ok(settled.collect())
     }
 

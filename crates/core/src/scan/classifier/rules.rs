@@ -222,6 +222,12 @@ impl Rules<'_> {
             collision: self.collision(message).map(|action| action.kind),
             is_untraceable: self.is_untraceable(message),
             may_be_forgotten: self.may_be_forgotten(message),
+            is_original_sent: self.target.is_none()
+                && self
+                    .past
+                    .same_originals
+                    .already_sent
+                    .contains(partition, offset),
             is_lost,
             need: self.past.redeliveries.need(message),
         });

@@ -171,10 +171,10 @@ impl Scanner<'_> {
             message.dead_letter.source.position(),
         ) {
             (Some(redelivery), _) => &redelivery.record,
-            (None, Some(source))
+            (None, Some(_))
                 if message.is_source_current && scope.settlement.commits().is_some() =>
             {
-                source
+                message.failed_record()
             }
             _ => return false,
         };

@@ -31,7 +31,11 @@ impl Scanner<'_> {
         earlier: Scanner<'_>,
         superseded: &Superseded,
     ) -> Result<(), ScanError> {
-        if earlier.result.dead_letters > earlier.result.messages || self.excluded.count() > 0 {
+        let has_siblings = !self.classifier.past.same_originals.shared.is_empty();
+        if earlier.result.dead_letters > earlier.result.messages
+            || has_siblings
+            || self.excluded.count() > 0
+        {
             return self.exclude(&superseded.dead_letters).await;
         }
         self.excluded_dead_letters = superseded.dead_letters.clone();
@@ -55,6 +59,9 @@ impl Scanner<'_> {
         {
             for message in self.classify(candidates, Fetch::All).await?.messages {
                 self.excluded.insert(&message);
+                if let Some(original) = self.shared_original(&message) {
+                    self.shared_originals.excluded.insert(original.at.clone());
+                }
             }
         }
         Ok(())

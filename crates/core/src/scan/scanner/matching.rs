@@ -139,6 +139,7 @@ impl Scanner<'_> {
             !self.matcher.may_resend() && message.returns() == 0 && self.held.contains(message);
         !is_held
             && !self.excluded.contains(message)
+            && !self.is_original_excluded(message)
             && !has(&self.excluded_dead_letters, &message.dead_letter)
     }
 

@@ -6,10 +6,40 @@ use super::{
 };
 use crate::args::Retention;
 use redrive_api::dlq_query::DiscoveredGroup;
+use redrive_api::dlq_query::{DiscoveredTopic, Inference, TopicContent};
 use redrive_api::{Provisioner, QueueKind};
 use serde_json::json;
 
 impl Planner<'_> {
+    /// Whether the share group's consumers write the dead letters, so that it needs a
+    /// ConsumerGroupDLQ.
+    pub(super) fn writes_its_own(&self, group: &DiscoveredGroup) -> bool {
+        let named = match &self.args.dead_letter_topic {
+            Some(named) if self.is_named(group) => named,
+            _ => {
+                let queue = self.existing_queue(&group.id, QueueKind::ConsumerGroupDLQ, None);
+                return queue.is_some() || group.topics.iter().any(has_own_dead_letters);
+            }
+        };
+
+        // An older operator does not look at a share group's topic, and could not replay it.
+        let Some(topic) = group.topics.first() else {
+            return false;
+        };
+        if group.configured_topic.as_ref() == Some(named) {
+            return false;
+        }
+        let is_for_brokers = self.discovered.supports_share_group_dlq && self.args.format.is_none();
+        match topic.content {
+            TopicContent::BrokerDeadLetters => false,
+            TopicContent::Missing => !is_for_brokers,
+            TopicContent::Empty | TopicContent::Unreadable(_) => {
+                !is_for_brokers || !named.starts_with(&self.discovered.topic_name_prefix)
+            }
+            _ => true,
+        }
+    }
+
     pub(super) fn add_share_group(
         &self,
         group: &DiscoveredGroup,
@@ -78,6 +108,13 @@ impl Planner<'_> {
 
         plan.warnings
             .extend(new_group_warning(group, "share group"));
+        for other in group
+            .topics
+            .iter()
+            .filter(|topic| matches!(topic.inference, Some(Inference::Mapping(_))))
+        {
+            plan.warnings.push(format!("If the consumers of {} write the dead letters in {}, name that topic with --dead-letter-topic instead.", group.id, other.name));
+        }
         let name = self.queue_name(group, &group.id, names)?;
         plan.queues.push(self.new_queue(
             name,
@@ -104,7 +141,7 @@ impl Planner<'_> {
             let hint = if group.kind.is_none() {
                 consumer_group
             } else {
-                "Upgrade Kafka."
+                "If its consumers write their own dead letters, name that topic with --dead-letter-topic."
             };
             return Err(format!(
                 "a share group's queue needs Kafka 4.4 on every broker. {hint}"
@@ -150,5 +187,16 @@ impl Planner<'_> {
             ));
         }
         Ok(())
+    }
+}
+
+/// Whether the topic holds dead letters that no other group can have written.
+fn has_own_dead_letters(topic: &DiscoveredTopic) -> bool {
+    match (&topic.inference, &topic.content) {
+        (Some(Inference::Mapping(inferred)), _) => inferred.other_readers.is_empty(),
+        (_, TopicContent::DeadLetters(format)) => {
+            format.preset().is_some_and(|preset| preset.has_owner())
+        }
+        _ => false,
     }
 }

@@ -45,6 +45,47 @@ fn only_a_flag_changes_the_isolation_of_a_live_group() {
 }
 
 #[test]
+fn topic_shows_who_writes_the_dead_letters_of_a_share_group() {
+    use QueueKind::{ConsumerGroupDLQ, ShareGroupDLQ};
+    use redrive_api::dlq_query::TopicContent::*;
+    for (words, name, content, kind) in [
+        ("a", "a-dlt", DeadLetters(Spring), ConsumerGroupDLQ),
+        ("a", "a-dlt", OtherOwner(Spring), ShareGroupDLQ),
+        ("a", "a-dlt", Empty, ShareGroupDLQ),
+        (
+            "a --dead-letter-topic a-dlt",
+            "a-dlt",
+            Empty,
+            ConsumerGroupDLQ,
+        ),
+        ("a --dead-letter-topic dlq.b", "dlq.b", Empty, ShareGroupDLQ),
+        (
+            "a --dead-letter-topic dlq.b",
+            "dlq.b",
+            Missing,
+            ShareGroupDLQ,
+        ),
+        (
+            "a --dead-letter-topic dlq.b",
+            "dlq.b",
+            DeadLetters(Spring),
+            ConsumerGroupDLQ,
+        ),
+    ] {
+        let topics = json!([{"name": name, "content": content}]);
+        let plan = plan(
+            words,
+            json!([{"id": "a", "kind": ShareGroupDLQ, "topics": topics}]),
+        );
+        assert_eq!(
+            Vec::from_iter(plan.queues.iter().map(NewQueue::kind)),
+            [kind],
+            "{words} {topics}"
+        );
+    }
+}
+
+#[test]
 fn isolation_that_was_set_for_a_new_group_is_kept() {
     assert_eq!(
         plan("a", json!([{"id": "a", "isolationIsSet": true}])).queues[0].manifest["spec"]

@@ -170,7 +170,7 @@ fn add_effects(page: &mut Page, plan: &Plan) {
         );
     }
     if share_settings.len() < plan.queues.len() {
-        page.text("For a consumer group, Redrive only reads the topic.");
+        page.text("If the application writes the topic, Redrive only reads it.");
     }
     if share_settings
         .iter()

@@ -128,7 +128,7 @@ fn each_problem_has_its_reason() {
                 Arc::make_mut(&mut kafka.cluster).groups =
                     [("billing".into(), GroupKind::Share)].into()
             },
-            ["NotAConsumerGroup", "NoWarnings"],
+            ["Ready", "NoWarnings"],
         ),
     ];
     for (change, expected) in table {

@@ -48,6 +48,14 @@ pub struct SentContents {
     is_complete: bool,
 }
 
+/// A replay's records, in the two sets that a new dead letter is compared with in turn.
+#[derive(Debug, Default)]
+pub struct ReplayContents {
+    pub unsettled: SentContents,
+    /// A dead letter can follow the grace period.
+    pub settled: SentContents,
+}
+
 /// The sent records that a record may be a copy of.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Copies {
@@ -56,6 +64,14 @@ pub enum Copies {
 }
 
 impl Copies {
+    /// The records that are known to have the same content.
+    pub fn equal(&self) -> &[Coordinates] {
+        match self {
+            Self::Of(records) => records,
+            Self::OfAny => &[],
+        }
+    }
+
     /// Whether the record copies exactly one sent record.
     pub fn answer(&self) -> Answer {
         match self {
@@ -122,6 +138,20 @@ impl SentContents {
             by_value,
             is_complete,
         }
+    }
+
+    /// Like [`Self::load`], for as many of each partition's last records as fit the limit.
+    pub async fn load_latest(
+        &mut self,
+        settings: &Settings,
+        mut wanted: Offsets,
+    ) -> Result<(), ReadError> {
+        let each = (MAX_RECORDS / wanted.len().max(1)) as u64;
+        for offsets in wanted.values_mut() {
+            let first = offsets.nth(offsets.len().saturating_sub(each));
+            *offsets = offsets.within(first.unwrap_or(i64::MAX), i64::MAX);
+        }
+        self.load(settings, wanted).await
     }
 
     /// `copy` is what the record's queue declares. Without one, only an equal value is a sign of

@@ -1,15 +1,16 @@
 //! Gathers the clues about each new record of a watched topic. The rules are in
 //! `evidence::returns`.
 
-use super::contents::{Copies, SentContents};
+use super::contents::{Copies, ReplayContents};
 use super::cursor::Visitor;
 use super::{OpenIn, ReturnPoll, Returned};
 use crate::api::{ConsumerGroupDLQSpec, DeadLetterFormat, Kafka};
 use crate::engine::Job;
-use crate::engine::settle::offsets::{Offsets, SettlingKind};
+use crate::engine::settle::offsets::Offsets;
 use crate::engine::settle::sampler::WatchError;
 use crate::format::Format;
 use crate::kafka::Coordinates;
+use crate::kafka::reader::ReadError;
 use crate::kafka::record::Record;
 use crate::ledger::WatchStart;
 use crate::ledger::dead_letter::{Cause, DeadLetter, Source};
@@ -33,7 +34,7 @@ pub struct ReturnSearch<'a> {
     pub findings: Findings,
     poll: &'a ReturnPoll<'a>,
     group: &'a str,
-    contents: &'a mut SentContents,
+    contents: &'a mut ReplayContents,
     are_contents_loaded: bool,
     /// The targets' other live readers, once a record has needed them.
     other_readers: Option<BTreeSet<String>>,
@@ -73,7 +74,7 @@ impl TopicSearch<'_, '_> {
         let queue = queues.iter().find(|queue| queue.group == group).cloned();
         let own_format = job.route.provenance.format.clone();
         let (place, first) = match &queue {
-            _ if self.is_expected && job.settling_kind() == Some(SettlingKind::Share) => {
+            _ if self.is_expected && job.is_written_by_brokers(&self.name) => {
                 (Place::Expected, Format::default())
             }
             _ if self.is_expected => (Place::Expected, own_format),
@@ -157,7 +158,7 @@ impl WatchedTopic {
 }
 
 impl<'a> ReturnSearch<'a> {
-    pub fn new(poll: &'a ReturnPoll<'a>, group: &'a str, contents: &'a mut SentContents) -> Self {
+    pub fn new(poll: &'a ReturnPoll<'a>, group: &'a str, contents: &'a mut ReplayContents) -> Self {
         Self {
             findings: Findings::default(),
             poll,
@@ -286,21 +287,53 @@ impl<'a> ReturnSearch<'a> {
             copy => copy.flatten(),
         };
         if !self.are_contents_loaded {
-            // A new watch reads old records again, and must not take an earlier return for that of
-            // a pending message.
-            let account = &self.poll.account;
-            let mut earlier = account.uncertain.clone();
-            earlier.add(account.returned_offsets());
-            earlier.add(&account.unconfirmed.ambiguous);
-            let mut wanted = self.poll.index.offsets_of(&earlier);
-            add_pending(&mut wanted, self.poll);
-            self.contents
-                .load(&self.poll.job.queue.settings, wanted)
+            self.load_contents()
                 .await
                 .map_err(WatchError::SentRecordsUnreadable)?;
             self.are_contents_loaded = true;
         }
-        Ok(self.contents.find(record, copy))
+
+        let copies = self.contents.unsettled.find(record, copy);
+        // Elsewhere, a wrong match would open a processed message again.
+        if copies.equal().is_empty()
+            && topic.is_own
+            && let Some(late) = self.contents.settled.find(record, copy).equal().last()
+        {
+            return Ok(Copies::Of(vec![late.clone()]));
+        }
+        Ok(copies)
+    }
+
+    async fn load_contents(&mut self) -> Result<(), ReadError> {
+        let ReturnPoll {
+            job,
+            index,
+            account,
+            ..
+        } = self.poll;
+
+        // A new watch reads old records again, and must not take an earlier return for that of a
+        // pending message.
+        let mut earlier = account.uncertain.clone();
+        earlier.add(account.returned_offsets());
+        earlier.add(&account.unconfirmed.ambiguous);
+        let mut unsettled = index.offsets_of(&earlier);
+        add_pending(&mut unsettled, self.poll);
+
+        let mut settled = Offsets::new();
+        if job.may_return_late() {
+            settled = index.all_offsets();
+            for (partition, offsets) in &unsettled {
+                settled
+                    .entry(partition.clone())
+                    .or_default()
+                    .subtract(offsets);
+            }
+        }
+
+        let settings = &job.queue.settings;
+        self.contents.settled.load_latest(settings, settled).await?;
+        self.contents.unsettled.load(settings, unsettled).await
     }
 
     async fn is_writer(

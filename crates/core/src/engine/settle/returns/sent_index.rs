@@ -62,6 +62,13 @@ impl SentIndex {
         offsets
     }
 
+    pub fn all_offsets(&self) -> Offsets {
+        self.moves
+            .iter()
+            .map(|(partition, moves)| (partition.clone(), moves.all.clone()))
+            .collect()
+    }
+
     /// The coordinates that this dead letter was sent to.
     pub fn target_of(&self, partition: i32, offset: i64) -> Option<Coordinates> {
         self.all_moves()

@@ -29,7 +29,8 @@ pub(super) fn dead_letters_would_be_lost(input: &RuleInput<'_>) -> Vec<Problem> 
         .groups
         .get(group)
         .is_some_and(|info| info.commits_offsets());
-    let needs_dead_letters = is_own_group || input.request.spec.strategy == Strategy::Canary;
+    let needs_dead_letters =
+        !writes_its_own(input) && (is_own_group || input.request.spec.strategy == Strategy::Canary);
     if let Some(problem) = missing_dead_letter_acls(input, group, needs_dead_letters) {
         return vec![problem];
     }
@@ -50,6 +51,20 @@ pub(super) fn dead_letters_would_be_lost(input: &RuleInput<'_>) -> Vec<Problem> 
     }]
 }
 
+/// Whether the settling group's application writes the dead letters, rather than the brokers.
+fn writes_its_own(input: &RuleInput<'_>) -> bool {
+    input.observed.application.is_some() && input.settling_group == Some(input.request.group)
+}
+
+/// Says where the settling share group's configs are set.
+fn where_to_configure(input: &RuleInput<'_>) -> &'static str {
+    if writes_its_own(input) {
+        "with kafka-configs.sh --alter --entity-type groups"
+    } else {
+        "in spec.groupConfig of the ShareGroupDLQ"
+    }
+}
+
 /// Checks the ACLs on the group's dead-letter topic, without which a replay would stall partway
 /// through.
 fn missing_dead_letter_acls(
@@ -63,7 +78,10 @@ fn missing_dead_letter_acls(
         .get(group)
         .and_then(dead_letter_topic_of)?;
     // If the queue's own group uses the wrong dead-letter topic, `loss_cause` reports that instead.
-    if group == input.request.group && topic != input.observed.dead_letter_topic.name {
+    if group == input.request.group
+        && !writes_its_own(input)
+        && topic != input.observed.dead_letter_topic.name
+    {
         return None;
     }
     let info = input.observed.dead_letter_topics.get(topic)?;
@@ -161,8 +179,8 @@ pub(super) fn consumer_may_stall(input: &RuleInput<'_>) -> Vec<Problem> {
         return Vec::new();
     };
     let message = format!(
-        "{cause}; first set share.isolation.level: read_committed in spec.groupConfig of the \
-         ShareGroupDLQ"
+        "{cause}; first set share.isolation.level: read_committed {}",
+        where_to_configure(input)
     );
     vec![problem(
         ProblemType::ConsumerMayStall,
@@ -199,6 +217,7 @@ pub(super) fn group_not_initialized(input: &RuleInput<'_>) -> Vec<Problem> {
     let messages = input.observed.scan.messages;
     if input.request.routing.replay_topic().is_some()
         && !info.commits_offsets()
+        && !writes_its_own(input)
         && age_when_sent(input).is_zero()
     {
         let cause = format!(
@@ -234,9 +253,10 @@ pub(super) fn group_not_initialized(input: &RuleInput<'_>) -> Vec<Problem> {
              the replayed messages; start its consumers first"
         )
     } else {
+        let place = where_to_configure(input);
         format!(
             "group {group} has no start offset on {partitions} and would skip the replayed \
-             messages; in spec.groupConfig of its ShareGroupDLQ, set share.auto.offset.reset to {}",
+             messages; {place}, set share.auto.offset.reset to {}",
             safe_offset_reset(input, info, &missing)
         )
     };

@@ -82,7 +82,7 @@ fn without_copy(input: &RuleInput<'_>) -> Option<MessageProblem> {
         |count| {
             format!(
                 "{count} message<|s> without a copy <is|are> older than the queue, and may still \
-                 have been handled. The search misses a copy that lost its key, went to another \
+                 have been handled. The search misses a copy that was changed, went to another \
                  topic or has expired"
             )
         },

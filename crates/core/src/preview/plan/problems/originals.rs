@@ -1,16 +1,13 @@
 //! Problems with dead letters that name no position.
 
-use super::history::{dismiss_command, message_flag};
 use super::rule::{MessageProblem, RuleInput};
 use crate::api::{FIELD_MANAGER_FLAG, ProblemSubtype, ProblemType, Remedy, SpecField};
-use crate::kafka::Coordinates;
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::dead_letter::DeadLetterId;
 use crate::message::lookups::Miss;
 use crate::originals::MAX_DEAD_LETTERS;
 use crate::originals::search::MAX_RECORDS;
-use crate::queue::topics::TopicInfo;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let RuleInput {
@@ -150,6 +147,10 @@ fn explain(miss: Miss) -> String {
                           application may change its copies, a producer's clock may be ahead, or \
                           the queue's mapping may be wrong"
             .into(),
+        Miss::NotNearby => "no source record shortly before the failure has the copy's value, and \
+                            wider searches kept finding nothing. The application may change its \
+                            copies. To search further, select messages by their addresses"
+            .into(),
         Miss::Ambiguous => "several different source records have the copy's value".into(),
         Miss::Deleted => "a source topic has deleted records from around that time".into(),
         Miss::ReadDenied => "a source topic cannot be read. Grant the queue's Kafka user Read on \
@@ -157,88 +158,9 @@ fn explain(miss: Miss) -> String {
             .into(),
         Miss::PastLimit => format!(
             "one search covers at most {MAX_DEAD_LETTERS} dead letters and {} million source \
-             records. Replay the others first, or select a shorter period",
+             records. Replay the others first, or select a shorter period. If that does not \
+             help, the application may change its copies",
             MAX_RECORDS / 1_000_000
         ),
     }
-}
-
-/// A consumer that restarts before its commit fails on the same record again. Without a position,
-/// that counts as another message.
-pub(super) fn same_original(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let Some(lookups) = &input.observed.lookups else {
-        return Vec::new();
-    };
-    let sent = sent_originals(input);
-    let mut seen = BTreeSet::new();
-    let mut repeated = PartitionSets::new();
-    for (id, original) in input.observed.scan.originals.iter() {
-        let was_sent = original.returns == 0 && sent.contains(&original.at);
-        if lookups
-            .original(id)
-            .is_ok_and(|original| original.is_unique)
-            && (was_sent || !seen.insert(&original.at))
-        {
-            id.add_to(&mut repeated);
-        }
-    }
-    let found = MessageProblem::new(ProblemType::PayloadUnavailable, &repeated, |count| {
-        format!(
-            "{count} dead <letter has|letters have> the same original as another one that is \
-             selected or was replayed, so the consumer would receive <it|those> twice"
-        )
-    });
-    let Some(found) = found.map(|found| found.with_subtype(ProblemSubtype::SameOriginal)) else {
-        return Vec::new();
-    };
-
-    let found = match message_flag(&repeated) {
-        Some(filter) if input.observed.scan.earlier.repeated == 0 => {
-            found.with_remedy(Remedy::run(
-                "close the extra <one|ones>",
-                dismiss_command(input, &filter),
-            ))
-        }
-        _ => found.with_exclusion(),
-    };
-    vec![found]
-}
-
-/// The originals that the group's replays have sent, as far as those are loaded. A user who resends
-/// messages accepts duplicates.
-fn sent_originals(input: &RuleInput<'_>) -> BTreeSet<Coordinates> {
-    let RuleInput {
-        request, observed, ..
-    } = input;
-    let mut originals = BTreeSet::new();
-    if request
-        .spec
-        .selection
-        .as_ref()
-        .is_some_and(|selection| selection.may_resend())
-        || input.settling_group != Some(request.group)
-    {
-        return originals;
-    }
-
-    for replay in observed.history.candidates_for(&observed.scan.selected) {
-        let start = replay.start();
-        if start.settling_group != request.group {
-            continue;
-        }
-
-        let sent = replay.sent();
-        for (id, original) in start.originals.iter() {
-            let topic = observed
-                .topics
-                .get(&original.at.topic)
-                .and_then(TopicInfo::found);
-            if id.is_in(&sent)
-                && topic.map(|topic| &topic.id) == start.topics.get(&original.at.topic)
-            {
-                originals.insert(original.at.clone());
-            }
-        }
-    }
-    originals
 }
