@@ -167,7 +167,10 @@ async fn json_schema_and_encrypt_rule_stop_an_edit() {
         .expect_output(
             &format!("replay {topic} --edit '.id = 2' --yes"),
             0,
-            &["Done: 2 processed."],
+            &[
+                r#"not checked against the schema's CEL rule "hasId""#,
+                "Done: 2 processed.",
+            ],
         )
         .await;
     let sent = replayed(&shop).await;

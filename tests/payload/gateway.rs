@@ -127,14 +127,17 @@ async fn respond(State(gateway): State<Gateway>, request: Request) -> Response {
             json!({"schema": "\"string\""}).to_string().into_response()
         }
         "contexts" => forward(path).await,
-        // Only Confluent's licensed registry stores rules, so this adds one in the form of its
+        // Only Confluent's licensed registry stores rules, so this adds two in the form of its
         // responses.
         "encrypting" if path.starts_with("schemas/ids/") => {
             let body = axum::body::to_bytes(forward(path).await.into_body(), usize::MAX)
                 .await
                 .expect("a body");
             let mut schema: Value = serde_json::from_slice(&body).expect("a schema");
-            schema["ruleSet"] = json!({"domainRules": [{"type": "ENCRYPT", "tags": ["PII"]}]});
+            schema["ruleSet"] = json!({"domainRules": [
+                {"type": "ENCRYPT", "tags": ["PII"]},
+                {"type": "CEL", "kind": "CONDITION", "name": "hasId", "expr": "message.id > 0"},
+            ]});
             schema["metadata"] = json!({"tags": {"**.iban": ["PII"]}});
             schema.to_string().into_response()
         }

@@ -4,6 +4,7 @@ pub(crate) mod avro;
 mod encryption;
 mod json;
 pub(crate) mod protobuf;
+mod tags;
 
 use std::collections::HashMap;
 use std::fmt;
@@ -122,7 +123,15 @@ impl SchemaError {
 
 /// A compiled schema. It is cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Schema(pub(crate) Compiled, pub(crate) EncryptedFields);
+pub struct Schema(pub(crate) Compiled, pub(crate) ContractRules);
+
+/// What the registry's rules for a schema mean for an edit.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ContractRules {
+    pub encrypted: EncryptedFields,
+    /// The descriptions of the rules that Redrive cannot run.
+    pub unchecked: Arc<[String]>,
+}
 
 #[derive(Clone, Debug)]
 pub(crate) enum Compiled {
@@ -146,7 +155,7 @@ impl Schema {
             SchemaKind::Protobuf => ProtobufSchema::compile(text, references).map(Self::protobuf),
             SchemaKind::Json => Ok(Self(
                 Compiled::Json(JsonSchema::new(text, references).into()),
-                EncryptedFields::None,
+                ContractRules::default(),
             )),
         }
     }
@@ -178,7 +187,24 @@ impl Schema {
         encryption: &Encryption,
         texts: impl Iterator<Item = &'a str>,
     ) -> Self {
-        Self(self.0, encryption.fields(texts))
+        Self(
+            self.0,
+            ContractRules {
+                encrypted: encryption.fields(texts),
+                ..self.1
+            },
+        )
+    }
+
+    /// Makes each edit warn that it was not checked against these rules of the registry.
+    pub fn with_unchecked_rules(self, descriptions: &[String]) -> Self {
+        Self(
+            self.0,
+            ContractRules {
+                unchecked: descriptions.into(),
+                ..self.1
+            },
+        )
     }
 
     pub fn kind(&self) -> SchemaKind {
@@ -190,11 +216,11 @@ impl Schema {
     }
 
     fn avro(schema: AvroSchema) -> Self {
-        Self(Compiled::Avro(schema.into()), EncryptedFields::None)
+        Self(Compiled::Avro(schema.into()), ContractRules::default())
     }
 
     fn protobuf(schema: ProtobufSchema) -> Self {
-        Self(Compiled::Protobuf(schema.into()), EncryptedFields::None)
+        Self(Compiled::Protobuf(schema.into()), ContractRules::default())
     }
 }
 

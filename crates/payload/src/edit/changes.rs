@@ -26,6 +26,7 @@ pub fn check(
             if new.is_some_and(|new| {
                 schema
                     .1
+                    .encrypted
                     .cover(trail.iter().flatten().copied(), || new.to_value())
             }) {
                 encrypted = Some(to_path(trail));
@@ -38,10 +39,15 @@ pub fn check(
             path: Some(path).filter(|path| !path.steps.is_empty()),
         });
     }
-    let warnings = match schema.map(|schema| &schema.0) {
+    let mut warnings = match schema.map(|schema| &schema.0) {
         Some(Compiled::Json(schema)) => schema.check_edit(original, &draft.to_value())?,
         _ => Vec::new(),
     };
+    for rule in schema.iter().flat_map(|schema| schema.1.unchecked.iter()) {
+        warnings.push(format!(
+            "the edit was not checked against the schema's {rule}, which Redrive cannot run"
+        ));
+    }
     Ok(Edited {
         bytes,
         erases: false,

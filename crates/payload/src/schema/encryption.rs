@@ -1,6 +1,7 @@
 //! Finds the fields that Confluent's `ENCRYPT` rule covers. Their values are ciphertext, which a
 //! consumer could not decrypt after an edit.
 
+use super::tags::TaggedNames;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
@@ -25,8 +26,9 @@ pub struct Encryption {
 
 /// Fields go by their names alone, so a field that only has the name of an encrypted one cannot be
 /// edited either.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub enum EncryptedFields {
+    #[default]
     None,
     Named(Arc<BTreeSet<String>>),
     All,
@@ -45,9 +47,10 @@ impl Encryption {
             .filter_map(|(pattern, _)| pattern.rsplit('.').next())
             .map(str::to_owned)
             .collect();
+        let mut inline = TaggedNames::default();
         for text in texts {
             match parse_json(text) {
-                Ok(json) => self.add_tagged(&json, "", &mut names),
+                Ok(json) => inline.add_schema(&json, &|tag| self.covers(tag)),
                 Err(_) => {
                     let fields = PROTO_FIELD.captures_iter(text);
                     let tagged =
@@ -56,6 +59,8 @@ impl Encryption {
                 }
             }
         }
+        names.extend(inline.finish());
+
         // The tags may be in a form that is not read here, such as a compiled descriptor.
         if names.is_empty()
             || names.iter().any(|name| name.contains('*'))
@@ -68,32 +73,6 @@ impl Encryption {
 
     fn covers(&self, tag: &str) -> bool {
         self.rules.iter().flatten().any(|other| other == tag)
-    }
-
-    /// Avro gives a field a `name`, and JSON Schema makes it the `key` of its definition.
-    fn add_tagged(&self, json: &Value, key: &str, names: &mut BTreeSet<String>) {
-        if let Some(Value::Array(tags)) = json.get("confluent:tags")
-            && tags
-                .iter()
-                .filter_map(Value::as_str)
-                .any(|tag| self.covers(tag))
-        {
-            names.insert(
-                json.get("name")
-                    .and_then(Value::as_str)
-                    .unwrap_or(key)
-                    .into(),
-            );
-        }
-        match json {
-            Value::Array(items) => items
-                .iter()
-                .for_each(|item| self.add_tagged(item, key, names)),
-            Value::Object(object) => object
-                .iter()
-                .for_each(|(key, value)| self.add_tagged(value, key, names)),
-            _ => {}
-        }
     }
 }
 

@@ -188,7 +188,9 @@ impl RegistryClient {
                 .iter()
                 .map(|file| file.text.as_str())
                 .chain([main.text.as_str()]);
-            Ok(Schema::compile(kind, &main.text, &files)?.with_encryption(&main.encryption, texts))
+            Ok(Schema::compile(kind, &main.text, &files)?
+                .with_encryption(&main.encryption, texts)
+                .with_unchecked_rules(&main.unchecked_rules))
         };
         Ok(Lookup::compile(source_bytes, compile).await)
     }
@@ -264,6 +266,7 @@ impl RegistryClient {
                     text,
                     references,
                     encryption: Encryption::default(),
+                    unchecked_rules: Vec::new(),
                 }))
             }
         }

@@ -87,6 +87,38 @@ fn encrypted_fields_cannot_be_edited() {
 }
 
 #[test]
+fn tag_covers_the_property_whose_schema_leads_to_it() {
+    let tagged = r#"{"type":"string","confluent:tags":["PII"]}"#;
+    let encryption = Encryption {
+        rules: vec![vec!["PII".into()]],
+        ..Encryption::default()
+    };
+    for property in [
+        r#"{"oneOf":[{"type":"null"},TAGGED]}"#,
+        r#"{"anyOf":[{"allOf":[TAGGED]}]}"#,
+        r#"{"items":TAGGED}"#,
+        r#"{"additionalProperties":TAGGED}"#,
+        r##"{"$ref":"#/definitions/optional"}"##,
+    ] {
+        let text = r##"{"properties":{"card":TAGGED,"ssn":PROPERTY},"definitions":{
+            "optional":{"oneOf":[{"type":"null"},{"$ref":"#/definitions/secret"}]},"secret":TAGGED}}"##;
+        let text = text.replace("PROPERTY", property).replace("TAGGED", tagged);
+        let schema = compile(SchemaKind::Json, &text)
+            .with_encryption(&encryption, [text.as_str()].into_iter());
+        let (decoder, bytes) = (
+            with_registry(IdType::Confluent, ID, schema),
+            prefixed(b"{}"),
+        );
+        assert_eq!(
+            failed(apply(&decoder, r#".ssn = "1""#, &bytes)).1,
+            Cause::Encrypted,
+            "{property}"
+        );
+        changed(apply(&decoder, ".n = 2", &bytes));
+    }
+}
+
+#[test]
 fn union_of_records_shows_and_keeps_its_type() {
     let record = |name| {
         format!(

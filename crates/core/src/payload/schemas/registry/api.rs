@@ -1,5 +1,6 @@
 //! The paths and responses of the registries' APIs. This module does no I/O.
 
+use crate::api::clip;
 use crate::payload::schemas::RegistryError;
 use bytes::Bytes;
 use http::StatusCode;
@@ -147,6 +148,7 @@ pub struct Document {
     pub text: String,
     pub references: Vec<Reference>,
     pub encryption: Encryption,
+    pub unchecked_rules: Vec<String>,
 }
 
 impl Document {
@@ -215,6 +217,23 @@ impl ConfluentSchema {
             || rules.any(|rule| rule["type"] == "ENCRYPT_PAYLOAD" && rule["disabled"] != true)
     }
 
+    /// Describes the rules other than encryption that serializers apply, such as CEL conditions.
+    fn unchecked_rules(&self) -> Vec<String> {
+        const MAX_RULES: usize = 10;
+        const MAX_NAME_CHARS: usize = 64;
+
+        let rules = self.rule_set["domainRules"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        let rules = rules.filter(|rule| rule["type"] != "ENCRYPT" && rule["disabled"] != true);
+        let text = |value: &Value| clip(value.as_str().unwrap_or_default(), MAX_NAME_CHARS);
+        rules
+            .take(MAX_RULES)
+            .map(|rule| format!("{} rule {:?}", text(&rule["type"]), text(&rule["name"])))
+            .collect()
+    }
+
     fn encryption(&self) -> Encryption {
         let tags = |tags: &Value| {
             tags.as_array()
@@ -247,6 +266,7 @@ impl From<ConfluentSchema> for Document {
             Some(_) => None,
         };
         let encryption = response.encryption();
+        let unchecked_rules = response.unchecked_rules();
         let mut references = response.references.unwrap_or_default();
         qualify(&mut references, &response.subject.unwrap_or_default());
         Self {
@@ -254,6 +274,7 @@ impl From<ConfluentSchema> for Document {
             text: response.schema,
             references,
             encryption,
+            unchecked_rules,
         }
     }
 }
