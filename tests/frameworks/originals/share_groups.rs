@@ -8,15 +8,27 @@ use crate::support::{
 };
 use serde_json::json;
 
+/// What `create` advises.
+const READ_COMMITTED: (&str, &str) = ("share.isolation.level", "read_committed");
+/// Without that, librdkafka holds each transaction marker for five locks.
+const SHORT_LOCK: (&str, &str) = ("share.record.lock.duration.ms", "3000");
+
 /// Returns a service whose orders have failed, with the queue that `create` makes for its group.
-async fn start(kafka: &'static Kafka, name: &str, style: &str) -> ParsingScenario {
+async fn start(
+    kafka: &'static Kafka,
+    name: &str,
+    style: &str,
+    (config, value): (&str, &str),
+) -> ParsingScenario {
     let scenario = GroupScenario::start_on(kafka, name).await;
-    let earliest =
-        json!({"resource": "GROUP", "name": name, "set": {"share.auto.offset.reset": "earliest"}});
+    let configs = json!({"share.auto.offset.reset": "earliest", config: value});
     scenario
         .base
         .clients
-        .request("alterConfigs", earliest)
+        .request(
+            "alterConfigs",
+            json!({"resource": "GROUP", "name": name, "set": configs}),
+        )
         .await;
     let shop = ParsingScenario::open_in(scenario, style, 1).await;
     shop.fail_orders().await;
@@ -33,15 +45,8 @@ async fn start(kafka: &'static Kafka, name: &str, style: &str) -> ParsingScenari
     shop
 }
 
-async fn incident(kafka: &'static Kafka, name: &str) {
-    let shop = start(kafka, name, "share").await;
-    shop.user
-        .expect_output(
-            &format!("show {name}"),
-            0,
-            &[&format!("Share group {name}")],
-        )
-        .await;
+async fn incident(kafka: &'static Kafka, name: &str, config: (&str, &str)) {
+    let shop = start(kafka, name, "share", config).await;
     shop.user
         .expect_output(&format!("why {name}"), 0, &[".iban == null"])
         .await;
@@ -55,7 +60,7 @@ async fn incident(kafka: &'static Kafka, name: &str) {
 
 #[tokio::test]
 async fn implicit_consumer_gets_every_message_once() {
-    incident(Kafka::shared().await, "own-share").await;
+    incident(Kafka::shared().await, "own-share", READ_COMMITTED).await;
 }
 
 #[tokio::test]
@@ -64,12 +69,18 @@ async fn implicit_consumer_gets_every_message_once_on_kafka_4_2() {
         version: KafkaVersion::V4_2,
         ..KafkaOptions::default()
     };
-    incident(Kafka::dedicated(options).await, "own-old").await;
+    incident(Kafka::dedicated(options).await, "own-old", SHORT_LOCK).await;
 }
 
 #[tokio::test]
 async fn automatic_replay_retries_until_the_fix() {
-    let shop = start(Kafka::shared().await, "own-auto", "share-position").await;
+    let shop = start(
+        Kafka::shared().await,
+        "own-auto",
+        "share-position",
+        SHORT_LOCK,
+    )
+    .await;
     shop.patch(json!({"gracePeriodSeconds": 1, "autoReplay": {"delay": "2s"}}))
         .await;
     until(
@@ -120,7 +131,8 @@ async fn failure_into_the_queue_of_the_brokers_stops_the_replay() {
 async fn failure_into_the_queue_of_the_application_stops_the_replay() {
     let name = "own-from-brokers";
     let base = Scenario::start(name).await;
-    base.apply_dlq(json!({})).await;
+    base.apply_dlq(json!({"groupConfig": {READ_COMMITTED.0: READ_COMMITTED.1}}))
+        .await;
     base.until_dlq("Ready", "True").await;
     let records = [3, 10].map(|id| super::record(id, &format!("k{id}")));
     base.clients

@@ -1,6 +1,7 @@
 //! The invariants that hold among other actors. Each assertion message starts with the name that
 //! docs/design/simulation.md gives the invariant.
 
+use super::consumer::Consumer;
 use super::listing::QueueListing;
 use super::oracle::{MessageOrigin, Oracle};
 use super::{Actors, Kind, NOTICE_TIME, TIMEOUT};
@@ -111,7 +112,7 @@ impl Oracle<'_> {
         let may_settle = sends.filter(|send| {
             self.was_processed(send.position, now())
                 || self.may_be_missed(send)
-                || (is_claim_weak && self.was_compacted(send))
+                || (is_claim_weak && (self.was_compacted(send) || self.outlasts_grace_period(send)))
                 || (may_warn_later && self.facts.skipped.contains(&send.position))
         });
         let processed = may_settle.count() as i64;
@@ -119,6 +120,12 @@ impl Oracle<'_> {
             settled <= processed,
             "confirmed means processed: {uid} reports {settled} settled, of {processed} processed"
         );
+    }
+
+    /// Whether the application has committed the record, and is still retrying it in the background.
+    fn outlasts_grace_period(&self, send: &WrittenRecord<'_>) -> bool {
+        matches!(self.consumer, Consumer::Application(application) if application.gives_up_after.is_some())
+            && !self.has_failed(send.position, now())
     }
 
     /// Whether compaction has removed the committed record, because its key has a newer one.

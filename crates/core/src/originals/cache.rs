@@ -189,7 +189,7 @@ impl OriginalCache {
 impl LookupRequest<'_> {
     /// A new preview of certain messages searches as far as it can, whatever came of other searches.
     fn insists(&self) -> bool {
-        self.continues && self.matcher.reads_only_addressed()
+        self.continues && self.matcher.names_dead_letters()
     }
 
     fn skips_as_closed(&self, id: DeadLetterId) -> bool {

@@ -214,6 +214,7 @@ pub async fn observe(
     let commits = scope.settlement.commits().is_some();
     let scope = Scope {
         committed: Some(&committed),
+        passed_before: application::passed_before(queue).await?,
         ..scope
     };
     let name = queue_name(

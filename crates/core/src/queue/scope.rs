@@ -25,6 +25,8 @@ pub struct Scope<'a> {
     pub settlement: &'a SettlementRule,
     /// The group's committed offsets, if the scan is to find the messages that it has not passed.
     pub committed: Option<&'a ShareOffsets>,
+    /// Failures before this time count as passed, whatever those offsets say.
+    pub passed_before: Option<Millis>,
     pub payloads: &'a Payloads,
     /// What filters and results must not see.
     pub masks: &'a Masks,
@@ -77,6 +79,7 @@ impl<'a> Scope<'a> {
             format: &queue.format,
             settlement: &queue.settlement,
             committed: None,
+            passed_before: None,
             payloads: &queue.payloads,
             masks: &queue.masks,
             memory: queue.memory(),

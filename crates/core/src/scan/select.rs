@@ -117,6 +117,10 @@ impl Matcher {
         self.selection.includes_closed()
     }
 
+    pub fn names_dead_letters(&self) -> bool {
+        !self.selection.offsets.is_empty()
+    }
+
     pub fn may_resend(&self) -> bool {
         self.selection.may_resend()
     }

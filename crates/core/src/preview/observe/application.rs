@@ -1,10 +1,14 @@
 //! Reads what a preview needs to know about an application that writes its own dead letters.
 
 use crate::error::ScanError;
+use crate::kafka::admin::ConfigNames;
+use crate::kafka::admin::share_groups::GroupKind;
 use crate::kafka::share_groups::{Reader, ShareOffsets};
+use crate::pace::locks::Redelivery;
 use crate::queue::Queue;
 use crate::queue::settlement::CommitRule;
 use crate::queue::topics::{TopicInfo, look_up};
+use crate::time::{Millis, now};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -64,6 +68,31 @@ pub async fn observe(
         retry_topics,
         is_format_pending: queue.is_format_pending,
     }))
+}
+
+/// Returns the time before which a live share group has acknowledged each failed record, or received
+/// it again. Its offsets may not show that, because one unacknowledged record or marker holds them
+/// back for several locks.
+pub async fn passed_before(queue: &Queue) -> Result<Option<Millis>, ScanError> {
+    let Queue {
+        admin,
+        group,
+        settlement,
+        ..
+    } = queue;
+    if !settlement.commits().is_some_and(|rule| rule.is_share_group) {
+        return Ok(None);
+    }
+
+    let (members, configs) = tokio::try_join!(
+        admin.group_size(group, GroupKind::Share),
+        admin.group_config(group, ConfigNames::All)
+    )?;
+    let configs = configs.map_err(|error| ScanError::ReadConfigs {
+        group: group.clone(),
+        error,
+    })?;
+    Ok((members > Some(0)).then(|| now() - Redelivery::of(Some(&configs)).lock))
 }
 
 async fn main_sources(

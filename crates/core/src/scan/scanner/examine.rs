@@ -171,6 +171,7 @@ impl Scanner<'_> {
             message.dead_letter.source.position(),
         ) {
             (Some(redelivery), _) => &redelivery.record,
+            _ if Some(message.dead_letter.timestamp) < scope.passed_before => return false,
             (None, Some(_))
                 if message.is_source_current && scope.settlement.commits().is_some() =>
             {
