@@ -193,7 +193,7 @@ crds: build helm
 	$(defaults) > charts/redrive/files/defaults.yaml
 	$(target)/debug/redrive crds --write crds
 	cp crds/*.yaml charts/redrive/files/crds
-	$(target)/debug/redrive reference > docs/reference/api.md
+	$(target)/debug/redrive reference --write docs/reference/api
 	for name in $(rendered); do $(call render,$$name) > manifests/$$name.yaml; done
 
 scripts = .ci/run tests/env/cluster/testcluster $(shell find demo gitops manifests release tests -name '*.sh')

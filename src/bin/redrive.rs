@@ -31,7 +31,11 @@ enum Command {
         write: Option<PathBuf>,
     },
     /// Print the API reference as Markdown
-    Reference,
+    Reference {
+        /// Write one file per kind into this folder instead
+        #[arg(long, value_name = "DIR")]
+        write: Option<PathBuf>,
+    },
 }
 
 /// Scans and replays need tens of MiB for a few seconds. glibc would keep that memory in each
@@ -59,7 +63,12 @@ fn main() -> ExitCode {
             write: Some(folder),
         } => write_crds(&folder),
         Command::Crds { write: None } => print_crds(),
-        Command::Reference => write!(std::io::stdout(), "{}", api::reference()).map_err(Into::into),
+        Command::Reference {
+            write: Some(folder),
+        } => write_files(&folder, api::reference_pages()),
+        Command::Reference { write: None } => {
+            write!(std::io::stdout(), "{}", api::reference()).map_err(Into::into)
+        }
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,
@@ -91,9 +100,16 @@ fn print_crds() -> Result<(), Box<dyn Error>> {
 }
 
 fn write_crds(folder: &Path) -> Result<(), Box<dyn Error>> {
+    write_files(folder, api::crd_files()?)
+}
+
+fn write_files(
+    folder: &Path,
+    files: impl IntoIterator<Item = (String, String)>,
+) -> Result<(), Box<dyn Error>> {
     fs::create_dir_all(folder)?;
-    for (name, yaml) in api::crd_files()? {
-        fs::write(folder.join(name), yaml)?;
+    for (name, content) in files {
+        fs::write(folder.join(name), content)?;
     }
     Ok(())
 }

@@ -96,10 +96,13 @@ fn every_reason_and_problem_is_documented() {
 
 #[test]
 fn api_reference_is_up_to_date() {
-    assert!(
-        read("docs/reference/api.md") == redrive::api::reference(),
-        "docs/reference/api.md is out of date; run `make crds`"
-    );
+    for (name, page) in redrive::api::reference_pages() {
+        let path = format!("docs/reference/api/{name}");
+        assert!(
+            read(&path) == page,
+            "{path} is out of date; run `make crds`"
+        );
+    }
 }
 
 #[test]

@@ -37,7 +37,7 @@ pub use dlq_query::DLQQuery;
 pub use dlq_replay::*;
 pub use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 pub use queue::{DlqRef, QueueKind, QueueResource};
-pub use reference::reference;
+pub use reference::{reference, reference_pages};
 pub use replay_topic::{ReplayTopic, ReplayTopicStatus};
 pub use share_group_dlq::*;
 
