@@ -23,6 +23,7 @@ use redrive_core::payload::schemas::SchemaStore;
 use redrive_core::queue::corrections::Corrections;
 use redrive_core::queue::observations::Observations;
 use redrive_core::queue::pool::{AdminPool, LedgerPool};
+use redrive_core::queue::protections::Protections;
 use redrive_core::task;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -321,6 +322,7 @@ impl Manager {
             replays: Default::default(),
             edit_key: Default::default(),
             schemas: SchemaStore::new(Arc::new(resolver), self.metrics.schema_registries.clone()),
+            protections: Protections::new(self.config.resync()),
             observations: Observations::new(self.config.resync()),
             backlogs: Backlogs::new(&self.config.ledger_topic),
             ownerships: self.ownerships.clone(),

@@ -115,6 +115,8 @@ podDisruptionBudget:
 # Allows ingress only to the port for probes and metrics. Egress to the API server and Kafka is not restricted.
 networkPolicy:
   enabled: true
+  # A service mesh delivers traffic to its own port: 4143 for Linkerd, and 15008 for Istio's ambient mode.
+  extraPorts: []
 
 # These require the Prometheus operator's CRDs. Enable only one of the two.
 serviceMonitor:

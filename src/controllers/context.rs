@@ -25,6 +25,7 @@ use redrive_core::queue::handle::Services;
 use redrive_core::queue::mask_checks::MaskChecks;
 use redrive_core::queue::observations::Observations;
 use redrive_core::queue::pool::{AdminPool, LedgerPool};
+use redrive_core::queue::protections::Protections;
 use redrive_core::start::Environment;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
@@ -47,6 +48,7 @@ pub struct Context {
     pub ledgers: LedgerPool,
     pub memory: MemoryBudget,
     pub observations: Observations,
+    pub protections: Protections,
     pub schemas: SchemaStore,
     pub mask_checks: MaskChecks,
     pub backlogs: Backlogs,

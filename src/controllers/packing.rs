@@ -95,7 +95,7 @@ fn choose_packers(queues: &[Box<dyn QueueResource>]) -> BTreeMap<PackedTopic, &d
     let mut packers = BTreeMap::new();
     for queue in queues.iter().map(AsRef::as_ref) {
         if let Some(topic) = topic_of(queue)
-            && conditions::is_true(queue.conditions(), conditions::READY)
+            && conditions::is_usable(queue.conditions())
             && !queue.is_suspended()
             && (queue.auto_replay().is_some() || !packers.contains_key(&topic))
         {

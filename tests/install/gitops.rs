@@ -2,6 +2,7 @@
 //! and the effects of a sync.
 
 mod health;
+mod releases;
 mod syncs;
 
 use serde_json::{Value, json};

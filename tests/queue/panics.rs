@@ -37,6 +37,7 @@ fn context(client: &kube::Client) -> Context {
         ledgers: Default::default(),
         memory: Default::default(),
         observations: Default::default(),
+        protections: Default::default(),
         queues: Default::default(),
         replays: Default::default(),
         ownerships: Default::default(),

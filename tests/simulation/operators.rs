@@ -273,6 +273,7 @@ fn context(identity: &str, operators: &Operators, api: &ApiServer) -> Context {
         ),
         backlogs: redrive_core::backlog::Backlogs::new(&operators.config.ledger_topic),
         observations: Default::default(),
+        protections: Default::default(),
         leadership: Leadership::new(identity, "simulation", 0, Duration::ZERO),
         events: Events::new(client.clone(), identity, metrics.clone()),
         watch_client: client.clone(),

@@ -56,6 +56,7 @@ podDisruptionBudget:
   enabled: true
 networkPolicy:
   enabled: true
+  extraPorts: []
 serviceMonitor:
   enabled: false
   interval: 30s

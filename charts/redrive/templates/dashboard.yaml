@@ -93,5 +93,8 @@ spec:
   ingress:
   - ports:
     - {port: http}
+    {{- range .Values.networkPolicy.extraPorts }}
+    - {port: {{ . }}}
+    {{- end }}
 {{- end }}
 {{- end }}

@@ -28,4 +28,7 @@ spec:
   ingress:
   - ports:
     - {port: http}
+    {{- range .Values.networkPolicy.extraPorts }}
+    - {port: {{ . }}}
+    {{- end }}
 {{- end }}

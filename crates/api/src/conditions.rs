@@ -101,6 +101,13 @@ pub fn is_true(conditions: &[Condition], type_: &str) -> bool {
     find(conditions, type_).is_some_and(|condition| condition.status == "True")
 }
 
+/// Whether a queue is Ready and can read its topic. An application's topic can be missing or
+/// unreadable without making its queue unready, so that the application's releases go on.
+pub fn is_usable(conditions: &[Condition]) -> bool {
+    is_true(conditions, READY)
+        && find(conditions, TOPIC_READY).is_none_or(|topic| topic.status != "False")
+}
+
 #[cfg(test)]
 mod tests {
     use super::{ConditionStatus::*, *};

@@ -11,6 +11,7 @@ pub mod lost_entries;
 pub mod mask_checks;
 pub mod observations;
 pub mod pool;
+pub mod protections;
 pub mod readers;
 pub mod replayable;
 pub mod returns;

@@ -496,7 +496,7 @@ impl ReplayController {
         let Some(queue) = queue else {
             // Just after the operator starts, a Ready queue has no connection until its first
             // reconcile.
-            if conditions::is_true(dlq.conditions(), conditions::READY) {
+            if conditions::is_usable(dlq.conditions()) {
                 return Ok(Action::requeue(self.objects.backoff.next_delay(object)));
             }
             let message = format!(

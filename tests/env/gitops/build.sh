@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Builds main.go into the cache, unless it is up to date. Downloads Go from conda-forge if it is not installed.
+# Builds the checker into the cache, unless it is up to date. Downloads Go from conda-forge if it is not installed.
 set -euo pipefail
 out=${REDRIVE_CACHE:-$(dirname "$0")/../../../.cache}/gitops
 out=$(mkdir -p "$out" && cd "$out" && pwd)
 cd "$(dirname "$0")"
-sources=$(cat main.go go.mod go.sum | cksum)
+sources=$(cat ./*.go go.mod go.sum | cksum)
 if [ -x "$out/checker" ] && grep -qsxF "$sources" "$out/sources"; then exit; fi
 PATH=$PATH:$out/go/bin
 if ! command -v go >/dev/null; then

@@ -1,5 +1,5 @@
 // Evaluates the JSON object on stdin with the libraries that Flux and Argo CD use. It prints the kstatus result, or the result of
-// the Lua script in its argument.
+// the Lua script in its argument. With --apply or --force, it applies the object instead.
 package main
 
 import (
@@ -17,7 +17,9 @@ func main() {
 	var object json.RawMessage
 	check(json.NewDecoder(os.Stdin).Decode(&object))
 	out := json.NewEncoder(os.Stdout)
-	if len(os.Args) > 1 {
+	if len(os.Args) > 1 && (os.Args[1] == "--apply" || os.Args[1] == "--force") {
+		check(out.Encode(apply(object, os.Args[1] == "--force")))
+	} else if len(os.Args) > 1 {
 		check(out.Encode(run(os.Args[1], object)))
 	} else {
 		check(out.Encode(kstatus(object)))

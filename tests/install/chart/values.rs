@@ -90,6 +90,7 @@ const EFFECTS: &[(&str, &str, bool)] = &[
         "unhealthyPodEvictionPolicy: AlwaysAllow",
         false,
     ),
+    ("networkPolicy.extraPorts={4143}", "- {port: 4143}", true),
     ("networkPolicy.enabled=false", "kind: NetworkPolicy", false),
     ("affinity.podAntiAffinity.x=y", "podAntiAffinity", true),
     ("serviceMonitor.enabled=true", "kind: ServiceMonitor", true),

@@ -2515,6 +2515,11 @@ spec:
                 - name
                 type: object
                 x-kubernetes-map-type: atomic
+              topicSeen:
+                description: >-
+                  Whether a ConsumerGroupDLQ that has no topic in its status could once read it.
+                  That tells a deleted topic from one that the application has yet to create.
+                type: boolean
             type: object
         required:
         - spec

@@ -665,7 +665,7 @@ spec:
                 type: boolean
               deletionPolicy:
                 default: Retain
-                description: "What happens in Kafka when this object is deleted. Retain keeps the topic and the group configs. Delete resets the group configs and deletes the topic with all its dead letters, provided that Redrive created or adopted it and nothing else uses it. With topic.provisioner KafkaTopic, Delete deletes the KafkaTopic if Redrive created it. Delete waits while Kafka is unreachable (Ready reason DeletionBlocked); set the annotation redrive.dev/orphan: \"true\" to skip the cleanup. Default: Retain."
+                description: "What happens in Kafka when this object is deleted. Retain keeps the topic and the group configs. Delete resets the group configs and deletes the topic with all its dead letters, provided that Redrive created or adopted it and nothing else uses it. With topic.provisioner KafkaTopic, Delete deletes the KafkaTopic if Redrive created it. Delete waits while Kafka is unreachable (Ready reason DeletionBlocked); set the annotation redrive.dev/orphan: \"true\" to skip the cleanup. With force: true, Flux deletes the object whenever an update is invalid. Flux has no annotation that prevents this, so use Retain there. Default: Retain."
                 enum:
                 - Retain
                 - Delete
@@ -2260,6 +2260,11 @@ spec:
                 - name
                 type: object
                 x-kubernetes-map-type: atomic
+              topicSeen:
+                description: >-
+                  Whether a ConsumerGroupDLQ that has no topic in its status could once read it.
+                  That tells a deleted topic from one that the application has yet to create.
+                type: boolean
             type: object
         required:
         - spec

@@ -135,6 +135,9 @@ pub enum DlqReason {
     UpToDate,
     // Stalled
     NotStalled,
+    // Degraded
+    /// A replica that lacks dead letters can become the leader of their partition.
+    UncleanElection,
 }
 
 impl DlqReason {

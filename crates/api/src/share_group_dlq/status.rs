@@ -38,6 +38,11 @@ pub struct ShareGroupDLQStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topic: Option<TopicStatus>,
 
+    /// Whether a ConsumerGroupDLQ that has no topic in its status could once read it. That tells a
+    /// deleted topic from one that the application has yet to create.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub topic_seen: bool,
+
     /// The dead letters in the topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backlog: Option<Backlog>,

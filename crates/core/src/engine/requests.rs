@@ -59,7 +59,7 @@ pub fn dlq_state(dlq: Option<&dyn QueueResource>) -> DlqState {
             conditions::find(conditions, type_).filter(|condition| condition.status == "False");
         failed.is_some_and(|condition| DlqReason::is_data_loss(&condition.reason))
     };
-    if conditions::is_true(conditions, conditions::READY) {
+    if conditions::is_usable(conditions) {
         DlqState::Ready
     } else if [
         conditions::SUPPORTED,

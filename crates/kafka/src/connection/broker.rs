@@ -32,6 +32,9 @@ const MAX_RESPONSE_BYTES: u64 = 32 << 20;
 const QUEUE_CAPACITY: usize = 64;
 /// How long connection setup may take, including version negotiation.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Load balancers drop idle connections without notice, some after four minutes. A request on such a
+/// connection would wait for its whole timeout.
+const MAX_IDLE: Duration = Duration::from_secs(180);
 /// A login takes up to three more requests.
 const PATIENT_LOGIN_TIMEOUT: Duration = Duration::from_secs(15);
 /// The error code of a broker that does not support the requested ApiVersions version.
@@ -184,7 +187,9 @@ impl BrokerConnection {
     }
 
     pub fn is_open(&self) -> bool {
+        let is_idle = self.last_response.lock().elapsed() > MAX_IDLE;
         !self.requests.is_closed()
+            && !is_idle
             && self
                 .expires_at
                 .is_none_or(|expires_at| Instant::now() < expires_at)

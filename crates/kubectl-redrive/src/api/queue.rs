@@ -305,7 +305,8 @@ impl QueueView {
     /// Returns why the queue is not Ready, or `None` if it is.
     pub fn not_ready_message(&self) -> Option<&str> {
         match self.condition(conditions::READY) {
-            Some(ready) => (ready.status != "True").then_some(&ready.message),
+            Some(_) if conditions::is_usable(self.object.resource().conditions()) => None,
+            Some(ready) => Some(&ready.message),
             None => Some("the operator has not reconciled it yet"),
         }
     }

@@ -63,7 +63,9 @@ pub fn publish_events(
     let condition = |type_| conditions::find(&status.conditions, type_);
     // A severe warning also appears in Ready, but its Event is published for Degraded.
     let reason = checks.ready().reason;
-    let has_event = !is_pending(reason) && !Reason::SEVERE_WARNINGS.contains(&reason);
+    let has_event = !is_pending(reason)
+        && !checks.ready().is_tolerated()
+        && !Reason::SEVERE_WARNINGS.contains(&reason);
     if has_event && let Some(ready) = condition(conditions::READY) {
         events::publish_ready(context, object, current, ready, is_retry);
     }
@@ -72,6 +74,19 @@ pub fn publish_events(
     }
     if let Some(replayable) = condition(conditions::REPLAYABLE) {
         events::publish_replayable(context, object, current, replayable);
+    }
+    if let Some(note) = context.protections.update(object) {
+        tracing::warn!(
+            namespace = object.queue_namespace(),
+            queue = object.queue_name(),
+            "{note}"
+        );
+        context.events.warning(
+            &object.object_reference(),
+            "ProtectionRemoved",
+            "Reconcile",
+            note,
+        );
     }
     if let Some(current) = current {
         events::publish_deleted_messages(context, object, current, status);
@@ -91,7 +106,7 @@ pub fn publish_events(
 
 pub fn count_failure(context: &Context, checks: &Checks) {
     let ready = checks.ready();
-    if !ready.is_true() && !is_pending(ready.reason) {
+    if !ready.is_true() && !ready.is_tolerated() && !is_pending(ready.reason) {
         context
             .metrics
             .failed(checks.kind.singular(), &ready.reason.to_string());

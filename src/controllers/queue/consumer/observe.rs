@@ -22,7 +22,8 @@ use redrive_core::time::{Millis, now};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-const TOPIC_CONFIGS: [&str; 5] = [
+const TOPIC_CONFIGS: [&str; 6] = [
+    config::UNCLEAN_ELECTION,
     config::CLEANUP,
     config::RETENTION,
     config::RETENTION_BYTES,

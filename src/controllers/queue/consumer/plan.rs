@@ -11,8 +11,9 @@ use crate::api::{
     AutoReplayStatus, Backlog, BrokerStatus, ConsumerGroupDLQ, ConsumerGroupDLQStatus,
     DlqReason as Reason, ReplayTopicStatus, SourceStatus, StrimziCluster, Time, TopicStatus,
 };
+use crate::api::{QueueResource, conditions};
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
-use crate::controllers::queue::common::plan::checks::{Check, Checks};
+use crate::controllers::queue::common::plan::checks::{Check, Checks, Warning};
 use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id};
 use crate::controllers::queue::common::plan::{
     StatusUpdate, backlog, replayable, schemas, source_ids,
@@ -55,6 +56,10 @@ impl Plan {
         status.broker = self.broker.apply(status.broker);
         status.share_group = self.share_group.unwrap_or(status.share_group);
         status.topic = self.topic.apply(status.topic);
+        let topic = &self.checks.topic;
+        let has_stopped_working = topic.is_tolerated() && topic.reason == Reason::FormatMismatch;
+        status.topic_seen =
+            status.topic.is_none() && (has_seen_topic(object) || has_stopped_working);
         status.backlog = self.backlog.apply(status.backlog);
         status.auto_replay = self.auto_replay.apply(status.auto_replay);
         status.replay_topics = self.replay_topics.clone().unwrap_or(status.replay_topics);
@@ -113,7 +118,7 @@ fn plan_with_state(
     if let Some(changed) = check_cluster_id(object, &state) {
         return unobserved(object, changed);
     }
-    let topic = check_topic(object, kafka);
+    let topic = tolerate(object, check_topic(object, kafka));
     // Without a topic in the status, queries and replays report the cause instead of finding
     // nothing.
     let (topic_status, backlog) = match topic.reason {
@@ -123,6 +128,16 @@ fn plan_with_state(
             backlog_status(object, kafka, observed.now),
         ),
     };
+    let mut warnings = warnings::collect(object, observed, kafka, backlog::after(object, &backlog));
+    if topic.is_tolerated() {
+        warnings.insert(
+            0,
+            Warning {
+                reason: topic.reason,
+                message: topic.message.clone(),
+            },
+        );
+    }
     let checks = Checks {
         kind: KIND,
         supported: Check::passed(Reason::Supported, "Kafka is reachable"),
@@ -131,7 +146,7 @@ fn plan_with_state(
         replayable: replayable::check(object, &state),
         schemas: None,
         conflict: None,
-        warnings: warnings::collect(object, observed, kafka, backlog::after(object, &backlog)),
+        warnings,
         suspended: object.spec.suspend,
         summary: format!(
             "reading the dead letters of {} in {}",
@@ -173,6 +188,25 @@ fn local_strimzi(object: &ConsumerGroupDLQ) -> Option<&StrimziCluster> {
     let cluster = object.spec.kafka.strimzi_cluster.as_ref()?;
     (cluster.namespace.is_none() || cluster.namespace == object.metadata.namespace)
         .then_some(cluster)
+}
+
+/// A queue that is not Ready fails its application's release. That must not happen because no message
+/// has failed yet, or to the release that fixes what the application writes.
+fn tolerate(object: &ConsumerGroupDLQ, topic: Check) -> Check {
+    let was_seen = has_seen_topic(object);
+    let has_worked = was_seen || conditions::is_true(object.conditions(), conditions::READY);
+    match topic.reason {
+        Reason::TopicMissing if !was_seen => topic.tolerated(),
+        Reason::FormatMismatch if has_worked => topic.tolerated(),
+        _ => topic,
+    }
+}
+
+fn has_seen_topic(object: &ConsumerGroupDLQ) -> bool {
+    object
+        .status
+        .as_ref()
+        .is_some_and(|status| status.topic_seen || status.topic.is_some())
 }
 
 fn check_topic(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {

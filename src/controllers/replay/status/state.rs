@@ -48,7 +48,7 @@ pub fn wait_reason(object: &DLQReplay, dlq: &dyn QueueResource) -> Option<(Reaso
         );
         return Some((Reason::WaitingForDLQ, message));
     }
-    if conditions::is_true(dlq.conditions(), conditions::READY) {
+    if conditions::is_usable(dlq.conditions()) {
         return None;
     }
     // Dismissing does not need a Ready queue, unless an older one owns the group and therefore its

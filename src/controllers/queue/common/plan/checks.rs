@@ -127,7 +127,7 @@ impl Check {
     pub fn not_supported(cause: impl Display) -> Self {
         let message = format!(
             "this Kafka service is not supported: {cause}. A ShareGroupDLQ needs the API of \
-             Apache Kafka 4.4, and a ConsumerGroupDLQ that of 3.9"
+             Apache Kafka 4.4, and a ConsumerGroupDLQ that of 3.6"
         );
         Self::stalled(Reason::NotSupported, message)
     }
@@ -162,6 +162,18 @@ impl Check {
             message: message.into(),
             health: Health::Stalled,
         }
+    }
+
+    /// Makes a failed check leave the Ready condition True, although the queue cannot be used.
+    pub fn tolerated(self) -> Self {
+        Self {
+            health: Health::Healthy,
+            ..self
+        }
+    }
+
+    pub fn is_tolerated(&self) -> bool {
+        !self.is_true() && self.health == Health::Healthy
     }
 
     /// Describes a check that could not run because of `cause`.
@@ -230,7 +242,7 @@ impl Checks {
         }
     }
 
-    /// Returns the Ready condition, which reports the first failed check.
+    /// Returns whether the queue can be used, or else the first failed check.
     pub fn ready(&self) -> Check {
         let checks = [
             self.conflict.as_ref(),
@@ -238,7 +250,11 @@ impl Checks {
             Some(&self.topic),
             Some(&self.group),
         ];
-        let first_failed = checks.into_iter().flatten().find(|check| !check.is_true());
+        let failed = checks
+            .into_iter()
+            .flatten()
+            .filter(|check| !check.is_true());
+        let first_failed = failed.min_by_key(|check| check.is_tolerated());
         match first_failed {
             Some(first_failed) => Check {
                 status: ConditionStatus::False,
@@ -262,6 +278,10 @@ impl Checks {
     /// Returns all conditions in display order.
     pub fn conditions(&self) -> Vec<PlannedCondition> {
         let mut ready = self.ready();
+        let replayable = self.replayable(&ready);
+        if ready.is_tolerated() {
+            ready.status = ConditionStatus::True;
+        }
         if self.suspended && self.conflict.is_none() {
             // Suspension is intentional, so GitOps tools should see the object as neither failed
             // nor progressing.
@@ -278,7 +298,7 @@ impl Checks {
             planned(conditions::SUPPORTED, &self.supported),
             planned(conditions::TOPIC_READY, &self.topic),
             planned(conditions::GROUP_CONFIGURED, &self.group),
-            planned(conditions::REPLAYABLE, &self.replayable(&ready)),
+            planned(conditions::REPLAYABLE, &replayable),
             self.degraded(),
             self.suspension(),
             PlannedCondition::reconciling(&ready),

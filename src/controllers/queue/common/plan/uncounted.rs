@@ -5,6 +5,7 @@
 use super::{Reason, Warning};
 use crate::api::{Backlog, DeadLetterFormat, QueueResource};
 use crate::controllers::queue::common::observe::snapshot::{OpenCount, QueueState};
+use crate::kafka::config::UNCLEAN_ELECTION;
 use redrive_core::format::is_reader_of_topic;
 
 pub fn expired(kafka: &QueueState<'_>, backlog: &Backlog) -> Option<Warning> {
@@ -97,4 +98,15 @@ pub fn unowned(
         reason: Reason::OtherOwner,
         message,
     })
+}
+
+pub fn unclean_election(kafka: &QueueState<'_>) -> Option<Warning> {
+    kafka.topic_configs?.is_true(UNCLEAN_ELECTION).then(|| Warning {
+reason: Reason::UncleanElection,
+message: format!(
+            "after an unclean election in {}, new dead letters could take the offsets of handled \
+             ones, and would not show as open. Set {UNCLEAN_ELECTION}=false on the topic",
+kafka.topic_name
+),
+})
 }

@@ -97,11 +97,15 @@ fn message<'s>(status: &'s ConsumerGroupDLQStatus, type_: &str) -> &'s str {
 #[test]
 fn each_problem_has_its_reason() {
     type KafkaStateChange = fn(&mut KafkaState);
-    let table: [(KafkaStateChange, [&str; 2]); 8] = [
+    let table: [(KafkaStateChange, [&str; 2]); 9] = [
         (|_| {}, ["Ready", "NoWarnings"]),
         (
             |kafka| kafka.topic = TopicLookup::Missing,
-            ["TopicMissing", "NoWarnings"],
+            ["TopicMissing", "TopicMissing"],
+        ),
+        (
+            |kafka| kafka.topic_configs = Some(configs(config::UNCLEAN_ELECTION, "true")),
+            ["Ready", "UncleanElection"],
         ),
         (
             |kafka| kafka.topic = TopicLookup::NotAuthorized,

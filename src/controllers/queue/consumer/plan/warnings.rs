@@ -55,6 +55,7 @@ pub fn collect(
         coordinates_missing(object, kafka),
         schemas::unavailable(object, &observed.schemas),
         replayable::hidden_readers(&state),
+        uncounted::unclean_election(&state),
     ];
     warnings.into_iter().flatten().collect()
 }

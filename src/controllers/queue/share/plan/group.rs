@@ -157,7 +157,11 @@ pub fn group_keys(object: &ShareGroupDLQ) -> BTreeSet<&str> {
         .map(|(name, _)| name)
         .chain(tracked_configs(object).iter().map(String::as_str));
     names
-        .chain([config::TOPIC_NAME, config::COPY_RECORD])
+        .chain([
+            config::TOPIC_NAME,
+            config::COPY_RECORD,
+            config::OFFSET_RESET,
+        ])
         .collect()
 }
 

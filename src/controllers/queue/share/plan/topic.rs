@@ -163,7 +163,7 @@ pub fn topic_keys(object: &ShareGroupDLQ, topic: &Topic) -> ConfigNames {
     let names = desired_configs(object)
         .map(|(name, _)| name)
         .chain(loss_configs)
-        .chain([config::RETENTION_BYTES]);
+        .chain([config::RETENTION_BYTES, config::UNCLEAN_ELECTION]);
     ConfigNames::only(names.chain(removed_configs(object)))
 }
 

@@ -66,6 +66,7 @@ pub fn collect(
             kafka.cluster.groups.contains_key(group)
         }),
         replayable::hidden_readers(&kafka.state()),
+        uncounted::unclean_election(&kafka.state()),
     ];
     warnings.into_iter().flatten().collect()
 }
