@@ -32,7 +32,8 @@ fn page(crd: &Value) -> String {
     )
 }
 
-/// Returns a table of the fields of `spec` or `status`, and a section for each that has fields itself.
+/// Returns a table of the fields of `spec` or `status`, and a section for each that has fields
+/// itself.
 fn sections(part: &str, schema: &Value) -> String {
     const HEAD: &str = "| Field | Type | Meaning |\n|---|---|---|\n";
     let mut table = format!("\n## {part}\n\n{HEAD}");

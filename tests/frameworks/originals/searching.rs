@@ -1,5 +1,5 @@
-//! Searches in sources with transaction markers and wrong timestamps. Those with millions of offsets
-//! are in `simulation::actors::histories::searches`.
+//! Searches in sources with transaction markers and wrong timestamps. Those with millions of
+//! offsets are in `simulation::actors::histories::searches`.
 
 use super::{ParsingScenario, record};
 use crate::support::{GroupScenario, base64};

@@ -122,7 +122,8 @@ impl Oracle<'_> {
         );
     }
 
-    /// Whether the application has committed the record, and is still retrying it in the background.
+    /// Whether the application has committed the record, and is still retrying it in the
+    /// background.
     fn outlasts_grace_period(&self, send: &WrittenRecord<'_>) -> bool {
         matches!(self.consumer, Consumer::Application(application) if application.gives_up_after.is_some())
             && !self.has_failed(send.position, now())

@@ -55,7 +55,8 @@ pub struct ConsumerApp {
     pub withholds_commits: bool,
     /// Whether some dead letters are written twice, as by a producer that retries.
     pub duplicates_dead_letters: bool,
-    /// How long after its commit a record is dead-lettered, if the application retries in the background.
+    /// How long after its commit a record is dead-lettered, if the application retries in the
+    /// background.
     pub gives_up_after: Option<Millis>,
     pub dead_letter_topic: &'static str,
     /// When each record of the source topic was first processed successfully, in any stage.

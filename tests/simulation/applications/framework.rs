@@ -25,7 +25,7 @@ pub enum Framework {
     PositionOnly,
     /// An application's own code that copies only the key and the value.
     BareCopy,
-    /// The same, with a queue that finds the originals.
+    /// A bare copy, with a queue that finds the originals.
     SearchedCopy,
 }
 
@@ -41,7 +41,12 @@ impl Framework {
                     custom[part] = json!({"header": format!("source-{part}")});
                 }
             }
-            return json!({"format": "Custom", "custom": custom, "commitIntervalSeconds": 0, "findOriginals": self == SearchedCopy});
+            return json!({
+                "format": "Custom",
+                "custom": custom,
+                "commitIntervalSeconds": 0,
+                "findOriginals": self == SearchedCopy,
+            });
         }
         let format = if self == ConnectWithoutHeaders {
             Connect

@@ -124,8 +124,8 @@ pub struct ShareGroupDLQSpec {
     /// provided that Redrive created or adopted it and nothing else uses it. With topic.provisioner
     /// KafkaTopic, Delete deletes the KafkaTopic if Redrive created it. Delete waits while Kafka is
     /// unreachable (Ready reason DeletionBlocked); set the annotation redrive.dev/orphan: "true" to
-    /// skip the cleanup. With force: true, Flux deletes the object whenever an update is invalid. Flux
-    /// has no annotation that prevents this, so use Retain there.
+    /// skip the cleanup. With force: true, Flux deletes the object whenever an update is invalid.
+    /// Flux has no annotation that prevents this, so use Retain there.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
 

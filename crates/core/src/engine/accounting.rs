@@ -36,7 +36,8 @@ pub struct Account {
     /// What the ledger lists as unconfirmed. Nothing is added before the ledger has it.
     pub unconfirmed: UnconfirmedMessages,
     returned: PartitionSets,
-    /// The new dead letters of returned messages that this process has read in the queue's own topic.
+    /// The new dead letters of returned messages that this process has read in the queue's own
+    /// topic.
     pub new_dead_letters: PartitionSets,
     /// The first returned messages that this process has read, for the status.
     pub listed_returns: Vec<Returned>,

@@ -162,8 +162,8 @@ impl Job {
         topics
     }
 
-    /// Whether the replay relies on the brokers to dead-letter failed messages. `AllAtOnce` does not
-    /// require that of a share group other than the one that produced the dead letters.
+    /// Whether the replay relies on the brokers to dead-letter failed messages. `AllAtOnce` does
+    /// not require that of a share group other than the one that produced the dead letters.
     pub(super) fn relies_on_dead_letters(&self) -> bool {
         let Some(settling_group) = &self.settling_group else {
             return false;

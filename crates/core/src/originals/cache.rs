@@ -187,7 +187,8 @@ impl OriginalCache {
 }
 
 impl LookupRequest<'_> {
-    /// A new preview of certain messages searches as far as it can, whatever came of other searches.
+    /// A new preview of certain messages searches as far as it can, whatever came of other
+    /// searches.
     fn insists(&self) -> bool {
         self.continues && self.matcher.names_dead_letters()
     }

@@ -126,23 +126,16 @@ impl Sources {
         let unread = search.read_around(&times, WINDOWS[0]).await?;
         self.replace_sends(&mut search, &mut sends).await?;
 
-        let (mut past_limit, mut missing): (Vec<_>, Vec<_>) = wanted
+        let (mut past_limit, nearby): (Vec<_>, Vec<_>) = wanted
             .iter()
             .partition(|wanted| unread.contains(&wanted.time));
-        let has_no_match = |wanted: &Wanted, search: &OriginalSearch<'_>| {
-            self.choose(wanted, search, &retained).err() == Some(Miss::NoMatch)
-        };
-        missing.retain(|wanted| has_no_match(wanted, &search));
-        let (not_nearby, nearby_records) = (missing.clone(), search.records_read());
-        for window in &WINDOWS[1..] {
-            if missing.is_empty() || !may_widen {
-                break;
-            }
-            let times = missing.iter().map(|wanted| wanted.time).collect();
-            let unread = search.read_around(&times, *window).await?;
-            self.replace_sends(&mut search, &mut sends).await?;
-            past_limit.extend(missing.extract_if(.., |wanted| unread.contains(&wanted.time)));
-            missing.retain(|wanted| has_no_match(wanted, &search));
+        let mut widening = Widening::None;
+        if may_widen {
+            let unread;
+            (widening, unread) = self
+                .widen(nearby, &mut search, &mut sends, &retained)
+                .await?;
+            past_limit.extend(unread);
         }
 
         let past_limit = BTreeSet::from_iter(past_limit.iter().map(|wanted| wanted.id));
@@ -158,16 +151,6 @@ impl Sources {
             tokio::task::coop::consume_budget().await;
         }
 
-        let widening = if search.records_read() == nearby_records {
-            Widening::None
-        } else if not_nearby
-            .iter()
-            .any(|wanted| lookups.original(wanted.id).is_ok())
-        {
-            Widening::Successful
-        } else {
-            Widening::Fruitless
-        };
         tracing::info!(
             group,
             ?widening,
@@ -177,6 +160,44 @@ impl Sources {
             "searched for originals"
         );
         Ok((lookups, widening))
+    }
+
+    /// Reads ever wider windows for the dead letters without a match. Also returns those whose
+    /// window was past the limit.
+    async fn widen<'w>(
+        &self,
+        mut missing: Vec<&'w Wanted>,
+        search: &mut OriginalSearch<'_>,
+        sends: &mut Sends,
+        retained: &BTreeMap<String, Millis>,
+    ) -> Result<(Widening, Vec<&'w Wanted>), ScanError> {
+        let records_before = search.records_read();
+        let mut past_limit = Vec::new();
+        let mut has_found = false;
+        for window in &WINDOWS[1..] {
+            missing.retain(|wanted| {
+                self.choose(wanted, search, retained).err() == Some(Miss::NoMatch)
+            });
+            if missing.is_empty() {
+                break;
+            }
+            let times = missing.iter().map(|wanted| wanted.time).collect();
+            let unread = search.read_around(&times, *window).await?;
+            self.replace_sends(search, sends).await?;
+            past_limit.extend(missing.extract_if(.., |wanted| unread.contains(&wanted.time)));
+            has_found |= missing
+                .iter()
+                .any(|wanted| self.choose(wanted, search, retained).is_ok());
+        }
+
+        let widening = if has_found {
+            Widening::Successful
+        } else if search.records_read() > records_before {
+            Widening::Fruitless
+        } else {
+            Widening::None
+        };
+        Ok((widening, past_limit))
     }
 
     fn reader_bytes(&self) -> usize {

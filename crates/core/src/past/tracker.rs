@@ -90,12 +90,16 @@ impl RedeliveryTracker {
         self.state.lock().sources = topics;
     }
 
-    /// Looks up the sources if no reconcile has seen any yet. Without them, another queue's replay
-    /// to this group would go unnoticed.
+    /// Adds the sources that no reconcile has seen yet. Another queue's replay to one of them would
+    /// go unnoticed.
     pub async fn ensure_sources(&self, queue: &Queue) -> Result<(), AdminError> {
-        if self.sources(queue).is_empty() && queue.declared_sources.is_empty() {
+        if queue.declared_sources.is_empty() {
             let offsets = queue.settlement.offsets(&queue.admin, &queue.group).await?;
-            self.set_sources(offsets.into_keys().map(|at| at.topic).collect());
+            let topics = offsets.into_keys().map(|at| at.topic);
+            self.state
+                .lock()
+                .sources
+                .extend(topics.filter(|topic| *topic != queue.dead_letter_topic));
         }
         Ok(())
     }

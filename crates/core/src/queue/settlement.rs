@@ -39,12 +39,13 @@ pub struct CommitRule {
 }
 
 impl SettlementRule {
-    /// Like [`Self::of_application`], with what the status shows: the group may be a share group, or
-    /// read an internal topic of Kafka Streams and commit as Streams does.
+    /// Like [`Self::of_application`], with what the status shows: the group may be a share group,
+    /// or read an internal topic of Kafka Streams and commit as Streams does.
     pub fn of_reader(spec: &ConsumerGroupDLQSpec, status: &ConsumerGroupDLQStatus) -> Self {
         if status.share_group {
             return Self::Committed(Arc::new(CommitRule {
-                // At the delivery limit, the group passes a record without the application's dead letter.
+                // At the delivery limit, the group passes a record without the application's dead
+                // letter.
                 order: CommitOrder::Unordered,
                 is_share_group: true,
                 interval_seconds: 0,

@@ -1,7 +1,7 @@
 //! Finds the offsets of a time in partitions whose producers may have set wrong timestamps.
 //!
-//! Kafka returns the first record with at least the requested timestamp. One record from the future,
-//! such as with a timestamp in microseconds, is therefore its answer for every later time.
+//! Kafka returns the first record with at least the requested timestamp. One record from the
+//! future, such as with a timestamp in microseconds, is therefore its answer for every later time.
 
 use crate::error::ScanError;
 use crate::kafka::admin::{Admin, OffsetSpec};

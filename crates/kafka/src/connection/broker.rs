@@ -32,8 +32,8 @@ const MAX_RESPONSE_BYTES: u64 = 32 << 20;
 const QUEUE_CAPACITY: usize = 64;
 /// How long connection setup may take, including version negotiation.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Load balancers drop idle connections without notice, some after four minutes. A request on such a
-/// connection would wait for its whole timeout.
+/// Load balancers drop idle connections without notice, some after four minutes. A request on such
+/// a connection would wait for its whole timeout.
 const MAX_IDLE: Duration = Duration::from_secs(180);
 /// A login takes up to three more requests.
 const PATIENT_LOGIN_TIMEOUT: Duration = Duration::from_secs(15);
@@ -528,5 +528,22 @@ async fn read_responses(
         cluster_throttles.record(api, time);
         // Sending fails if the caller was dropped, which discards the response.
         drop(respond_to.send(response));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn idle_connection_counts_as_closed() {
+        let (stream, _broker) = tokio::io::duplex(1);
+        let (address, settings) = (Address::new("broker", 1), Settings::plaintext("broker:1"));
+        let connection =
+            BrokerConnection::start(&address, &settings, Box::new(stream), BTreeMap::new());
+        for is_open in [true, false] {
+            *connection.last_response.lock() -= Duration::from_secs(100);
+            assert_eq!(connection.is_open(), is_open);
+        }
     }
 }

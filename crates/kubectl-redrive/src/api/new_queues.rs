@@ -141,7 +141,7 @@ impl Planner<'_> {
                 .any(|queue| queue.kind() == QueueKind::ConsumerGroupDLQ)
         {
             plan.warnings.push(
-                "--retention does not apply to a topic that the application writes, which Redrive only reads."
+                "--retention does not apply to an application's topic, which Redrive only reads."
                     .into(),
             );
         }

@@ -182,8 +182,9 @@ impl ActionTable {
         }
     }
 
-    /// Closes the duplicates of what the replay has sent or dismissed. If such a message becomes open
-    /// again, the selected dead letter stands for it. Any other sibling of a handled one is in doubt.
+    /// Closes the duplicates of what the replay has sent or dismissed. If such a message becomes
+    /// open again, the selected dead letter stands for it. Any other sibling of a handled one is in
+    /// doubt.
     fn add_siblings(
         &mut self,
         replay: &StartedReplay,

@@ -190,8 +190,8 @@ fn local_strimzi(object: &ConsumerGroupDLQ) -> Option<&StrimziCluster> {
         .then_some(cluster)
 }
 
-/// A queue that is not Ready fails its application's release. That must not happen because no message
-/// has failed yet, or to the release that fixes what the application writes.
+/// A queue that is not Ready fails its application's release. That must not happen because no
+/// message has failed yet, or to the release that fixes what the application writes.
 fn tolerate(object: &ConsumerGroupDLQ, topic: Check) -> Check {
     let was_seen = has_seen_topic(object);
     let has_worked = was_seen || conditions::is_true(object.conditions(), conditions::READY);

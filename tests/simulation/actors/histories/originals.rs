@@ -1,5 +1,5 @@
-//! Histories of dead letters without a position. The model has an entry for each dead letter, because
-//! a queue counts them apart until a replay has recorded what its search found.
+//! Histories of dead letters without a position. The model has an entry for each dead letter,
+//! because a queue counts them apart until a replay has recorded what its search found.
 
 use super::{ExpectedMessage, ExpectedState, History, NextDelivery, PARTITIONS};
 use crate::simulation::actors::oracle::Facts;

@@ -81,8 +81,8 @@ pub struct PartitionSample {
 }
 
 impl PartitionSample {
-    /// The offset below which the group is done with every record. The start offset of an idle share
-    /// group trails behind that.
+    /// The offset below which the group is done with every record. The start offset of an idle
+    /// share group trails behind that.
     pub fn finished_until(&self) -> Option<i64> {
         if self.lag == Some(0) {
             Some(self.high_watermark)

@@ -70,9 +70,9 @@ pub async fn observe(
     }))
 }
 
-/// Returns the time before which a live share group has acknowledged each failed record, or received
-/// it again. Its offsets may not show that, because one unacknowledged record or marker holds them
-/// back for several locks.
+/// Returns the time before which a live share group has acknowledged each failed record, or
+/// received it again. Its offsets may not show that, because one unacknowledged record or marker
+/// holds them back for several locks.
 pub async fn passed_before(queue: &Queue) -> Result<Option<Millis>, ScanError> {
     let Queue {
         admin,

@@ -40,7 +40,8 @@ impl<'a> Scanner<'a> {
 
         if original.is_unique {
             self.result.dead_letters += 1;
-            // The open count has this dead letter as a message, but the replay does not leave it open.
+            // The open count has this dead letter as a message, but the replay does not leave it
+            // open.
             self.result.seen.insert(message);
         } else if self.matcher.may_resend() {
             return false;

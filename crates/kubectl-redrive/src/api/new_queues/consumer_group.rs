@@ -184,9 +184,9 @@ impl Planner<'_> {
 /// This kind of queue changes no config of its group, even with `--read-committed`.
 fn isolation_warning(group: &str) -> String {
     format!(
-        "Unless share group {group} has share.isolation.level=read_committed, a librdkafka consumer \
-         can stall for minutes on each step of a replay. This queue cannot set that, so use \
-         kafka-configs.sh --alter --entity-type groups."
+        "Unless share group {group} has share.isolation.level=read_committed, a librdkafka \
+         consumer can stall for minutes on each step of a replay. This queue cannot set that, so \
+         use kafka-configs.sh --alter --entity-type groups."
     )
 }
 

@@ -113,7 +113,11 @@ impl Planner<'_> {
             .iter()
             .filter(|topic| matches!(topic.inference, Some(Inference::Mapping(_))))
         {
-            plan.warnings.push(format!("If the consumers of {} write the dead letters in {}, name that topic with --dead-letter-topic instead.", group.id, other.name));
+            plan.warnings.push(format!(
+                "If the consumers of {} write the dead letters in {}, name that topic with \
+                 --dead-letter-topic instead.",
+                group.id, other.name
+            ));
         }
         let name = self.queue_name(group, &group.id, names)?;
         plan.queues.push(self.new_queue(
@@ -141,7 +145,8 @@ impl Planner<'_> {
             let hint = if group.kind.is_none() {
                 consumer_group
             } else {
-                "If its consumers write their own dead letters, name that topic with --dead-letter-topic."
+                "If its consumers write their own dead letters, name that topic with \
+                 --dead-letter-topic."
             };
             return Err(format!(
                 "a share group's queue needs Kafka 4.4 on every broker. {hint}"
