@@ -980,7 +980,8 @@ spec:
                 description: >-
                   For dead letters that name no position, search the source topics for the record
                   with the same value, and show and replay that. Automatic replay does not.
-                  kubectl redrive create sets it where it is needed.
+                  kubectl redrive create sets it where it is needed. A custom mapping's position is then
+                  optional.
                 type: boolean
               format:
                 description: >-

@@ -366,7 +366,7 @@ impl History {
         let mut dismissals: Vec<(StartedReplay, PartitionSets)> = Vec::new();
         for replay in replays {
             // A reopening undoes only the latest dismissal of each dead letter.
-            let mut reopened = replay.reopened();
+            let mut reopened = replay.start().siblings.with_duplicates(replay.reopened());
             for (_, dismissed) in dismissals.iter_mut().rev() {
                 let before = dismissed.clone();
                 dismissed.subtract(&reopened);

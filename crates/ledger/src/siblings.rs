@@ -8,7 +8,7 @@ use redrive_kafka::offset_set::PartitionSets;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// An open dead letter that a replay did not select, with the original of one that it did.
+/// A dead letter that a replay did not select, with the original of one that it did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "StoredSibling", into = "StoredSibling")]
 pub struct Sibling {
@@ -44,6 +44,16 @@ impl Siblings {
     /// Returns those of their siblings that are certainly the same messages.
     pub fn duplicates_of(&self, selected: &PartitionSets) -> PartitionSets {
         self.matching(|sibling| sibling.is_duplicate && sibling.selected.is_in(selected))
+    }
+
+    /// Returns these selected dead letters and their duplicates.
+    pub fn with_duplicates(&self, mut selected: PartitionSets) -> PartitionSets {
+        selected.add(&self.duplicates_of(&selected));
+        selected
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &Sibling> {
+        self.0.iter()
     }
 
     fn matching(&self, matches: impl Fn(&&Sibling) -> bool) -> PartitionSets {

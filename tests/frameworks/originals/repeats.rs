@@ -37,8 +37,14 @@ async fn second_dead_letter_closes_with_the_first() {
     shop.scenario.until_open(FAILED + 1).await;
     shop.fix();
 
-    shop.replay(&format!("--message {}", shop.address_of(10).await), 0)
-        .await;
+    let message = format!("--message {}", shop.address_of(10).await);
+    for (verb, open) in [("dismiss", FAILED - 1), ("reopen", FAILED + 1)] {
+        let command = format!("{verb} og-twice {message} --reason test -y");
+        shop.user.expect_output(&command, 0, &["1 message"]).await;
+        shop.scenario.until_open(open).await;
+    }
+
+    assert_contains(&shop.replay(&message, 0).await, &["6 other"]);
     shop.scenario.until_open(FAILED - 1).await;
     shop.replay("", 0).await;
     shop.assert_received_all_but(&[]);
@@ -95,7 +101,11 @@ async fn return_after_the_end_corrects_the_result_and_the_log() {
         }
     );
     shop.user
-        .expect_output("status all", STOPPED, &["7 failed again"])
+        .expect_output(
+            "status all",
+            STOPPED,
+            &["7 failed again", "gracePeriodSeconds"],
+        )
         .await;
     shop.user.shell("kubectl delete dlqreplay all", 0).await;
     shop.user

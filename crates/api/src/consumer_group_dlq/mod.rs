@@ -89,7 +89,7 @@ pub struct ConsumerGroupDLQSpec {
 
     /// For dead letters that name no position, search the source topics for the record with the
     /// same value, and show and replay that. Automatic replay does not. kubectl redrive create sets
-    /// it where it is needed.
+    /// it where it is needed. A custom mapping's position is then optional.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub find_originals: bool,
 

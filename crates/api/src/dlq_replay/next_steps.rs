@@ -228,6 +228,7 @@ impl Advice {
         } else if status::is_finished(replay) && replay.spec.action != Action::Preview {
             adviser.unsettled();
             adviser.slow_step();
+            adviser.late_returns();
             adviser.without_members();
             adviser.unconfirmed();
             adviser.returned_elsewhere();
@@ -354,6 +355,17 @@ impl Adviser<'_> {
         }
         if progress(self.replay).expired > 0 {
             self.note(1, "Increase the target topic's retention");
+        }
+    }
+
+    fn late_returns(&mut self) {
+        if status::late_returns(self.replay) > 0 && status::settlement_report(self.replay).is_some()
+        {
+            self.note(
+                1,
+                "Dead letters arrived after their step had ended. Raise the queue's \
+                 gracePeriodSeconds, so that the next replay stops sooner.",
+            );
         }
     }
 

@@ -79,6 +79,16 @@ pub fn longer_step_timeout(replay: &DLQReplay) -> Option<i32> {
     Some(settlement_report(replay)?.lag?.step_timeout_seconds)
 }
 
+/// Counts the messages that returned after a step had counted them as settled.
+pub fn late_returns(replay: &DLQReplay) -> i64 {
+    let steps = replay.status.iter().flat_map(|status| &status.steps);
+    let settled: i64 = steps.map(|step| step.settled).sum();
+    let progress = progress(replay);
+    (settled - progress.settled - progress.unconfirmed.unwrap_or(0))
+        .min(progress.returned)
+        .max(0)
+}
+
 pub fn progress(replay: &DLQReplay) -> Progress {
     replay
         .status

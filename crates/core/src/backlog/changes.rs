@@ -109,7 +109,8 @@ impl<'a> LedgerChanges<'a> {
             }
             changes.add_handled(&replay);
             changes.has_reopening |= !replay.reopened.is_empty();
-            changes.open_again.add(&replay.reopened());
+            let reopened = replay.start().siblings.with_duplicates(replay.reopened());
+            changes.open_again.add(&reopened);
             changes.open_again.add(&replay.uncertain_offsets());
             if let Some(entry) = &replay.unconfirmed
                 && previous.and_then(|previous| previous.unconfirmed_at) != revision.unconfirmed_at
@@ -132,10 +133,11 @@ impl<'a> LedgerChanges<'a> {
         ] {
             self.handled_dead_letters.add(handled);
         }
-        let siblings = replay.start().siblings.of(&self.handled_dead_letters);
-        self.handled_dead_letters.add(&siblings);
-        self.sent.add(&sent);
-        self.dismissed.add(&dismissed);
+        let siblings = &replay.start().siblings;
+        self.handled_dead_letters
+            .add(&siblings.of(&self.handled_dead_letters));
+        self.sent.add(&siblings.with_duplicates(sent));
+        self.dismissed.add(&siblings.with_duplicates(dismissed));
         for (partition, offsets) in replay.messages() {
             self.handled_messages.add(partition, offsets);
         }

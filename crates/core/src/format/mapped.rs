@@ -74,6 +74,11 @@ impl MappedFormat {
     pub fn new(spec: &ConsumerGroupDLQSpec) -> Self {
         let mut mapping = spec.mapping();
         envelope::map_to_headers(&mut mapping);
+        // When an application starts to write positions, its older dead letters must stay visible.
+        mapping.position_optional |= spec.find_originals
+            && spec.format == DeadLetterFormat::Custom
+            && mapping.offset.is_some();
+
         let mut declared = spec.source_topics.clone();
         if !declared.is_empty() {
             declared.extend(spec.retry_topics.iter().map(|retry| retry.name.clone()));

@@ -4,7 +4,7 @@ use super::Recorded;
 use crate::kafka::Coordinates;
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::dead_letter::DeadLetterId;
-use crate::ledger::{Sibling, Siblings};
+use crate::ledger::{ActionKind, Sibling, Siblings};
 use crate::message::lookups::Lookups;
 use crate::time::Millis;
 use std::collections::BTreeMap;
@@ -93,7 +93,8 @@ fn last_sends(
     sends
 }
 
-/// Returns the open dead letters that are not selected, and have the original of one that is.
+/// Returns the unselected dead letters that have the original of a selected one, if they are open
+/// or are its dismissed duplicates.
 pub fn siblings(lookups: &Lookups, recorded: &Recorded, selected: &PartitionSets) -> Siblings {
     let (chosen, others): (Vec<_>, Vec<_>) =
         lookups.found().partition(|(id, _)| id.is_in(selected));
@@ -105,13 +106,16 @@ pub fn siblings(lookups: &Lookups, recorded: &Recorded, selected: &PartitionSets
 
     let mut siblings = Vec::new();
     for (id, original) in others {
-        if let Some(&(selected, is_unique)) = chosen.get(&original.at)
-            && recorded.closed_by(id.partition, id.offset).is_none()
-        {
+        let Some(&(selected, is_unique)) = chosen.get(&original.at) else {
+            continue;
+        };
+        let is_duplicate = is_unique && original.is_unique;
+        let closing = recorded.closed_by(id.partition, id.offset);
+        if closing.is_none_or(|action| is_duplicate && action.kind == ActionKind::Dismissed) {
             siblings.push(Sibling {
                 id,
                 selected,
-                is_duplicate: is_unique && original.is_unique,
+                is_duplicate,
             });
         }
     }

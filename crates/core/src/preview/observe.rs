@@ -230,21 +230,26 @@ pub async fn observe(
     let topics = scanner.classifier.topics;
     let scan = scanner.result;
     past.history.load_dead_letters(&scan.selected).await?;
-    let others = if scans_all && scan.skipped.unconfirmed + scan.skipped.in_doubt == 0 {
+    let siblings = same_original::siblings(&past.lookups, &past, &scan.selected);
+    let leaves_some = scan.skipped.unconfirmed + scan.skipped.in_doubt > 0
+        || siblings.iter().any(|sibling| !sibling.is_duplicate);
+    let others = if scans_all && !leaves_some {
         Some(OtherMessages::default())
     } else {
         backlogs
             .count_within(queue, COUNT_TIMEOUT)
             .await
-            .map(|open| other_messages(&open, &scan))
+            .map(|open| other_messages(&open, &scan, open_duplicates(&siblings, &past)))
     };
     let targets = targets(&scope, &scan);
     let mut superseded = match skipped {
         Some(skipped) => skipped,
         None => superseded(&scope, &scan, &topics, &past.lineage, is_automatic).await?,
     };
-    // Without a position, nothing shows which records are newer than a message.
-    superseded.is_incomplete |= !scan.without_source.is_empty()
+    // Without a position, nothing shows which records are newer than a message. An automatic
+    // replay parks such messages.
+    superseded.is_incomplete |= !is_automatic
+        && !scan.without_source.is_empty()
         && (matcher.skips_superseded()
             || targets
                 .iter()
@@ -283,7 +288,7 @@ pub async fn observe(
             .format
             .with_recognizable_copies(scan.without_source.is_empty()),
         lookups: finds_originals.then(|| past.lookups.clone()),
-        siblings: same_original::siblings(&past.lookups, &past, &scan.selected),
+        siblings,
         subject_changes: Box::pin(subjects::observe(&scope, &scan)).await,
         has_original_timestamps,
         application,
@@ -416,8 +421,23 @@ async fn attempts(
         .map(|policy| (open.attempts.clone(), policy)))
 }
 
-fn other_messages(open: &OpenMessages, scan: &ScanResult) -> OtherMessages {
-    let others = open.messages.count_without(&scan.seen);
+/// Counts the dead letters that the open count takes for messages, but that close with the selected
+/// ones.
+fn open_duplicates(siblings: &Siblings, recorded: &Recorded) -> u64 {
+    let duplicates = siblings
+        .iter()
+        .filter(|sibling| sibling.is_duplicate)
+        .map(|sibling| sibling.id);
+    duplicates
+        .filter(|id| recorded.closed_by(id.partition, id.offset).is_none())
+        .count() as u64
+}
+
+fn other_messages(open: &OpenMessages, scan: &ScanResult, duplicates: u64) -> OtherMessages {
+    let others = open
+        .messages
+        .count_without(&scan.seen)
+        .saturating_sub(duplicates);
     let unconfirmed = open
         .unconfirmed
         .saturating_sub(scan.earlier.unconfirmed)

@@ -181,6 +181,7 @@ fn action(
     dead_letters: &PartitionSets,
     origin: Position<'_>,
 ) -> Option<(HistoryEntry, Option<DeadLetterId>)> {
+    let dead_letters = &with_selected(replay.start(), dead_letters);
     if names(&replay.dismissed, dead_letters, origin) {
         return Some((HistoryEntry::Dismissed(request(replay.start())), None));
     }
@@ -218,6 +219,17 @@ fn action(
         .iter()
         .find_map(|entry| first_shared(dead_letters, &entry.unlocated))?;
     Some(send(replay, unlocated, None))
+}
+
+/// Adds the dead letters that the replay selected in place of these duplicates.
+fn with_selected(start: &Start, dead_letters: &PartitionSets) -> PartitionSets {
+    let mut all = dead_letters.clone();
+    for sibling in start.siblings.iter() {
+        if sibling.is_duplicate && sibling.id.is_in(dead_letters) {
+            sibling.selected.add_to(&mut all);
+        }
+    }
+    all
 }
 
 /// Whether the entries of a dismissal or a reopening name the message.

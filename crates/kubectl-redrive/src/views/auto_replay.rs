@@ -358,7 +358,8 @@ fn held(hold: &Hold) -> ParkedMessages {
              if the preview lists what really failed"
         }
         "NoCoordinates" => {
-            "<its dead letter does|their dead letters do> not say which record failed"
+            "the queue's mapping found no position in <its dead letter|their dead letters> at the \
+             time. If the application writes one now, add it to the mapping"
         }
         "AbortedOriginal" => "<its|their> transaction was aborted",
         "EditUnfinished" => "a replay was to send <it|them> with an edit",

@@ -137,6 +137,20 @@ fn with_late_results(replay: &DLQReplay) -> Vec<Step> {
             .min(last.sent);
         last.settled = last.settled.max(last.sent - last.returned - without_result);
     }
+    // A message can return after its step has counted it as settled.
+    let mut late = status::late_returns(replay);
+    let mut unlisted = progress.returned - steps.iter().map(|step| step.returned).sum::<i64>();
+    for step in steps.iter_mut().rev() {
+        let counted_twice = (step.settled + step.returned - step.sent).max(0);
+        let moved = (late - counted_twice)
+            .min(unlisted)
+            .min(step.settled - counted_twice)
+            .max(0);
+        step.settled -= counted_twice + moved;
+        step.returned += moved;
+        late -= counted_twice + moved;
+        unlisted -= moved;
+    }
     steps
 }
 

@@ -76,8 +76,8 @@ pub fn cause(message: &Message, kind: QueueKind) -> &'static str {
         }
         Some(UnconfirmedCause::Ambiguous) => {
             "This may be the same message as another dead letter, so it may have been sent already. \
-             That one does not identify its message, or a recreated source topic or retention has \
-             removed the evidence."
+             That one does not identify its message, the source has identical records, or a \
+             recreated source topic or retention has removed the evidence."
         }
     }
 }

@@ -182,9 +182,9 @@ impl ActionTable {
         }
     }
 
-    /// Closes the duplicates of what the replay has sent or dismissed. If such a message becomes
-    /// open again, the selected dead letter stands for it. Any other sibling of a handled one is in
-    /// doubt.
+    /// Applies the replay's sends, dismissals and reopenings to their duplicates. If a sent message
+    /// becomes unconfirmed, the selected dead letter stands for it. Any other sibling of a handled
+    /// one is unconfirmed.
     fn add_siblings(
         &mut self,
         replay: &StartedReplay,
@@ -192,6 +192,9 @@ impl ActionTable {
         action: impl Fn(ActionKind) -> Action,
     ) {
         let start = replay.start();
+        let reopened = start.siblings.duplicates_of(&replay.reopened());
+        self.add_dead_letters(&reopened, &action(ActionKind::Reopened));
+
         let (closed, kind) = if start.dismisses {
             (replay.dismissed(), ActionKind::Dismissed)
         } else if may_have_sent_to(start, target) {

@@ -155,6 +155,15 @@ fn custom_mapping_of_spring_headers_reads_and_strips_the_timestamp() {
 }
 
 #[test]
+fn adding_a_position_keeps_older_dead_letters_if_originals_are_found() {
+    let custom = json!({"topic": {"value": "orders"}, "partition": {"header": "p"}, "offset": {"header": "o"}});
+    for finds in [false, true] {
+        let spec = json!({"format": "Custom", "custom": custom, "findOriginals": finds});
+        assert_eq!(format("billing", spec).parse(&record(&[])).is_ok(), finds);
+    }
+}
+
+#[test]
 fn only_connect_accepts_a_record_without_coordinates() {
     for name in DeadLetterFormat::named() {
         let parsed = source(&named(&name.to_string()), &record(&[("tenant", "a")]));

@@ -104,6 +104,7 @@ const REPLAY_RULES: &[ReplayRule] = &[
     warnings::already_replayed,
     warnings::payload_expires_soon,
     warnings::duplicate_entries,
+    originals::identical_records,
     warnings::step_timeout_short,
     warnings::locks_expired,
     partitioning::keys_change_partition,

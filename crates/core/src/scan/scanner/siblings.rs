@@ -28,7 +28,7 @@ impl<'a> Scanner<'a> {
             .is_some_and(|original| self.shared_originals.excluded.contains(&original.at))
     }
 
-    /// Counts the dead letter and returns true if its original is already selected. With identical
+    /// Returns true, and counts a duplicate, if its original is already selected. With identical
     /// records it may be another message, which only a user who accepts duplicates can send too.
     pub(super) fn skip_sibling(&mut self, message: &Message) -> bool {
         let Some(original) = self.shared_original(message) else {
@@ -40,14 +40,7 @@ impl<'a> Scanner<'a> {
 
         if original.is_unique {
             self.result.dead_letters += 1;
-            // The open count has this dead letter as a message, but the replay does not leave it
-            // open.
-            self.result.seen.insert(message);
-        } else if self.matcher.may_resend() {
-            return false;
-        } else {
-            self.result.skipped.unconfirmed += 1;
         }
-        true
+        original.is_unique || !self.matcher.may_resend()
     }
 }

@@ -186,7 +186,9 @@ fn isolation_warning(group: &str) -> String {
     format!(
         "Unless share group {group} has share.isolation.level=read_committed, a librdkafka \
          consumer can stall for minutes on each step of a replay. This queue cannot set that, so \
-         use kafka-configs.sh --alter --entity-type groups."
+         run: kafka-configs.sh --bootstrap-server ... --alter --entity-type groups --entity-name \
+         {} --add-config share.isolation.level=read_committed",
+        shell_quote(group)
     )
 }
 

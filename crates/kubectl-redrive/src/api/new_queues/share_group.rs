@@ -87,7 +87,7 @@ impl Planner<'_> {
         // The default could be shorter than the retention of a topic that already holds dead
         // letters.
         let may_exist = group.configured_topic.is_some()
-            || named_topic.is_some()
+            || named_topic.is_some_and(|topic| !is_missing(group, topic))
             || !group.histories.is_empty();
         let retention = match self.args.retention {
             None if !may_exist => Some(Retention::DEFAULT),
@@ -111,7 +111,11 @@ impl Planner<'_> {
         for other in group
             .topics
             .iter()
-            .filter(|topic| matches!(topic.inference, Some(Inference::Mapping(_))))
+            .filter(|topic| {
+                matches!(topic.inference, Some(Inference::Mapping(_)))
+                    || topic.content == TopicContent::Empty
+            })
+            .filter(|other| other.name != topic)
         {
             plan.warnings.push(format!(
                 "If the consumers of {} write the dead letters in {}, name that topic with \
@@ -160,12 +164,15 @@ impl Planner<'_> {
         }
         let prefix = &self.discovered.topic_name_prefix;
         if self.is_named(group)
-            && self
-                .args
-                .dead_letter_topic
-                .as_ref()
-                .is_some_and(|topic| !topic.starts_with(prefix))
+            && let Some(topic) = &self.args.dead_letter_topic
+            && !topic.starts_with(prefix)
         {
+            if is_missing(group, topic) {
+                return Err(format!(
+                    "there is no topic {topic}. If the consumers write the dead letters, check the \
+                     name. If the brokers should, it must have the prefix \"{prefix}\"."
+                ));
+            }
             return Err(format!(
                 "it is a share group, whose dead-letter topic must have the prefix \"{prefix}\". \
                  Remove --dead-letter-topic for the default."
@@ -193,6 +200,13 @@ impl Planner<'_> {
         }
         Ok(())
     }
+}
+
+fn is_missing(group: &DiscoveredGroup, name: &str) -> bool {
+    group
+        .topics
+        .iter()
+        .any(|topic| topic.name == name && topic.content == TopicContent::Missing)
 }
 
 /// Whether the topic holds dead letters that no other group can have written.

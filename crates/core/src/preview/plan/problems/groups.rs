@@ -59,7 +59,7 @@ fn writes_its_own(input: &RuleInput<'_>) -> bool {
 /// Says where the settling share group's configs are set.
 fn where_to_configure(input: &RuleInput<'_>) -> &'static str {
     if writes_its_own(input) {
-        "with kafka-configs.sh --alter --entity-type groups"
+        "in the group's configs (see docs/reference/consumer-groups.md)"
     } else {
         "in spec.groupConfig of the ShareGroupDLQ"
     }

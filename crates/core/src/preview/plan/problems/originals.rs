@@ -1,7 +1,8 @@
 //! Problems with dead letters that name no position.
 
-use super::rule::{MessageProblem, RuleInput};
-use crate::api::{FIELD_MANAGER_FLAG, ProblemSubtype, ProblemType, Remedy, SpecField};
+use super::rule::{MessageProblem, RuleInput, problem};
+use crate::api::text::pluralize;
+use crate::api::{FIELD_MANAGER_FLAG, Problem, ProblemSubtype, ProblemType, Remedy, SpecField};
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::dead_letter::DeadLetterId;
 use crate::message::lookups::Miss;
@@ -139,6 +140,27 @@ pub(super) fn not_found(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     problems
         .map(|found| found.with_subtype(ProblemSubtype::OriginalNotFound))
         .collect()
+}
+
+pub(super) fn identical_records(input: &RuleInput<'_>) -> Vec<Problem> {
+    let siblings = input.observed.siblings.iter();
+    let count = siblings.filter(|sibling| !sibling.is_duplicate).count() as u64;
+    if count == 0 {
+        return Vec::new();
+    }
+
+    let message = format!(
+        "{count} more dead <letter|letters> may belong to a selected message or to an identical \
+         record. <It is|They are> not sent, and will be unconfirmed"
+    );
+    vec![
+        problem(
+            ProblemType::DuplicateEntries,
+            count,
+            pluralize(count, &message),
+        )
+        .with_subtype(ProblemSubtype::SameOriginal),
+    ]
 }
 
 fn explain(miss: Miss) -> String {
