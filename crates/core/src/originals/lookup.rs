@@ -12,7 +12,7 @@ use crate::format::content::ContentHash;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
 use crate::ledger::dead_letter::DeadLetterId;
-use crate::ledger::{History, Ledger, Link, Position};
+use crate::ledger::{History, Ledger, Link, Position, Verdict};
 use crate::message::Return;
 use crate::message::lookups::{Lookup, Lookups, Miss, Original};
 use crate::message::timeline::{Age, Timeline};
@@ -270,7 +270,7 @@ impl Sources {
                     .list
                     .extract_if(.., |record| record.seems_replayed),
             );
-            for record in replayed {
+            for mut record in replayed {
                 let position = Position::new(&record.at, self.id_of(&record.at.topic));
                 let Some(link) = lineage.load(&[position]).await?.of(position) else {
                     candidates.add(Candidate {
@@ -287,6 +287,11 @@ impl Sources {
                 if let Some(at) = self.recorded_original(&history, &link) {
                     let of_topic = originals.entry(at.topic.clone()).or_default();
                     of_topic.push((*content, at));
+                }
+                // The record's timestamp comes from the operator's clock, which may be ahead. It
+                // must not rule out a return that the replay has seen.
+                if has_returned(&history, &link) {
+                    record.timestamp = 0;
                 }
                 let returned = Return {
                     replay: link.replay.clone(),
@@ -344,6 +349,15 @@ impl Sources {
             .and_then(TopicInfo::found);
         topic.map(|topic| topic.id).unwrap_or_default()
     }
+}
+
+fn has_returned(history: &History, link: &Link) -> bool {
+    let Some((partition, offset)) = link.dead_letter() else {
+        return false;
+    };
+    history
+        .started(&link.replay.uid)
+        .is_some_and(|replay| matches!(replay.verdict(partition, offset), Verdict::Returned))
 }
 
 /// Returns the latest send that the dead letter can have returned from, unless a newer record

@@ -15,7 +15,8 @@ use super::returns::{ReturnPoll, ReturnWatcher, SentIndex};
 use super::sampler::WatchError;
 use super::targets::{self, check_sample};
 use super::unconfirmed::{
-    UnconfirmedMessages, deleted, finished, idle_epoch, may_have_skipped, skipped_since,
+    UnconfirmedMessages, deleted, finished, has_no_consumer, idle_epoch, may_have_skipped,
+    skipped_since,
 };
 use crate::api::outcome::Reason;
 use crate::api::{Kafka, SettlementReport};
@@ -234,6 +235,12 @@ impl PostRunWatch {
                     may_have_skipped(outstanding.idle_epoch, &self.watched, &baseline)
             }
         }
+        // A status that a new leader has rebuilt from the ledger has no idle epoch.
+        let stayed_empty = outstanding.idle_epoch.is_none()
+            && self.active_epoch.is_none()
+            && has_no_consumer(&baseline);
+        outstanding.group_was_empty |= stayed_empty && !self.watched.passed(&baseline).is_empty();
+
         if !self.can_trust_gap(&baseline) {
             let skipped = self.watched.skip(&finished(&self.watched, &baseline));
             if skipped.values().any(|offsets| !offsets.is_empty()) {

@@ -192,7 +192,7 @@ pub fn finished(watched: &WatchedMessages, sample: &SettlementSample) -> Offsets
 }
 
 /// A consumer that assigns its own partitions is never a member.
-fn has_no_consumer(sample: &SettlementSample) -> bool {
+pub fn has_no_consumer(sample: &SettlementSample) -> bool {
     sample.group.empty && sample.group.kind != SettlingKind::Consumer
 }
 

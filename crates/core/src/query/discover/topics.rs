@@ -70,7 +70,7 @@ pub async fn add(
         };
         group.topics = match named {
             Some(name) => vec![inspect(&inspector, name, &admin.topic(name).await?).await],
-            None => with_usual_names(&inspector, &names).await?,
+            None => with_usual_names(&inspector, &names, group.kind).await?,
         };
         group.source_topics = sources.into_iter().collect();
     }
@@ -80,6 +80,7 @@ pub async fn add(
 async fn with_usual_names(
     inspector: &Inspector<'_>,
     names: &DeadLetterNames,
+    kind: Option<QueueKind>,
 ) -> Result<Vec<DiscoveredTopic>, AdminError> {
     let Inspector {
         admin,
@@ -112,6 +113,8 @@ async fn with_usual_names(
                 format.preset().is_some_and(|preset| preset.has_owner())
                     || names_group(&name, group, sources)
             }
+            // `create` names such a topic before it makes another one for the brokers.
+            TopicContent::Empty => kind == Some(QueueKind::ShareGroupDLQ),
             content => *content == TopicContent::Unknown,
         };
         if has_evidence || defaults.contains(&name) {
