@@ -65,7 +65,9 @@ impl Consumer {
         kafka.configure_delivery(GROUP, read_committed);
         kafka.group.behavior = ConsumerBehavior::Accepts;
         kafka.group.writes_its_own = true;
-        Self::Share { copy_records: true }
+        Self::Share {
+            copy_records: false,
+        }
     }
 
     pub fn deploy_application(framework: Framework, kafka: &mut Kafka, rng: Rng) -> Self {

@@ -370,7 +370,7 @@ impl Oracle<'_> {
         let checked_at =
             previous_step.map_or(self.run_created_at(send), |previous| previous.origin.at);
         // A script can have put the old value back on top.
-        let failed = self.dead_letter_of(send).source;
+        let failed = self.first_record_of(send);
         let is_older = failed.0 != update.0 || failed.2 < update.2;
         assert!(
             !(self.has_same_key(update, send.position) && is_older && written_at <= checked_at),

@@ -178,6 +178,15 @@ impl<'w> Oracle<'w> {
         })
     }
 
+    /// Returns the record of a producer or a script that the send goes back to.
+    pub fn first_record_of(&self, send: &WrittenRecord<'_>) -> RecordPosition {
+        let failed = self.dead_letter_of(send).source;
+        match self.sends.iter().find(|earlier| earlier.position == failed) {
+            Some(earlier) => self.first_record_of(earlier),
+            None => failed,
+        }
+    }
+
     /// Returns the messages that have failed into a queue's topic, and whose value the consumer has
     /// never processed.
     pub fn unprocessed(&self) -> BTreeSet<MessageOrigin> {
