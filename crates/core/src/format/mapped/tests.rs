@@ -159,7 +159,12 @@ fn adding_a_position_keeps_older_dead_letters_if_originals_are_found() {
     let custom = json!({"topic": {"value": "orders"}, "partition": {"header": "p"}, "offset": {"header": "o"}});
     for finds in [false, true] {
         let spec = json!({"format": "Custom", "custom": custom, "findOriginals": finds});
-        assert_eq!(format("billing", spec).parse(&record(&[])).is_ok(), finds);
+        assert_eq!(
+            format("billing", spec)
+                .parse(&record(&[("tenant", "a")]))
+                .is_ok(),
+            finds
+        );
     }
 }
 

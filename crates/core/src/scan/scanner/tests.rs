@@ -164,6 +164,7 @@ impl Fixture {
             forwards_error_headers: false,
         };
         let scope = Scope {
+            passed_before: None,
             masks: &redrive_payload::Masks::default(),
             admin: &Admin::connect(&settings),
             settings: &settings,

@@ -3,6 +3,7 @@ use super::*;
 use crate::api::{DeadLetterFormat, conditions};
 use crate::controllers::queue::common::observe::snapshot::{BacklogStats, OpenSummary};
 use crate::kafka::admin::{ConfigChange, Configs, Operations, Topic, TransactionAccess};
+use crate::kafka::share_groups::GroupKind;
 use crate::kafka::{TopicId, config};
 use redrive_core::backlog::{Deletions, Expired};
 use redrive_core::queue::replayable::Prerequisites;
