@@ -33,6 +33,20 @@ impl OffsetSet {
         Self::default()
     }
 
+    /// Builds the same set as `collect`, and is several times faster if the offsets mostly ascend.
+    pub fn from_vec(mut offsets: Vec<i64>) -> Self {
+        offsets.sort_unstable();
+        offsets.dedup();
+        let members = offsets
+            .into_iter()
+            .filter_map(|offset| u64::try_from(offset).ok());
+        Self(
+            RoaringTreemap::from_sorted_iter(members)
+                .expect("the members ascend")
+                .into(),
+        )
+    }
+
     /// Returns whether the offset was newly added. A negative offset is never added.
     pub fn insert(&mut self, offset: i64) -> bool {
         u64::try_from(offset).is_ok_and(|offset| self.0.bitmap_mut().insert(offset))

@@ -96,7 +96,7 @@ impl Move {
 
     /// Sets the dead letters, given in the order of sending.
     pub fn set_dlq_offsets(&mut self, offsets: &[i64]) {
-        self.dlq_offsets = offsets.iter().copied().collect();
+        self.dlq_offsets = OffsetSet::from_vec(offsets.to_vec());
         self.dlq_order.clear();
         if !offsets.is_sorted() {
             let mut sorted = offsets.to_vec();

@@ -14,6 +14,7 @@ mod parse;
 mod payloads;
 pub mod rate;
 mod reorder;
+mod room;
 pub mod route;
 mod transaction;
 pub mod unsendable;

@@ -104,7 +104,7 @@ impl MessageSet {
     }
 }
 
-/// Returns `None` if the position alone identifies the message. The fingerprint is a cryptographic
+/// Returns `None` if the position alone identifies the message. The fingerprint is a strong
 /// hash, so 64 bits of it make a collision unlikely even among hundreds of millions of messages.
 fn word(position: Position<'_>, embedded: Option<&Fingerprint>) -> Option<u64> {
     if !position.id.is_nil() {

@@ -12,25 +12,35 @@ use crate::kafka::record::Record;
 use crate::message::Answer;
 use crate::message::original::PositionClaim;
 use crate::time::Millis;
-use sha2::{Digest, Sha256};
-use std::hash::{DefaultHasher, Hash, Hasher};
+use highway::{HighwayHash, HighwayHasher, Key};
+use std::hash::{BuildHasher, DefaultHasher, Hash, Hasher, RandomState};
+use std::sync::LazyLock;
 
 /// The tolerated difference between the clocks of producers, brokers and the operator, in
 /// milliseconds.
 pub const MAX_CLOCK_SKEW: Millis = 10_000;
 
-/// A hash that identifies a key and value without holding them in memory.
+/// A hash that identifies a key and value without holding them in memory. Each process computes
+/// different ones, so they must not be stored.
 pub type Fingerprint = [u8; 32];
 
 /// The part of a fingerprint that depends on the value. The rest depends on the key.
 pub const VALUE_PART: usize = 24;
 
+/// With a secret key, a producer cannot craft two values that have one fingerprint.
+static FINGERPRINT_KEY: LazyLock<Key> = LazyLock::new(|| {
+    let random = RandomState::new();
+    Key(std::array::from_fn(|word| random.hash_one(word)))
+});
+
 /// Hashes the key and value. Null and empty hash differently.
 pub fn fingerprint(record: &Record) -> Fingerprint {
-    let mut value = Sha256::new();
-    value.update([u8::from(record.value.is_some())]);
-    value.update(record.value.as_deref().unwrap_or_default());
-    let mut fingerprint: Fingerprint = value.finalize().into();
+    let mut fingerprint = Fingerprint::default();
+    if let Some(value) = &record.value {
+        let words = HighwayHasher::new(*FINGERPRINT_KEY).hash256(value);
+        fingerprint.copy_from_slice(words.map(u64::to_le_bytes).as_flattened());
+    }
+
     let key = KeyDigest::from_record(record).map_or(0, |key| key.0);
     fingerprint[VALUE_PART..].copy_from_slice(&key.to_le_bytes());
     fingerprint

@@ -11,11 +11,11 @@ pub use self::limits::{LimitViolation, TargetLimits};
 use crate::format::Format;
 use crate::format::REDRIVE_PREFIX;
 use crate::format::broker::CONTEXT_PREFIX;
-use crate::kafka::TopicPartition;
 use crate::kafka::record::{BATCH_OVERHEAD, Header, HeadersWriter, Record};
 use crate::kafka::sender::OutgoingRecord;
+use crate::kafka::{TopicId, TopicPartition, topic_id_text};
+use crate::ledger::Position;
 use crate::message::selected::SelectedDeadLetter;
-use std::fmt::{self, Write};
 use std::sync::Arc;
 
 pub const ORIGIN: &str = "redrive.origin";
@@ -35,6 +35,8 @@ pub struct RecordBuilder<'p> {
     headers: HeadersWriter,
     /// A reused buffer for formatting header values.
     text: String,
+    /// The last origin's topic ID, and how the header ends for it.
+    origin_id: (TopicId, String),
 }
 
 /// The header values that all records of one replay share.
@@ -56,6 +58,7 @@ impl<'p> RecordBuilder<'p> {
             provenance,
             headers: HeadersWriter::default(),
             text: String::new(),
+            origin_id: (TopicId::nil(), String::new()),
         }
     }
 
@@ -128,34 +131,50 @@ impl<'p> RecordBuilder<'p> {
             group,
             ..
         } = self.provenance;
-        self.add(
-            REPLAYED_FROM,
-            format_args!("{}", dead_letter.source.record()),
-        );
-        self.add(
-            DEAD_LETTER,
-            format_args!(
-                "{dead_letter_topic}-{}@{}",
-                dead_letter.partition, dead_letter.offset
-            ),
-        );
-        self.add(REPLAY, format_args!("{replay}"));
-        self.add(GROUP, format_args!("{group}"));
-        self.add(ATTEMPT, format_args!("{}", dead_letter.attempt));
-        self.add(ORIGIN, format_args!("{}", dead_letter.origin()));
+        let source = dead_letter.source.record();
+        self.add_position(REPLAYED_FROM, Position::new(source, TopicId::nil()));
+        let own = Position {
+            topic: dead_letter_topic,
+            id: TopicId::nil(),
+            partition: dead_letter.partition,
+            offset: dead_letter.offset,
+        };
+        self.add_position(DEAD_LETTER, own);
+        self.add(REPLAY, replay);
+        self.add(GROUP, group);
+        self.add(ATTEMPT, itoa::Buffer::new().format(dead_letter.attempt));
+        self.add_position(ORIGIN, dead_letter.origin());
         if let Some(time) = timestamp {
-            self.add(ORIGINAL_TIMESTAMP, format_args!("{time}"));
+            self.add(ORIGINAL_TIMESTAMP, itoa::Buffer::new().format(time));
         }
+
         OutgoingRecord {
             headers: self.headers.take(),
             ..OutgoingRecord::new(to, record.key, record.value)
         }
     }
 
-    fn add(&mut self, key: &str, value: fmt::Arguments<'_>) {
+    fn add(&mut self, key: &str, value: &str) {
+        self.headers.push(Header::new(key, Some(value.as_bytes())));
+    }
+
+    /// Writes the same text as `Display`, which would take longer than the rest of a small record.
+    fn add_position(&mut self, key: &str, at: Position<'_>) {
+        let (mut partition, mut offset) = (itoa::Buffer::new(), itoa::Buffer::new());
         self.text.clear();
-        // Writing to a `String` cannot fail.
-        let _ = self.text.write_fmt(value);
+        self.text.extend([
+            at.topic,
+            "-",
+            partition.format(at.partition),
+            "@",
+            offset.format(at.offset),
+        ]);
+        if !at.id.is_nil() {
+            if self.origin_id.0 != at.id {
+                self.origin_id = (at.id, format!("/{}", topic_id_text(at.id)));
+            }
+            self.text.push_str(&self.origin_id.1);
+        }
         self.headers
             .push(Header::new(key, Some(self.text.as_bytes())));
     }

@@ -6,10 +6,10 @@ use super::editing::BatchEditor;
 use super::key_guard::KeyGuard;
 use super::moves::MovesBuilder;
 use super::payloads::{Content, FetchedPayloads};
+use super::room;
 use super::route::{LimitsByTopic, Route};
 use super::unsendable::{Unsendable, UnsendableReason, offsets_of};
 use crate::error::ScanError;
-use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Fetcher, ReadError};
 use crate::kafka::sender::{Acknowledgment, OutgoingRecord};
@@ -191,17 +191,6 @@ impl ReplayBatch {
             }
         }
     }
-
-    /// How many more records fit, whichever partition they go to. Returns `None` once a partition
-    /// is nearly full, because every few further records would cost a fetch.
-    fn room(&self, max_per_partition: usize) -> Option<usize> {
-        let mut counts: BTreeMap<&TopicPartition, usize> = BTreeMap::new();
-        self.records
-            .iter()
-            .for_each(|record| *counts.entry(&record.to).or_default() += 1);
-        let room = max_per_partition - counts.into_values().max().unwrap_or(0);
-        (room > max_per_partition / 4).then_some(room)
-    }
 }
 
 /// Builds batches from the remaining dead letters.
@@ -337,14 +326,13 @@ impl BatchBuilder {
         let mut batch = ReplayBatch::default();
         while batch.len() < size && batch.bytes < MAX_BATCH_BYTES {
             let fitting = (MAX_BATCH_BYTES - batch.bytes).div_ceil(self.message_bytes);
-            let Some(room) = routing
-                .max_per_partition
-                .map_or(Some(size), |max| batch.room(max))
-            else {
-                break;
-            };
-            let count = fitting.min(room).clamp(1, size - batch.len());
-            let pending = self.reader.peek(skip + batch.len(), count).await?;
+            let start = skip + batch.len();
+            let mut count = fitting.clamp(1, size - batch.len());
+            if let Some(max) = routing.max_per_partition {
+                let next = self.reader.upcoming(start, count).await?;
+                count = room::fitting(routing.route, max, &batch.records, next);
+            }
+            let pending = self.reader.peek(start, count).await?;
             if pending.is_empty() {
                 break;
             }

@@ -9,7 +9,8 @@ use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{Intent, IntentTarget};
 use crate::time::now;
-use std::collections::BTreeSet;
+use foldhash::fast::FixedState;
+use std::collections::{BTreeSet, HashSet};
 
 /// A large step is recorded as several intents of at most this many messages, so that it never has
 /// to fit in memory.
@@ -46,14 +47,17 @@ impl Run {
             .iter()
             .filter_map(|pending| pending.parsed.as_ref().ok());
         // A message without a target is reported as unsendable later, when its batch is built.
-        let candidates: BTreeSet<_> = readable
-            .filter_map(|parsed| self.job.route.candidates(&parsed.dead_letter).ok())
-            .flatten()
-            .collect();
-        let partitions: BTreeSet<TopicPartition> = candidates
-            .into_iter()
-            .map(|partition| TopicPartition::clone(partition))
-            .collect();
+        let mut partitions = BTreeSet::<TopicPartition>::new();
+        let mut seen = HashSet::with_hasher(FixedState::default());
+        for parsed in readable {
+            // The candidates are one partition or a whole topic, so the first and the count identify them.
+            if let Ok(candidates) = self.job.route.candidates(&parsed.dead_letter)
+                && seen.insert((candidates.first(), candidates.len()))
+            {
+                partitions.extend(candidates.iter().map(|partition| (**partition).clone()));
+            }
+        }
+
         // When pipelining, an end offset from the previous batch is still a lower bound. Otherwise
         // it is fetched again.
         let is_cached = |partition: &&TopicPartition| {
@@ -123,18 +127,17 @@ impl Run {
         })
     }
 
-    /// If the current batch uses up the recorded intent, builds the next one to commit with it. At
-    /// high rates there is no time for a separate transaction.
+    /// If the recorded intent does not cover another batch like the current one, builds the next intent
+    /// to commit with it. At high rates there is no time for a separate transaction.
     pub(super) async fn build_pipelined_intent(
         &mut self,
         handled: usize,
         remaining: u64,
         requests: Requests,
     ) -> Result<Option<BuiltIntent>, RunError> {
-        let runs_out = self
-            .phase
-            .steps()
-            .is_some_and(|steps| steps.intended <= handled as u64);
+        let runs_out = self.phase.steps().is_some_and(|steps| {
+            steps.intended < remaining.min(handled as u64).max(1) + handled as u64
+        });
         if remaining == 0 || !runs_out || requests.per_second < PIPELINE_RATE {
             return Ok(None);
         }

@@ -5,19 +5,20 @@ use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::{TopicId, TopicPartition};
 use crate::ledger::{Move, Origins};
 use crate::message::selected::SelectedDeadLetter;
-use std::collections::BTreeMap;
+use foldhash::fast::FixedState;
+use std::collections::{BTreeMap, HashMap};
 
 pub struct MovesBuilder<'a> {
     ids: TopicIds<'a>,
     /// Interned topic names. Keys hold an index into this list, because comparing names for every
     /// message is slow.
     topics: Vec<&'a str>,
-    open: BTreeMap<MoveKey, OpenMove>,
+    open: HashMap<MoveKey, OpenMove, FixedState>,
     closed: Vec<Move>,
 }
 
 /// What the messages of one move have in common. The order of the fields decides that of the moves.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct MoveKey {
     dlq_partition: i32,
     source: InternedPartition,
@@ -28,7 +29,7 @@ struct MoveKey {
     attempt: u32,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct InternedPartition {
     /// An index into [`MovesBuilder::topics`].
     topic: usize,
@@ -39,8 +40,10 @@ struct OpenMove {
     sent: Move,
     /// In the order of sending.
     dlq_offsets: Vec<i64>,
+    source_offsets: Vec<i64>,
+    origin_offsets: Vec<i64>,
+    target_offsets: Vec<i64>,
     origins: Origins,
-    last_origin: i64,
 }
 
 /// Resolves topic names to the topic IDs that the replay was started with.
@@ -75,7 +78,7 @@ impl<'a> MovesBuilder<'a> {
         Self {
             ids,
             topics: Vec::new(),
-            open: BTreeMap::new(),
+            open: HashMap::default(),
             closed: Vec::new(),
         }
     }
@@ -102,20 +105,11 @@ impl<'a> MovesBuilder<'a> {
             attempt: *attempt,
         };
 
-        // Origins pair up by rank, so one that does not ascend needs a new move. Messages of two
-        // deleted topics can cause that.
-        if self
-            .open
-            .get(&key)
-            .is_some_and(|open| origin.offset <= open.last_origin)
-        {
-            self.closed
-                .extend(self.open.remove(&key).map(OpenMove::close));
-        }
-
-        let open = self.open.entry(key).or_insert_with(|| OpenMove {
+        let new_move = || OpenMove {
             dlq_offsets: Vec::new(),
-            last_origin: origin.offset,
+            source_offsets: Vec::new(),
+            origin_offsets: Vec::new(),
+            target_offsets: Vec::new(),
             origins: Origins::new(origin.partition()),
             sent: Move {
                 dlq_partition: dead_letter.partition,
@@ -130,12 +124,19 @@ impl<'a> MovesBuilder<'a> {
                 target_offsets: OffsetSet::new(),
                 attempt: *attempt,
             },
-        });
+        };
+
+        let open = self.open.entry(key).or_insert_with(new_move);
+        // Origins pair up by rank, so one that does not ascend needs a new move. Messages of two
+        // deleted topics can cause that.
+        if open.origin_offsets.last() >= Some(&origin.offset) {
+            self.closed
+                .push(std::mem::replace(open, new_move()).close());
+        }
         open.dlq_offsets.push(dead_letter.offset);
-        open.last_origin = origin.offset;
-        open.origins.offsets.insert(origin.offset);
-        open.sent.source_offsets.insert(source.offset);
-        open.sent.target_offsets.insert(offset);
+        open.source_offsets.push(source.offset);
+        open.origin_offsets.push(origin.offset);
+        open.target_offsets.push(offset);
     }
 
     fn intern(&mut self, topic: &'a str, partition: i32) -> InternedPartition {
@@ -148,8 +149,9 @@ impl<'a> MovesBuilder<'a> {
     }
 
     pub fn finish(mut self) -> Vec<Move> {
+        let sorted = BTreeMap::from_iter(self.open);
         self.closed
-            .extend(self.open.into_values().map(OpenMove::close));
+            .extend(sorted.into_values().map(OpenMove::close));
         self.closed
     }
 }
@@ -157,8 +159,11 @@ impl<'a> MovesBuilder<'a> {
 impl OpenMove {
     fn close(mut self) -> Move {
         self.sent.set_dlq_offsets(&self.dlq_offsets);
+        self.origins.offsets = OffsetSet::from_vec(self.origin_offsets);
         Move {
             origins: Some(self.origins),
+            source_offsets: OffsetSet::from_vec(self.source_offsets),
+            target_offsets: OffsetSet::from_vec(self.target_offsets),
             ..self.sent
         }
     }

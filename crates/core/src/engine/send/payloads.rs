@@ -89,7 +89,9 @@ impl<'r> FetchedPayloads<'r> {
         {
             return Err(reason);
         }
-        if let Some(expected) = parsed.claim.embedded {
+        if let Some(expected) = parsed.claim.embedded
+            && !self.needs_embedded.is_empty()
+        {
             let position = self.coordinates(dead_letter);
             if self.needs_embedded.contains(&position) {
                 // The record must be the same dead letter that was read from this offset before.
