@@ -17,7 +17,7 @@ use crate::kafka::{Span, TopicId, parse_topic_id};
 use crate::ledger::dead_letter::DeadLetterId;
 use crate::ledger::{
     Action, Generation, History, LedgerSnapshot, Lineage, Links, MessageActions, Position,
-    ReplayIndex,
+    RangeMentions, ReplayIndex,
 };
 use crate::message::lookups::Lookups;
 use crate::message::redeliveries::Redeliveries;
@@ -78,6 +78,13 @@ impl Past {
     pub fn set_lookups(&mut self, lookups: Arc<Lookups>, group: &str) {
         self.same_originals = SameOriginals::new(&lookups, &self.recorded, group);
         self.lookups = lookups;
+    }
+
+    /// Adds everything that the ledger or the evidence says something about.
+    pub fn add_mentions<'a>(&'a self, range: &mut RangeMentions<'a>) {
+        self.index.add_mentions(range);
+        self.lineage.add_mentions(range);
+        self.redeliveries.add_mentions(range);
     }
 
     /// Loads the replays that may have written these records, or handled their messages.

@@ -5,6 +5,7 @@ pub mod added_partitions;
 pub mod classifier;
 pub mod edit_trial;
 pub mod newer_records;
+mod ranges;
 pub mod record_summary;
 pub mod replaced;
 pub mod republished;

@@ -13,6 +13,7 @@ use super::replay_history::StartedReplay;
 use super::replay_ref::ReplayRef;
 use crate::LedgerError;
 use crate::dead_letter::DeadLetterId;
+use crate::mentions::RangeMentions;
 use crate::reread::EntrySource;
 use redrive_kafka::offset_set::PartitionSets;
 use redrive_kafka::{Coordinates, TopicId};
@@ -136,6 +137,20 @@ impl ReplayIndex {
     /// because it knows that nothing is in flight.
     pub fn clear_in_doubt(&mut self) {
         self.in_doubt = PartitionSets::new();
+    }
+
+    /// Adds the dead letters and the messages that have an action, or are in doubt.
+    pub fn add_mentions<'a>(&'a self, range: &mut RangeMentions<'a>) {
+        self.recent.add_mentions(range);
+        range
+            .dead_letters
+            .add(self.in_doubt.get(&range.dlq_partition));
+        if let Some(map) = self.finished.dead_letters.get(&range.dlq_partition) {
+            map.add_mentions(&mut range.dead_letters);
+        }
+        if let Some(map) = self.finished.messages.get(range.source) {
+            map.add_mentions(&mut range.records);
+        }
     }
 
     /// Returns the latest action on this exact dead letter.

@@ -12,6 +12,7 @@ use super::entry::LedgerEntry;
 use super::moves::Move;
 use super::position::{Position, PositionSet};
 use super::replay_ref::ReplayRef;
+use crate::mentions::RangeMentions;
 use crate::reread::EntrySource;
 use crate::{Floors, History, LedgerError};
 use redrive_kafka::offset_set::OffsetSet;
@@ -104,10 +105,14 @@ impl Links<'_> {
         self.0.links_of_any_id(at)
     }
 
+    pub fn is_replay_topic(self, topic: &str) -> bool {
+        self.0.contents.replay_topics.contains(topic)
+    }
+
     /// Returns the topic of a record or, if a replay wrote it to a replay topic, the topic of its
     /// origin.
     pub fn main_topic<'a>(self, record: &'a Coordinates) -> Cow<'a, str> {
-        if self.0.contents.replay_topics.contains(&record.topic)
+        if self.is_replay_topic(&record.topic)
             && let Some(link) = self
                 .of_any_id(record)
                 .max_by_key(|link| link.replay.started_at)
@@ -224,6 +229,16 @@ impl Lineage {
     pub fn may_have_written(&self, at: &Coordinates) -> bool {
         self.targets(&at.topic, at.partition)
             .any(|(_, target)| target.may_contain(at.offset))
+    }
+
+    /// Adds the records that a replay may have written, or that the ledger may have forgotten.
+    pub fn add_mentions<'a>(&'a self, range: &mut RangeMentions<'a>) {
+        for (_, target) in self.targets(range.source.topic, range.source.partition) {
+            target.add_mentions(&mut range.records);
+        }
+        if self.floors().covers(range.source.at(range.records.first())) {
+            range.records.add_all();
+        }
     }
 
     /// Returns the offsets that replays wrote to this partition, in every topic that has had the

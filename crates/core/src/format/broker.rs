@@ -109,7 +109,15 @@ impl<'r> ContextHeaders<'r> {
 /// Returns the cause and the broker's error text. Nearly every dead letter has one of two texts,
 /// which are not allocated.
 fn cause(headers: &ContextHeaders<'_>) -> Result<(Cause, Cow<'static, str>), ParseDeadLetterError> {
-    Ok(match message(headers)? {
+    // Comparing the bytes is faster than validating them.
+    let known = [REJECTED, DELIVERY_LIMIT]
+        .into_iter()
+        .find(|text| headers.message == Some(text.as_bytes()));
+    let message = match known {
+        Some(text) => text,
+        None => message(headers)?,
+    };
+    Ok(match message {
         REJECTED => (Cause::Rejected, REJECTED.into()),
         DELIVERY_LIMIT => (Cause::DeliveryLimit, DELIVERY_LIMIT.into()),
         other => (Cause::Other, truncate(other, MAX_CONTEXT_BYTES).into()),

@@ -16,7 +16,7 @@ use super::{DuplicateOf, Message};
 use crate::api::dlq_query::RedeliveryCause;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
 use crate::ledger::dead_letter::{DeadLetter, DeadLetterId};
-use crate::ledger::{Copied, Delivery, Position, PositionSet, Rewind, RewindSet};
+use crate::ledger::{Copied, Delivery, Position, PositionSet, RangeMentions, Rewind, RewindSet};
 use std::sync::Arc;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -94,6 +94,27 @@ impl Redeliveries {
             || self.copies.may_replace(origin)
             || self.deliveries.of(origin, &self.failed, None).is_some()
             || self.rewind_of(source, origin, id).is_some()
+    }
+
+    /// Adds everything for which [`Self::need`] may not be yes, unless a replay wrote the record.
+    pub fn add_mentions<'a>(&'a self, range: &mut RangeMentions<'a>) {
+        let partition = range.dlq_partition;
+        range.dead_letters.add(self.copied.closed.get(&partition));
+        range.dead_letters.add(self.copied.doubted.get(&partition));
+        self.copies.add_mentions(range);
+        self.deliveries.add_mentions(range);
+
+        // A rewind covers the records above an offset, and the dead letters below one.
+        let oldest = DeadLetterId {
+            partition,
+            offset: range.dead_letters.first(),
+        };
+        if self
+            .rewinds
+            .covers(range.source.at(range.records.last()), oldest)
+        {
+            range.records.add_all();
+        }
     }
 
     /// Whether a script is known to have resent any dead letter.

@@ -1,19 +1,21 @@
 //! Gathers the facts about a batch of dead letters from Kafka, and turns each into a [`Message`].
 
+mod originals;
 mod rules;
 mod sources;
 pub mod trace;
+mod untouched;
 
+pub use self::originals::Originals;
+use self::originals::{FetchPlan, Fetchers};
 use self::rules::Rules;
 pub use self::sources::Sources;
 use self::trace::Tracer;
 use super::record_summary::{RecordSummary, SummaryOptions};
 use crate::error::ScanError;
-use crate::kafka::Coordinates;
 use crate::kafka::TopicId;
-use crate::kafka::reader::{Fetched, Fetcher};
 use crate::kafka::record::Record;
-use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::dead_letter::{DeadLetter, Source};
 use crate::ledger::{Links, Position};
 use crate::message::Message;
 use crate::message::resolve::Fingerprint;
@@ -21,8 +23,8 @@ use crate::past::{Loaded, Past};
 use crate::queue::scope::Scope;
 use crate::queue::topics::{TopicInfo, look_up};
 use crate::time::{Millis, now};
-use bytes::BytesMut;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// Anyone who can write a dead letter can name any source, and each source costs memory and a
 /// metadata lookup.
@@ -37,22 +39,6 @@ pub enum Fetch {
     Needed,
 }
 
-/// Summaries of the records at the dead letters' source coordinates.
-#[derive(Default)]
-pub struct Originals {
-    pub committed: Fetched<RecordSummary>,
-    /// Records of open or aborted transactions.
-    pub uncommitted: Fetched<RecordSummary>,
-}
-
-impl Originals {
-    pub fn get(&self, source: &Coordinates) -> Option<&RecordSummary> {
-        self.committed
-            .get(source)
-            .or_else(|| self.uncommitted.get(source))
-    }
-}
-
 pub struct Classifier<'a> {
     pub scope: &'a Scope<'a>,
     pub past: &'a Past,
@@ -62,8 +48,7 @@ pub struct Classifier<'a> {
     /// returns.
     pub traces_first_failure: bool,
     now: Millis,
-    committed: Fetcher,
-    uncommitted: Fetcher,
+    fetchers: Arc<Fetchers>,
     tracer: Tracer,
 }
 
@@ -75,10 +60,7 @@ impl<'a> Classifier<'a> {
             topics: BTreeMap::new(),
             traces_first_failure: false,
             now: now(),
-            committed: scope
-                .format
-                .fetcher(Fetcher::read_committed(scope.settings)),
-            uncommitted: scope.format.fetcher(Fetcher::new(scope.settings)),
+            fetchers: Arc::new(Fetchers::new(scope)),
             tracer: Tracer::new(
                 scope.admin,
                 scope.settings,
@@ -154,7 +136,8 @@ impl<'a> Classifier<'a> {
             .load(&Vec::from_iter(dead_letters.iter().map(any_source)))
             .await?;
         let mut names = BTreeSet::new();
-        for source in dead_letters.iter().map(|dead_letter| &dead_letter.source) {
+        for run in dead_letters.chunk_by(have_same_topics) {
+            let source = &run[0].source;
             names.insert(source.record().topic.as_str());
             if source.is_found() || !source.is_known() {
                 names.extend(source.topic());
@@ -180,13 +163,18 @@ impl<'a> Classifier<'a> {
 
     /// Returns the main sources and the targets that have not been looked up yet.
     fn related_topics(&self, links: Links<'_>, dead_letters: &[DeadLetter]) -> BTreeSet<String> {
-        let main_topics =
-            dead_letters
-                .iter()
-                .filter_map(|dead_letter| match dead_letter.source.position() {
-                    Some(source) => Some(links.main_topic(source)),
-                    None => dead_letter.source.topic().map(Into::into),
-                });
+        // Only the records of a replay topic can have different main topics.
+        let examples = dead_letters.chunk_by(have_same_topics).flat_map(|run| {
+            if links.is_replay_topic(&run[0].source.stored_at().topic) {
+                run
+            } else {
+                &run[..1]
+            }
+        });
+        let main_topics = examples.filter_map(|dead_letter| match dead_letter.source.position() {
+            Some(source) => Some(links.main_topic(source)),
+            None => dead_letter.source.topic().map(Into::into),
+        });
         // Collecting would sort all the names before it drops the repeated ones.
         let mut distinct = BTreeSet::new();
         distinct.extend(main_topics);
@@ -199,8 +187,21 @@ impl<'a> Classifier<'a> {
             .collect()
     }
 
-    /// Fetches the records at the source coordinates. An offset within the log may still hold none,
-    /// because it is a transaction marker or compaction has removed it.
+    pub fn plan_fetch(
+        &self,
+        loaded: Loaded<'a>,
+        dead_letters: &[DeadLetter],
+        fetch: Fetch,
+    ) -> FetchPlan {
+        FetchPlan::new(
+            self.fetchers.clone(),
+            self.rules(loaded),
+            dead_letters,
+            fetch,
+        )
+    }
+
+    /// Fetches the records at the source coordinates.
     pub async fn fetch_originals(
         &self,
         loaded: Loaded<'a>,
@@ -208,36 +209,9 @@ impl<'a> Classifier<'a> {
         fetch: Fetch,
         summarize: impl Fn(&Record) -> RecordSummary + Sync,
     ) -> Result<Originals, ScanError> {
-        let rules = self.rules(loaded);
-        let wanted = dead_letters
-            .iter()
-            .filter(|dead_letter| rules.fetches(dead_letter, fetch));
-        let sources: Vec<_> = wanted
-            .map(|dead_letter| dead_letter.source.stored_at())
-            .collect();
-        let summarize = |record: Record, _: &mut BytesMut| summarize(&record);
-        let stable: Vec<_> = sources
-            .iter()
-            .copied()
-            .filter(|source| rules.sources.is_stable(source))
-            .collect();
-        let committed = self.committed.fetch_as(stable, summarize).await?;
-        if committed.count() == sources.len() {
-            return Ok(Originals {
-                committed,
-                ..Originals::default()
-            });
-        }
-
-        let others: Vec<_> = sources
-            .into_iter()
-            .filter(|source| committed.get(source).is_none())
-            .collect();
-        let uncommitted = self.uncommitted.fetch_as(others, summarize).await?;
-        Ok(Originals {
-            committed,
-            uncommitted,
-        })
+        self.plan_fetch(loaded, dead_letters, fetch)
+            .fetch(dead_letters, summarize)
+            .await
     }
 
     /// Identifies the message of each dead letter and decides its state. `embedded` computes the
@@ -251,10 +225,19 @@ impl<'a> Classifier<'a> {
         fetch: Fetch,
     ) -> Result<Vec<Message>, ScanError> {
         let rules = self.rules(loaded);
-        let identify = |(index, dead_letter)| {
-            rules.identify(dead_letter, || embedded(index), originals, fetch)
+        let untouched = match fetch {
+            Fetch::All => untouched::find(rules, &dead_letters, &embedded, originals),
+            Fetch::Needed => vec![None; dead_letters.len()],
+        };
+        let identify = |(index, dead_letter): (usize, DeadLetter)| match untouched[index] {
+            Some(untouched) => untouched.into_message(dead_letter),
+            None => rules.identify(dead_letter, || embedded(index), originals, fetch),
         };
         let mut messages: Vec<_> = dead_letters.into_iter().enumerate().map(identify).collect();
+        if untouched.iter().all(Option::is_some) {
+            return Ok(messages);
+        }
+
         self.trace_origins(loaded.links, &mut messages).await?;
         let origins: Vec<_> = messages
             .iter()
@@ -268,8 +251,10 @@ impl<'a> Classifier<'a> {
         self.recheck_log_starts(loaded, &messages, originals, fetch)
             .await?;
         let rules = self.rules(loaded);
-        for message in messages.iter_mut() {
-            rules.decide(message, originals, fetch);
+        for (message, untouched) in messages.iter_mut().zip(untouched) {
+            if untouched.is_none() {
+                rules.decide(message, originals, fetch);
+            }
         }
         Ok(messages)
     }
@@ -330,6 +315,10 @@ impl<'a> Classifier<'a> {
         }
         Ok(())
     }
+}
+
+fn have_same_topics(one: &DeadLetter, other: &DeadLetter) -> bool {
+    matches!((&one.source, &other.source), (Source::Known(one), Source::Known(other)) if one.topic == other.topic)
 }
 
 fn any_source(dead_letter: &DeadLetter) -> Position<'_> {

@@ -15,11 +15,12 @@ pub use self::earlier::{EarlierReplay, EarlierReplays, Received};
 pub use self::skipped::Skipped;
 use super::added_partitions::{AddedPartitions, HashedKey};
 use super::newer_records::{Keyed, KeyedMessages, first_offset};
+use super::ranges;
 use super::republished::Republished;
 use super::select::Filter;
 use super::select::misses::Misses;
 use crate::api::{FilterReport, Reopening};
-use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::dead_letter::Source;
 use crate::ledger::dead_letter::{Cause, DeadLetter};
@@ -211,7 +212,33 @@ pub struct Keys {
 }
 
 impl ScanResult {
-    /// Selects a message that is not selected yet.
+    /// Records the offsets of the messages that were [added](Self::add) from one batch.
+    pub fn add_offsets(&mut self, dead_letters: Vec<&DeadLetter>) {
+        let (known, unknown): (Vec<_>, Vec<_>) = dead_letters
+            .into_iter()
+            .partition(|dead_letter| dead_letter.source.is_known());
+        for dead_letter in unknown {
+            insert(&mut self.selected, dead_letter);
+            insert(&mut self.without_source, dead_letter);
+        }
+
+        for range in ranges::split(known) {
+            let offsets = range
+                .members
+                .iter()
+                .map(|(_, dead_letter)| dead_letter.offset);
+            let offsets = OffsetSet::from_vec(offsets.collect());
+            let by_source = self
+                .selected_by_source
+                .entry(range.source.topic_partition())
+                .or_default();
+            for sets in [&mut self.selected, by_source] {
+                sets.partition_mut(range.dlq_partition).union_with(&offsets);
+            }
+        }
+    }
+
+    /// Counts a message that is not selected yet.
     pub fn add(&mut self, message: &Message, findings: Findings) {
         let dead_letter = &message.dead_letter;
         self.seen.insert(message);
@@ -222,16 +249,7 @@ impl ScanResult {
         self.earlier.add(message);
         self.count_payload(message, &findings);
         self.count_details(dead_letter, &findings);
-        insert(&mut self.selected, dead_letter);
-        match dead_letter.source.position() {
-            Some(source) => insert(
-                self.selected_by_source
-                    .entry(source.topic_partition())
-                    .or_default(),
-                dead_letter,
-            ),
-            None => insert(&mut self.without_source, dead_letter),
-        }
+
         if let Source::Found { original, .. } = &dead_letter.source {
             self.originals.insert(
                 dead_letter.id(),

@@ -3,6 +3,7 @@
 //!
 //! Memory is bounded by a few fetches, because only a summary of each original record is kept.
 
+mod batch;
 mod content;
 mod examine;
 mod exclusions;
@@ -14,6 +15,7 @@ mod skipping;
 #[cfg(test)]
 mod tests;
 
+use self::batch::ClassifiedBatch;
 pub use self::content::Audience;
 use self::content::ContentScan;
 use self::limit::{Limit, LimitPlanner, Survey};
@@ -33,7 +35,7 @@ use crate::ledger::PositionSet;
 use crate::ledger::dead_letter::DeadLetter;
 use crate::message::Answer;
 use crate::message::identity::MessageSet;
-use crate::message::resolve::{PayloadSource, fingerprint};
+use crate::message::resolve::PayloadSource;
 use crate::message::timeline::Age;
 use crate::message::{Message, State};
 use crate::past::Past;
@@ -101,16 +103,6 @@ impl Kept for Content {
 
 /// A dead letter that passes every filter that needs only its context headers.
 type ScanCandidate = (DeadLetter, Content);
-
-/// Classified candidates, and the records that they were classified with.
-struct ClassifiedBatch {
-    /// Messages are large, so a scan reads them in place.
-    messages: Vec<Message>,
-    contents: Vec<Content>,
-    originals: Originals,
-    /// Embedded payloads are summarized with the same options as the originals.
-    options: SummaryOptions,
-}
 
 impl<'a> Scanner<'a> {
     pub fn new(scope: &'a Scope<'a>, matcher: Matcher, past: &'a Past) -> Result<Self, ScanError> {
@@ -218,6 +210,7 @@ impl<'a> Scanner<'a> {
         let is_wanted = |record: &Record| {
             only.is_none_or(|only| only.contains(record.partition, record.offset))
         };
+        let mut prefetch = None;
         while (is_small || !self.is_full())
             && let Some(candidates) = stream
                 .next_batch(|record, parsed| {
@@ -229,11 +222,22 @@ impl<'a> Scanner<'a> {
                 })
                 .await?
         {
-            let batch = self.classify(candidates, Fetch::All).await?;
-            self.add_batch(batch, max_priority)?;
+            let batch = if self.can_prefetch() {
+                self.classify_previous(&mut prefetch, Some(candidates))
+                    .await?
+            } else {
+                Some(self.classify(candidates, Fetch::All).await?)
+            };
+            if let Some(batch) = batch {
+                self.add_batch(batch, max_priority)?;
+            }
             if let Some(edit) = &mut self.edit {
                 Box::pin(edit.apply(self.classifier.scope, &self.classifier.topics)).await?;
             }
+        }
+
+        if let Some(batch) = self.classify_previous(&mut prefetch, None).await? {
+            self.add_batch(batch, max_priority)?;
         }
         Ok(())
     }
@@ -369,46 +373,6 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    async fn classify(
-        &mut self,
-        candidates: Vec<ScanCandidate>,
-        fetch: Fetch,
-    ) -> Result<ClassifiedBatch, ScanError> {
-        let (dead_letters, mut contents): (Vec<_>, Vec<_>) = candidates.into_iter().unzip();
-        let loaded = self.classifier.load(&dead_letters).await?;
-        let options = self.summary_options(&contents);
-        if let Some(edit) = &mut self.edit {
-            edit.forget_originals();
-        }
-        let originals = self
-            .match_originals(loaded, &dead_letters, fetch, options)
-            .await?;
-        let embedded = |index: usize| contents[index].embedded.as_deref().map(fingerprint);
-        let messages = self
-            .classifier
-            .classify(loaded, dead_letters, embedded, &originals, fetch)
-            .await?;
-        for message in messages.iter().filter(|message| message.facts.is_misplaced) {
-            self.shifts.note_wrong(&message.dead_letter);
-        }
-        if self.matcher.selects_dismissed() {
-            for (message, content) in messages.iter().zip(&mut contents) {
-                content.state_after_reopening = Some(
-                    self.classifier
-                        .rules(loaded)
-                        .state_after_reopening(message, &originals),
-                );
-            }
-        }
-        self.match_embedded(&messages, &mut contents).await?;
-        Ok(ClassifiedBatch {
-            messages,
-            contents,
-            originals,
-            options,
-        })
-    }
-
     fn record_to_send(
         &self,
         message: &Message,
@@ -442,6 +406,7 @@ impl<'a> Scanner<'a> {
         max_priority: usize,
     ) -> Result<(), ScanError> {
         let mut limits = self.source_limits("", "");
+        let mut selected = Vec::with_capacity(messages.len());
         for (message, content) in messages.iter().zip(contents) {
             let record = self.record_to_send(message, &content, &originals, options);
             if !self.matches(message, &content, record) {
@@ -488,6 +453,7 @@ impl<'a> Scanner<'a> {
                 }
                 let findings = self.examine(message, &content, record, &originals, &limits);
                 self.result.add(message, findings);
+                selected.push(&message.dead_letter);
                 if let Some(edit) = &mut self.edit {
                     edit.add(
                         message,
@@ -500,6 +466,7 @@ impl<'a> Scanner<'a> {
                 }
             }
         }
+        self.result.add_offsets(selected);
         check_partitions(self.result.selected_by_source.len())
     }
 

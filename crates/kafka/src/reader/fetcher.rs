@@ -268,8 +268,17 @@ impl<T> Default for Fetched<T> {
 
 impl<T> Fetched<T> {
     pub fn get(&self, at: &Coordinates) -> Option<&T> {
-        let slots = self.0.get(&at.topic)?.get(&at.partition)?;
-        slots.records[slots.index_of(at.offset)?].as_ref()
+        self.in_partition(&at.topic, at.partition)(at.offset)
+    }
+
+    /// Returns a lookup by offset in one partition, which saves finding that for every record.
+    pub fn in_partition<'a>(
+        &'a self,
+        topic: &str,
+        partition: i32,
+    ) -> impl Fn(i64) -> Option<&'a T> + use<'a, T> {
+        let slots = self.0.get(topic).and_then(|topic| topic.get(&partition));
+        move |offset| slots?.records[slots?.index_of(offset)?].as_ref()
     }
 
     /// The number of records that were fetched, including those that have been taken.

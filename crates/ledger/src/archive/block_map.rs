@@ -1,6 +1,7 @@
 //! Finds the blocks of an archive that mention an offset of one partition, without reading any.
 
 use super::BlockId;
+use crate::mentions::Mentions;
 use redrive_kafka::offset_set::OffsetSet;
 use std::collections::BTreeSet;
 
@@ -101,6 +102,11 @@ impl BlockMap {
 
     pub fn may_contain(&self, offset: i64) -> bool {
         offset < self.exact_from || self.offsets.contains(offset)
+    }
+
+    pub fn add_mentions<'a>(&'a self, mentions: &mut Mentions<'a>) {
+        mentions.add_below(self.exact_from);
+        mentions.add([&self.offsets]);
     }
 
     /// Returns the blocks that may mention the offset.

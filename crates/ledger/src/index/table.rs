@@ -3,6 +3,7 @@
 use super::trail::Trail;
 use super::{Action, ActionKind, ActionOrder};
 use crate::entry::Dismissed;
+use crate::mentions::RangeMentions;
 use crate::moves::Move;
 use crate::position::{Partition, PartitionMap, Position};
 use crate::replay_history::{ReplayHistory, StartedReplay, may_have_sent_to};
@@ -307,6 +308,15 @@ impl ActionTable {
                 .get_or_default(partition)
                 .add(offsets, action);
         }
+    }
+
+    pub fn add_mentions<'a>(&'a self, range: &mut RangeMentions<'a>) {
+        let of_dead_letters = self.by_dead_letter.get(&range.dlq_partition);
+        range
+            .dead_letters
+            .add(of_dead_letters.map(|actions| &actions.all));
+        let of_records = self.by_position.get(range.source);
+        range.records.add(of_records.map(|actions| &actions.all));
     }
 
     /// Returns the actions on this exact dead letter, the latest first.

@@ -10,7 +10,7 @@ use crate::api::dlq_query::RedeliveryCause;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::DeadLetterId;
-use crate::ledger::{PartitionMap, Position, PositionSet};
+use crate::ledger::{Partition, PartitionMap, Position, PositionSet, RangeMentions};
 use crate::message::resolve::Fingerprint;
 use crate::message::{DuplicateOf, Message};
 use crate::time::Millis;
@@ -167,6 +167,24 @@ impl Copies {
         } else {
             doubt(copy.source.clone())
         })
+    }
+
+    pub(super) fn add_mentions<'a>(&'a self, range: &mut RangeMentions<'a>) {
+        let source = Partition {
+            id: TopicId::nil(),
+            ..range.source
+        };
+        range.records.add(self.past_limit.get(source));
+
+        let last = FamilyMember {
+            offset: range.records.last(),
+            key_hash: Some(u64::MAX),
+        };
+        if let Some(members) = self.latest.get(source)
+            && let Some((highest, _)) = members.range(..=last).next_back()
+        {
+            range.records.add_below(highest.offset.saturating_add(1));
+        }
     }
 
     /// Whether a copy may stand for this record, whatever its key and its topic's ID.

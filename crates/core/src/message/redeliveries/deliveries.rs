@@ -4,7 +4,7 @@
 use super::{Redelivery, any_id};
 use crate::api::dlq_query::RedeliveryCause;
 use crate::kafka::Coordinates;
-use crate::ledger::{Delivery, PartitionMap, Position, PositionSet};
+use crate::ledger::{Delivery, PartitionMap, Position, PositionSet, RangeMentions};
 use crate::time::Millis;
 use std::collections::BTreeMap;
 
@@ -31,6 +31,10 @@ impl Deliveries {
 
     pub fn is_empty(&self) -> bool {
         self.origins.is_empty()
+    }
+
+    pub fn add_mentions<'a>(&'a self, range: &mut RangeMentions<'a>) {
+        range.records.add(self.origins.get(range.source));
     }
 
     /// Only the latest delivery counts, because a message that failed on that one is open whatever

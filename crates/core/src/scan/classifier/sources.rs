@@ -1,6 +1,6 @@
 //! What the logs and the IDs of the source topics say about a dead letter. Pure.
 
-use crate::kafka::{Coordinates, TopicId};
+use crate::kafka::{Coordinates, LogRange, TopicId};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{Link, Links, Position};
 use crate::message::resolve::{self, MAX_CLOCK_SKEW};
@@ -55,6 +55,15 @@ impl<'a> Sources<'a> {
         self.topics
             .get(&source.topic)
             .is_some_and(|topic| topic.is_readable() && topic.contains(source))
+    }
+
+    /// Returns the offsets of the record's partition, if that exists and may be read.
+    pub fn readable_log(&self, source: &Coordinates) -> Option<LogRange> {
+        let topic = self
+            .topics
+            .get(&source.topic)
+            .filter(|topic| topic.is_readable())?;
+        topic.log_ranges.get(&source.partition).copied()
     }
 
     pub fn is_stable(&self, source: &Coordinates) -> bool {

@@ -7,6 +7,7 @@ use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
 use crate::ledger::{History, LedgerEntry, Lineage, Move, Origins, Outcome, Start, Unconfirmed};
 use crate::message::Doubt;
+use crate::message::resolve::fingerprint;
 use crate::past::Recorded;
 use crate::queue::scope::{PreviewSkips, SendOptions};
 use crate::queue::topics::TopicInfo;
