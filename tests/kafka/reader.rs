@@ -330,7 +330,7 @@ async fn overlapping_spans_are_read_once() {
     spans.extend(topic.span(0, 3, 5));
     spans.extend(topic.span(0, 100, 101));
     spans.extend(topic.span(0, 19_999, 20_000));
-    for order in [Order::ByPartition, Order::ByTime] {
+    for order in [Order::ByPartition, Order::Sequential, Order::ByTime] {
         let reader = Reader::open(
             &topic.settings,
             &topic.name,

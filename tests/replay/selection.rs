@@ -7,7 +7,7 @@ use redrive::api::{Preview, ProblemType};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-async fn preview(scenario: &Scenario, name: &str, spec: Value) -> Preview {
+pub(super) async fn preview(scenario: &Scenario, name: &str, spec: Value) -> Preview {
     scenario.create_replay(name, spec).await;
     scenario.until_previewed(name).await
 }

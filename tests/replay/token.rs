@@ -2,7 +2,8 @@
 
 mod left_out;
 
-use crate::support::{Scenario, accept, message, reject, until};
+use super::selection::preview;
+use crate::support::{Scenario, accept, forged_dead_letter, message, reject, until};
 use serde_json::json;
 
 async fn delete_and_wait(scenario: &Scenario, name: &str) {
@@ -210,4 +211,41 @@ async fn replay_recreated_from_the_same_manifest_sends_nothing() {
             .len(),
         9
     );
+}
+
+/// An application's producer can put each dead letter of a record in another partition.
+#[tokio::test]
+async fn duplicates_in_several_partitions_keep_one_token() {
+    let name = "token-partitions";
+    let scenario = Scenario::start(name)
+        .await
+        .add_dead_letters(1, json!({"topic": {"partitions": 6}}))
+        .await;
+    scenario.clients.produce(name, 20, 1).await;
+    let mut records = Vec::new();
+    for partition in 0..6 {
+        for offset in 1..20 {
+            records.push(forged_dead_letter(
+                name,
+                name,
+                0,
+                offset,
+                json!({"partition": partition}),
+            ));
+        }
+    }
+    scenario
+        .clients
+        .request(
+            "produce",
+            json!({"topic": scenario.dead_letter_topic(), "records": records}),
+        )
+        .await;
+
+    let first = preview(&scenario, "first", json!({})).await;
+    assert_eq!(first.messages, 20);
+    for number in 0..8 {
+        let again = preview(&scenario, &format!("again-{number}"), json!({})).await;
+        assert_eq!(again.token, first.token);
+    }
 }

@@ -115,10 +115,10 @@ impl<'a> DeadLetterStream<'a> {
         spans.retain(|span| span.from < span.until);
         let size = Size::new(&spans, order);
         let share = scope.memory.request(size.reserved);
-        let mut groups = if order == Order::ByTime {
-            vec![spans]
-        } else {
+        let mut groups = if order == Order::ByPartition {
             read_groups(spans)
+        } else {
+            vec![spans]
         };
         groups.retain(|spans| !spans.is_empty());
         groups.reverse();

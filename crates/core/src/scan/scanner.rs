@@ -181,7 +181,7 @@ impl<'a> Scanner<'a> {
         let order = if self.limit.is_some() || self.is_surveying {
             Order::ByTime
         } else {
-            Order::ByPartition
+            Order::Sequential
         };
         self.select_from(unclosed, order, None, 0).await?;
         for priority in 1..=self.deferred.len() {
@@ -482,8 +482,8 @@ impl<'a> Scanner<'a> {
     }
 }
 
-/// Of several dead letters of one message, the one with the lowest number is selected. Those with 0
-/// share a partition, so the choice among them does not depend on how partitions are interleaved.
+/// Of several dead letters of one message, the first with the lowest number is selected. The token
+/// covers that choice, so a scan must read in a repeatable order.
 fn priority(message: &Message) -> usize {
     let is_in_origin_partition = message.replayed.is_none()
         || message.source().partition() == message.identity().partition();

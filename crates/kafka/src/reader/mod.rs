@@ -43,6 +43,8 @@ use tokio::sync::{Semaphore, mpsc};
 pub enum Order {
     /// Partitions alternate in chunks as fetch responses arrive. This is the fastest order.
     ByPartition,
+    /// One partition after another, lowest first, so that every read has the same order.
+    Sequential,
     /// Always yields the oldest of the partitions' next records.
     ByTime,
 }
@@ -141,7 +143,10 @@ impl Reader {
         let cursors = Cursor::by_partition(spans);
         let options = ReadOptions {
             out_of_range: OutOfRangePolicy::Strict,
-            max_bytes: chunk_size(cursors.len()),
+            max_bytes: match order {
+                Order::Sequential => chunk_size(by_partition::PREFETCH_PARTITIONS),
+                Order::ByPartition | Order::ByTime => chunk_size(cursors.len()),
+            },
             idle_timeout,
         };
         let markers = Arc::default();
@@ -152,6 +157,9 @@ impl Reader {
         });
         let records = match order {
             Order::ByPartition => Records::ByPartition(ByPartition::start(readers, max_fetches)),
+            Order::Sequential => {
+                Records::ByPartition(ByPartition::start_sequential(readers, max_fetches))
+            }
             Order::ByTime => Records::ByTime(ByTime::start(readers)),
         };
         Self {
