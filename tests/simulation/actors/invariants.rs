@@ -276,8 +276,9 @@ impl Oracle<'_> {
             self.describe(source)
         );
         // The transaction of a dead letter can stay open for a while.
-        let is_outdated =
-            self.was_corrected(self.message_at(source), self.run_created_at(send) - 3000);
+        let is_outdated = [self.run_created_at(send) - 3000, send.origin.at]
+            .into_iter()
+            .all(|time| self.was_corrected(self.message_at(source), time));
         assert!(
             !is_outdated,
             "right record: {sent} was sent although its correction had failed too"

@@ -169,13 +169,24 @@ impl<'w> Oracle<'w> {
         self.was_processed(position, by) || self.has_failed(position, by)
     }
 
-    /// Whether a script sent the message with another value, and that had failed by this time.
+    /// Whether a script sent the message with another value, and that had failed by this time. Of
+    /// several copies in one partition the last counts, as it would for a healthy consumer.
     pub fn was_corrected(&self, message: MessageOrigin, by: Millis) -> bool {
-        self.facts.copies.iter().any(|(copy, failed)| {
-            self.message_at(*failed) == message
-                && !self.has_same_value(*copy, *failed)
-                && self.has_failed(*copy, by)
-        })
+        let copies = &self.facts.copies;
+        let corrected = copies.get(&message).map(|failed| self.message_at(*failed));
+        let mut last_by_partition = BTreeMap::new();
+        for (&copy @ (topic, partition, offset), failed) in copies {
+            let copied = self.message_at(*failed);
+            let follows = (topic, partition) == (message.0, message.1) && offset > message.2;
+            if (copied == message || (Some(copied) == corrected && follows))
+                && self.has_failed(copy, by)
+            {
+                last_by_partition.insert((topic, partition), copy);
+            }
+        }
+        last_by_partition
+            .values()
+            .any(|copy| !self.has_same_value(*copy, message))
     }
 
     /// Returns the record of a producer or a script that the send goes back to.

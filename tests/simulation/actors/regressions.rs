@@ -1,5 +1,5 @@
-//! Sequences in which random seeds found a duplicate. They are scripted, because a seed's events
-//! change with the code.
+//! Sequences in which random seeds found a fault. They are scripted, because a seed's events change
+//! with the code.
 
 use super::cast::ROUTED_TOPIC;
 use super::consumer::Consumer;
@@ -11,7 +11,8 @@ use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
 use crate::simulation::rng::Rng;
 use crate::simulation::world::World;
 use crate::simulation::{run_scripted, system};
-use redrive::api::QueueKind;
+use redrive::api::outcome::Reason;
+use redrive::api::{QueueKind, replay_status};
 use redrive::kafka::config::CLEANUP;
 
 const KEY: &str = "key";
@@ -52,6 +53,73 @@ fn correction_that_fails_into_another_queue_replaces_the_original() {
         world.add_second_queue();
         world.resend_and_fail(0, true);
         world.expect_processed(&[NEWER])
+    });
+}
+
+#[test]
+fn old_value_that_is_resent_after_a_correction_replaces_that() {
+    run_scripted(|rng| {
+        let mut world = incident::<ConsumerGroups>(rng, Facts::default());
+        world.resend_and_fail(0, true);
+        world.resend_and_fail(0, false);
+        world.expect_processed(&[FAILED])
+    });
+}
+
+#[test]
+fn reset_right_after_a_handover_confirms_nothing() {
+    run_scripted(|rng| {
+        let mut world = incident::<ConsumerGroups>(rng, Facts::default());
+        world.start_replaying();
+        world.wait_until("the message is written", |world| {
+            !world.kafka.messages().is_empty()
+        });
+        world.stop_for_reset();
+        let running = world.api.replays.objects.clone();
+        world.wait_until("the replay ends", |world| {
+            world
+                .api
+                .replays
+                .objects
+                .values()
+                .all(replay_status::is_finished)
+        });
+
+        // The next leader has to rebuild the result from the ledger.
+        world.operators.crash_leader();
+        for (name, replay) in &mut world.api.replays.objects {
+            replay.status.clone_from(&running[name].status);
+        }
+        world.reset_and_restart();
+        world.run_for(NOTICE_TIME);
+
+        let reasons: Vec<_> = world
+            .api
+            .replays
+            .objects
+            .values()
+            .map(replay_status::reason)
+            .collect();
+        assert_eq!(reasons, [Some(Reason::Unconfirmed)]);
+        world
+    });
+}
+
+#[test]
+fn return_without_a_position_is_open_although_the_clock_was_ahead() {
+    run_scripted(|mut rng| {
+        let mut kafka = Kafka::new(1, rng.fork());
+        kafka.create_topic(SOURCE, 1);
+        let consumer =
+            Consumer::deploy_application(Framework::SearchedCopy, &mut kafka, rng.fork());
+        let mut world = fail_one(
+            Actors::<ConsumerGroups>::new(consumer, Facts::default()).into_world(kafka, rng),
+        );
+
+        world.operators.leader().expect("a leader").skew += 5000;
+        world.start_replaying();
+        world.wait_for_dead_letters(2);
+        world.expect_processed(&[FAILED])
     });
 }
 
@@ -161,7 +229,10 @@ pub(super) fn deploy<K: Kind>(mut rng: Rng, facts: Facts) -> World<Actors<K>> {
 
 /// One message fails before the queue exists, so only its original shows which topic ID it had.
 fn incident<K: Kind>(rng: Rng, facts: Facts) -> World<Actors<K>> {
-    let mut world = deploy(rng, facts);
+    fail_one(deploy(rng, facts))
+}
+
+fn fail_one<K: Kind>(mut world: World<Actors<K>>) -> World<Actors<K>> {
     world.produce_message(Some(KEY), true);
     world.consume_without_operator();
     system::advance(600_000);

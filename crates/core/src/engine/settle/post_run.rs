@@ -223,9 +223,25 @@ impl PostRunWatch {
             self.watched
                 .invalidate(UnsettledCause::Recorded(doubt.clone()));
         }
-        let skipped = outstanding
-            .idle_epoch
-            .map(|epoch| skipped_since(epoch, &self.watched, &baseline));
+
+        // A status that a new leader has rebuilt has no idle epoch. The ledger shows that the group
+        // was empty, which is all that a consumer group's epoch would say.
+        let stayed_empty = outstanding.idle_epoch.is_none()
+            && self.active_epoch.is_none()
+            && has_no_consumer(&baseline);
+        let skipped =
+            if stayed_empty && !*is_complete && baseline.group.kind == SettlingKind::Application {
+                let awaited = WatchedMessages::new(
+                    self.index
+                        .offsets_of(&self.awaited.intersection(&outstanding.unsettled)),
+                    baseline.clone(),
+                );
+                Some(skipped_since(baseline.group.epoch, &awaited, &baseline))
+            } else {
+                outstanding
+                    .idle_epoch
+                    .map(|epoch| skipped_since(epoch, &self.watched, &baseline))
+            };
         match skipped.filter(|skipped| !skipped.is_empty()) {
             Some(skipped) => self.unconfirmed.add(&UnconfirmedMessages::skipped(
                 self.index.dead_letters_at(&skipped),
@@ -233,13 +249,9 @@ impl PostRunWatch {
             None => {
                 outstanding.group_was_empty |=
                     may_have_skipped(outstanding.idle_epoch, &self.watched, &baseline)
+                        || (stayed_empty && !self.watched.passed(&baseline).is_empty())
             }
         }
-        // A status that a new leader has rebuilt from the ledger has no idle epoch.
-        let stayed_empty = outstanding.idle_epoch.is_none()
-            && self.active_epoch.is_none()
-            && has_no_consumer(&baseline);
-        outstanding.group_was_empty |= stayed_empty && !self.watched.passed(&baseline).is_empty();
 
         if !self.can_trust_gap(&baseline) {
             let skipped = self.watched.skip(&finished(&self.watched, &baseline));
