@@ -177,3 +177,21 @@ proptest! {
         prop_assert!(OffsetSet::parse(&text).unwrap().iter().all(|offset| members.contains(&offset)));
     }
 }
+
+/// Preview tokens hash the encoding, which must not depend on how a set was built.
+#[test]
+fn batches_encode_like_single_offsets() {
+    for count in [3, 9, 5000, 70_000] {
+        for run in [1, 2, 3, 1000] {
+            let offsets: Vec<i64> = (0..count).map(|index| index + index / run).collect();
+            let mut batched = OffsetSet::new();
+            for batch in offsets.chunks(4500) {
+                batched.union_with(&OffsetSet::from_vec([batch, &[-1, 0]].concat()));
+            }
+            assert_eq!(
+                serde_json::json!(batched),
+                serde_json::json!(OffsetSet::from_iter(offsets))
+            );
+        }
+    }
+}

@@ -117,3 +117,6 @@ fn bounds<'a>(range: &Range<'_>, offset_of: impl Fn(&DeadLetter) -> i64) -> Ment
     }
     Mentions::within(first..=last)
 }
+
+#[cfg(test)]
+mod tests;
