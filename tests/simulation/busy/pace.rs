@@ -167,26 +167,38 @@ fn step_that_outlasts_the_lock_is_reported(case: &SlowJobs, rng: Rng) -> World<S
 cases!(
     fast_consumer_gets_full_steps,
     [
-        SHARE,
-        Setup {
-            workers: 12,
-            partitions: 24,
-            ..SHARE
-        },
-        APPLICATION
+        (SHARE, 131_000),
+        (
+            Setup {
+                workers: 12,
+                partitions: 24,
+                ..SHARE
+            },
+            125_000
+        ),
+        (APPLICATION, 141_000)
     ]
 );
-fn fast_consumer_gets_full_steps(setup: &Setup, rng: Rng) -> World<Service> {
+/// `unpaced` is the shortest time that the replay has taken with steps that always double. One slow
+/// poll of a large group looks like a slow job, and may keep the next few steps smaller than that.
+fn fast_consumer_gets_full_steps((setup, unpaced): &(Setup, Millis), rng: Rng) -> World<Service> {
     let mut world = setup.deploy(rng);
     world.declare(json!({"autoReplay": null}));
     world.fail_messages(10_000);
     world.workload.transient_per_mille = 0;
     world.run_for(MINUTE / 4);
 
+    let start = now();
     let steps = world.replay_by_hand().status.expect("a status").steps;
     let sizes: Vec<_> = steps.iter().map(|step| step.size).collect();
-    assert_eq!(sizes[..7], [10, 20, 40, 80, 160, 320, 640]);
-    assert_eq!(sizes[7..15], [1000; 8]);
+    assert!(now() - start <= unpaced * 11 / 10, "{} ms", now() - start);
+    assert!(
+        sizes.windows(8).any(|sizes| sizes == [1000; 8]),
+        "{sizes:?}"
+    );
+    if setup.workers == 1 {
+        assert_eq!(sizes[..8], [10, 20, 40, 80, 160, 320, 640, 1000]);
+    }
     assert_eq!(world.outcome(10_000).left, 0);
     world
 }
