@@ -2,8 +2,8 @@
 
 use super::filtering::json_order;
 use super::{
-    TIMEOUT, env_number, fill_with, ledger_entries, print_comparison, print_row, start_scenario,
-    timestamps,
+    DEFAULT_LAYOUT, TIMEOUT, env_number, fill_with, ledger_entries, print_comparison, print_row,
+    start_scenario, timestamps,
 };
 use crate::support::{Scenario, message, reason};
 use redrive::api::DLQReplayStatus;
@@ -17,7 +17,7 @@ async fn json_with_a_rule() {
     let third = env_number("BENCH_RECORDS", 300_000) / 3;
     // The second round has three times the messages, and shows whether memory stays flat.
     for (round, added) in [third, 2 * third].into_iter().enumerate() {
-        fill_with(&scenario, added, json_order, 2, 1).await;
+        fill_with(&scenario, added, json_order, DEFAULT_LAYOUT).await;
         let plain = replay(&scenario, &format!("plain-{round}"), json!({})).await;
         let edit = json!({"edit": {"rules": [".total.currency |= ascii_downcase"]}, "onUnsendable": "Skip"});
         let edited = replay(&scenario, &format!("edited-{round}"), edit).await;

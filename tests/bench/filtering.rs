@@ -1,6 +1,6 @@
 //! Measures `--where` over JSON and Avro, against `kcat | jq` on the same topic.
 
-use super::{TIMEOUT, env_number, fill_with, print_comparison, start_scenario};
+use super::{DEFAULT_LAYOUT, TIMEOUT, env_number, fill_with, print_comparison, start_scenario};
 use crate::query::run_query;
 use crate::support::{Cluster, Scenario, tool};
 use bytes::Bytes;
@@ -75,7 +75,7 @@ async fn json_and_avro() {
     let count = env_number("BENCH_LETTERS", 1_000_000);
     let matches = count.div_ceil(MATCH_INTERVAL);
     let scenario = start_scenario("bench-filtering-json", 2, 1).await;
-    fill_with(&scenario, count, json_order, 2, 1).await;
+    fill_with(&scenario, count, json_order, DEFAULT_LAYOUT).await;
     let baseline = kcat_and_jq(&scenario, matches).await;
     let format = format!("{count} JSON messages of {} B", json_order(1).len());
     measure(&scenario, &format, matches, baseline).await;
@@ -83,7 +83,7 @@ async fn json_and_avro() {
 
     let scenario = start_scenario("bench-filtering-avro", 2, 1).await;
     add_avro_schema(&scenario).await;
-    fill_with(&scenario, count, avro_order, 2, 1).await;
+    fill_with(&scenario, count, avro_order, DEFAULT_LAYOUT).await;
     measure(&scenario, "the same messages in Avro", matches, baseline).await;
 }
 

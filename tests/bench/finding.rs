@@ -2,8 +2,8 @@
 
 use super::filtering::json_order;
 use super::{
-    FILL_BATCH_SIZE, TIMEOUT, env_number, fill_queue, format_seconds, print_comparison, queues,
-    start_broker,
+    FILL_BATCH_SIZE, ONE_PARTITION, TIMEOUT, env_number, fill_queue, format_seconds,
+    print_comparison, queues, start_broker,
 };
 use crate::compat::current_plugin;
 use crate::support::{Cluster, Scenario, tool, until_within};
@@ -28,7 +28,14 @@ async fn many_queues() {
     // The later rounds show whether memory grows with the size of the queues.
     for (added, batches) in [(1, 1), (2, 3), (6, 9)] {
         for name in &names {
-            fill_queue(kafka, name, added * FILL_BATCH_SIZE, json_order, 1, 1).await;
+            fill_queue(
+                kafka,
+                name,
+                added * FILL_BATCH_SIZE,
+                json_order,
+                ONE_PARTITION,
+            )
+            .await;
         }
         until_counted(&scenario, batches * FILL_BATCH_SIZE).await;
         measure(&scenario, &names, batches).await;

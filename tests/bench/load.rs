@@ -1,6 +1,6 @@
 //! Runs many large previews and replays at once, beside a small queue that a user is looking at.
 
-use super::{TIMEOUT, env_number, fill_queue, format_seconds, queues, start_broker};
+use super::{ONE_PARTITION, TIMEOUT, env_number, fill_queue, format_seconds, queues, start_broker};
 use crate::query::run_query;
 use crate::support::{Cluster, Operator, Scenario, message, reason};
 use bytes::Bytes;
@@ -60,7 +60,7 @@ async fn previews_and_replays() {
             .clients
             .create_topic(&format!("{name}-to"), 1, json!({}))
             .await;
-        fill_queue(kafka, name, count, |_| value.clone(), 1, 1).await;
+        fill_queue(kafka, name, count, |_| value.clone(), ONE_PARTITION).await;
     }
     for name in &names {
         scenario.until_open(name, count + 1).await;

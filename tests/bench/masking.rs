@@ -1,7 +1,7 @@
 //! Exports 1 KiB JSON messages with and without masks.
 
 use super::filtering::json_order;
-use super::{env_number, fill_with, print_comparison, start_scenario};
+use super::{DEFAULT_LAYOUT, env_number, fill_with, print_comparison, start_scenario};
 use crate::query::{new_pager, round_trip, run_query};
 use crate::support::{Scenario, until};
 use bytes::Bytes;
@@ -15,7 +15,7 @@ async fn export_with_masks() {
     // Many more would measure the limit on bytes per minute instead.
     let count = env_number("BENCH_LETTERS", 20_000);
     let scenario = start_scenario("bench-masking", 2, 1).await;
-    fill_with(&scenario, count, order_with_card, 2, 1).await;
+    fill_with(&scenario, count, order_with_card, DEFAULT_LAYOUT).await;
     let masks = json!({"mask": [{"path": ".payment.iban", "keepLast": 4}, {"field": "email"}, {"path": "$headers.authorization"}]});
     let patterns =
         json!({"mask": [{"pattern": "CardNumber", "keepLast": 4}, {"pattern": "Email"}]});

@@ -68,10 +68,29 @@ fn print_row(label: &str, measured: String, baseline: String, ratio: f64) {
     println!("| {label} | {measured} | {baseline} | {ratio:.2} |");
 }
 
+/// The topics of a queue.
+#[derive(Clone, Copy)]
+struct Layout {
+    source_partitions: i32,
+    dlq_partitions: i32,
+    /// Whether the dead letters have a copy of their record, as `kubectl redrive create` arranges.
+    has_copies: bool,
+}
+
+const DEFAULT_LAYOUT: Layout = Layout {
+    source_partitions: 2,
+    dlq_partitions: 1,
+    has_copies: true,
+};
+const ONE_PARTITION: Layout = Layout {
+    source_partitions: 1,
+    ..DEFAULT_LAYOUT
+};
+
 /// Starts a scenario and adds `count` dead letters, each for a source record of `size` bytes.
 async fn filled_scenario(name: &str, count: usize, size: usize) -> Scenario {
     let scenario = start_scenario(name, 2, 1).await;
-    fill(&scenario, count, size, 2, 1).await;
+    fill(&scenario, count, size, DEFAULT_LAYOUT).await;
     scenario
 }
 
@@ -99,22 +118,9 @@ async fn start_scenario(name: &str, source_partitions: usize, dlq_partitions: us
 }
 
 /// Produces `count` source records, rounded up to whole batches, and a dead letter for each.
-async fn fill(
-    scenario: &Scenario,
-    count: usize,
-    size: usize,
-    source_partitions: i32,
-    dlq_partitions: i32,
-) {
+async fn fill(scenario: &Scenario, count: usize, size: usize, layout: Layout) {
     let value = Bytes::from(vec![b'v'; size]);
-    fill_with(
-        scenario,
-        count,
-        |_| value.clone(),
-        source_partitions,
-        dlq_partitions,
-    )
-    .await;
+    fill_with(scenario, count, |_| value.clone(), layout).await;
 }
 
 /// Like [`fill`], with a value for each position in a batch.
@@ -122,18 +128,9 @@ async fn fill_with(
     scenario: &Scenario,
     count: usize,
     value: impl Fn(usize) -> Bytes,
-    source_partitions: i32,
-    dlq_partitions: i32,
+    layout: Layout,
 ) {
-    fill_queue(
-        scenario.kafka,
-        &scenario.name,
-        count,
-        value,
-        source_partitions,
-        dlq_partitions,
-    )
-    .await;
+    fill_queue(scenario.kafka, &scenario.name, count, value, layout).await;
 }
 
 /// Like [`fill_with`], for the queue whose group and source topic have this name.
@@ -142,14 +139,13 @@ async fn fill_queue(
     name: &str,
     count: usize,
     value: impl Fn(usize) -> Bytes,
-    source_partitions: i32,
-    dlq_partitions: i32,
+    layout: Layout,
 ) {
     let mut sender = Sender::take_over(&kafka.settings(), "filling")
         .await
         .expect("a producer");
     let values: Vec<_> = (0..FILL_BATCH_SIZE).map(value).collect();
-    let partitions: Vec<_> = (0..source_partitions)
+    let partitions: Vec<_> = (0..layout.source_partitions)
         .map(|partition| Arc::new(TopicPartition::new(name, partition)))
         .collect();
     for _ in 0..count.div_ceil(FILL_BATCH_SIZE) {
@@ -166,8 +162,14 @@ async fn fill_queue(
             .expect("the records are sent");
         let dead_letters = positions
             .iter()
-            .map(|position| {
-                outgoing_dead_letter(name, position.to.partition, position.offset, dlq_partitions)
+            .map(|position| OutgoingRecord {
+                value: layout.has_copies.then(|| values[position.index].clone()),
+                ..outgoing_dead_letter(
+                    name,
+                    position.to.partition,
+                    position.offset,
+                    layout.dlq_partitions,
+                )
             })
             .collect();
         sender = next_sender
@@ -344,9 +346,14 @@ async fn previewing() {
 #[ignore = "benchmark: run with make bench"]
 async fn partitions() {
     let scenario = start_scenario("bench-partitions", 100, 100).await;
+    let layout = Layout {
+        source_partitions: 100,
+        dlq_partitions: 100,
+        ..DEFAULT_LAYOUT
+    };
     let tenth = env_number("BENCH_LETTERS", 10_000_000) / 10;
     for (added, total) in [(tenth, tenth), (9 * tenth, 10 * tenth)] {
-        fill(&scenario, added, 100, 100, 100).await;
+        fill(&scenario, added, 100, layout).await;
         measure_preview(&scenario, total, " in 100 partitions").await;
     }
 }

@@ -1,7 +1,9 @@
 //! Measures a clean preview against the released operator. That is a development build, so the
 //! current operator must be one too.
 
-use super::{TIMEOUT, applications, env_number, fill, print_comparison, start_broker};
+use super::{
+    DEFAULT_LAYOUT, TIMEOUT, applications, env_number, fill, print_comparison, start_broker,
+};
 use crate::compat::mixed_versions::start_released_operator;
 use crate::support::{GroupScenario, Kafka, Scenario, free_port};
 use redrive::api::QueueKind;
@@ -49,7 +51,7 @@ async fn filled(kafka: &'static Kafka, kind: QueueKind, version: &str, count: us
     let spec = json!({"kafka": {"bootstrapServers": kafka.direct()}});
     if kind == QueueKind::ShareGroupDLQ {
         let scenario = scenario.add_dead_letters(2, spec).await;
-        fill(&scenario, count, 100, 2, 1).await;
+        fill(&scenario, count, 100, DEFAULT_LAYOUT).await;
         return scenario;
     }
     let scenario = GroupScenario::extend(scenario).await;

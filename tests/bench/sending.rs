@@ -1,57 +1,116 @@
 //! Replays all messages in one step, without a rate limit.
 
 use super::{
-    TIMEOUT, env_number, filled_scenario, ledger_entries, print_row, producer_rate, replay_rate,
+    DEFAULT_LAYOUT, Layout, ONE_PARTITION, TIMEOUT, env_number, fill, ledger_entries,
+    measure_preview, print_row, producer_rate, replay_rate, start_scenario,
 };
-use crate::support::{Kafka, Scenario, accept, message, reason, tool, until};
+use crate::support::{Kafka, Scenario, message, reason, tool};
 use redrive::api::DLQReplayStatus;
+use redrive::api::text::counted;
 use serde_json::json;
 use std::time::Instant;
 use tokio::process::Command;
 
+#[derive(Clone, Copy, PartialEq)]
+enum SendTo {
+    /// An ordinary replay. A share group reads the source, which keeps transactions small.
+    Source,
+    /// A topic without a share group. The records keep the headers of their dead letters.
+    OtherTopic,
+}
+
 #[tokio::test]
 #[ignore = "benchmark: run with make bench"]
 async fn small_records() {
-    measure(100, 500_000, false).await;
+    measure(100, 500_000, DEFAULT_LAYOUT, SendTo::OtherTopic).await;
 }
 
 #[tokio::test]
 #[ignore = "benchmark: run with make bench"]
 async fn medium_records() {
-    measure(1024, 300_000, false).await;
+    measure(1024, 300_000, ONE_PARTITION, SendTo::OtherTopic).await;
+}
+
+#[tokio::test]
+#[ignore = "benchmark: run with make bench"]
+async fn without_copies() {
+    measure(
+        1024,
+        300_000,
+        Layout {
+            has_copies: false,
+            ..ONE_PARTITION
+        },
+        SendTo::OtherTopic,
+    )
+    .await;
 }
 
 #[tokio::test]
 #[ignore = "benchmark: run with make bench"]
 async fn large_records() {
-    measure(10_240, 60_000, false).await;
+    measure(10_240, 60_000, DEFAULT_LAYOUT, SendTo::OtherTopic).await;
 }
 
 #[tokio::test]
 #[ignore = "benchmark: run with make bench"]
-async fn to_a_share_group() {
-    measure(100, 500_000, true).await;
+async fn ordinary_replay_of_medium_records() {
+    measure(1024, 300_000, ONE_PARTITION, SendTo::Source).await;
 }
 
-async fn measure(size: usize, count: usize, has_share_group: bool) {
+#[tokio::test]
+#[ignore = "benchmark: run with make bench"]
+async fn ordinary_replay_to_2_partitions() {
+    measure(100, 500_000, DEFAULT_LAYOUT, SendTo::Source).await;
+}
+
+#[tokio::test]
+#[ignore = "benchmark: run with make bench"]
+async fn ordinary_replay_to_24_partitions() {
+    measure(
+        100,
+        500_000,
+        Layout {
+            source_partitions: 24,
+            ..DEFAULT_LAYOUT
+        },
+        SendTo::Source,
+    )
+    .await;
+}
+
+async fn measure(size: usize, count: usize, layout: Layout, target: SendTo) {
     let count = env_number("BENCH_RECORDS", count);
-    let name = format!("bench-sending-{size}-{has_share_group}");
-    let scenario = filled_scenario(&name, count, size).await;
+    let name = format!("bench-sending-{size}");
+    let partitions = layout.source_partitions;
+    let scenario = start_scenario(&name, partitions as usize, 1).await;
+    fill(&scenario, count, size, layout).await;
     for topic in ["to", "peer", "kcat"] {
         scenario
             .clients
-            .create_topic(&format!("{name}-{topic}"), 2, json!({}))
+            .create_topic(&format!("{name}-{topic}"), partitions, json!({}))
             .await;
     }
-    let baseline = producer_rate(scenario.kafka, &format!("{name}-peer"), count, size, &[]).await;
-    let to = format!("{name}-to");
-    if has_share_group {
-        create_idle_share_group(&scenario, &to).await;
+
+    let copies = if layout.has_copies {
+        ""
+    } else {
+        " without copies"
+    };
+    let mut detail = format!(
+        " of {size} B{copies} in {}",
+        counted(partitions, "partition")
+    );
+    let mut spec =
+        json!({"action": "Replay", "strategy": "AllAtOnce", "messagesPerSecond": 1_000_000});
+    if target == SendTo::OtherTopic {
+        measure_preview(&scenario, count, &detail).await;
+        spec["target"] = json!({"topic": format!("{name}-to")});
+    } else {
+        detail += " to a share group";
     }
-    let spec = json!({
-        "action": "Replay", "strategy": "AllAtOnce", "target": {"topic": to}, "messagesPerSecond": 1_000_000,
-        "allowOtherReaders": [to],
-    });
+
+    let baseline = producer_rate(scenario.kafka, &format!("{name}-peer"), count, size, &[]).await;
     scenario.create_replay("run", spec).await;
     let is_finished = |status: &DLQReplayStatus| status.completion_time.is_some();
     let replay = scenario
@@ -63,14 +122,7 @@ async fn measure(size: usize, count: usize, has_share_group: bool) {
     let sent = status.progress.map_or(0, |progress| progress.sent) as usize;
     let measured = replay_rate(&scenario, sent).await;
     let format_rate = |rate: f64| format!("{rate:.0} records/s");
-    let job = format!(
-        "sending {count} records of {size} B{}",
-        if has_share_group {
-            " to a share group"
-        } else {
-            ""
-        }
-    );
+    let job = format!("sending {count} records{detail}");
     let label = format!("{job} vs. kafka-producer-perf-test");
     print_row(
         &label,
@@ -120,24 +172,4 @@ async fn ledger_bytes(scenario: &Scenario) -> usize {
         .iter()
         .map(|record| record.value.as_ref().map_or(0, Vec::len))
         .sum()
-}
-
-/// Creates a share group with offsets on the topic but no members. It makes Redrive keep
-/// transactions small and uses no CPU.
-async fn create_idle_share_group(scenario: &Scenario, topic: &str) {
-    scenario
-        .clients
-        .start_share_consumer(topic, topic, topic, accept())
-        .await;
-    let offsets = || {
-        scenario
-            .clients
-            .request("shareOffsets", json!({"group": topic}))
-    };
-    // The topic is empty, so the partitions are listed without a start offset.
-    until("the share group's offsets", offsets, |offsets| {
-        offsets[0].is_object()
-    })
-    .await;
-    scenario.clients.stop_share_consumer(topic).await;
 }
