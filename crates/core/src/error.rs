@@ -32,7 +32,7 @@ pub enum ScanError {
     #[error("cannot load the schemas that the edit needs: {0}")]
     LoadEditSchemas(#[source] PayloadError),
     #[error(
-        "dead-letter topic {topic} was not found ({lookup:?}); check the conditions of the queue"
+        "dead-letter topic {topic} {}", describe_lookup(.lookup.as_ref())
     )]
     DeadLetterTopicNotFound {
         topic: String,
@@ -71,6 +71,14 @@ pub enum ScanError {
         "cannot read the configs of group {group}: {error}. Grant DescribeConfigs on the group"
     )]
     ReadConfigs { group: String, error: BrokerError },
+}
+
+fn describe_lookup(lookup: Option<&TopicLookup>) -> &'static str {
+    match lookup {
+        Some(TopicLookup::Missing) => "does not exist, so there are no dead letters to read",
+        Some(TopicLookup::NotAuthorized) => "cannot be described: grant the operator Read on it",
+        _ => "was not found; check the conditions of the queue",
+    }
 }
 
 impl ScanError {

@@ -364,7 +364,7 @@ impl Adviser<'_> {
             self.note(
                 1,
                 "Dead letters arrived after their step had ended. Raise the queue's \
-                 gracePeriodSeconds, so that the next replay stops sooner.",
+                 gracePeriodSeconds, so that the next replay stops sooner",
             );
         }
     }

@@ -38,7 +38,7 @@ impl fmt::Display for BlindSpot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::CommitsEarly => {
-                f.write_str("the application can commit a failed message without a dead letter")
+                f.write_str("the application can move past a failed message without a dead letter")
             }
             Self::Unrecognizable => {
                 f.write_str("the dead letters have neither a position nor an exact copy")

@@ -9,8 +9,8 @@ use redrive_api::outcome::Reason;
 use redrive_api::{
     Action, Approval, AutoReplay, AutoReplayStatus, Backlog, BrokerStatus, Condition,
     ConsumerGroupDLQ, CopyFidelity, DLQReplay, DLQReplaySpec, DeadLetterFormat, DeadLetterTime,
-    FailureRate, Kafka, PayloadSpec, Provisioner, QueueResource, ReplayTopic, ReplayTopicStatus,
-    Selection, ShareGroupDLQ, ShareGroupDLQStatus, conditions,
+    DlqReason, FailureRate, Kafka, PayloadSpec, Provisioner, QueueResource, ReplayTopic,
+    ReplayTopicStatus, Selection, ShareGroupDLQ, ShareGroupDLQStatus, conditions,
 };
 use redrive_payload::Column;
 use serde_json::Value;
@@ -309,6 +309,13 @@ impl QueueView {
             Some(ready) => Some(&ready.message),
             None => Some("the operator has not reconciled it yet"),
         }
+    }
+
+    /// Whether the queue is Ready although its application has never created the topic.
+    pub fn awaits_topic(&self) -> bool {
+        self.condition(conditions::READY).is_some_and(|ready| {
+            ready.status == "True" && ready.reason == DlqReason::TopicMissing.to_string()
+        })
     }
 
     /// Returns `None` if automatic replay is off.

@@ -96,6 +96,8 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
                 page.text(truncation_note(groups));
             }
         }
+        // The notice above says why there is nothing to count.
+        Err(_) if queue.awaits_topic() => {}
         Err(failure) => {
             page.blank_line()
                 .text(format!("Could not count the causes. {failure}"));

@@ -359,7 +359,8 @@ fn held(hold: &Hold) -> ParkedMessages {
         }
         "NoCoordinates" => {
             "the queue's mapping found no position in <its dead letter|their dead letters> at the \
-             time. If the application writes one now, add it to the mapping"
+             time. If the application writes one now, add it to the mapping. Preview and replay \
+             <it|them> by hand"
         }
         "AbortedOriginal" => "<its|their> transaction was aborted",
         "EditUnfinished" => "a replay was to send <it|them> with an edit",

@@ -182,13 +182,26 @@ impl Fact {
     }
 }
 
+/// One condition can quote another.
+fn repeats(notices: &[Notice], text: &str) -> bool {
+    let text = text.to_lowercase();
+    notices
+        .iter()
+        .any(|notice| text.ends_with(&notice.text.to_lowercase()))
+}
+
 /// Returns what the queue's conditions report, most severe first. `shows_lost` means that the
 /// screen has its own [warning](QueueSummary::lost_warning) about lost messages.
 pub fn notices(queue: &QueueView, shows_lost: bool) -> Vec<Notice> {
     let mut notices = Vec::new();
     if let Some(message) = queue.not_ready_message() {
         notices.push(Notice {
-            title: "Not ready".into(),
+            title: if queue.awaits_topic() {
+                "No topic yet"
+            } else {
+                "Not ready"
+            }
+            .into(),
             text: sentence(message),
             is_severe: true,
         });
@@ -207,7 +220,7 @@ pub fn notices(queue: &QueueView, shows_lost: bool) -> Vec<Notice> {
         .filter(|condition| condition.status == "False")
     {
         for text in replayable.message.lines().map(sentence) {
-            if notices.iter().all(|notice| notice.text != text) {
+            if !repeats(&notices, &text) {
                 notices.push(Notice {
                     title: "Not replayable".into(),
                     text,
@@ -228,7 +241,7 @@ pub fn notices(queue: &QueueView, shows_lost: bool) -> Vec<Notice> {
             .skip(usize::from(skips_first))
             .map(sentence)
         {
-            if notices.iter().all(|notice| notice.text != text) {
+            if !repeats(&notices, &text) {
                 notices.push(Notice {
                     title: "Warning".into(),
                     text,

@@ -277,6 +277,7 @@ impl Health {
                 let since = queue.failing_since().unwrap_or(now);
                 format!("failing for {}", text::duration(now.duration_since(since)))
             }
+            Self::Unhealthy if queue.awaits_topic() => "no topic yet".into(),
             Self::Unhealthy if queue.not_ready_message().is_some() => "not ready".into(),
             Self::Unhealthy => "needs a fix".into(),
             Self::ReplayStalled => "a replay is held up".into(),

@@ -25,7 +25,9 @@ pub fn state(replay: &DLQReplay, words: Words) -> &'static str {
 pub fn in_preview(strength: SettlementStrength) -> &'static str {
     match strength {
         Confirmed => "",
-        NoFailureSeen => "Redrive may miss a dead letter, so a failure may not show.",
+        NoFailureSeen => {
+            "The group's offsets cannot prove success here, so check the application afterward."
+        }
     }
 }
 
@@ -34,7 +36,7 @@ pub fn in_result(replay: &DLQReplay) -> Option<String> {
     // Older operators know only this cause.
     let cause = status::settlement_report(replay).and_then(|report| report.blind_spot.as_deref());
     let cause =
-        cause.unwrap_or("the application can commit a failed message without a dead letter");
+        cause.unwrap_or("the application can move past a failed message without a dead letter");
     (is_unproven(replay) && status::progress(replay).settled > 0)
         .then(|| format!("Check the application: {cause}."))
 }

@@ -78,14 +78,18 @@ impl MarkerWait {
     }
 
     /// Explains the wait, for the replay's status.
-    pub fn note(&self) -> Option<String> {
+    pub fn note(&self, reads_committed: bool) -> Option<String> {
         let marker = self.waiting_for.as_ref()?;
-        Some(format!(
+        let mut note = format!(
             "The consumers may not have acknowledged the transaction marker at {marker}: waiting \
-             up to {} s for Kafka to skip it. To avoid such waits, set the group's \
-             share.isolation.level to read_committed after this replay",
+             up to {} s for Kafka to skip it",
             self.timeout / 1000
-        ))
+        );
+        if !reads_committed {
+            note += ". To avoid such waits, set the group's share.isolation.level to \
+                     read_committed after this replay";
+        }
+        Some(note)
     }
 
     /// Replaces the suspects, and returns those that are due to be read.

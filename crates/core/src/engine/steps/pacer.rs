@@ -46,6 +46,8 @@ pub struct Pacer {
     guard: FailureGuard,
     last: Option<MeasuredStep>,
     slowest: Option<MeasuredStep>,
+    /// Whether an unacknowledged transaction marker has held up a step.
+    has_met_marker: bool,
     /// The size that the canary has earned, to which the steps return after a slow one.
     earned_size: u64,
     /// What has made the current step smaller than that, besides the rate.
@@ -75,6 +77,7 @@ impl Pacer {
             guard: FailureGuard::default(),
             last: None,
             slowest: None,
+            has_met_marker: false,
             earned_size: 0,
             step_limit: None,
         }
@@ -104,6 +107,7 @@ impl Pacer {
 
     pub fn end_step(&mut self, step: &Step, now: Millis) {
         let timer = self.timer.take().unwrap_or_default();
+        self.has_met_marker |= timer.has_waited_for_marker();
         let Some((timing, last_send)) = timer.timing().zip(timer.last_send) else {
             return;
         };
@@ -293,6 +297,11 @@ impl Pacer {
     fn finish_time(&self, job: &Job, canary: &Canary) -> Option<Millis> {
         let (last, step) = self.last.zip(canary.step())?;
         let timer = self.timer.as_ref()?;
+        // Nothing predicts which steps a marker will hold up.
+        if self.has_met_marker || timer.has_waited_for_marker() {
+            return None;
+        }
+
         let work = self.fit.work(&last.timing);
         let max_size = self.max_size(job)?;
         let unsent = canary.remaining();

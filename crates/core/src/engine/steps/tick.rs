@@ -258,7 +258,8 @@ impl Run {
                 steps.consumer_wait.seconds()
             ));
         }
-        if let Some(note) = steps.marker_wait.note() {
+        let reads_committed = steps.last_sample.group.isolation == "read_committed";
+        if let Some(note) = steps.marker_wait.note(reads_committed) {
             return Some(note);
         }
         if let Some(lag) = steps.lag(&self.job) {

@@ -112,7 +112,7 @@ impl StepTimer {
 
     /// A slow consumer's start offset can rest on a marker too, but only an unacknowledged one
     /// holds up a step for about a whole lock.
-    fn has_waited_for_marker(&self) -> bool {
+    pub fn has_waited_for_marker(&self) -> bool {
         let Some((lock, last_send)) = self.marker_lock.zip(self.last_send) else {
             return false;
         };

@@ -95,7 +95,7 @@ pub(super) fn copies_sent(input: &RuleInput<'_>) -> Vec<Problem> {
         0 => (
             ProblemSubtype::ExactCopy,
             scan.payloads.embedded_only,
-            "<message is|messages are> no longer in <its|their> source topic and would be sent \
+            "<message is|messages are> not at <its|their> source position and would be sent \
              from the dead letter's exact copy",
         ),
         inexact if input.request.spec.allow_inexact_copies => (
