@@ -4,7 +4,7 @@ use super::{
     DEFAULT_LAYOUT, Layout, ONE_PARTITION, TIMEOUT, env_number, fill, ledger_entries,
     measure_preview, print_row, producer_rate, replay_rate, start_scenario,
 };
-use crate::support::{Kafka, Scenario, message, reason, tool};
+use crate::support::{Kafka, Scenario, message, tool};
 use redrive::api::DLQReplayStatus;
 use redrive::api::text::counted;
 use serde_json::json;
@@ -112,14 +112,22 @@ async fn measure(size: usize, count: usize, layout: Layout, target: SendTo) {
 
     let baseline = producer_rate(scenario.kafka, &format!("{name}-peer"), count, size, &[]).await;
     scenario.create_replay("run", spec).await;
-    let is_finished = |status: &DLQReplayStatus| status.completion_time.is_some();
+    // The group has no members, so an ordinary replay would go on to wait for one.
+    let sent = count + 2;
+    let has_sent_all = |status: &DLQReplayStatus| {
+        status
+            .progress
+            .as_ref()
+            .is_some_and(|progress| progress.sent as usize == sent)
+    };
     let replay = scenario
-        .until_replay_within(TIMEOUT, "run", "the replay to finish", is_finished)
+        .until_replay_within(TIMEOUT, "run", "the last batch", |status| {
+            has_sent_all(status) || status.completion_time.is_some()
+        })
         .await;
     let status = replay.status.expect("a status");
-    let reason = reason(&status);
-    assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));
-    let sent = status.progress.map_or(0, |progress| progress.sent) as usize;
+    assert!(has_sent_all(&status), "{}", message(&status));
+
     let measured = replay_rate(&scenario, sent).await;
     let format_rate = |rate: f64| format!("{rate:.0} records/s");
     let job = format!("sending {count} records{detail}");
