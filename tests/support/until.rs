@@ -33,7 +33,7 @@ pub async fn until_within<T: Debug, F: Future<Output = T>>(
         }
         assert!(
             start.elapsed() < timeout,
-            "timed out after {timeout:?} waiting for {description}; last value: {value:#?}"
+            "timed out after {timeout:?} waiting for {description}; last value: {value:?}"
         );
         // Back off as the wait grows, because polling is a large part of the load during a test
         // run.

@@ -107,7 +107,10 @@ final class ShareConsumer implements Runnable {
             Rules currentRules = rules();
             List<ConsumerRecord<byte[], byte[]>> held = new ArrayList<>();
             for (var record : waiting) {
-                Thread.sleep(currentRules.jobMillis());
+                // A sleep of zero yields the CPU, which takes many milliseconds on a busy machine.
+                if (currentRules.jobMillis() > 0) {
+                    Thread.sleep(currentRules.jobMillis());
+                }
                 if (!applyVerdict(record, currentRules.verdict(record))) {
                     held.add(record);
                 }
