@@ -71,6 +71,12 @@ fn consumer_group_actor_invariants_hold() {
     run_seeds::<Actors<ConsumerGroups>>();
 }
 
+/// In this seed, a former leader writes its status after the new one has applied a newer spec.
+#[test]
+fn former_leader_keeps_off_a_newer_status() {
+    check_seeds::<Queues>(820_547..820_548);
+}
+
 /// The seeds of `make test`. They follow the default ones, so that `make test-all` runs none twice.
 #[test]
 fn a_few_seeds_of_each_workload_hold() {

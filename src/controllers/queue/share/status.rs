@@ -10,6 +10,7 @@ use crate::controllers::context::Context;
 use crate::controllers::queue::common::status::{count_failure, publish_events, set_conditions};
 use crate::kafka::topic_id_text;
 use crate::runtime::apply_status;
+use kube::ResourceExt;
 use std::collections::BTreeSet;
 
 /// Writes the status with one server-side apply if it differs from `current`. Returns the object if
@@ -27,7 +28,7 @@ pub async fn report(
     let written = if current == Some(&status) {
         None
     } else {
-        Some(apply_status(&context.client, object, None, &status).await?)
+        Some(write(context, object, &status).await?)
     };
     publish_events(
         context,
@@ -38,6 +39,27 @@ pub async fn report(
         plan.requeue == Requeue::BackOff,
     );
     Ok(written)
+}
+
+/// The status lists what Redrive has changed in Kafka, so it is written even if the object was
+/// edited meanwhile. A former leader gets a conflict instead of replacing the list of a newer spec.
+async fn write(
+    context: &Context,
+    object: &ShareGroupDLQ,
+    status: &ShareGroupDLQStatus,
+) -> Result<ShareGroupDLQ, kube::Error> {
+    let conflict =
+        match apply_status(&context.client, object, object.resource_version(), status).await {
+            Err(kube::Error::Api(response)) if response.is_conflict() => response,
+            result => return result,
+        };
+
+    let api = context.namespaced::<ShareGroupDLQ>(&object.namespace().unwrap_or_default());
+    let stored = api.get(&object.name_any()).await?.status;
+    if stored.is_some_and(|stored| stored.observed_generation > status.observed_generation) {
+        return Err(kube::Error::Api(conflict));
+    }
+    apply_status(&context.client, object, None, status).await
 }
 
 /// Returns the desired status.

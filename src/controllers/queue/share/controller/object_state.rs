@@ -92,7 +92,9 @@ impl ObjectStates {
                 .written
                 .as_ref()
                 .filter(|written| written.version > version_of(object))?;
-            Some(Box::new(object.with_status(written.status.clone())))
+            let mut latest = object.with_status(written.status.clone());
+            latest.metadata.resource_version = Some(written.version.to_string());
+            Some(Box::new(latest))
         })
     }
 
