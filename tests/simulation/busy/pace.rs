@@ -192,8 +192,14 @@ fn fast_consumer_gets_full_steps((setup, unpaced): &(Setup, Millis), rng: Rng) -
     let steps = world.replay_by_hand().status.expect("a status").steps;
     let sizes: Vec<_> = steps.iter().map(|step| step.size).collect();
     assert!(now() - start <= unpaced * 11 / 10, "{} ms", now() - start);
+    let first_full = sizes
+        .iter()
+        .position(|size| *size == 1000)
+        .expect("a full step");
     assert!(
-        sizes.windows(8).any(|sizes| sizes == [1000; 8]),
+        sizes[first_full..sizes.len() - 1]
+            .iter()
+            .all(|size| *size == 1000),
         "{sizes:?}"
     );
     if setup.workers == 1 {

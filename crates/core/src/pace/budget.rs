@@ -16,8 +16,8 @@ const IDLE_RATE: f64 = 0.1;
 const STEP_MILLIS: Millis = 10_000;
 /// A backlog that drains within this time is not worth the risk of a higher rate.
 const SHORT_BACKLOG_SECONDS: f64 = 30.0;
-/// A consumer is falling behind if its latency is this much higher than at its best, plus a
-/// fifth for noise.
+/// A consumer is falling behind if its latency is this much higher than at its best, apart from
+/// noise.
 const TOLERATED_DELAY: Millis = 250;
 /// The latency of a smaller step is mostly chance.
 const MIN_MEASURED_MESSAGES: u64 = 5;
@@ -35,6 +35,8 @@ pub struct GoodStep {
     pub sent: u64,
     /// The average time from the send of a message until it was finished, if that is known.
     pub latency: Option<Millis>,
+    /// The time by which the offsets that show the latency may trail the consumers.
+    pub reporting_delay: Millis,
     /// The time from its first send to its last, and from then to its verdict.
     pub sending: Millis,
     pub settling: Millis,
@@ -110,7 +112,7 @@ impl RetryBudget {
 
         if step.sent >= MIN_MEASURED_MESSAGES
             && let Some(latency) = step.latency
-            && self.is_falling_behind(latency, rate)
+            && self.is_falling_behind(latency, step.reporting_delay, rate)
         {
             self.learned_rate = Some(rate * BACKOFF);
             return Some("the consumer is falling behind");
@@ -161,12 +163,15 @@ impl RetryBudget {
             .is_some_and(|rate| rate > self.initial_rate())
     }
 
-    fn is_falling_behind(&mut self, latency: Millis, rate: f64) -> bool {
+    fn is_falling_behind(&mut self, latency: Millis, reporting_delay: Millis, rate: f64) -> bool {
         let average = (latency + self.average_latency.unwrap_or(latency)) / 2;
         self.average_latency = Some(average);
 
         let best = self.best_latency.unwrap_or(average).min(average);
-        let is_behind = latency > best + best / 5 + TOLERATED_DELAY;
+        // The latency varies with where a step falls between two commits or polls, and steps can
+        // keep falling in the same place.
+        let noise = best / 5 + reporting_delay / 4;
+        let is_behind = latency > best + noise + TOLERATED_DELAY;
         self.slow_steps = if is_behind && rate <= MIN_RATE {
             self.slow_steps + 1
         } else {
@@ -202,6 +207,7 @@ mod tests {
             GoodStep {
                 sent,
                 latency: Some(latency),
+                reporting_delay: 0,
                 sending: STEP_MILLIS,
                 settling: latency,
                 remaining,

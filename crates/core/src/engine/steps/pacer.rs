@@ -32,6 +32,7 @@ struct MeasuredStep {
     number: u32,
     timing: StepTiming,
     latency: Option<Millis>,
+    reporting_delay: Millis,
     /// The time from its last send to its verdict.
     settling: Millis,
 }
@@ -120,6 +121,7 @@ impl Pacer {
             number: step.number,
             timing,
             latency: timer.average_latency(),
+            reporting_delay: timer.reporting_delay,
             settling: now - last_send,
         });
         if self
@@ -208,6 +210,7 @@ impl Pacer {
             let step = GoodStep {
                 sent: step.timing.sent,
                 latency: step.latency,
+                reporting_delay: step.reporting_delay,
                 sending: step.timing.sending,
                 settling: step.settling,
                 remaining,
