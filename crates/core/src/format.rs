@@ -167,6 +167,12 @@ impl Format {
             .unwrap_or_default()
     }
 
+    pub fn can_name_earlier_failures(&self) -> bool {
+        self.0
+            .as_ref()
+            .is_some_and(|mapped| mapped.mapping.offset.is_some())
+    }
+
     /// Whether the record has the headers of more than one failure. This is much cheaper than
     /// parsing them.
     pub fn has_repeated_headers(&self, record: &Record) -> bool {

@@ -57,6 +57,26 @@ fn correction_that_fails_into_another_queue_replaces_the_original() {
 }
 
 #[test]
+fn copy_in_a_topic_without_a_queue_leaves_the_original_open() {
+    run_scripted(|rng| {
+        let mut world = incident::<ConsumerGroups>(rng, Facts::default());
+        world.add_second_topic();
+        world.resend_and_fail(0, false);
+        world.expect_processed(&[FAILED])
+    });
+}
+
+#[test]
+fn correction_in_a_topic_without_a_queue_holds_the_original() {
+    run_scripted(|rng| {
+        let mut world = incident::<ConsumerGroups>(rng, Facts::default());
+        world.add_second_topic();
+        world.resend_and_fail(0, true);
+        world.expect_processed(&[])
+    });
+}
+
+#[test]
 fn old_value_that_is_resent_after_a_correction_replaces_that() {
     run_scripted(|rng| {
         let mut world = incident::<ConsumerGroups>(rng, Facts::default());
@@ -248,9 +268,13 @@ impl<K: Kind> World<Actors<K>> {
         });
     }
 
-    pub(super) fn add_second_queue(&mut self) {
+    fn add_second_topic(&mut self) {
         self.kafka.create_topic(ROUTED_TOPIC, 1);
         self.workload.consumer.application().dead_letter_topic = ROUTED_TOPIC;
+    }
+
+    pub(super) fn add_second_queue(&mut self) {
+        self.add_second_topic();
         self.create_queue("timeouts", ROUTED_TOPIC);
         self.run_for(NOTICE_TIME);
     }

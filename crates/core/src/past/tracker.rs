@@ -20,6 +20,7 @@ use crate::ledger::{Copied, Evidence, LedgerError, PositionSet, Rewind, RewindSe
 use crate::message::redeliveries::Redeliveries;
 use crate::pace::budget::RetryBudget;
 use crate::queue::Queue;
+use crate::queue::group_topics::GroupTopic;
 use crate::time::{Millis, now};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,6 +50,8 @@ struct TrackerState {
     /// Evidence that is not in the ledger yet.
     unrecorded: NewEvidence,
     sources: BTreeSet<String>,
+    /// The other topics that are named like dead-letter topics of the group.
+    found_by_name: BTreeSet<String>,
 }
 
 /// Evidence that this process has found.
@@ -70,7 +73,8 @@ impl RedeliveryTracker {
         let mut index = self.index.lock().await;
         let found = std::mem::take(&mut self.state.lock().unindexed);
         index.add_evidence(recorded.dlq_id, &found.rewinds, &found.copied);
-        Box::pin(index.update(queue, &self.sources(queue), recorded, log)).await?;
+        let found_by_name = self.state.lock().found_by_name.clone();
+        Box::pin(index.update(queue, &self.sources(queue), &found_by_name, recorded, log)).await?;
 
         let mut state = self.state.lock();
         state.latest = index.redeliveries.clone();
@@ -100,6 +104,16 @@ impl RedeliveryTracker {
                 .lock()
                 .sources
                 .extend(topics.filter(|topic| *topic != queue.dead_letter_topic));
+        }
+        Ok(())
+    }
+
+    /// Looks for other topics into which a script's copy may have failed. This lists all topics, which
+    /// is affordable for a preview but not for every count.
+    pub async fn find_other_topics(&self, queue: &Queue) -> Result<(), AdminError> {
+        if queue.format.can_name_earlier_failures() {
+            let names = GroupTopic::find_by_name(queue, &self.sources(queue)).await?;
+            self.state.lock().found_by_name = names;
         }
         Ok(())
     }

@@ -362,6 +362,7 @@ async fn add_redeliveries(
 ) -> Result<(Past, ShareOffsets), ScanError> {
     let tracker = backlogs.tracker(queue, recorded.dlq_id);
     tracker.ensure_sources(queue).await?;
+    tracker.find_other_topics(queue).await?;
     // The sample is compared with the failures, so those are read first.
     tracker.read(queue, &recorded, log).await?;
     let passed = tracker.sample(queue).await?;

@@ -1,18 +1,25 @@
 //! The dead-letter topics of one group. A script's copy may fail into any of them.
 
 use super::Queue;
+use super::returns::is_named_for_failures_of;
 use super::scope::Scope;
 use super::topics::{look_up, readable};
 use crate::error::ScanError;
 use crate::format::Format;
+use crate::kafka::admin::AdminError;
 use crate::kafka::{LogRange, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// A topic without a queue may belong to another team and be of any size.
+const MAX_UNDECLARED_TOPICS: usize = 20;
+const MAX_UNDECLARED_RECORDS: i64 = 100_000;
 
 pub struct GroupTopic {
     pub id: TopicId,
     pub name: String,
     pub format: Format,
     pub log: BTreeMap<i32, LogRange>,
+    pub has_queue: bool,
 }
 
 impl GroupTopic {
@@ -22,6 +29,7 @@ impl GroupTopic {
             name: queue.dead_letter_topic.clone(),
             format: queue.format.clone(),
             log,
+            has_queue: true,
         }
     }
 
@@ -36,26 +44,75 @@ impl GroupTopic {
         others.retain(|other| {
             other.namespace == queue.connector.namespace && other.topic != queue.dead_letter_topic
         });
-        let mut infos = look_up(
-            &queue.admin,
-            &others.iter().map(|other| other.topic.clone()).collect(),
-        )
-        .await?;
+        let formats = others
+            .into_iter()
+            .rev()
+            .map(|other| (other.topic, other.format));
+        Self::readable(queue, formats.collect()).await
+    }
+
+    /// Lists the other topics that are named like a dead-letter topic of the group or of `sources`.
+    pub async fn find_by_name(
+        queue: &Queue,
+        sources: &BTreeSet<String>,
+    ) -> Result<BTreeSet<String>, AdminError> {
+        let mut names = queue.admin.topic_names().await?;
+        names.retain(|name| {
+            let mut subjects = sources.iter().chain([&queue.group]);
+            *name != queue.dead_letter_topic
+                && subjects.any(|subject| is_named_for_failures_of(name, subject))
+        });
+        Ok(names)
+    }
+
+    /// Returns the newest part of each of these topics that is readable and has no queue.
+    pub async fn undeclared(
+        queue: &Queue,
+        names: &BTreeSet<String>,
+    ) -> Result<Vec<Self>, ScanError> {
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let directory = &queue.services().directory;
+        let declared =
+            directory.dead_letter_topics(&queue.cluster_id, &queue.dead_letter_topic, names);
+        let formats = names
+            .difference(&declared)
+            .take(MAX_UNDECLARED_TOPICS)
+            .map(|name| (name.clone(), queue.format.clone()));
+
+        let mut topics = Self::readable(queue, formats.collect()).await?;
+        for topic in &mut topics {
+            topic.has_queue = false;
+            let max_records = MAX_UNDECLARED_RECORDS / topic.log.len().max(1) as i64;
+            for range in topic.log.values_mut() {
+                range.start = range.start.max(range.end - max_records);
+            }
+        }
+        Ok(topics)
+    }
+
+    async fn readable(
+        queue: &Queue,
+        formats: BTreeMap<String, Format>,
+    ) -> Result<Vec<Self>, ScanError> {
+        let mut infos = look_up(&queue.admin, &formats.keys().cloned().collect()).await?;
 
         let mut topics = Vec::new();
-        for other in others {
-            let Some(info) = infos.remove(&other.topic).filter(|info| info.is_readable()) else {
+        for (name, format) in formats {
+            let Some(info) = infos.remove(&name).filter(|info| info.is_readable()) else {
                 continue;
             };
             let Some(id) = info.found().map(|found| found.id) else {
                 continue;
             };
-            let log = readable(info.log_ranges, other.format.isolation());
+            let log = readable(info.log_ranges, format.isolation());
             topics.push(Self {
                 id,
-                name: other.topic,
-                format: other.format,
+                name,
+                format,
                 log,
+                has_queue: true,
             });
         }
         Ok(topics)

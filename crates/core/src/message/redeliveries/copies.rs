@@ -4,6 +4,9 @@
 //! Records with one key that name each other, directly or not, are a *family*, and its latest copy
 //! stands for the others. That depends only on which dead letters exist, so every queue of the
 //! group chooses the same one, in whatever order it reads.
+//!
+//! Nothing would replay a copy in a topic without a queue, so that stands for no other. If its value
+//! differs, it still puts the others in doubt.
 
 use super::{Need, Redelivery, any_id};
 use crate::api::dlq_query::RedeliveryCause;
@@ -38,6 +41,8 @@ pub struct FailedCopy {
     pub replayed_at: Option<Millis>,
     pub key_hash: Option<u64>,
     pub content: Fingerprint,
+    /// Whether a queue declares the topic of its dead letter.
+    pub has_queue: bool,
 }
 
 /// Collects the copies while their topics are read.
@@ -54,6 +59,8 @@ pub struct Copies {
     /// The index of the latest copy in each record's family.
     latest: PartitionMap<BTreeMap<FamilyMember, usize>>,
     past_limit: PositionSet,
+    /// The families that also include the copies without a queue, if there are any.
+    with_undeclared: Option<Box<Copies>>,
 }
 
 /// A record of a family, within its partition.
@@ -89,9 +96,13 @@ impl CopyLog {
         if !std::mem::take(&mut self.has_changed) {
             return None;
         }
+
+        let all = || self.copies.values().cloned();
+        let has_undeclared = all().any(|copy| !copy.has_queue);
         Some(Copies {
             past_limit: self.past_limit.clone(),
-            ..Copies::new(self.copies.values().cloned().collect())
+            with_undeclared: has_undeclared.then(|| Box::new(Copies::new(all().collect()))),
+            ..Copies::new(all().filter(|copy| copy.has_queue).collect())
         })
     }
 }
@@ -128,12 +139,12 @@ impl Copies {
         Self {
             list,
             latest,
-            past_limit: PositionSet::default(),
+            ..Self::default()
         }
     }
 
     pub fn is_empty(&self) -> bool {
-        self.list.is_empty() && self.past_limit.is_empty()
+        self.all().list.is_empty() && self.past_limit.is_empty()
     }
 
     pub fn is_past_limit(&self) -> bool {
@@ -142,6 +153,26 @@ impl Copies {
 
     /// Returns `None` if no copy concerns the message.
     pub(super) fn need(&self, message: &Message) -> Option<Need> {
+        self.need_among_declared(message).or_else(|| {
+            let correction = self.with_undeclared.as_ref()?.correction_of(message)?;
+            Some(doubt(correction.source.clone()))
+        })
+    }
+
+    fn all(&self) -> &Self {
+        self.with_undeclared.as_deref().unwrap_or(self)
+    }
+
+    /// Returns the latest copy of the message, if that has no queue and another value.
+    fn correction_of(&self, message: &Message) -> Option<&FailedCopy> {
+        let key_hash = message.dead_letter.key_hash;
+        self.latest_of(message.dead_letter.source.record(), key_hash)
+            .filter(|copy| copy.stands_for(message))
+            .or_else(|| self.latest_of(&message.replayed.as_ref()?.origin.at, key_hash))
+            .filter(|copy| !copy.has_queue && message.embedded != Some(copy.content))
+    }
+
+    fn need_among_declared(&self, message: &Message) -> Option<Need> {
         let source = message.dead_letter.source.record();
         let key_hash = message.dead_letter.key_hash;
         if let Some(copy) = self
@@ -180,7 +211,7 @@ impl Copies {
             offset: range.records.last(),
             key_hash: Some(u64::MAX),
         };
-        if let Some(members) = self.latest.get(source)
+        if let Some(members) = self.all().latest.get(source)
             && let Some((highest, _)) = members.range(..=last).next_back()
         {
             range.records.add_below(highest.offset.saturating_add(1));
@@ -208,6 +239,10 @@ impl Copies {
             .map(|(_, index)| &self.list[*index]);
         copies.any(|copy| any_id(&copy.source) != record || copy.names_itself())
             || self.past_limit.contains(record)
+            || self
+                .with_undeclared
+                .as_ref()
+                .is_some_and(|all| all.may_replace(record))
     }
 
     /// Returns the selected dead letter of each latest copy. It is another one than the copy's own
@@ -236,6 +271,9 @@ impl Copies {
     /// Returns those of its records for which `other` has another latest copy, or none.
     pub(super) fn differing_from(&self, other: &Self) -> PositionSet {
         let mut differing = self.past_limit.symmetric_difference(&other.past_limit);
+        if self.with_undeclared.is_some() || other.with_undeclared.is_some() {
+            differing.add_all(&self.all().differing_from(other.all()));
+        }
         for (partition, members) in self.latest.iter() {
             for (member, index) in members {
                 let known = other

@@ -34,6 +34,8 @@ pub struct Index {
     read: BTreeMap<TopicId, BTreeMap<i32, Span>>,
     /// How many offsets Kafka has deleted since they were read.
     deleted: i64,
+    /// The topics that were read while they had no queue.
+    undeclared: BTreeSet<TopicId>,
 }
 
 #[derive(Default, PartialEq)]
@@ -57,6 +59,7 @@ impl Index {
         &mut self,
         queue: &Queue,
         sources: &BTreeSet<String>,
+        found_by_name: &BTreeSet<String>,
         recorded: &Recorded,
         log: &BTreeMap<i32, LogRange>,
     ) -> Result<(), ScanError> {
@@ -96,7 +99,8 @@ impl Index {
             self.catch_up(queue, recorded, &topic).await?;
         }
         if is_application {
-            self.read_other_queues(queue, recorded).await?;
+            self.read_other_topics(queue, recorded, found_by_name)
+                .await?;
         }
 
         if let Some(copies) = self.copies.take_update() {
@@ -170,19 +174,34 @@ impl Index {
         Ok(())
     }
 
-    async fn read_other_queues(
+    async fn read_other_topics(
         &mut self,
         queue: &Queue,
         recorded: &Recorded,
+        found_by_name: &BTreeSet<String>,
     ) -> Result<(), ScanError> {
-        let mut current = BTreeSet::from([recorded.dlq_id]);
-        for topic in GroupTopic::others(queue).await? {
-            current.insert(topic.id);
-            self.catch_up(queue, recorded, &topic).await?;
+        let mut topics = GroupTopic::others(queue).await?;
+        topics.extend(GroupTopic::undeclared(queue, found_by_name).await?);
+
+        // A topic that has gained or lost its queue is read again, because its copies count differently.
+        let unchanged: BTreeSet<_> = topics
+            .iter()
+            .filter(|topic| topic.has_queue != self.undeclared.contains(&topic.id))
+            .map(|topic| topic.id)
+            .chain([recorded.dlq_id])
+            .collect();
+        if self.read.keys().any(|id| !unchanged.contains(id)) {
+            self.read.retain(|id, _| unchanged.contains(id));
+            self.copies.forget(|copy| !unchanged.contains(&copy.dlq_id));
         }
-        if self.read.keys().any(|id| !current.contains(id)) {
-            self.read.retain(|id, _| current.contains(id));
-            self.copies.forget(|copy| !current.contains(&copy.dlq_id));
+        self.undeclared = topics
+            .iter()
+            .filter(|topic| !topic.has_queue)
+            .map(|topic| topic.id)
+            .collect();
+
+        for topic in &topics {
+            self.catch_up(queue, recorded, topic).await?;
         }
         Ok(())
     }
@@ -307,5 +326,6 @@ async fn read_copy(
         replayed_at,
         key_hash: dead_letter.key_hash,
         content: fingerprint(record),
+        has_queue: topic.has_queue,
     })
 }

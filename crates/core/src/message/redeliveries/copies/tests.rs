@@ -16,6 +16,7 @@ fn copy(offset: i64, named: &[i64]) -> FailedCopy {
             .map(|offset| Coordinates::new("orders", 0, *offset))
             .collect(),
         replayed_at: None,
+        has_queue: true,
         key_hash: None,
         content: Fingerprint::default(),
     }

@@ -101,6 +101,7 @@ impl PastBuilder {
                 offsets: [(topic_id, [(0, source)].into())].into(),
             }),
             EventKind::Resent => self.copies.add(FailedCopy {
+                has_queue: dead_letter % 2 == 0,
                 id: CopyId {
                     dlq_id: DLQ_ID,
                     dead_letter: fixtures::dead_letter(dead_letter).id(),
