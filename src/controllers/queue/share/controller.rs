@@ -145,6 +145,10 @@ impl ShareQueueController {
         if !self.sync_finalizer(object).await? {
             return Ok(Action::await_change());
         }
+        if let Some(wait) = self.states.wait_for_older_spec(object) {
+            return Ok(Action::requeue(wait));
+        }
+
         let latest = self.states.latest(object);
         let current = latest.as_deref().unwrap_or(object);
         let permit = if has_new_spec(current) {

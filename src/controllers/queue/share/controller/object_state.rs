@@ -164,8 +164,21 @@ impl ObjectStates {
         });
     }
 
-    /// Returns the recent activity for the object. Changes for an older generation are ignored, so
-    /// a new spec applies at once.
+    /// Returns for how long brokers may still hide a change that an older spec caused. Until then, a
+    /// config that the new spec has removed could look as if it needed no reset.
+    pub fn wait_for_older_spec(&self, object: &ShareGroupDLQ) -> Option<Duration> {
+        self.with_state(object, |state| {
+            [state.topic_changed, state.group_changed]
+                .into_iter()
+                .flatten()
+                .filter(|changed| changed.generation != object.metadata.generation)
+                .filter_map(|changed| PROPAGATION_DELAY.checked_sub(changed.at.elapsed()))
+                .filter(|wait| !wait.is_zero())
+                .max()
+        })
+    }
+
+    /// Returns the recent activity for the object's current spec.
     pub fn recent(&self, object: &ShareGroupDLQ) -> RecentActivity {
         let generation = object.metadata.generation;
         let is_recent = |changed: Option<ChangeTime>| {
@@ -300,6 +313,25 @@ mod tests {
                 is_kept.then(|| topic.clone())
             );
         }
+    }
+
+    #[test]
+    fn only_a_new_spec_waits_for_the_last_change() {
+        let states = ObjectStates::default();
+        let mut object = fixtures::object();
+        let create = plan(&object, &fixtures::without_topic());
+        states.record_applied(
+            &object,
+            &create,
+            &Applied {
+                completed: 1,
+                ..Applied::default()
+            },
+        );
+        assert_eq!(states.wait_for_older_spec(&object), None);
+
+        object.metadata.generation = Some(2);
+        assert!(states.wait_for_older_spec(&object).is_some());
     }
 
     #[test]
