@@ -67,6 +67,20 @@ fn copy_in_a_topic_without_a_queue_leaves_the_original_open() {
 }
 
 #[test]
+fn later_queue_does_not_send_the_copy_of_a_replayed_message() {
+    run_scripted(|rng| {
+        let mut world = incident::<ConsumerGroups>(rng, Facts::default());
+        world.add_second_topic();
+        world.resend_and_fail(0, false);
+        let mut world = world.expect_processed(&[FAILED]);
+
+        world.create_queue("timeouts", ROUTED_TOPIC);
+        world.run_for(NOTICE_TIME);
+        world.expect_processed(&[FAILED])
+    });
+}
+
+#[test]
 fn correction_in_a_topic_without_a_queue_holds_the_original() {
     run_scripted(|rng| {
         let mut world = incident::<ConsumerGroups>(rng, Facts::default());

@@ -19,8 +19,7 @@ use crate::scan::classifier::Classifier;
 use crate::scan::replaced::Replaced;
 use std::sync::Arc;
 
-/// Must run before the first batch. It makes no request for a new replay that has selected no
-/// copies.
+/// Must run before the first batch. It makes no request for a new replay that no copy concerns.
 pub async fn load(job: &Job) -> Result<Replaced, ScanError> {
     let queue = &connected_queue(job);
     let dlq_id = job.queue.dead_letter_topic_id;
@@ -30,6 +29,7 @@ pub async fn load(job: &Job) -> Result<Replaced, ScanError> {
     {
         let recorded =
             Recorded::read(&Scope::new(queue), dlq_id, job.queue.read_ledger().await?).await?;
+        job.tracker.find_other_topics(queue).await?;
         job.tracker.read(queue, &recorded, &topic.log).await?;
     }
 
@@ -41,10 +41,18 @@ pub async fn load(job: &Job) -> Result<Replaced, ScanError> {
         job.start.closes_messages()
     };
     if closes_messages
-        && !selected.is_empty()
+        && (!selected.is_empty() || copies.undeclared().next().is_some())
         && let Some(topic) = own_topic(job, queue).await?
     {
-        return Replaced::find(queue, &job.queue.ledger, topic, &copies, &selected).await;
+        return Replaced::find(
+            queue,
+            &job.queue.ledger,
+            topic,
+            &copies,
+            &job.start.selected,
+            &selected,
+        )
+        .await;
     }
     Ok(Replaced::default())
 }

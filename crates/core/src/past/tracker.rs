@@ -26,6 +26,8 @@ use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+const TOPIC_SEARCH_INTERVAL: Millis = 60_000;
+
 /// Tracks one queue, for one incarnation of its dead-letter topic.
 #[derive(Default)]
 pub struct RedeliveryTracker {
@@ -52,6 +54,7 @@ struct TrackerState {
     sources: BTreeSet<String>,
     /// The other topics that are named like dead-letter topics of the group.
     found_by_name: BTreeSet<String>,
+    topics_searched_at: Millis,
 }
 
 /// Evidence that this process has found.
@@ -113,7 +116,17 @@ impl RedeliveryTracker {
     pub async fn find_other_topics(&self, queue: &Queue) -> Result<(), AdminError> {
         if queue.format.can_name_earlier_failures() {
             let names = GroupTopic::find_by_name(queue, &self.sources(queue)).await?;
-            self.state.lock().found_by_name = names;
+            let mut state = self.state.lock();
+            state.found_by_name = names;
+            state.topics_searched_at = now();
+        }
+        Ok(())
+    }
+
+    pub async fn find_other_topics_if_due(&self, queue: &Queue) -> Result<(), AdminError> {
+        let searched_at = self.state.lock().topics_searched_at;
+        if now() - searched_at > TOPIC_SEARCH_INTERVAL {
+            self.find_other_topics(queue).await?;
         }
         Ok(())
     }

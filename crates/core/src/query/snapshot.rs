@@ -136,6 +136,7 @@ impl<'a> Snapshot<'a> {
         let (log, sources, (recorded, ledger)) =
             tokio::try_join!(dead_letter_log(&scope, &topic), source_topics(queue), past)?;
         let tracker = backlogs.tracker(queue, topic.id);
+        tracker.find_other_topics_if_due(queue).await?;
         let read =
             tokio::time::timeout(REDELIVERY_TIMEOUT, tracker.read(queue, &recorded, &log)).await;
         let mut past = Past::new(recorded, read.unwrap_or_else(|_| Ok(tracker.latest()))?);

@@ -5,20 +5,22 @@
 
 use super::classifier::Classifier;
 use crate::error::ScanError;
-use crate::kafka::TopicId;
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Order;
+use crate::kafka::{Span, TopicId};
 use crate::ledger::dead_letter::{DeadLetter, DeadLetterId};
 use crate::ledger::{Copied, Evidence, Ledger, LedgerEntry, Position};
 use crate::message::redeliveries::{Copies, CopyId, Redeliveries};
 use crate::message::resolve::fingerprint;
-use crate::message::{DuplicateOf, State};
+use crate::message::{DuplicateOf, Message, State};
 use crate::past::{Past, Recorded};
 use crate::queue::Queue;
 use crate::queue::group_topics::GroupTopic;
+use crate::queue::scope::Scope;
 use crate::queue::stream::{DeadLetterStream, Parsed};
 use crate::queue::topics::full_spans;
 use crate::time::now;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Default)]
@@ -26,42 +28,33 @@ pub struct Replaced {
     group: String,
     /// The earlier dead letters of each selected one, with their topics.
     by_selected: BTreeMap<DeadLetterId, Vec<(TopicId, DeadLetterId)>>,
-    /// All of those, and the ones that a copy may correct, by topic.
+    /// All of those, the ones that a copy may correct, and equal copies without a queue, by topic.
     doubted: BTreeMap<TopicId, Copied>,
 }
 
 impl Replaced {
-    /// `selected` is the result of [`Copies::selected`].
+    /// `selection` holds the replay's dead letters, and `selected` is what [`Copies::selected`] returns for it.
     pub async fn find(
         queue: &Queue,
         ledger: &Ledger,
         own: GroupTopic,
         copies: &Arc<Copies>,
+        selection: &PartitionSets,
         selected: &BTreeMap<CopyId, DeadLetterId>,
     ) -> Result<Self, ScanError> {
-        let mut redeliveries = Redeliveries::default();
-        redeliveries.copies = copies.clone();
-        let redeliveries = Arc::new(redeliveries);
-
         let mut replaced = Self {
             group: queue.group.clone(),
             ..Self::default()
         };
-        for topic in GroupTopic::others(queue).await?.into_iter().chain([own]) {
-            let recorded = Recorded::read(
-                &topic.scope(queue),
-                topic.id,
-                queue.read_ledger(Some(ledger)).await?,
-            )
-            .await?;
-            replaced
-                .search(
-                    queue,
-                    &topic,
-                    &Past::new(recorded, redeliveries.clone()),
-                    selected,
-                )
-                .await?;
+        if copies.undeclared().next().is_some() {
+            let past = read_past(queue, ledger, &own, copies).await?;
+            replaced.doubt_undeclared(queue, &past, selection).await?;
+        }
+        if !selected.is_empty() {
+            for topic in GroupTopic::others(queue).await?.into_iter().chain([own]) {
+                let past = read_past(queue, ledger, &topic, copies).await?;
+                replaced.search(queue, &topic, &past, selected).await?;
+            }
         }
         Ok(replaced)
     }
@@ -91,6 +84,35 @@ impl Replaced {
             .collect()
     }
 
+    /// A topic can get a queue later, which would send an equal copy of a selected message again.
+    /// Closing the copy instead could lose the message, because this send may fail.
+    async fn doubt_undeclared(
+        &mut self,
+        queue: &Queue,
+        past: &Past,
+        selection: &PartitionSets,
+    ) -> Result<(), ScanError> {
+        let copies = &past.redeliveries.copies;
+        let mut equal = BTreeSet::new();
+        for_each_candidate(&Scope::new(queue), past, selection.spans(), |message| {
+            if let Some(copy) = copies.undeclared_copy_of(&message)
+                && message.embedded == Some(copy.content)
+            {
+                equal.insert(&copy.source);
+            }
+        })
+        .await?;
+
+        for copy in copies
+            .undeclared()
+            .filter(|copy| equal.contains(&copy.source))
+        {
+            let doubted = &mut self.doubted.entry(copy.id.dlq_id).or_default().doubted;
+            copy.id.dead_letter.add_to(doubted);
+        }
+        Ok(())
+    }
+
     async fn search(
         &mut self,
         queue: &Queue,
@@ -98,19 +120,11 @@ impl Replaced {
         past: &Past,
         selected: &BTreeMap<CopyId, DeadLetterId>,
     ) -> Result<(), ScanError> {
-        let scope = topic.scope(queue);
-        past.history.load_retained().await?;
-        let mut classifier = Classifier::new(&scope, past);
-        let mut stream = DeadLetterStream::new(&scope, full_spans(&topic.log), Order::ByPartition);
-        let candidate = |record, parsed: Parsed| {
-            let dead_letter = parsed
-                .ok()
-                .filter(|dead_letter| dead_letter.group == queue.group)?;
-            may_be_replaced(&dead_letter, past).then(|| (dead_letter, fingerprint(&record)))
-        };
-
-        while let Some(batch) = stream.next_batch(candidate).await? {
-            for message in classifier.classify_only(batch).await? {
+        for_each_candidate(
+            &topic.scope(queue),
+            past,
+            full_spans(&topic.log),
+            |message| {
                 let id = message.dead_letter.id();
                 if let State::Duplicate(DuplicateOf::Copy(copy)) = &message.state
                     && let Some(selected) = selected.get(copy)
@@ -120,13 +134,53 @@ impl Replaced {
                         .or_default()
                         .push((topic.id, id));
                 } else if !message.state.may_be_corrected() {
-                    continue;
+                    return;
                 }
                 id.add_to(&mut self.doubted.entry(topic.id).or_default().doubted);
-            }
-        }
-        Ok(())
+            },
+        )
+        .await
     }
+}
+
+async fn read_past(
+    queue: &Queue,
+    ledger: &Ledger,
+    topic: &GroupTopic,
+    copies: &Arc<Copies>,
+) -> Result<Past, ScanError> {
+    let entries = queue.read_ledger(Some(ledger)).await?;
+    let recorded = Recorded::read(&topic.scope(queue), topic.id, entries).await?;
+    let mut redeliveries = Redeliveries::default();
+    redeliveries.copies = copies.clone();
+
+    let past = Past::new(recorded, redeliveries.into());
+    past.history.load_retained().await?;
+    Ok(past)
+}
+
+/// Visits the messages within `spans` that a copy may stand for.
+async fn for_each_candidate(
+    scope: &Scope<'_>,
+    past: &Past,
+    spans: Vec<Span>,
+    mut visit: impl FnMut(Message),
+) -> Result<(), ScanError> {
+    let mut classifier = Classifier::new(scope, past);
+    let mut stream = DeadLetterStream::new(scope, spans, Order::ByPartition);
+    let candidate = |record, parsed: Parsed| {
+        let dead_letter = parsed
+            .ok()
+            .filter(|dead_letter| dead_letter.group == scope.group)?;
+        may_be_replaced(&dead_letter, past).then(|| (dead_letter, fingerprint(&record)))
+    };
+
+    while let Some(batch) = stream.next_batch(candidate).await? {
+        for message in classifier.classify_only(batch).await? {
+            visit(message);
+        }
+    }
+    Ok(())
 }
 
 /// The copy of a replayed record's message may name only the origin.

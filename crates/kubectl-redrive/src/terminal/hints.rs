@@ -6,6 +6,7 @@ use crate::args::MessagesArgs;
 use crate::terminal::{Page, Tone};
 use crate::views::uncertain;
 use redrive_api::NextStep;
+use redrive_api::dlq_query::{Message, RedeliveryCause};
 
 const CHECK_UNCONFIRMED: &str =
     "Once the group has caught up, check in your application whether they were processed.";
@@ -64,6 +65,7 @@ pub fn add_unconfirmed_choice(
     cluster: &Cluster,
     queue: &QueueId,
     args: &MessagesArgs,
+    messages: &[Message],
 ) {
     let flags = |omitted: &[&str]| args.typed.flags_without(omitted) + &cluster.unmask_flags();
     let selection = format!("{queue}{}", flags(&["limit"]));
@@ -72,13 +74,25 @@ pub fn add_unconfirmed_choice(
         Some(replay) => format!("rest {replay}{}", flags(&["limit", "remainder-of"])),
         None => format!("replay {selection}"),
     };
+    let may_be_corrected = messages
+        .iter()
+        .any(|message| message.redelivery == Some(RedeliveryCause::Resent));
+    let [if_handled, otherwise] = if may_be_corrected {
+        [
+            "If all were processed or corrected",
+            "If none was processed or corrected",
+        ]
+    } else {
+        ["If all were processed", "If none was"]
+    };
+
     page.blank_line().text(CHECK_UNCONFIRMED);
     add(
         page,
         cluster,
         &[
-            ("If all were processed", format!("dismiss {selection}")),
-            ("If none was", send),
+            (if_handled, format!("dismiss {selection}")),
+            (otherwise, send),
         ],
     );
 }

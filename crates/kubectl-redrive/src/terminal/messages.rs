@@ -165,7 +165,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         &list,
     );
     if args.filters.unconfirmed && shown > 0 {
-        hints::add_unconfirmed_choice(&mut page, &session.cluster, queue, args);
+        hints::add_unconfirmed_choice(&mut page, &session.cluster, queue, args, &answer.messages);
     }
 
     let data = json!({

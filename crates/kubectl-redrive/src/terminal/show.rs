@@ -344,7 +344,7 @@ fn add_auto_replay(
         }
     }
     let retry = [("After a fix", "replay"), ("Or give up", "dismiss")];
-    let decide = [("Close them", "dismiss"), ("Or send them", "replay")];
+    let decide = [("Send them", "replay"), ("Or give up", "dismiss")];
     let adopt = [
         ("If all were handled", "dismiss"),
         ("Send those not resent", "replay --skip-republished"),

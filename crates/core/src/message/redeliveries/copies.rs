@@ -154,8 +154,9 @@ impl Copies {
     /// Returns `None` if no copy concerns the message.
     pub(super) fn need(&self, message: &Message) -> Option<Need> {
         self.need_among_declared(message).or_else(|| {
-            let correction = self.with_undeclared.as_ref()?.correction_of(message)?;
-            Some(doubt(correction.source.clone()))
+            let copy = self.undeclared_copy_of(message)?;
+            let may_correct = message.embedded != Some(copy.content);
+            may_correct.then(|| doubt(copy.source.clone()))
         })
     }
 
@@ -163,13 +164,19 @@ impl Copies {
         self.with_undeclared.as_deref().unwrap_or(self)
     }
 
-    /// Returns the latest copy of the message, if that has no queue and another value.
-    fn correction_of(&self, message: &Message) -> Option<&FailedCopy> {
+    pub fn undeclared(&self) -> impl Iterator<Item = &FailedCopy> {
+        let all = self.with_undeclared.iter().flat_map(|all| &all.list);
+        all.map(Arc::as_ref).filter(|copy| !copy.has_queue)
+    }
+
+    /// Returns the latest copy of the message, if that has no queue.
+    pub fn undeclared_copy_of(&self, message: &Message) -> Option<&FailedCopy> {
+        let all = self.with_undeclared.as_ref()?;
         let key_hash = message.dead_letter.key_hash;
-        self.latest_of(message.dead_letter.source.record(), key_hash)
+        all.latest_of(message.dead_letter.source.record(), key_hash)
             .filter(|copy| copy.stands_for(message))
-            .or_else(|| self.latest_of(&message.replayed.as_ref()?.origin.at, key_hash))
-            .filter(|copy| !copy.has_queue && message.embedded != Some(copy.content))
+            .or_else(|| all.latest_of(&message.replayed.as_ref()?.origin.at, key_hash))
+            .filter(|copy| !copy.has_queue)
     }
 
     fn need_among_declared(&self, message: &Message) -> Option<Need> {

@@ -144,7 +144,7 @@ pub(super) fn republished(input: &RuleInput<'_>) -> Vec<Problem> {
             return found;
         };
         found.with_remedy(Remedy::run(
-            "close <it|them> once you have checked the application",
+            "close <it|them> if the application has processed the <copy|copies>",
             dismiss_command(input, &filter),
         ))
     })
