@@ -96,7 +96,7 @@ async function messageWithoutSourceNeedsATarget() {
   await user.sees("No coordinates", `the group reads ${SOURCE}`);
   await user.audit("no-coordinates");
   await user.type("Target topic", SOURCE, "Enter");
-  await user.sees("so a failure may not show");
+  await user.sees("offsets cannot prove success here");
   await user.press(`Replay 1 message to ${SOURCE}`);
   await user.sees("Done. No failure seen in");
   await user.close();

@@ -391,7 +391,7 @@ async fn connect_queue_without_headers_needs_a_target_and_claims_no_more_than_it
     assert_contains(
         &done,
         &[
-            "so a failure may not show",
+            "offsets cannot prove success here",
             "Done: 1 sent. No failure seen in",
         ],
     );

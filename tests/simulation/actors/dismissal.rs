@@ -7,7 +7,7 @@ use crate::simulation::system::{Millis, now, trace};
 use crate::simulation::world::World;
 use crate::support::apply::merge_patch;
 use crate::support::reason;
-use redrive::api::{DLQReplay, DLQReplayStatus};
+use redrive::api::{DLQReplay, DLQReplayStatus, replay_status};
 use serde_json::{Value, json};
 
 pub struct Dismissal {
@@ -53,6 +53,14 @@ impl<K: Kind> World<Actors<K>> {
             return;
         };
         dismissal.reopened_at.get_or_insert(now());
+        // After a ledger loss, a restored dismissal runs again, and would close the message anew.
+        self.wait_until("the dismissals end", |world| {
+            let mut replays = world.api.replays.objects.iter();
+            replays.all(|(name, replay)| {
+                !name.starts_with("dismissal") || replay_status::is_finished(replay)
+            })
+        });
+
         // The first attempt may only report a lost ledger, which the user then accepts.
         for _ in 0..3 {
             let status =
