@@ -53,7 +53,7 @@ impl<K: Kind> World<Actors<K>> {
             return;
         };
         dismissal.reopened_at.get_or_insert(now());
-        // After a ledger loss, a restored dismissal runs again, and would close the message anew.
+        // After a ledger loss, a restored dismissal runs again, and would close the message.
         self.wait_until("the dismissals end", |world| {
             let mut replays = world.api.replays.objects.iter();
             replays.all(|(name, replay)| {

@@ -111,8 +111,8 @@ impl RedeliveryTracker {
         Ok(())
     }
 
-    /// Looks for other topics into which a script's copy may have failed. This lists all topics, which
-    /// is affordable for a preview but not for every count.
+    /// Looks for other topics into which a script's copy may have failed. This lists all topics,
+    /// which is affordable for a preview but not for every count.
     pub async fn find_other_topics(&self, queue: &Queue) -> Result<(), AdminError> {
         if queue.format.can_name_earlier_failures() {
             let names = GroupTopic::find_by_name(queue, &self.sources(queue)).await?;

@@ -33,7 +33,8 @@ pub struct Replaced {
 }
 
 impl Replaced {
-    /// `selection` holds the replay's dead letters, and `selected` is what [`Copies::selected`] returns for it.
+    /// `selection` holds the replay's dead letters, and `selected` is what [`Copies::selected`]
+    /// returns for it.
     pub async fn find(
         queue: &Queue,
         ledger: &Ledger,

@@ -93,9 +93,9 @@ fn redelivery(cause: RedeliveryCause) -> &'static str {
              again."
         }
         RedeliveryCause::Resent => {
-            "This message was resent and failed again, so it has another dead letter. Do not replay \
-             this one if the other is a correction or was processed. If no queue shows the other, \
-             create one for the group's other dead-letter topic."
+            "This message was resent and failed again, so it has another dead letter. Do not \
+             replay this one if the other is a correction or was processed. If no queue shows the \
+             other, create one for the group's other dead-letter topic."
         }
         RedeliveryCause::Other => "The group may have received this message again since it failed.",
     }

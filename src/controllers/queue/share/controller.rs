@@ -299,7 +299,7 @@ impl ShareQueueController {
                 Ok(true)
             }
             Ok(Ok(None)) => Ok(false),
-            // The object was deleted or recreated, or has a newer spec. The watch will deliver that.
+            // The object was deleted or recreated, or has a newer spec. The watch reports that.
             Ok(Err(kube::Error::Api(status))) if status.is_not_found() || status.is_conflict() => {
                 Ok(false)
             }

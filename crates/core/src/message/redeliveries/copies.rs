@@ -5,8 +5,8 @@
 //! stands for the others. That depends only on which dead letters exist, so every queue of the
 //! group chooses the same one, in whatever order it reads.
 //!
-//! Nothing would replay a copy in a topic without a queue, so that stands for no other. If its value
-//! differs, it still puts the others in doubt.
+//! Nothing would replay a copy in a topic without a queue, so it stands for no other. With
+//! another value, it still puts the others in doubt.
 
 use super::{Need, Redelivery, any_id};
 use crate::api::dlq_query::RedeliveryCause;

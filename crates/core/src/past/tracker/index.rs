@@ -183,7 +183,7 @@ impl Index {
         let mut topics = GroupTopic::others(queue).await?;
         topics.extend(GroupTopic::undeclared(queue, found_by_name).await?);
 
-        // A topic that has gained or lost its queue is read again, because its copies count differently.
+        // A topic is read again if it gains or loses its queue, which changes what its copies mean.
         let unchanged: BTreeSet<_> = topics
             .iter()
             .filter(|topic| topic.has_queue != self.undeclared.contains(&topic.id))

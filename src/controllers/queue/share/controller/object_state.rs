@@ -164,7 +164,7 @@ impl ObjectStates {
         });
     }
 
-    /// Returns for how long brokers may still hide a change that an older spec caused. Until then, a
+    /// Returns how long brokers may still hide a change that an older spec caused. Until then, a
     /// config that the new spec has removed could look as if it needed no reset.
     pub fn wait_for_older_spec(&self, object: &ShareGroupDLQ) -> Option<Duration> {
         self.with_state(object, |state| {
