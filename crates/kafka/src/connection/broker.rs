@@ -4,7 +4,7 @@
 //! A single task owns the stream and reads and writes whole frames. Callers only hold a channel, so
 //! dropping a caller's future cannot corrupt the stream: its response is read and discarded.
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::StrBytes;
 use parking_lot::Mutex;
@@ -17,7 +17,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout_at};
 use tokio_rustls::rustls;
 
-use super::call::{API_VERSIONS_VERSION, Call, frame, read_response};
+use super::call::{API_VERSIONS_VERSION, Call, frame, frame_header, read_response};
 use super::frame::{MAX_FETCH_RESPONSE_BYTES, MAX_HANDSHAKE_RESPONSE_BYTES, read_frame};
 use super::sasl::Credential;
 use super::throttle_time::throttle_time_of;
@@ -478,21 +478,21 @@ async fn write_requests(
             continue;
         }
         correlation_id = correlation_id.wrapping_add(1);
-        let framed = match frame(
+        let mut framed = match frame_header(
             request.api as i16,
             request.version,
             correlation_id,
             client_id,
-            &request.body,
+            request.body.len(),
         ) {
-            Ok(framed) => framed,
+            Ok(header) => header.chain(request.body),
             Err(reason) => return reason,
         };
         in_flight.lock().insert(
             correlation_id,
             (request.api, request.version, request.respond_to),
         );
-        if let Err(error) = stream.write_all(&framed).await {
+        if let Err(error) = stream.write_all_buf(&mut framed).await {
             return error.to_string();
         }
         if let Err(error) = stream.flush().await {

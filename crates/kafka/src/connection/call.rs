@@ -120,11 +120,24 @@ pub fn frame(
     client_id: &str,
     body: &[u8],
 ) -> Result<BytesMut, String> {
+    let mut out = frame_header(api, version, correlation_id, client_id, body.len())?;
+    out.put_slice(body);
+    Ok(out)
+}
+
+/// Returns the part of a [`frame`] before the body, for a caller that avoids copying a large one.
+pub fn frame_header(
+    api: i16,
+    version: i16,
+    correlation_id: i32,
+    client_id: &str,
+    body_size: usize,
+) -> Result<BytesMut, String> {
     let too_long = |what: &str| format!("{what} is too long");
     let client_id_size = i16::try_from(client_id.len()).map_err(|_| too_long("the client id"))?;
-    let size = 2 + 2 + 4 + 2 + client_id.len() + 1 + body.len();
-    let mut out = BytesMut::with_capacity(4 + size);
-    out.put_i32(i32::try_from(size).map_err(|_| too_long("the request"))?);
+    let header_size = 2 + 2 + 4 + 2 + client_id.len() + 1;
+    let mut out = BytesMut::with_capacity(4 + header_size);
+    out.put_i32(i32::try_from(header_size + body_size).map_err(|_| too_long("the request"))?);
     out.put_i16(api);
     out.put_i16(version);
     out.put_i32(correlation_id);
@@ -133,7 +146,6 @@ pub fn frame(
     out.put_i16(client_id_size);
     out.put_slice(client_id.as_bytes());
     out.put_u8(0);
-    out.put_slice(body);
     Ok(out)
 }
 

@@ -19,6 +19,7 @@ use futures::future::join_all;
 use kafka_protocol::ResponseError::UnknownTopicId;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ApiKey, ProduceRequest, ProduceResponse, TransactionalId};
+use kafka_protocol::protocol::Encodable;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -175,6 +176,12 @@ impl Call for Produce {
     const USES_PRODUCE_CONNECTION: bool = false;
 
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), String> {
+        // Growing the buffer would copy the record batches again.
+        out.reserve(
+            self.0
+                .compute_size(version)
+                .map_err(|error| error.to_string())?,
+        );
         self.0.write(out, version)
     }
 

@@ -283,8 +283,12 @@ impl Sender {
         let sequences = &mut self.sequences;
         let mut batches = queue.next_batches(producer, sequences, max_bytes, now());
         while !batches.is_empty() {
-            // Encode the next record batches while brokers write the current ones.
-            let prepare = async { queue.next_batches(producer, sequences, max_bytes, now()) };
+            // Encode the next record batches while brokers write the current ones. The connections'
+            // tasks may be waiting for this thread to send those.
+            let prepare = async {
+                tokio::task::yield_now().await;
+                queue.next_batches(producer, sequences, max_bytes, now())
+            };
             let (outcomes, next) = tokio::join!(leaders.write(&id, &batches, deadline), prepare);
             record_outcomes(&mut queue, &batches, outcomes)?;
             batches = next;
