@@ -1,7 +1,7 @@
 //! Flags for the other parts of a DLQReplay spec: the target, the steps and the safety overrides.
 
-use super::values::{distinct, rate, seconds, variant};
-use clap::{Args, value_parser};
+use super::values::{distinct, rate, seconds, step_size, variant};
+use clap::Args;
 use redrive_api::{
     DLQReplaySpec, ErrorHeaders, KeyHash, OnUnsendable, Partitioning, RecordTime, Strategy, Target,
     Tolerance,
@@ -61,10 +61,10 @@ pub struct StepFlags {
     #[arg(long, value_name = "HOW", value_parser = variant::<Strategy>)]
     pub strategy: Option<Strategy>,
     /// Messages in the first step [default: 10, or 1 for a consumer group]
-    #[arg(long, alias = "initial-step-size", value_name = "N", value_parser = value_parser!(i32).range(1..=1_000_000))]
+    #[arg(long, alias = "initial-step-size", value_name = "N", value_parser = step_size)]
     pub first_step: Option<i32>,
     /// Maximum messages per step [default: 1000]
-    #[arg(long, alias = "max-step-size", value_name = "N", value_parser = value_parser!(i32).range(1..=1_000_000))]
+    #[arg(long, alias = "max-step-size", value_name = "N", value_parser = step_size)]
     pub max_step: Option<i32>,
     /// Time that consumers have to finish a step, such as 5m [default: 60s, or longer if the
     /// application commits rarely]

@@ -58,6 +58,13 @@ pub fn rate(text: &str) -> Result<i32, &'static str> {
         .ok_or("expected 1 to 1000000 messages per second, such as 100, 10/s or 1k")
 }
 
+pub fn step_size(text: &str) -> Result<i32, &'static str> {
+    match text.trim().parse() {
+        Ok(size @ 1..=1_000_000) => Ok(size),
+        _ => Err("expected 1 to 1000000 messages"),
+    }
+}
+
 /// Sorts and deduplicates values, because the API server rejects lists with duplicates.
 pub fn distinct<T: Clone + Ord>(values: &[T]) -> Vec<T> {
     BTreeSet::from_iter(values).into_iter().cloned().collect()

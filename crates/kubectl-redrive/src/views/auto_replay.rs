@@ -74,9 +74,12 @@ impl AutoReplaySummary {
             status.parked - status.held,
         ]
         .map(|count| count.min(open.unwrap_or(count)));
-        summary
-            .counts
-            .extend(status.pace.as_ref().map(|current| pace::line(current, now)));
+        summary.counts.extend(
+            status
+                .pace
+                .as_ref()
+                .map(|current| pace::of_run(current, now)),
+        );
         if waiting > 0 {
             summary
                 .counts

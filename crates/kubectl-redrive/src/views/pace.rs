@@ -13,7 +13,7 @@ pub fn of_replay(replay: &DLQReplay, now: Timestamp) -> String {
         Some(Reason::Sending | Reason::Settling)
     );
     match status::pace(replay) {
-        Some(pace) if is_sending && status::is_observed(replay) => line(pace, now),
+        Some(pace) if is_sending && status::is_observed(replay) => line(pace, now, "left"),
         _ => format!(
             "Up to {} per second.",
             number(replay.spec.messages_per_second.into())
@@ -21,11 +21,16 @@ pub fn of_replay(replay: &DLQReplay, now: Timestamp) -> String {
     }
 }
 
-pub fn line(pace: &ReplayPace, now: Timestamp) -> String {
+/// An automatic run may hold only a part of the backlog.
+pub fn of_run(pace: &ReplayPace, now: Timestamp) -> String {
+    line(pace, now, "left in this run")
+}
+
+fn line(pace: &ReplayPace, now: Timestamp, suffix: &str) -> String {
     let limit = sanitize(&sentence(&pace.describe()));
     match &pace.finish_time {
         Some(time) if time.0.duration_since(now).as_secs() > 0 => format!(
-            "{limit}. About {} left.",
+            "{limit}. About {} {suffix}.",
             duration(time.0.duration_since(now))
         ),
         _ => format!("{limit}."),

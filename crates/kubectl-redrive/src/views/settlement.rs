@@ -38,7 +38,7 @@ pub fn in_result(replay: &DLQReplay) -> Option<String> {
     let cause =
         cause.unwrap_or("the application can move past a failed message without a dead letter");
     (is_unproven(replay) && status::progress(replay).settled > 0)
-        .then(|| format!("Check the application: {cause}."))
+        .then(|| format!("Check that the work was done: {cause}."))
 }
 
 pub fn no_failure_seen(replay: &DLQReplay) -> String {

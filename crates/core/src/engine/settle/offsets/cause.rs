@@ -79,7 +79,7 @@ impl fmt::Display for UnsettledCause {
                  one of which may have stopped them",
             ),
             Self::GracePeriod => {
-                f.write_str("committed, and waiting in case a dead letter is late")
+                f.write_str("the group has moved on, but a dead letter may still arrive")
             }
             Self::Retrying => f.write_str(
                 "Retrying: they have failed again, and are waiting in the application's retry \
