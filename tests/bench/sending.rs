@@ -8,6 +8,7 @@ use crate::support::{Kafka, Scenario, message, tool};
 use redrive::api::DLQReplayStatus;
 use redrive::api::text::counted;
 use serde_json::json;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 use tokio::process::Command;
 
@@ -81,7 +82,12 @@ async fn ordinary_replay_to_24_partitions() {
 
 async fn measure(size: usize, count: usize, layout: Layout, target: SendTo) {
     let count = env_number("BENCH_RECORDS", count);
-    let name = format!("bench-sending-{size}");
+    // The cases share a broker and an API server.
+    static NEXT_CASE: AtomicUsize = AtomicUsize::new(0);
+    let name = format!(
+        "bench-sending-{}",
+        NEXT_CASE.fetch_add(1, Ordering::Relaxed)
+    );
     let partitions = layout.source_partitions;
     let scenario = start_scenario(&name, partitions as usize, 1).await;
     fill(&scenario, count, size, layout).await;
