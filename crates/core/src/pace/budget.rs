@@ -40,6 +40,8 @@ pub struct GoodStep {
     /// The time from its first send to its last, and from then to its verdict.
     pub sending: Millis,
     pub settling: Millis,
+    /// The longest that a step may take, which a short record lock limits.
+    pub time_limit: Millis,
     /// The messages that the run has yet to send.
     pub remaining: u64,
 }
@@ -121,10 +123,12 @@ impl RetryBudget {
             return Some("the consumer's latency is known");
         }
 
-        // A rate that the step did not keep up for long proves nothing.
+        // A rate that the step did not keep up for long proves nothing, unless no step may be
+        // longer.
+        let full_step = STEP_MILLIS.min(step.time_limit);
         let planned = (1000.0 * step.sent as f64 / rate) as Millis;
         let was_the_limit = rate < limit
-            && planned >= step.settling.min(STEP_MILLIS / 2)
+            && planned >= step.settling.min(full_step / 2)
             && step.sending <= 2 * planned;
         if !has_backlog || !was_the_limit {
             return None;
@@ -210,6 +214,7 @@ mod tests {
                 reporting_delay: 0,
                 sending: STEP_MILLIS,
                 settling: latency,
+                time_limit: STEP_MILLIS,
                 remaining,
             },
             LIMIT,
@@ -226,6 +231,24 @@ mod tests {
             steps.map(|(latency, remaining)| step(&mut budget, latency, remaining)),
             [10.0, 12.0, 14.4, 10.1]
         );
+    }
+
+    #[test]
+    fn short_step_earns_a_higher_rate_only_under_a_short_lock() {
+        for (time_limit, expected) in [(15_000, 10.0), (2000, 12.0)] {
+            let step = GoodStep {
+                sent: 20,
+                latency: Some(0),
+                reporting_delay: 0,
+                sending: 2000,
+                settling: 3000,
+                time_limit,
+                remaining: 9000,
+            };
+            let mut budget = budget();
+            budget.add_good_step(step, LIMIT, 0);
+            assert_eq!(budget.rate(LIMIT), expected);
+        }
     }
 
     #[test]

@@ -79,6 +79,12 @@ impl StepFit {
             .fold(self.lag, Millis::min);
     }
 
+    /// The time that a step is planned to take at most.
+    pub fn time_limit(&self) -> Millis {
+        let (Allowance::Lock(allowed) | Allowance::Timeout(allowed)) = self.allowance;
+        allowed / 2
+    }
+
     /// The time that the consumers worked on the step after its last send.
     pub fn work(&self, step: &StepTiming) -> Millis {
         (step.held - self.lag).max(0)
@@ -118,14 +124,11 @@ impl StepFit {
 
     fn size_shown_by(&self, step: &StepTiming) -> f64 {
         let work = self.work(step) as f64;
-        let (allowed, needed) = match self.allowance {
-            Allowance::Lock(lock) => (
-                lock,
-                f64::max(step.sending as f64 + work, work * step.consumers),
-            ),
-            Allowance::Timeout(timeout) => (timeout, work),
+        let needed = match self.allowance {
+            Allowance::Lock(_) => f64::max(step.sending as f64 + work, work * step.consumers),
+            Allowance::Timeout(_) => work,
         };
-        step.sent as f64 * allowed as f64 / 2.0 / needed
+        step.sent as f64 * self.time_limit() as f64 / needed
     }
 }
 

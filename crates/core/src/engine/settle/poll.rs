@@ -132,7 +132,6 @@ impl ActiveSteps {
         let commit_seconds = job.commit_rule().map_or(0, |rule| rule.interval_seconds);
         if let Some(timer) = &mut self.pacer.timer {
             timer.reporting_delay = poll_interval + 1000 * Millis::from(commit_seconds);
-            timer.has_grace_period = job.commit_rule().is_some();
             timer.update(&self.watched, &self.last_sample, self.clock.now());
             if self.marker_wait.is_waiting() {
                 timer.note_marker(job.policy.lock);

@@ -213,6 +213,7 @@ impl Pacer {
                 reporting_delay: step.reporting_delay,
                 sending: step.timing.sending,
                 settling: step.settling,
+                time_limit: self.fit.time_limit(),
                 remaining,
             };
             budget.add_good_step(step, self.rate_limit, now())

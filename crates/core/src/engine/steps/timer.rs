@@ -24,8 +24,6 @@ pub struct StepTimer {
     total_latency: Millis,
     /// The time by which the offsets may trail the consumers.
     pub reporting_delay: Millis,
-    /// Whether messages can stay unsettled after the group is done with them.
-    pub has_grace_period: bool,
     /// The record lock, if a transaction marker has been in the way.
     marker_lock: Option<Millis>,
 }
@@ -71,10 +69,8 @@ impl StepTimer {
                 .processed()
                 .or(sampled.start)
                 .unwrap_or(first_offset);
-            // After its commit, a message waits only for a grace period or in a retry topic.
-            if (self.has_grace_period || !is_share_group)
-                && sampled.finished_until() > offsets.last()
-            {
+            // A finished message waits only for a confirming poll, a grace period or a retry topic.
+            if sampled.finished_until() > offsets.last() {
                 continue;
             }
 
