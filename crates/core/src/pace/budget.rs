@@ -46,7 +46,20 @@ pub struct GoodStep {
     pub remaining: u64,
 }
 
+/// A step that is still being sent.
+#[derive(Clone, Copy, Debug)]
+pub struct PartialStep {
+    pub sent: u64,
+    pub size: u64,
+    /// The average latency of the sent messages so far.
+    pub latency: Millis,
+    pub reporting_delay: Millis,
+    /// The time that the step before it took to settle.
+    pub last_settling: Millis,
+}
+
 /// All rates are in messages per second.
+
 #[derive(Debug, Default)]
 pub struct RetryBudget {
     live_rate: Option<f64>,
@@ -148,6 +161,21 @@ impl RetryBudget {
         Some("the consumer keeps up")
     }
 
+    /// Whether the step will be too slow even if the rest of it has the best latency. The rest
+    /// should then stay unsent, which relieves the consumer even at the lowest rate.
+    pub fn is_already_behind(&self, step: PartialStep) -> bool {
+        let Some(best) = self.best_latency else {
+            return false;
+        };
+        // A group that needs long to settle a step gets its relief between steps.
+        if step.sent < MIN_MEASURED_MESSAGES || step.last_settling >= STEP_MILLIS {
+            return false;
+        }
+
+        let total_delay = (step.latency - best) * step.sent as Millis;
+        total_delay > tolerated_delay(best, step.reporting_delay) * step.size as Millis
+    }
+
     /// Halves the rate, because live failures have risen.
     pub fn halve(&mut self, limit: f64, now: Millis) {
         let rate = self.rate(limit);
@@ -172,10 +200,8 @@ impl RetryBudget {
         self.average_latency = Some(average);
 
         let best = self.best_latency.unwrap_or(average).min(average);
-        // The latency varies with where a step falls between two commits or polls, and steps can
-        // keep falling in the same place.
-        let noise = best / 5 + reporting_delay / 4;
-        let is_behind = latency > best + noise + TOLERATED_DELAY;
+        let is_behind = latency > best + tolerated_delay(best, reporting_delay);
+
         self.slow_steps = if is_behind && rate <= MIN_RATE {
             self.slow_steps + 1
         } else {
@@ -190,7 +216,15 @@ impl RetryBudget {
     }
 }
 
+fn tolerated_delay(best_latency: Millis, reporting_delay: Millis) -> Millis {
+    // The latency varies with where a step falls between two commits or polls, and steps can keep
+    // falling in the same place.
+    let noise = best_latency / 5 + reporting_delay / 4;
+    noise + TOLERATED_DELAY
+}
+
 #[cfg(test)]
+
 mod tests {
     use super::*;
 
@@ -248,6 +282,29 @@ mod tests {
             let mut budget = budget();
             budget.add_good_step(step, LIMIT, 0);
             assert_eq!(budget.rate(LIMIT), expected);
+        }
+    }
+
+    #[test]
+    fn step_ends_early_once_its_rest_cannot_make_up_for_the_delay() {
+        let slow = PartialStep {
+            sent: 5,
+            size: 10,
+            latency: 1000,
+            reporting_delay: 0,
+            last_settling: 0,
+        };
+        assert!(budget().is_already_behind(slow));
+
+        for step in [
+            PartialStep { size: 100, ..slow },
+            PartialStep { sent: 4, ..slow },
+            PartialStep {
+                last_settling: STEP_MILLIS,
+                ..slow
+            },
+        ] {
+            assert!(!budget().is_already_behind(step), "{step:?}");
         }
     }
 

@@ -7,7 +7,7 @@ use crate::api::{PaceLimit, ReplayPace, StepVerdict, Time};
 use crate::engine::Job;
 use crate::engine::canary::{Canary, Step};
 use crate::engine::settle::offsets::SettlingKind;
-use crate::pace::budget::GoodStep;
+use crate::pace::budget::{GoodStep, PartialStep};
 use crate::pace::fit::{Allowance, StepFit, StepTiming};
 use crate::pace::guard::{FailureGuard, RunTotals, StepHealth};
 use crate::signed;
@@ -84,12 +84,18 @@ impl Pacer {
         }
     }
 
-    /// Updates the rate. Returns whether the rest of the current step should stay unsent.
-    pub fn observe(&mut self, job: &Job, totals: RunTotals, rate_limit: u64) -> bool {
+    /// Updates the rate. Returns why the rest of the current step should stay unsent, if it should.
+    pub fn observe(
+        &mut self,
+        job: &Job,
+        canary: &Canary,
+        totals: RunTotals,
+        rate_limit: u64,
+    ) -> Option<&'static str> {
         self.rate_limit = rate_limit.max(1) as f64;
         if !job.start.automatic {
             self.rate = self.rate_limit;
-            return false;
+            return None;
         }
 
         let live = job.tracker.traffic.latest(&job.declared_queue);
@@ -103,7 +109,31 @@ impl Pacer {
             self.change_rate(budget.rate(self.rate_limit), "live failures have risen");
         }
         self.rate = budget.rate(self.rate_limit);
-        self.guard.interrupts_step()
+
+        if self.guard.interrupts_step() {
+            Some("failures are rising")
+        } else if let Some(step) = self.partial_step(canary)
+            && budget.is_already_behind(step)
+        {
+            Some("the consumer is falling behind")
+        } else {
+            None
+        }
+    }
+
+    fn partial_step(&self, canary: &Canary) -> Option<PartialStep> {
+        // Until a lock has passed, the wait for a marker looks like latency.
+        if self.has_met_marker {
+            return None;
+        }
+        let (step, timer) = canary.step().zip(self.timer.as_ref())?;
+        Some(PartialStep {
+            sent: step.sent,
+            size: step.size,
+            latency: timer.average_latency()?,
+            reporting_delay: timer.reporting_delay,
+            last_settling: self.last?.settling,
+        })
     }
 
     pub fn end_step(&mut self, step: &Step, now: Millis) {

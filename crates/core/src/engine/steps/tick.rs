@@ -60,13 +60,18 @@ impl Run {
             sent: steps.canary.sent(),
             returned: observation.returned,
         };
-        let is_interrupted = steps.pacer.observe(&self.job, totals, requests.per_second);
+        let interruption =
+            steps
+                .pacer
+                .observe(&self.job, &steps.canary, totals, requests.per_second);
         let requests = Requests {
             per_second: steps.pacer.rate as u64,
             ..requests
         };
-        if is_interrupted && steps.canary.shorten_step(totals.at) {
-            tracing::info!("shortening the step, because failures are rising");
+        if let Some(cause) = interruption
+            && steps.canary.shorten_step(totals.at)
+        {
+            tracing::info!("shortening the step, because {cause}");
             // The observation may be older than the last batch.
             steps.force_poll();
             return self.record_checkpoint(true).await;
