@@ -129,7 +129,7 @@ impl<K: Kind> Actors<K> {
 
 impl<K: Kind> Workload for Actors<K> {
     const TEST_NAME: &str = K::TEST_NAME;
-    const DEFAULT_SEEDS: Range<u64> = 0..44;
+    const DEFAULT_SEEDS: Range<u64> = 0..66;
     const EXPECTED_OUTCOMES: &[&str] = &[
         "Migration",
         "Script",
