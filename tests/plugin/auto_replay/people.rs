@@ -54,6 +54,7 @@ async fn assert_person_goes_first(name: &str, kind: ClientKind) {
         );
     }
     on_call.log_folds_runs_and_keeps_their_results().await;
+    on_call.until_usual_rate_is_learned().await;
     on_call.list_shows_an_outage().await;
     on_call.only_a_dialog_proposes_a_tolerance().await;
 
@@ -252,6 +253,15 @@ impl OnCall {
             .run(&self.command("log", "--limit 500 -o wide"), 0)
             .await;
         assert!(!wide.contains("no failure seen"), "{wide}");
+    }
+
+    /// A proposal needs the usual rate, which is not learned during an outage.
+    async fn until_usual_rate_is_learned(&self) {
+        let rate = async || self.service.queue().await["status"]["failureRate"].take();
+        until("the usual failure rate", rate, |rate| {
+            rate["usualPercent"].is_number()
+        })
+        .await;
     }
 
     async fn only_a_dialog_proposes_a_tolerance(&self) {
