@@ -45,8 +45,9 @@ impl Python {
             log_tail(&log)
         );
         let log = std::fs::read_to_string(log).expect("the script's log");
-        log.lines()
-            .filter_map(|line| line.strip_prefix(prefix))
+                // The script may be halfway through its last line.
+        log.split_inclusive('\n')
+            .filter_map(|line| line.strip_prefix(prefix)?.strip_suffix('\n'))
             .map(str::to_owned)
             .collect()
     }
