@@ -45,7 +45,7 @@ impl Python {
             log_tail(&log)
         );
         let log = std::fs::read_to_string(log).expect("the script's log");
-                // The script may be halfway through its last line.
+        // The script may be halfway through its last line.
         log.split_inclusive('\n')
             .filter_map(|line| line.strip_prefix(prefix)?.strip_suffix('\n'))
             .map(str::to_owned)

@@ -257,9 +257,9 @@ impl OnCall {
 
     /// A proposal needs the usual rate, which is not learned during an outage.
     async fn until_usual_rate_is_learned(&self) {
-        let rate = async || self.service.queue().await["status"]["failureRate"].take();
+        let rate = async || self.service.queue().await["status"]["backlog"]["failureRate"].take();
         until("the usual failure rate", rate, |rate| {
-            rate["usualPercent"].is_number()
+            rate["usualPercent"].is_string()
         })
         .await;
     }
