@@ -59,7 +59,6 @@ pub struct PartialStep {
 }
 
 /// All rates are in messages per second.
-
 #[derive(Debug, Default)]
 pub struct RetryBudget {
     live_rate: Option<f64>,
@@ -224,7 +223,6 @@ fn tolerated_delay(best_latency: Millis, reporting_delay: Millis) -> Millis {
 }
 
 #[cfg(test)]
-
 mod tests {
     use super::*;
 
