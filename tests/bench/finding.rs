@@ -67,7 +67,7 @@ async fn measure(scenario: &Scenario, names: &[String], batches: usize) {
     let matches = names.len() * batches;
     let sources = kcat_and_grep(scenario, names, matches).await;
     let dead_letter_topics: Vec<_> = names.iter().map(|name| format!("dlq.{name}")).collect();
-    let both = sources + kcat_and_grep(scenario, &dead_letter_topics, 0).await;
+    let both = sources + kcat_and_grep(scenario, &dead_letter_topics, matches).await;
 
     let peak_mib_before = scenario.operator.peak_memory() >> 20;
     let (cpu_before, queries_before) = (scenario.operator.cpu_time(), queries(scenario).await);
