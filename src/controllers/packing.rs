@@ -62,7 +62,8 @@ async fn pack_due_queues(
     rounds: &mut BTreeMap<PackedTopic, LastRound>,
     shutdown: &CancellationToken,
 ) {
-    let queues = context.queues.filter(|queue| topic_of(queue).is_some());
+    let cached = context.queues.filter(|queue| topic_of(queue).is_some());
+    let queues = cached.sorted();
     let mut packers = choose_packers(&queues);
     rounds.retain(|topic, _| packers.contains_key(topic));
     packers.retain(|topic, _| {
@@ -91,9 +92,11 @@ async fn pack_due_queues(
 
 /// Chooses a queue for each topic, and prefers one with automatic replay. A queue that is suspended
 /// or not Ready adds no runs.
-fn choose_packers(queues: &[Box<dyn QueueResource>]) -> BTreeMap<PackedTopic, &dyn QueueResource> {
+fn choose_packers<'q>(
+    queues: &[&'q dyn QueueResource],
+) -> BTreeMap<PackedTopic, &'q dyn QueueResource> {
     let mut packers = BTreeMap::new();
-    for queue in queues.iter().map(AsRef::as_ref) {
+    for &queue in queues {
         if let Some(topic) = topic_of(queue)
             && conditions::is_usable(queue.conditions())
             && !queue.is_suspended()
@@ -188,10 +191,10 @@ fn report(
 
 fn served_by_cluster(
     context: &Context,
-    queues: &[Box<dyn QueueResource>],
+    queues: &[&dyn QueueResource],
 ) -> BTreeMap<String, Vec<ServedQueue>> {
     let mut served = BTreeMap::<_, Vec<_>>::new();
-    for object in queues.iter().map(AsRef::as_ref) {
+    for &object in queues {
         let Some((topic, status)) = topic_of(object).zip(object.queue_status()) else {
             continue;
         };

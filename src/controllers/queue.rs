@@ -6,8 +6,8 @@ mod consumer;
 mod share;
 
 use self::common::observe::CountService;
-use self::common::observe::owners::AllQueues;
 use super::context::Context;
+use super::queue_cache::{QueueIndex, QueueStores};
 use super::runner::Runner;
 use redrive_core::task;
 use std::sync::Arc;
@@ -21,16 +21,21 @@ pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
     let share_queues = share_runner.objects();
     let consumer_runner = Runner::new(&context);
     let consumer_queues = consumer_runner.objects();
-    let queues = AllQueues {
-        share: share_queues.stores.clone(),
-        consumer: consumer_queues.stores.clone(),
-    };
-    let counts = CountService::new(outdated_sender, queues);
+    let share_index = Arc::new(QueueIndex::new(share_queues.stores.clone()));
+    let consumer_index = Arc::new(QueueIndex::new(consumer_queues.stores.clone()));
+    context.queues.set(QueueStores {
+        share: share_queues.clone(),
+        share_index: share_index.clone(),
+        consumer: consumer_queues.clone(),
+        consumer_index: consumer_index.clone(),
+    });
+    let counts = CountService::new(outdated_sender);
 
     context.metrics.watch_queues(share_queues.stores.clone());
     let share = share::controller::ShareQueueController::new(
         context.clone(),
-        share_queues.clone(),
+        share_queues,
+        share_index,
         counts.clone(),
     );
     let share = task::spawn(share_runner.run(Arc::new(share), shutdown.clone()));
@@ -38,10 +43,10 @@ pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
     context
         .metrics
         .watch_consumer_queues(consumer_queues.stores.clone());
-    context.queues.set(share_queues, consumer_queues.clone());
     let consumer = consumer::controller::ConsumerQueueController::new(
         context.clone(),
         consumer_queues,
+        consumer_index,
         counts.clone(),
     );
     let consumer = task::spawn(consumer_runner.run(Arc::new(consumer), shutdown));

@@ -1,6 +1,10 @@
-//! Lets other controllers read the caches of the queue controllers, so that they need no second
-//! watch.
+//! The cached queues of both kinds, which every controller reads without a second watch.
 
+mod index;
+
+pub use self::index::{QueueIndex, Target};
+
+use self::index::QueueObject;
 use super::runner::Objects;
 use crate::api::{AutoReplayState, ConsumerGroupDLQ, QueueKind, QueueResource, ShareGroupDLQ};
 use kube::core::DeserializeGuard;
@@ -17,23 +21,78 @@ type Queues<K> = Arc<Objects<DeserializeGuard<K>>>;
 #[derive(Clone, Default)]
 pub struct QueueCache(Arc<Mutex<QueueStores>>);
 
+/// Each kind's controller keeps its index current.
 #[derive(Clone, Default)]
-struct QueueStores {
-    share: Queues<ShareGroupDLQ>,
-    consumer: Queues<ConsumerGroupDLQ>,
+pub(super) struct QueueStores {
+    pub share: Queues<ShareGroupDLQ>,
+    pub share_index: Arc<QueueIndex<ShareGroupDLQ>>,
+    pub consumer: Queues<ConsumerGroupDLQ>,
+    pub consumer_index: Arc<QueueIndex<ConsumerGroupDLQ>>,
+}
+
+/// Queues that were read from the cache, without copying them.
+pub struct CachedQueues {
+    share: Vec<Arc<DeserializeGuard<ShareGroupDLQ>>>,
+    consumer: Vec<Arc<DeserializeGuard<ConsumerGroupDLQ>>>,
+}
+
+impl CachedQueues {
+    /// Returns the valid queues by namespace and name, because a store's order varies between
+    /// processes.
+    pub fn sorted(&self) -> Vec<&dyn QueueResource> {
+        let mut queues: Vec<&dyn QueueResource> = Vec::new();
+        for queue in self.share.iter().flat_map(|guarded| &guarded.0) {
+            queues.push(queue);
+        }
+        for queue in self.consumer.iter().flat_map(|guarded| &guarded.0) {
+            queues.push(queue);
+        }
+        queues.sort_by_key(|&queue| (queue.queue_namespace(), queue.queue_name()));
+        queues
+    }
+
+    /// Returns a copy of each valid queue, in no particular order.
+    pub fn cloned(&self) -> Vec<Box<dyn QueueResource>> {
+        let mut queues: Vec<Box<dyn QueueResource>> = Vec::new();
+        for queue in self.share.iter().flat_map(|guarded| &guarded.0) {
+            queues.push(Box::new(queue.clone()));
+        }
+        for queue in self.consumer.iter().flat_map(|guarded| &guarded.0) {
+            queues.push(Box::new(queue.clone()));
+        }
+        queues
+    }
 }
 
 impl QueueCache {
-    pub(super) fn set(&self, share: Queues<ShareGroupDLQ>, consumer: Queues<ConsumerGroupDLQ>) {
-        *self.0.lock() = QueueStores { share, consumer };
+    pub(super) fn set(&self, stores: QueueStores) {
+        *self.0.lock() = stores;
+    }
+
+    fn stores(&self) -> QueueStores {
+        self.0.lock().clone()
     }
 
     /// Requests a reconcile if the queue exists.
     pub fn enqueue(&self, kind: QueueKind, namespace: &str, name: &str) {
-        let QueueStores { share, consumer } = self.0.lock().clone();
+        let stores = self.stores();
         match kind {
-            QueueKind::ShareGroupDLQ => share.enqueue_named(namespace, name),
-            QueueKind::ConsumerGroupDLQ => consumer.enqueue_named(namespace, name),
+            QueueKind::ShareGroupDLQ => stores.share.enqueue_named(namespace, name),
+            QueueKind::ConsumerGroupDLQ => stores.consumer.enqueue_named(namespace, name),
+        }
+    }
+
+    pub fn contains(&self, kind: QueueKind, namespace: &str, name: &str) -> bool {
+        let QueueStores {
+            share, consumer, ..
+        } = self.stores();
+        match kind {
+            QueueKind::ShareGroupDLQ => share
+                .get(namespace, name)
+                .is_some_and(|queue| queue.0.is_ok()),
+            QueueKind::ConsumerGroupDLQ => consumer
+                .get(namespace, name)
+                .is_some_and(|queue| queue.0.is_ok()),
         }
     }
 
@@ -44,7 +103,9 @@ impl QueueCache {
         namespace: &str,
         name: &str,
     ) -> Option<AutoReplayState> {
-        let QueueStores { share, consumer } = self.0.lock().clone();
+        let QueueStores {
+            share, consumer, ..
+        } = self.stores();
         let state =
             |queue: &dyn QueueResource| Some(queue.queue_status()?.auto_replay.as_ref()?.state);
         match kind {
@@ -53,54 +114,61 @@ impl QueueCache {
         }
     }
 
-    /// Returns copies of the matching queues. They are sorted, because a store's order varies
-    /// between processes.
-    pub fn filter(
-        &self,
-        is_wanted: impl Fn(&dyn QueueResource) -> bool,
-    ) -> Vec<Box<dyn QueueResource>> {
-        let QueueStores { share, consumer } = self.0.lock().clone();
-        let mut found: Vec<Box<dyn QueueResource>> = Vec::new();
-        for guarded in share.stores.iter().flat_map(Store::state) {
-            if let Ok(queue) = &guarded.0
-                && is_wanted(queue)
-            {
-                found.push(Box::new(queue.clone()));
-            }
+    /// Returns the queues that name one of the targets, on any Kafka cluster.
+    pub fn naming(&self, targets: &[Target]) -> CachedQueues {
+        let stores = self.stores();
+        CachedQueues {
+            share: stores.share_index.find(targets),
+            consumer: stores.consumer_index.find(targets),
         }
-        for guarded in consumer.stores.iter().flat_map(Store::state) {
-            if let Ok(queue) = &guarded.0
-                && is_wanted(queue)
-            {
-                found.push(Box::new(queue.clone()));
-            }
-        }
-        found.sort_by(|a, b| {
-            (a.queue_namespace(), a.queue_name()).cmp(&(b.queue_namespace(), b.queue_name()))
-        });
-        found
     }
+
+    /// Scans every queue. Work that is done for each queue must use [`Self::naming`] instead, or its
+    /// cost grows with the square of their number.
+    pub fn filter(&self, is_wanted: impl Fn(&dyn QueueResource) -> bool) -> CachedQueues {
+        let stores = self.stores();
+        CachedQueues {
+            share: scan(&stores.share.stores, &is_wanted),
+            consumer: scan(&stores.consumer.stores, &is_wanted),
+        }
+    }
+}
+
+fn scan<K: QueueObject>(
+    stores: &[Store<DeserializeGuard<K>>],
+    is_wanted: impl Fn(&dyn QueueResource) -> bool,
+) -> Vec<Arc<DeserializeGuard<K>>> {
+    let matches =
+        |guarded: &DeserializeGuard<K>| guarded.0.as_ref().is_ok_and(|queue| is_wanted(queue));
+    stores
+        .iter()
+        .flat_map(|store| store.state_filter(matches))
+        .collect()
 }
 
 impl Directory for QueueCache {
     fn find(&self, cluster_id: &str, group: &str, topics: &BTreeSet<String>) -> Vec<DeclaredQueue> {
-        let queues = self.filter(|queue| {
-            topic_on(cluster_id, queue)
-                .is_some_and(|topic| queue.group_id() == group || topics.contains(topic))
-        });
-        let declared = queues.iter().filter_map(|queue| {
-            Some(DeclaredQueue {
-                namespace: queue.queue_namespace().into(),
-                reference: queue.dlq_ref(),
-                group: queue.group_id().into(),
-                topic: topic_on(cluster_id, queue.as_ref())?.into(),
-                format: queue
-                    .application()
-                    .map(Format::of_application)
-                    .unwrap_or_default(),
-            })
-        });
-        declared.collect()
+        let mut targets = vec![Target::Group(group.into())];
+        targets.extend(topics.iter().cloned().map(Target::TopicName));
+
+        let mut declared = Vec::new();
+        for queue in self.naming(&targets).sorted() {
+            if let Some(topic) = topic_on(cluster_id, queue)
+                && (queue.group_id() == group || topics.contains(topic))
+            {
+                declared.push(DeclaredQueue {
+                    namespace: queue.queue_namespace().into(),
+                    reference: queue.dlq_ref(),
+                    group: queue.group_id().into(),
+                    topic: topic.into(),
+                    format: queue
+                        .application()
+                        .map(Format::of_application)
+                        .unwrap_or_default(),
+                });
+            }
+        }
+        declared
     }
 }
 

@@ -10,7 +10,7 @@ pub mod ledger_cache;
 mod ledger_poll;
 mod lost_entries;
 pub mod open_counts;
-pub mod owners;
+mod owners;
 pub mod snapshot;
 pub mod sources;
 mod unreadable;
@@ -20,12 +20,12 @@ use self::arrivals::Arrivals;
 use self::count_inputs::{CountInputs, OtherQueueBacklog, Retention};
 use self::ledger_cache::{LedgerCache, LedgerView};
 use self::open_counts::{OpenCounts, QueueName};
-use self::owners::AllQueues;
 use self::snapshot::{OpenCount, OpenSummary, QueueState};
 use super::auto_replay::ledger_loss::LedgerLosses;
 use super::plan::masks;
 use crate::api::QueueResource;
 use crate::controllers::context::Context;
+use crate::controllers::queue_cache::Target;
 use crate::kafka::reader::expect_rereads;
 use crate::kafka::settings::Settings;
 use redrive_core::backlog::LastCount;
@@ -47,12 +47,11 @@ pub struct CountService {
     pub access: AccessCache,
     arrivals: Arrivals,
     ledger_losses: LedgerLosses,
-    queues: AllQueues,
 }
 
 impl CountService {
     /// A queue is sent to `outdated` when it needs a reconcile.
-    pub fn new(outdated: mpsc::UnboundedSender<QueueName>, queues: AllQueues) -> Self {
+    pub fn new(outdated: mpsc::UnboundedSender<QueueName>) -> Self {
         let arrivals = Arrivals::new(outdated.clone());
         Self {
             ledgers: LedgerCache::default(),
@@ -60,7 +59,6 @@ impl CountService {
             open_counts: OpenCounts::new(outdated),
             access: AccessCache::default(),
             arrivals,
-            queues,
         }
     }
 
@@ -183,8 +181,7 @@ impl CountService {
         };
         let mut count = Box::pin(count).await;
         if let OpenCount::Counted { summary, .. } = &mut count {
-            self.queues
-                .remove_declared(&mut summary.other_owners, kafka);
+            owners::remove_declared(&context.queues, &mut summary.other_owners, kafka);
         }
         count
     }
@@ -228,14 +225,13 @@ fn other_queues(context: &Context, object: &dyn QueueResource) -> Vec<OtherQueue
     if object.application().is_none() {
         return Vec::new();
     }
-    let others = context.queues.filter(|other| {
-        other.group_id() == object.group_id()
-            && other.queue_namespace() == object.queue_namespace()
-            && other.dlq_ref() != object.dlq_ref()
+    let of_group = context
+        .queues
+        .naming(&[Target::Group(object.group_id().into())]);
+    let others = of_group.sorted().into_iter().filter(|other| {
+        other.queue_namespace() == object.queue_namespace() && other.dlq_ref() != object.dlq_ref()
     });
-    let backlogs = others
-        .iter()
-        .filter_map(|other| other.queue_status()?.backlog.as_ref());
+    let backlogs = others.filter_map(|other| other.queue_status()?.backlog.as_ref());
     backlogs
         .map(|backlog| OtherQueueBacklog {
             messages: backlog.messages,
@@ -267,12 +263,15 @@ pub async fn schema_health(context: &Context, object: &dyn QueueResource) -> Sch
 }
 
 fn stricter_queue(context: &Context, object: &dyn QueueResource) -> Option<String> {
-    object.queue_status()?.sources.first()?;
-    let is_other = |other: &dyn QueueResource| other.object_meta().uid != object.object_meta().uid;
-    let stricter = context
-        .queues
-        .filter(|other| is_other(other) && masks::is_stricter(other, object));
-    stricter.first().map(|other| {
+    let sources = object.queue_status()?.sources.iter();
+    let sources: Vec<_> = sources
+        .map(|source| Target::Source(source.topic.clone()))
+        .collect();
+    let readers = context.queues.naming(&sources);
+    let stricter = readers.sorted().into_iter().find(|&other| {
+        other.object_meta().uid != object.object_meta().uid && masks::is_stricter(other, object)
+    });
+    stricter.map(|other| {
         format!(
             "{} {}/{}",
             other.queue_kind(),

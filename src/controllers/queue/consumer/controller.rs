@@ -10,11 +10,13 @@ use crate::controllers::queue::common::status::{
     count_failure, publish_events, write_internal_error,
 };
 use crate::controllers::queue::common::{auto_replay, replay_topic, until_next_resync};
+use crate::controllers::queue_cache::QueueIndex;
 use crate::controllers::runner::{CONFLICT_DELAY, Objects, Reconciler};
 use crate::controllers::supervisor::Supervised;
 use crate::runtime::{ReconcileOutcome, apply_status};
 use kube::core::DeserializeGuard;
 use kube::runtime::controller::Action;
+use kube::runtime::watcher::Event;
 use kube::{Resource, ResourceExt};
 use std::sync::Arc;
 use std::time::Instant;
@@ -27,6 +29,7 @@ const MAX_STATUS_WRITES: usize = 32;
 pub struct ConsumerQueueController {
     context: Arc<Context>,
     objects: Arc<Objects<Guarded>>,
+    index: Arc<QueueIndex<ConsumerGroupDLQ>>,
     caches: Caches,
     status_write_permits: Semaphore,
     /// The start time, to which all resyncs are aligned.
@@ -59,6 +62,10 @@ impl Reconciler for ConsumerQueueController {
         }
     }
 
+    fn on_event(&self, watch: usize, event: &Event<Guarded>) {
+        self.index.update(watch, event);
+    }
+
     fn forget(&self, namespace: &str, name: &str) {
         self.caches.counts.open_counts.forget(KIND, namespace, name);
     }
@@ -68,11 +75,13 @@ impl ConsumerQueueController {
     pub fn new(
         context: Arc<Context>,
         objects: Arc<Objects<Guarded>>,
+        index: Arc<QueueIndex<ConsumerGroupDLQ>>,
         counts: CountService,
     ) -> Self {
         Self {
             context,
             objects,
+            index,
             caches: Caches::new(counts),
             status_write_permits: Semaphore::new(MAX_STATUS_WRITES),
             started_at: Instant::now(),

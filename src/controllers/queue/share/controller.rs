@@ -5,7 +5,6 @@ mod object_state;
 
 use self::object_state::ObjectStates;
 use super::apply::{self, Applied};
-use super::observe::object_index::{Guarded, ObjectIndex};
 use super::observe::snapshot::{KafkaObservation, RecentActivity, ShareQueueObservation};
 use super::observe::{self, Caches};
 use super::plan::{self, Plan, Requeue};
@@ -16,18 +15,23 @@ use crate::controllers::error::ReconcileError;
 use crate::controllers::queue::common::observe::CountService;
 use crate::controllers::queue::common::status::write_internal_error;
 use crate::controllers::queue::common::{auto_replay, replay_topic, until_next_resync};
+use crate::controllers::queue_cache::{QueueIndex, Target};
 use crate::controllers::runner::{Objects, Reconciler};
 use crate::controllers::supervisor::Supervised;
 use crate::runtime::ReconcileOutcome;
-use kube::Resource;
+use futures::future::join_all;
 use kube::core::DeserializeGuard;
 use kube::runtime::controller::Action;
-use kube::runtime::reflector::ObjectRef;
+use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::watcher::Event;
+use kube::{Resource, ResourceExt};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::sync::Semaphore;
+use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::timeout;
+
+/// A watched object. One that fails to parse is still delivered, so it does not break the watch.
+type Guarded = DeserializeGuard<ShareGroupDLQ>;
 
 /// The limit on new specs being applied at once. With thousands of topics a broker takes
 /// milliseconds per change, so more would only queue up there, get retried, and look like drift.
@@ -42,6 +46,8 @@ const SHORT_REQUEUE: Duration = Duration::from_millis(300);
 /// How long busy brokers may take to make a change visible.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(8);
 const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long to wait for the initial lists.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub struct ShareQueueController {
     context: Arc<Context>,
@@ -52,7 +58,8 @@ pub struct ShareQueueController {
     status_write_permits: Semaphore,
     /// The start time, to which all resyncs are aligned.
     started_at: Instant,
-    index: ObjectIndex,
+    index: Arc<QueueIndex<ShareGroupDLQ>>,
+    synced: OnceCell<()>,
 }
 
 impl Supervised for Guarded {
@@ -114,6 +121,7 @@ impl ShareQueueController {
     pub fn new(
         context: Arc<Context>,
         objects: Arc<Objects<Guarded>>,
+        index: Arc<QueueIndex<ShareGroupDLQ>>,
         counts: CountService,
     ) -> Self {
         Self {
@@ -123,22 +131,39 @@ impl ShareQueueController {
             new_spec_permits: Semaphore::new(MAX_NEW_SPECS),
             status_write_permits: Semaphore::new(MAX_STATUS_WRITES),
             started_at: Instant::now(),
-            index: ObjectIndex::new(objects.stores.clone()),
+            index,
+            synced: OnceCell::new(),
             objects,
         }
     }
 
     fn enqueue_others(&self, object: &Guarded, group: &str) {
         let this = ObjectRef::from_obj(object);
-        for key in self.index.in_group(group) {
-            if key.object != this {
-                self.objects.enqueue(key.watch, key.object.clone());
+        for other in self.index.find(&[Target::Group(group.into())]) {
+            if ObjectRef::from_obj(&*other) != this {
+                let namespace = other.namespace().unwrap_or_default();
+                self.objects.enqueue_named(&namespace, &other.name_any());
             }
         }
     }
 
+    /// Waits for every watch's initial list. Until then, a group that another object holds would
+    /// appear free. A namespace that cannot be listed delays the others by at most
+    /// [`SYNC_TIMEOUT`].
+    async fn wait_until_synced(&self) {
+        let wait = async {
+            let ready = join_all(self.objects.stores.iter().map(Store::wait_until_ready));
+            if timeout(SYNC_TIMEOUT, ready).await.is_err() {
+                tracing::warn!(
+                    "cannot list the ShareGroupDLQs of some namespaces; continuing without them"
+                );
+            }
+        };
+        self.synced.get_or_init(|| wait).await;
+    }
+
     async fn reconcile_queue(&self, object: &ShareGroupDLQ) -> Result<Action, ReconcileError> {
-        self.index.wait_until_synced().await;
+        self.wait_until_synced().await;
         if object.meta().deletion_timestamp.is_some() {
             return Box::pin(self.delete(object)).await;
         }

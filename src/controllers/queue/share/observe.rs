@@ -3,25 +3,26 @@
 pub mod cluster;
 pub mod dlq_routes;
 mod kafka_topics;
-pub mod object_index;
 pub mod related_objects;
 pub mod snapshot;
 mod source_topics;
 
 use self::cluster::{ClusterCache, ClusterInfo};
-use self::object_index::ObjectIndex;
 use self::snapshot::{
     KafkaObservation, KafkaState, RecentActivity, ShareQueueObservation, TopicUsers,
 };
 use self::source_topics::SourceTopicCache;
 use super::plan::{self, topic_name};
-use crate::api::{Condition, DeletionPolicy, DlqReason, QueueKind, ShareGroupDLQ, conditions};
+use crate::api::{
+    Condition, DeletionPolicy, DlqReason, QueueKind, QueueResource, ShareGroupDLQ, conditions,
+};
 use crate::connect::ConnectError;
 use crate::connect::strimzi::search::KafkaTopicFinder;
 use crate::controllers::context::Context;
 use crate::controllers::queue::common::observe::snapshot::Ownership;
 use crate::controllers::queue::common::observe::sources::describe_sources;
 use crate::controllers::queue::common::observe::{CountService, backlog, schema_health};
+use crate::controllers::queue_cache::{QueueIndex, Target};
 use crate::kafka::admin::{Admin, AdminError, BrokerError, ConfigNames, Configs, TopicLookup};
 use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
@@ -60,7 +61,7 @@ pub async fn observe(
     context: &Context,
     caches: &Caches,
     object: &ShareGroupDLQ,
-    index: &ObjectIndex,
+    index: &QueueIndex<ShareGroupDLQ>,
     recent: RecentActivity,
 ) -> ShareQueueObservation {
     let required_prefix = context.config.required_prefix.clone();
@@ -71,11 +72,12 @@ pub async fn observe(
     let relations = match &kafka {
         KafkaObservation::Reached(kafka) => {
             let topic_id = kafka.topic_id();
-            let candidates = index.candidates(
-                &object.spec.group_id,
-                &kafka.topic_name,
-                topic_id.map(topic_id_text),
-            );
+            let mut targets = vec![
+                Target::Group(object.spec.group_id.clone()),
+                Target::TopicName(kafka.topic_name.clone()),
+            ];
+            targets.extend(topic_id.map(topic_id_text).map(Target::TopicId));
+            let candidates = index.find(&targets);
             let others: Vec<_> = candidates
                 .iter()
                 .filter_map(|other| other.0.as_ref().ok())
@@ -92,9 +94,7 @@ pub async fn observe(
         _ => vec![],
     };
     let uncovered_groups = match &kafka {
-        KafkaObservation::Reached(kafka) => {
-            uncovered_groups(context, object, &kafka.cluster, index)
-        }
+        KafkaObservation::Reached(kafka) => uncovered_groups(context, object, &kafka.cluster),
         _ => vec![],
     };
     let now = jiff::Timestamp::now().as_millisecond();
@@ -117,34 +117,21 @@ fn uncovered_groups(
     context: &Context,
     object: &ShareGroupDLQ,
     cluster: &ClusterInfo,
-    index: &ObjectIndex,
 ) -> Vec<String> {
-    let covers = |other: &ShareGroupDLQ| {
-        let broker = other
-            .status
-            .as_ref()
-            .and_then(|status| status.broker.as_ref());
-        other.conditions().is_empty()
-            || broker.is_some_and(|broker| broker.cluster_id.as_ref() == Some(&cluster.id))
+    let covers = |other: &dyn QueueResource| {
+        let status = other.queue_status();
+        let broker = status.and_then(|status| status.broker.as_ref());
+        let is_here = broker.is_some_and(|broker| broker.cluster_id.as_ref() == Some(&cluster.id));
+        match other.queue_kind() {
+            QueueKind::ShareGroupDLQ => is_here || other.conditions().is_empty(),
+            QueueKind::ConsumerGroupDLQ => {
+                is_here && status.is_some_and(|status| status.share_group)
+            }
+        }
     };
-    let with_own_dead_letters = context.queues.filter(|queue| {
-        queue.queue_status().is_some_and(|status| {
-            status.share_group
-                && status
-                    .broker
-                    .as_ref()
-                    .is_some_and(|broker| broker.cluster_id.as_ref() == Some(&cluster.id))
-        })
-    });
     let has_object = |group: &str| {
-        group == object.spec.group_id
-            || with_own_dead_letters
-                .iter()
-                .any(|queue| queue.group_id() == group)
-            || index
-                .with_group(group)
-                .iter()
-                .any(|other| other.0.as_ref().is_ok_and(covers))
+        let others = context.queues.naming(&[Target::Group(group.into())]);
+        group == object.spec.group_id || others.sorted().into_iter().any(covers)
     };
     cluster
         .inventory

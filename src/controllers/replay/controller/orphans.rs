@@ -77,12 +77,10 @@ impl ReplayController {
                 }
                 _ = ticks.tick() => {}
             }
-            let queues = self
-                .context
-                .queues
-                .filter(|queue| unsettled(queue) > 0)
-                .into_iter();
+            let queues = self.context.queues.filter(|queue| unsettled(queue) > 0);
             let queues: BTreeMap<_, _> = queues
+                .cloned()
+                .into_iter()
                 .filter_map(|queue| Some((queue.object_meta().uid.clone()?, queue)))
                 .collect();
             states.retain(|uid, state| state.is_none() || queues.contains_key(uid));
@@ -273,11 +271,9 @@ impl ReplayController {
     /// A queue may be recreated under another name, which its old replays do not refer to.
     fn has_queue(&self, replay: &DLQReplay) -> bool {
         let (namespace, reference) = (replay.namespace().unwrap_or_default(), &replay.spec.dlq_ref);
-        !self
-            .context
+        self.context
             .queues
-            .filter(|queue| queue.queue_namespace() == namespace && queue.dlq_ref() == *reference)
-            .is_empty()
+            .contains(reference.kind, &namespace, &reference.name)
     }
 
     fn report_orphan_error(&self, dlq: &dyn QueueResource, error: &str) {

@@ -1,53 +1,39 @@
 //! Finds the queues that own the other groups' dead letters in a topic.
 
 use super::snapshot::QueueState;
-use crate::api::{ConsumerGroupDLQ, QueueResource, ShareGroupDLQ};
-use kube::core::DeserializeGuard;
-use kube::runtime::reflector::Store;
+use crate::api::QueueResource;
+use crate::controllers::queue_cache::{QueueCache, Target};
 use redrive_core::backlog::OtherOwners;
 use redrive_core::format::reader_of;
 
-/// The watched queues of both kinds.
-#[derive(Clone)]
-pub struct AllQueues {
-    pub share: Vec<Store<DeserializeGuard<ShareGroupDLQ>>>,
-    pub consumer: Vec<Store<DeserializeGuard<ConsumerGroupDLQ>>>,
-}
+/// Removes the owners that have a queue on the topic.
+pub fn remove_declared(queues: &QueueCache, owners: &mut OtherOwners, kafka: &QueueState<'_>) {
+    if owners.count() == 0 {
+        return;
+    }
 
-impl AllQueues {
-    /// Removes the owners that have a queue on the topic.
-    pub fn remove_declared(&self, owners: &mut OtherOwners, kafka: &QueueState<'_>) {
-        if owners.count() == 0 {
-            return;
+    let on_topic = queues.naming(&[Target::TopicName(kafka.topic_name.into())]);
+    for queue in on_topic.sorted() {
+        if !reads_topic(queue, kafka) {
+            continue;
         }
-        for queue in self.share.iter().flat_map(Store::state) {
-            if let Ok(queue) = &queue.0
-                && reads_topic(queue, kafka)
-            {
-                owners.remove(&queue.spec.group_id);
-            }
+        let Some(spec) = queue.application() else {
+            owners.remove(queue.group_id());
+            continue;
+        };
+
+        let mapping = spec.mapping();
+        if mapping.has_owner() {
+            let alias = mapping.owner.and_then(|owner| owner.value);
+            owners.remove(alias.as_ref().unwrap_or(&spec.group_id));
         }
-        for queue in self.consumer.iter().flat_map(Store::state) {
-            if let Ok(queue) = &queue.0
-                && reads_topic(queue, kafka)
-            {
-                let mapping = queue.spec.mapping();
-                if mapping.has_owner() {
-                    let alias = mapping.owner.and_then(|owner| owner.value);
-                    owners.remove(alias.as_ref().unwrap_or(&queue.spec.group_id));
-                }
-                let recorded = queue
-                    .status
-                    .iter()
-                    .flat_map(|status| &status.sources)
-                    .map(|source| &source.topic);
-                queue
-                    .spec
-                    .source_topics
-                    .iter()
-                    .chain(recorded)
-                    .for_each(|topic| owners.remove(&reader_of(topic)));
-            }
+        let recorded = queue.queue_status().into_iter();
+        let recorded = recorded.flat_map(|status| &status.sources);
+        for topic in recorded
+            .map(|source| &source.topic)
+            .chain(&spec.source_topics)
+        {
+            owners.remove(&reader_of(topic));
         }
     }
 }

@@ -1,13 +1,12 @@
 //! Handles deletion of a ShareGroupDLQ. With `deletionPolicy: Delete`, a finalizer keeps the object
 //! until its topic and group configs are removed.
 
-use super::{ReconcileError, ShareQueueController};
+use super::{Guarded, ReconcileError, ShareQueueController};
 use crate::api::QueueResource;
 use crate::api::{DLQReplay, DeletionPolicy, ShareGroupDLQ, Time};
 use crate::controllers::queue::share::CONTROLLER;
 use crate::controllers::queue::share::apply::Applied;
 use crate::controllers::queue::share::apply::error::ApplyError;
-use crate::controllers::queue::share::observe::object_index::Guarded;
 use crate::controllers::queue::share::observe::related_objects::is_orphaned;
 use crate::controllers::queue::share::observe::snapshot::ShareQueueObservation;
 use crate::controllers::queue::share::plan::deletion::{self, DeletionStep};
