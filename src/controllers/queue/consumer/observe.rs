@@ -114,14 +114,16 @@ pub struct KafkaState {
 }
 
 impl KafkaState {
-    /// Whether the topic holds the group's input. A format without coordinates accepts any record
-    /// as a dead letter.
+    /// Whether the topic holds the group's input.
     pub fn is_source_topic(&self) -> bool {
-        self.reads_topic
-            && self
-                .samples
-                .as_ref()
-                .is_ok_and(Samples::all_lack_coordinates)
+        let Ok(samples) = &self.samples else {
+            return false;
+        };
+        // A group with other sources may read its own dead letters, in a format that is unknown.
+        let is_only_input =
+            self.sources.is_empty() && matches!(samples.mismatch(), Some((_, None)));
+        // A format without coordinates accepts any record as a dead letter.
+        self.reads_topic && (is_only_input || samples.all_lack_coordinates())
     }
 
     pub fn state(&self) -> QueueState<'_> {

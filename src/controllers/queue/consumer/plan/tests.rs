@@ -196,6 +196,22 @@ fn source_topic_is_not_taken_for_dead_letters_without_headers() {
 }
 
 #[test]
+fn only_input_of_a_group_is_a_source_in_any_format() {
+    let spring = Some(Writer::Application(DeadLetterFormat::Spring));
+    for (writer, has_other_sources, expected) in [
+        (None, false, "SameAsSource"),
+        (None, true, "FormatMismatch"),
+        (spring, false, "FormatMismatch"),
+    ] {
+        let status = status("Streams", vec![mismatch(writer)], |kafka| {
+            kafka.reads_topic = true;
+            kafka.sources.retain(|_| has_other_sources);
+        });
+        assert_eq!(reasons(&status)[0], expected);
+    }
+}
+
+#[test]
 fn other_owner_is_named_only_if_it_is_a_listed_group() {
     for (owner, is_named) in [("audit", true), ("card 4111", false)] {
         let mut summary = OpenSummary::default();
