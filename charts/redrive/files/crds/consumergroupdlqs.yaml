@@ -1014,7 +1014,9 @@ spec:
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
-                - message: groupId cannot change; create a new ConsumerGroupDLQ
+                - message: >-
+                    groupId cannot change; create a new ConsumerGroupDLQ by also changing
+                    metadata.name
                   reason: FieldValueForbidden
                   rule: self == oldSelf
                 - message: >-
@@ -1758,7 +1760,9 @@ spec:
                 - name
                 type: object
                 x-kubernetes-validations:
-                - message: topic.name cannot change; create a new ConsumerGroupDLQ
+                - message: >-
+                    topic.name cannot change; create a new ConsumerGroupDLQ by also changing
+                    metadata.name
                   reason: FieldValueForbidden
                   rule: self == oldSelf
             required:

@@ -67,14 +67,14 @@ pub struct ConsumerGroupDLQSpec {
     /// connect-NAME for a connector, and the application.id for Kafka Streams. Immutable.
     #[schemars(with = "schema::GroupId")]
     #[x_kube(validation = Rule::new("self == oldSelf")
-        .message("groupId cannot change; create a new ConsumerGroupDLQ")
+        .message("groupId cannot change; create a new ConsumerGroupDLQ by also changing metadata.name")
         .reason(Reason::FieldValueForbidden))]
     #[x_kube(validation = Rule::new(schema::GROUP_ID_RULE).message(schema::GROUP_ID_MESSAGE))]
     pub group_id: String,
 
     /// The dead-letter topic. The application owns it, and Redrive only reads it.
     #[x_kube(validation = Rule::new("self == oldSelf")
-        .message("topic.name cannot change; create a new ConsumerGroupDLQ")
+        .message("topic.name cannot change; create a new ConsumerGroupDLQ by also changing metadata.name")
         .reason(Reason::FieldValueForbidden))]
     pub topic: ExistingTopic,
 

@@ -26,6 +26,9 @@ use redrive_core::format::Format;
 use redrive_core::queue::samples::Writer;
 use redrive_core::queue::topics::TIMESTAMP_TYPE;
 
+/// The group and the topic are immutable. A new name replaces the queue, whichever tool applies it.
+const RENAME: &str = "change metadata.name to get a new queue";
+
 /// The status to report.
 #[derive(Debug)]
 pub struct Plan {
@@ -216,17 +219,22 @@ fn check_topic(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
             Reason::SameAsSource,
             format!(
                 "group {} reads {name}, and its records have no dead-letter headers, so it is a \
-                 source topic. Create a new ConsumerGroupDLQ with the dead-letter topic in \
-                 spec.topic.name",
+                 source topic. Put the dead-letter topic in spec.topic.name, and {RENAME}",
                 object.spec.group_id
             ),
         ),
         TopicLookup::Found(_) => check_format(object, kafka),
+        TopicLookup::Missing if has_seen_topic(object) => Check::progressing(
+            Reason::TopicMissing,
+            format!(
+                "topic {name} was deleted. Create it again, or wait until the application does"
+            ),
+        ),
         TopicLookup::Missing => Check::progressing(
             Reason::TopicMissing,
             format!(
-                "topic {name} does not exist. Create it, or wait until the application does. If \
-                 spec.topic.name is mistyped, create a new ConsumerGroupDLQ"
+                "topic {name} does not exist yet. The application may create it when a message \
+                 fails. If spec.topic.name is mistyped, correct it, and {RENAME}"
             ),
         ),
         TopicLookup::NotAuthorized => Check::stalled(
@@ -238,10 +246,7 @@ fn check_topic(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
         ),
         TopicLookup::Invalid => Check::stalled(
             Reason::InvalidTopicName,
-            format!(
-                "Kafka rejects the topic name {name}. Create a new ConsumerGroupDLQ with another \
-                 spec.topic.name"
-            ),
+            format!("Kafka rejects the topic name {name}. Correct spec.topic.name, and {RENAME}"),
         ),
     }
 }

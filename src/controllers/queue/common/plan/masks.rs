@@ -33,8 +33,8 @@ pub fn less_protected(health: &SchemaHealth) -> Option<Warning> {
     health.stricter_queue.as_ref().map(|other| Warning {
         reason: Reason::LessProtected,
         message: format!(
-            "{other} has a mask or an approval that this queue lacks, although both groups read \
-             the same topic. Copy its spec.payload.mask and spec.approval"
+            "{other} has a mask or an approval that this queue lacks, although both have \
+             the same source topic. Copy its spec.payload.mask and spec.approval"
         ),
     })
 }

@@ -1,6 +1,7 @@
 //! Collects warnings: problems that leave the object Ready but may lose dead letters or surprise a
 //! user.
 
+use super::RENAME;
 use crate::api::{Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reason, QueueResource};
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::Warning;
@@ -83,7 +84,7 @@ fn group_not_seen(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warni
         .unwrap_or_default();
     let message = format!(
         "Kafka lists no group {group:?}, so no replay can start.{suggestion} If spec.groupId is \
-         mistyped, create a new ConsumerGroupDLQ. If it is correct, start the application"
+         mistyped, correct it, and {RENAME}. Otherwise, start the application"
     );
     Some(Warning {
         reason: Reason::GroupNotSeen,

@@ -452,8 +452,9 @@ pub fn on_hold(check: Check, hold: Option<&Hold>, deviations: &[String]) -> Chec
             } else {
                 deviations.join(", ")
             };
-            let message =
-                format!("{deviations}. Redrive changes nothing while spec.suspend is true");
+            let message = format!(
+                "{deviations}. Redrive changes nothing while spec.suspend is true. Remove it to apply this"
+            );
             Check::stalled(Reason::Suspended, message)
         }
         Some(Hold::Conflict(older)) => Check::stalled(
