@@ -52,6 +52,14 @@ async fn release_needs_neither_the_topic_nor_its_format() {
         ["Healthy", "Current"]
     );
 
+    for (command, code, text) in [
+        ("log".into(), 0, "No replays or dismissals found."),
+        ("find order-1".into(), 0, "topic does not exist yet."),
+        (format!("replay {name} --yes"), 1, "has no messages."),
+    ] {
+        user.expect_output(&command, code, &[text]).await;
+    }
+
     clients.create_topic(topic, 1, json!({})).await;
     clients.produce(topic, 3, 1).await;
     queue["spec"]["gracePeriodSeconds"] = json!(1);
@@ -73,7 +81,8 @@ async fn release_needs_neither_the_topic_nor_its_format() {
     clients
         .request("deleteTopic", json!({"topic": topic}))
         .await;
-    scenario.until_reason(name, "Ready", "TopicMissing").await;
+    let message = scenario.until_reason(name, "Ready", "TopicMissing").await;
+    assert_contains(&message, &["was deleted"]);
     helm(&user, &queue, "--wait --timeout 3s", 1).await;
 
     queue["spec"]["kafka"]["bootstrapServers"] = json!("127.0.0.1:1");

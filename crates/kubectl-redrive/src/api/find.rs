@@ -48,6 +48,8 @@ pub struct Coverage {
     /// The older dead letters that were not looked at.
     pub remaining: i64,
     pub is_at_limit: bool,
+    /// Whether nothing was searched, because the application has not created the topic yet.
+    pub awaits_topic: bool,
     /// The matches that were found beyond the limit.
     pub omitted: usize,
     pub unsearchable: u64,
@@ -130,7 +132,10 @@ impl Cluster {
             found: Vec::new(),
             room: search.limit as usize,
             partial: Vec::new(),
-            coverage: Coverage::default(),
+            coverage: Coverage {
+                awaits_topic: queue.awaits_topic(),
+                ..Coverage::default()
+            },
         };
         stream::unfold(Some(state), next_page).boxed()
     }
@@ -172,6 +177,10 @@ async fn next_page(state: Option<QueueSearch>) -> Option<(SearchPage, Option<Que
 impl QueueSearch {
     /// Returns `None` if more pages follow.
     async fn fill(&mut self, page: &mut SearchPage) -> Result<Option<Coverage>, Failure> {
+        if self.coverage.awaits_topic {
+            return Ok(Some(std::mem::take(&mut self.coverage)));
+        }
+
         let started = *self.started.get_or_insert_with(Instant::now);
         let question = self.question.clone()?;
         let mut pager = QueryPager::new(self.queue.dlq_ref.clone(), question.clone());

@@ -135,7 +135,9 @@ async fn read_ledgers<'q>(
                 .await,
         )
     };
-    let mut answers = stream::iter(queues.iter().map(&query)).buffered(MAX_CONCURRENT_QUERIES);
+    // Nothing can have been replayed from a topic that has never existed.
+    let with_topic = queues.iter().filter(|queue| !queue.awaits_topic());
+    let mut answers = stream::iter(with_topic.map(&query)).buffered(MAX_CONCURRENT_QUERIES);
     let mut entries = Vec::new();
     let mut exit = Exit::Success;
     while let Some((queue, answer)) = answers.next().await {

@@ -5,12 +5,12 @@ use super::launch::{Launch, RestOrigin, nothing_remains, report_aborted, warn_ab
 use super::previewing::{await_preview, discard};
 use super::tolerance::ProposedTolerance;
 use super::{Exit, Session, control, filter_notes, preview, sample};
-use crate::api::{Cluster, narrow_remainder, status};
+use crate::api::{Cluster, narrow_remainder, sanitize, status};
 use crate::args::{
     DismissArgs, Filters, Overrides, ReopenArgs, ReplayArgs, RestArgs, ScriptFlags, StartArgs,
     TypedName,
 };
-use crate::failure::{Failure, FailureKind};
+use crate::failure::{Failure, FailureKind, sentence};
 use crate::signals::Interrupt;
 use crate::terminal::{Page, Stream, Tone};
 use crate::views::{approval, text::counted};
@@ -246,6 +246,15 @@ async fn selection_spec(
 ) -> Result<DLQReplaySpec, Failure> {
     let selection = filters.selection(Timestamp::now())?;
     let queue = session.cluster.find_queue(queue).await?;
+    if queue.awaits_topic()
+        && let Some(cause) = queue.not_ready_message()
+    {
+        return Err(Failure::new(format!(
+            "{} has no messages. {}",
+            queue.id(),
+            sentence(&sanitize(cause))
+        )));
+    }
     if let Some(warning) = session
         .cluster
         .check_addresses(&queue, &filters.message)

@@ -57,6 +57,7 @@ pub fn gaps(page: &SearchPage) -> Vec<String> {
     let Coverage {
         remaining,
         is_at_limit,
+        awaits_topic,
         omitted,
         unsearchable: count,
         filters,
@@ -65,6 +66,10 @@ pub fn gaps(page: &SearchPage) -> Vec<String> {
         Some(Err(failure)) => return vec![format!("Could not be searched. {failure}")],
         Some(Ok(coverage)) => coverage,
     };
+    if *awaits_topic {
+        return vec!["Its dead-letter topic does not exist yet.".into()];
+    }
+
     let mut gaps = Vec::from_iter(unsearchable(*count));
     // Most queues lack the fields of another queue's messages, so only the other notes matter.
     let filters = filters.clone().map(|report| redrive_api::FilterReport {
