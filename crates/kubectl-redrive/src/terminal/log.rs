@@ -173,7 +173,9 @@ fn table(session: &Session, entries: &[LogEntry], has_several_queues: bool) -> T
     ];
     Table::new(
         columns,
-        entries.iter().map(|entry| entry.cells(session.printer)),
+        entries
+            .iter()
+            .map(|entry| entry.cells(session.printer, has_several_queues)),
         is_wide,
     )
 }
@@ -200,7 +202,7 @@ fn add_review(page: &mut Page, row: &ActivityRow) {
 }
 
 impl LogEntry {
-    fn cells(&self, printer: Printer) -> [String; 10] {
+    fn cells(&self, printer: Printer, has_several_queues: bool) -> [String; 10] {
         let (row, is_wide) = (&self.row, printer.is_wide());
         let outcome = if printer.no_headers {
             &row.outcome_for_scripts
@@ -213,9 +215,16 @@ impl LogEntry {
                     .map(|name| if is_wide { name } else { short_user(name) }),
             )
         };
+        // The name of a replay begins with its queue, whose column is the first to be dropped.
+        let name = if row.is_folded() && has_several_queues {
+            format!("{} of {}", row.name, self.queue.name)
+        } else {
+            row.name.clone()
+        };
+
         [
             row.namespace.clone(),
-            row.name.clone(),
+            name,
             user(&row.by),
             user(&row.approved_by),
             or_dash(row.started.map(|time| ago(time, Timestamp::now()))),

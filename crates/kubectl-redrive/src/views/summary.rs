@@ -125,7 +125,8 @@ pub fn brief_from_ledger(activity: &Activity, words: Words) -> String {
         && end.reason.parse() != Ok(Reason::WithinTolerance)
     {
         return format!(
-            "stopped, {} or more {}",
+            "{}, {} or more {}",
+            how_it_stopped(&end.reason, words),
             number(returned),
             words.failed_again()
         );
@@ -163,6 +164,15 @@ pub fn json_outcome(brief: &str) -> String {
         .replace("canceled", "cancelled")
 }
 
+/// Messages that returned are not why a canceled replay stopped. Scripts keep the released word.
+fn how_it_stopped(reason: &str, words: Words) -> &'static str {
+    if words == Words::Screen && reason.parse() == Ok(Reason::Cancelled) {
+        reason_label(Reason::Cancelled)
+    } else {
+        "stopped"
+    }
+}
+
 fn describe(reason: &str, progress: &Progress, settled: &str, words: Words) -> String {
     let returned = words.failed_again();
     let fraction = format!("{} of {}", number(progress.sent), number(progress.selected));
@@ -182,7 +192,8 @@ fn describe(reason: &str, progress: &Progress, settled: &str, words: Words) -> S
             )
         }
         Ok(_) if progress.returned > 0 => {
-            format!("stopped, {} {returned}", number(progress.returned))
+            let stopped = how_it_stopped(reason, words);
+            format!("{stopped}, {} {returned}", number(progress.returned))
         }
         Ok(_) if progress.expired > 0 => format!("stopped, {} expired", number(progress.expired)),
         Ok(Reason::Expired) => "stopped, some expired".into(),
@@ -245,6 +256,24 @@ pub fn reason_label(reason: Reason) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn canceled_replay_does_not_blame_its_returns() {
+        let progress = Progress {
+            returned: 2,
+            ..Progress::default()
+        };
+        let brief = |reason, words| describe(reason, &progress, "processed", words);
+        assert_eq!(
+            brief("Cancelled", Words::Screen),
+            "canceled, 2 failed again"
+        );
+        assert_eq!(
+            brief("MessagesReturned", Words::Screen),
+            "stopped, 2 failed again"
+        );
+        assert_eq!(brief("Cancelled", Words::Script), "stopped, 2 returned");
+    }
 
     #[test]
     fn tolerated_returns_are_not_a_stop() {

@@ -1,7 +1,7 @@
 //! Reports unconfirmed messages, which may or may not have been processed. They count as open, but
 //! lists and replays skip them by default, so they have to be reported separately.
 
-use super::payload::position;
+use super::messages::MessageLabel;
 use super::text::counted;
 use redrive_api::QueueKind;
 use redrive_api::dlq_query::{Message, RedeliveryCause, Uncertain, UnconfirmedCause};
@@ -47,7 +47,8 @@ pub fn causes(messages: &[Message], kind: QueueKind) -> Vec<String> {
         } else {
             String::new()
         };
-        lines.push(format!("{}{others}: {cause}", position(messages[0])));
+        let first = MessageLabel::new(messages[0]).address;
+        lines.push(format!("{first}{others}: {cause}"));
     }
     lines
 }
