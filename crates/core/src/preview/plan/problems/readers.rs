@@ -50,7 +50,7 @@ fn hidden(input: &RuleInput<'_>) -> Option<Problem> {
 fn allowed_by_wildcard(input: &RuleInput<'_>) -> Option<Problem> {
     let entries = &input.request.spec.allow_other_readers;
     let (groups, messages) = receivers(input, |group| {
-        is_allowed(input, group) && !entries.iter().any(|entry| entry == group)
+        is_allowed(input, group) && !entries.iter().any(|entry| names(entry, group))
     })?;
     let cause = format!(
         "other groups also receive the messages, as allowed: {}",
@@ -147,10 +147,15 @@ fn is_allowed(input: &RuleInput<'_>, group: &str) -> bool {
         .any(|entry| covers(entry, group))
 }
 
+/// A stray space around an entry would block the replay without a visible cause.
+fn names(entry: &str, group: &str) -> bool {
+    entry == group || entry.trim() == group
+}
+
 /// Whether an `allowOtherReaders` entry matches the group. A trailing `*` is a wildcard, and `\*`
 /// is a literal asterisk.
 fn covers(entry: &str, group: &str) -> bool {
-    if entry == group {
+    if names(entry, group) {
         return true;
     }
     match entry.strip_suffix(r"\*") {
@@ -213,6 +218,12 @@ fn describe_groups(input: &RuleInput<'_>, entry: &str, groups: &[&TargetGroup]) 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn spaces_around_an_entry_are_ignored() {
+        assert!(covers("audit ", "audit") && covers("audit ", "audit "));
+        assert!(!covers("audit", "audit ") && !covers(" ", "audit"));
+    }
 
     #[test]
     fn suggested_entry_covers_group_and_no_other() {
