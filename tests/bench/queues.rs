@@ -1,5 +1,5 @@
-//! Sets up many queues on one cluster, each with a real consumer that rejects every message until
-//! it is replayed.
+//! Sets up many queues on one cluster, each with a real consumer that accepts live traffic and
+//! rejects every other message until it is replayed.
 
 use super::TIMEOUT;
 use crate::queue::World;
@@ -8,6 +8,8 @@ use futures::future::join_all;
 use kube::runtime::wait::await_condition;
 use redrive::api::DLQReplay;
 use serde_json::{Value, json};
+
+const LIVE_VALUE: &str = "live";
 
 /// Declares `count` queues and returns their names, which are also the names of their groups and
 /// source topics.
@@ -19,7 +21,9 @@ pub async fn declare(scenario: &Scenario, count: usize, servers: &str) -> Vec<St
     let names: Vec<_> = (0..count)
         .map(|index| format!("{}-{index}", scenario.name))
         .collect();
-    let rules = json!({"default": "REJECT", "rules": [{"then": "ACCEPT", "header": ["redrive.attempt", base64("1")]}]});
+    let replayed = json!({"then": "ACCEPT", "header": ["redrive.attempt", base64("1")]});
+    let live = json!({"then": "ACCEPT", "value": base64(LIVE_VALUE)});
+    let rules = json!({"default": "REJECT", "rules": [replayed, live]});
     for name in &names {
         scenario.clients.create_topic(name, 1, json!({})).await;
         let spec = json!({"topic": {"create": "Always"}, "groupConfig": {"share.auto.offset.reset": "earliest"}});
@@ -33,6 +37,13 @@ pub async fn declare(scenario: &Scenario, count: usize, servers: &str) -> Vec<St
             .await;
     }
     names
+}
+
+/// Starts producing about 100 records a second, which the queue's consumer accepts.
+pub async fn start_live_traffic(scenario: &Scenario, queue: &str) {
+    let record = json!({"value": base64(LIVE_VALUE)});
+    let traffic = json!({"name": queue, "topic": queue, "records": [record], "everyMillis": 10});
+    scenario.clients.request("startTraffic", traffic).await;
 }
 
 /// Produces `count` messages and waits until all of them are dead-lettered.

@@ -1,6 +1,6 @@
 //! Compresses a day of work into an hour while evaluating the chart's alerts: more than a day's
 //! worth of resyncs, and 240 incidents on ten queues. With each incident, automatic replay also
-//! recovers from an outage on another queue.
+//! recovers from a burst of failures on another queue, which has live traffic.
 
 use super::{TIMEOUT, env_number, queues};
 use crate::install::alerts::{Prometheus, rule_file};
@@ -10,7 +10,7 @@ use kube::api::{ListParams, Patch, PatchParams};
 use redrive::api::dlq_query::{MessagesQuestion, QueryPager};
 use redrive::api::{AUTO_REPLAY_RUN, ShareGroupDLQStatus};
 use serde_json::json;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const NAME: &str = "bench-soak";
 const MESSAGES: usize = 50;
@@ -38,7 +38,7 @@ async fn incident(scenario: &Scenario, queue: &str, name: &str) {
 }
 
 /// Lets messages fail on a queue with automatic replay, and waits until they have been replayed.
-async fn outage(scenario: &Scenario, queue: &str) {
+async fn burst(scenario: &Scenario, queue: &str) {
     let status = async || {
         scenario
             .dlqs()
@@ -101,6 +101,7 @@ struct Usage {
 async fn report(
     scenario: &Scenario,
     gate: &ApiGate,
+    elapsed: Duration,
     incidents: usize,
     mut allocated: Vec<u64>,
 ) -> Usage {
@@ -119,9 +120,10 @@ async fn report(
     let files = scenario.operator.open_files();
     let kafka: usize = scenario.kafka.proxy.take_request_counts().values().sum();
     let api = gate.take_requests().len();
+    let minutes = elapsed.as_secs() / 60;
     println!(
-        "| {incidents} | {memory} MiB | {allocated:.1} MiB | {files} | {kafka} | {api} | \
-         {automatic} |"
+        "| {minutes} | {incidents} | {memory} MiB | {allocated:.1} MiB | {files} | {kafka} | {api} \
+         | {automatic} |"
     );
     Usage {
         allocated,
@@ -167,13 +169,17 @@ async fn sustained_load_fires_no_alerts() {
     );
     let mut names = queues::declare(&scenario, 11, &kafka.proxied()).await;
     let automatic = names.pop().expect("a queue");
+    // Without live traffic, every burst would be a total outage, and its retries would be sent at
+    // one a second.
+    queues::start_live_traffic(&scenario, &automatic).await;
     enable_auto_replay(&scenario, &automatic).await;
     let incidents = env_number("BENCH_MINUTES", 60) * INCIDENTS_PER_MINUTE;
     let mut interval = tokio::time::interval(Duration::from_secs(60) / INCIDENTS_PER_MINUTE as u32);
     interval.tick().await;
+    let start = Instant::now();
     println!(
-        "\n| incidents | peak memory | allocated | open files | requests to Kafka | to the API \
-         server | automatic DLQReplays |"
+        "\n| minutes | incidents | peak memory | allocated | open files | requests to Kafka | to \
+         the API server | automatic DLQReplays |"
     );
     let mut periods = Vec::new();
     let mut allocated = Vec::new();
@@ -181,7 +187,7 @@ async fn sustained_load_fires_no_alerts() {
         let name = format!("incident-{index}");
         tokio::join!(
             incident(&scenario, queue, &name),
-            outage(&scenario, &automatic)
+            burst(&scenario, &automatic)
         );
         tokio::join!(
             apply_retention(&scenario, queue),
@@ -190,7 +196,8 @@ async fn sustained_load_fires_no_alerts() {
         interval.tick().await;
         allocated.push(scenario.operator.allocated_memory());
         if index % incidents.div_ceil(REPORTS) == 0 {
-            periods.push(report(&scenario, &gate, index, std::mem::take(&mut allocated)).await);
+            let samples = std::mem::take(&mut allocated);
+            periods.push(report(&scenario, &gate, start.elapsed(), index, samples).await);
         }
     }
     prometheus
