@@ -1,5 +1,5 @@
 //! Sets up many queues on one cluster, each with a real consumer that accepts live traffic and
-//! rejects every other message until it is replayed.
+//! rejects all other messages until they are replayed.
 
 use super::TIMEOUT;
 use crate::queue::World;
