@@ -2,7 +2,7 @@
 //! any flag.
 
 use super::user::{CTRL_C, Terminal, User, assert_contains, contains_phrase, suggested_command};
-use crate::support::{GroupScenario, Python, until};
+use crate::support::{GroupScenario, LONG_JOB_TIMEOUT, Python, until};
 use redrive::api::dlq_query::WhyAnswer;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -38,7 +38,9 @@ impl Billing {
         let billing = Self {
             scenario,
             service,
-            user: User::in_namespace(name).await,
+            user: User::in_namespace(name)
+                .await
+                .with_timeout(LONG_JOB_TIMEOUT),
         };
 
         let failed =

@@ -3,7 +3,7 @@
 
 use super::consumer_groups::DeadLetterWriter;
 use super::user::{User, assert_contains, suggested_command};
-use crate::support::{Kafka, KafkaOptions, Scenario, accept, until};
+use crate::support::{Kafka, KafkaOptions, LONG_JOB_TIMEOUT, Scenario, accept, until};
 use serde_json::{Value, json};
 
 const GROUPS: usize = 23;
@@ -27,7 +27,9 @@ async fn spec(user: &User, queue: &str) -> Value {
 async fn one_command_covers_a_cluster() {
     let kafka = Kafka::dedicated(KafkaOptions::default()).await;
     let scenario = Scenario::start_on(kafka, "kr-create").await;
-    let user = User::in_namespace("kr-create").await;
+    let user = User::in_namespace("kr-create")
+        .await
+        .with_timeout(LONG_JOB_TIMEOUT);
     let bootstrap = format!("--bootstrap-server {}", kafka.proxied());
     let mut groups: Vec<_> = (1..GROUPS)
         .map(|number| format!("team-{number:02}"))

@@ -9,17 +9,20 @@ use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
 pub struct User {
     home: tempfile::TempDir,
+    script_timeout: Duration,
 }
 
 impl User {
     pub fn without_cluster() -> Self {
         Self {
             home: tempfile::tempdir().expect("the home directory is created"),
+            script_timeout: WAIT_TIMEOUT,
         }
     }
 
@@ -37,6 +40,11 @@ impl User {
         )
         .await;
         user
+    }
+
+    pub fn with_timeout(mut self, script_timeout: Duration) -> Self {
+        self.script_timeout = script_timeout;
+        self
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -84,7 +92,7 @@ impl User {
     /// Runs a script, checks its exit code, and returns its stdout followed by its stderr.
     pub async fn shell(&self, script: &str, code: i32) -> String {
         let output = timeout(
-            WAIT_TIMEOUT,
+            self.script_timeout,
             self.command("-w", script).stdin(Stdio::null()).output(),
         )
         .await;

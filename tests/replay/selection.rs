@@ -1,7 +1,7 @@
 //! What a DLQReplay selects, when its token stops matching, and which specs it rejects.
 
 use crate::support::{
-    Scenario, accept, base64, forged_dead_letter, message, reason, reject, until,
+    LONG_JOB_TIMEOUT, Scenario, accept, base64, forged_dead_letter, message, reason, reject, until,
 };
 use redrive::api::{Preview, ProblemType};
 use serde_json::{Value, json};
@@ -493,6 +493,11 @@ async fn token_pins_a_scattered_half_of_100_000_messages() {
         .await;
     let run = json!({"action": "Replay", "previewToken": plan.token, "strategy": "AllAtOnce", "messagesPerSecond": 1_000_000});
     scenario.create_replay("run", run).await;
+    scenario
+        .until_replay_within(LONG_JOB_TIMEOUT, "run", "the end", |status| {
+            status.completion_time.is_some()
+        })
+        .await;
     let (reason, status) = scenario.until_finished("run").await;
     assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));
     let sent = scenario

@@ -2,7 +2,7 @@
 //! the target rejects. A replay either names them and gives a remedy, or skips and counts them.
 
 use crate::support::{
-    ConsumedRecord, Scenario, accept, base64, forged_dead_letter, message, until,
+    ConsumedRecord, LONG_JOB_TIMEOUT, Scenario, accept, base64, forged_dead_letter, message, until,
 };
 use redrive::api::{DLQReplayStatus, ProblemType};
 use serde_json::{Value, json};
@@ -229,6 +229,11 @@ async fn preview_stays_small_with_hundreds_of_missing_topics() {
     )
     .await;
     scenario.create_replay("plan", json!({})).await;
+    scenario
+        .until_replay_within(LONG_JOB_TIMEOUT, "plan", "a preview", |status| {
+            status.preview.is_some()
+        })
+        .await;
     let preview = scenario.until_previewed("plan").await;
     assert_eq!(preview.messages, 602, "{}", preview.summary);
     let missing: Vec<_> = preview

@@ -48,7 +48,7 @@ pub use scenario::{
     Scenario, ScenarioOptions, accept, accept_except, dead_letter_headers, message, reason, reject,
 };
 pub use tenants::Tenant;
-pub use until::{WAIT_TIMEOUT, until, until_within};
+pub use until::{LONG_JOB_TIMEOUT, WAIT_TIMEOUT, until, until_within};
 
 use std::env;
 use std::path::{Path, PathBuf};
