@@ -5,8 +5,7 @@ use std::time::{Duration, Instant};
 
 /// The default timeout. It is generous so that tests also pass on a heavily loaded machine.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
-/// The timeout for a job that takes a minute or more by itself, and several when it shares the
-/// cores with other tests.
+/// The timeout for a job that can outlast [`WAIT_TIMEOUT`] while other tests share the cores.
 pub const LONG_JOB_TIMEOUT: Duration = Duration::from_secs(600);
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(500);
