@@ -32,6 +32,8 @@ pub struct Aftermath {
     /// The stopped replays that it continued within one command, followed by itself.
     chain: Vec<DLQReplay>,
     returns: Returns,
+    /// `None` unless `returns` has messages.
+    dead_letter_topic: Option<String>,
 }
 
 impl Aftermath {
@@ -58,6 +60,13 @@ impl Aftermath {
         });
         let chain = Vec::from_iter(current.chain([&replay]).cloned());
         let returns = Box::pin(cluster.returns(&chain)).await;
+        let dead_letter_topic = if !returns.messages.is_empty()
+            && let Ok(queue) = cluster.queue(&replay.spec.dlq_ref).await
+        {
+            queue.topic().map(String::from)
+        } else {
+            None
+        };
         if is_recent && is_latest && status::progress(&replay).other_open.is_some() {
             return Self {
                 replay,
@@ -66,6 +75,7 @@ impl Aftermath {
                 counted: None,
                 chain,
                 returns,
+                dead_letter_topic,
             };
         }
         let (queue, counts) = tokio::join!(
@@ -83,6 +93,7 @@ impl Aftermath {
             counted,
             chain,
             returns,
+            dead_letter_topic,
         }
     }
 
@@ -161,6 +172,7 @@ pub fn result(cluster: &Cluster, aftermath: &Aftermath) -> Page {
             &mut page,
             &aftermath.chain,
             &aftermath.returns,
+            aftermath.dead_letter_topic.as_deref(),
             progress.returned,
         );
     }

@@ -7,6 +7,7 @@ use crate::views::{
     application, causes, messages::MessageLabel, returns::ReturnEvidence, text::number,
 };
 use kube::ResourceExt;
+use redrive_api::dlq_query::Message;
 use redrive_api::{DLQReplay, Setting, clip};
 
 const MAX_LISTED: usize = 5;
@@ -20,7 +21,13 @@ struct ReturnedRow {
 }
 
 /// `count` is the number that failed again in all `replays`.
-pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64) {
+pub fn add(
+    page: &mut Page,
+    replays: &[DLQReplay],
+    returns: &Returns,
+    dead_letter_topic: Option<&str>,
+    count: i64,
+) {
     let Some(replay) = replays.first() else {
         return;
     };
@@ -50,10 +57,7 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
             source,
             ..
         } = MessageLabel::new(message);
-        // A message whose original is unknown has its dead letter as its source.
-        let has_original = (message.source.partition, message.source.offset)
-            != (message.partition, message.offset);
-        if address != source && has_exceptions && has_original {
+        if address != source && has_exceptions && has_original(message, dead_letter_topic) {
             address = format!("{address} (from {source})");
         }
         rows.push(ReturnedRow { address, error });
@@ -77,6 +81,14 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
         page.text(format!("  and {} more", number(more)));
     }
     page.verbatim(evidence.sentences.join("\n"));
+}
+
+/// A message whose original is unknown has its dead letter as its source. An original in another
+/// topic can have the same partition and offset by chance.
+fn has_original(message: &Message, dead_letter_topic: Option<&str>) -> bool {
+    let source = &message.source;
+    let is_in_other_topic = dead_letter_topic.is_some_and(|topic| topic != source.topic);
+    is_in_other_topic || (source.partition, source.offset) != (message.partition, message.offset)
 }
 
 /// Returns a row for each returned message that the replay's status lists. A status has neither the
@@ -145,4 +157,28 @@ pub fn closing_hints(
             ),
         ),
     ])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures;
+    use serde_json::json;
+
+    #[test]
+    fn original_at_the_position_of_its_dead_letter_is_known() {
+        for (topic, offset, expected) in [
+            ("orders", 81, true),
+            ("orders", 7, true),
+            ("orders-dlt", 7, false),
+        ] {
+            let source = json!({"topic": topic, "partition": 0, "offset": offset});
+            let message = fixtures::message(json!({"offset": 7, "source": source})).message;
+            assert_eq!(
+                has_original(&message, Some("orders-dlt")),
+                expected,
+                "{source}"
+            );
+        }
+    }
 }
