@@ -1,7 +1,7 @@
 //! Renders how a replay ended, what it left, and what is open now.
 
 use super::{Exit, hints, preview, returns};
-use crate::api::{Cluster, Returns, Scope, Successor, status, successor};
+use crate::api::{Cluster, QueueView, Returns, Scope, Successor, status, successor};
 use crate::failure::sentence;
 use crate::terminal::{Page, Tone};
 use crate::views::{
@@ -32,7 +32,7 @@ pub struct Aftermath {
     /// The stopped replays that it continued within one command, followed by itself.
     chain: Vec<DLQReplay>,
     returns: Returns,
-    /// `None` unless `returns` has messages.
+    /// May be `None` if `returns` has no messages.
     dead_letter_topic: Option<String>,
 }
 
@@ -60,32 +60,22 @@ impl Aftermath {
         });
         let chain = Vec::from_iter(current.chain([&replay]).cloned());
         let returns = Box::pin(cluster.returns(&chain)).await;
-        let dead_letter_topic = if !returns.messages.is_empty()
-            && let Ok(queue) = cluster.queue(&replay.spec.dlq_ref).await
-        {
-            queue.topic().map(String::from)
-        } else {
+        let has_current_counts =
+            is_recent && is_latest && status::progress(&replay).other_open.is_some();
+        let queue = if has_current_counts && returns.messages.is_empty() {
             None
+        } else {
+            cluster.queue(&replay.spec.dlq_ref).await.ok()
         };
-        if is_recent && is_latest && status::progress(&replay).other_open.is_some() {
-            return Self {
-                replay,
-                replays,
-                open: None,
-                counted: None,
-                chain,
-                returns,
-                dead_letter_topic,
-            };
-        }
-        let (queue, counts) = tokio::join!(
-            cluster.queue(&replay.spec.dlq_ref),
-            cluster.count_leftovers(&replay)
-        );
-        let (counted, live) = counts.unwrap_or_default();
-        let open = queue
-            .ok()
-            .and_then(|queue| queue.open(live.as_ref(), false));
+        let dead_letter_topic = queue.as_ref().and_then(QueueView::topic).map(String::from);
+
+        let (open, counted) = if has_current_counts {
+            (None, None)
+        } else {
+            let (counted, live) = cluster.count_leftovers(&replay).await.unwrap_or_default();
+            let open = queue.and_then(|queue| queue.open(live.as_ref(), false));
+            (open, counted)
+        };
         Self {
             replay,
             replays,
