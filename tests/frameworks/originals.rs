@@ -442,6 +442,36 @@ async fn queue_for_an_empty_topic_gets_its_mapping_and_shows_the_traceback() {
 }
 
 #[tokio::test]
+async fn declared_queue_with_the_wrong_mapping_is_corrected_in_place() {
+    let name = "og-wrong";
+    let shop = ParsingScenario::open(name, "traceback", 1).await;
+    shop.produce_orders().await;
+    let wrong = json!({"topic": {"header": "from"}, "partition": {"header": "at"}, "offset": {"header": "n"}});
+    let scenario = &shop.scenario;
+    scenario
+        .apply_queue(json!({"format": "Custom", "custom": wrong}))
+        .await;
+    let advice = scenario.until_reason(name, "Ready", "FormatMismatch").await;
+    assert_contains(
+        &advice,
+        &["kubectl redrive create", "--dead-letter-topic og-wrong-dlt"],
+    );
+    let uid = scenario.queue(name).await.metadata.uid;
+
+    let command = format!("create {name} --dead-letter-topic {name}-dlt");
+    let output = shop.user.run(&command, 0).await;
+    assert_contains(&output, &["make the same change in its manifest"]);
+    shop.follow_advice(&output, " patch ", "").await;
+    scenario.until_reason(name, "Ready", "Ready").await;
+    assert_eq!(scenario.queue(name).await.metadata.uid, uid);
+
+    shop.fix();
+    shop.shorten_grace_period().await;
+    shop.replay("", 0).await;
+    shop.assert_received_all_but(&[]);
+}
+
+#[tokio::test]
 async fn queue_without_its_format_is_not_advised_to_send_envelopes() {
     let shop = ParsingScenario::open("og-pending", "plain", 1).await;
     shop.create().await;

@@ -70,8 +70,8 @@ pub struct Plan {
     pub without_topic: Vec<String>,
     /// The commands that give the named group's existing queues the requested replay topic.
     pub replay_topic_commands: Vec<String>,
-    /// The formats of existing queues that were created for an empty topic, each with the command
-    /// that sets it.
+    /// The formats of existing queues that have the wrong one, or were created for an empty topic.
+    /// Each comes with the command that sets it.
     pub late_formats: Vec<(Detected, String)>,
 }
 

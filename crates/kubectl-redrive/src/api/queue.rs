@@ -61,6 +61,12 @@ impl QueueView {
         self.object.resource().is_format_pending()
     }
 
+    /// Whether the operator has found that the dead letters do not have the queue's format.
+    pub fn has_wrong_format(&self) -> bool {
+        self.condition(conditions::TOPIC_READY)
+            .is_some_and(|topic| topic.reason == DlqReason::FormatMismatch.to_string())
+    }
+
     pub fn name(&self) -> &str {
         &self.id.name
     }

@@ -287,8 +287,8 @@ fn check_format(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
             };
             format!(
                 "They have no other known format either. Check {fields}. To infer a mapping for \
-                 format: Custom, delete the queue and run kubectl redrive create with \
-                 --dead-letter-topic"
+                 format: Custom, run kubectl redrive create for this group, with \
+                 --dead-letter-topic {name}"
             )
         }
     };

@@ -58,7 +58,7 @@ impl Planner<'_> {
                     group: group.id.clone(),
                     queue: full_name(queue),
                 });
-                if queue.is_format_pending() {
+                if queue.is_format_pending() || queue.has_wrong_format() {
                     add_late_format(queue, detected, plan);
                 }
                 continue;

@@ -56,7 +56,11 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
             "To give the existing queue the format of its dead letters ({}):",
             detected.format
         ))
-        .verbatim(format!("  {}", cluster.with_connection_flags(command)));
+        .verbatim(format!("  {}", cluster.with_connection_flags(command)))
+        .text(
+            "If a chart or Git holds the queue, make the same change in its manifest. A null \
+             removes a field.",
+        );
     }
     for command in &plan.replay_topic_commands {
         page.text("To give the existing queue that replay topic:")
