@@ -350,6 +350,11 @@ async fn replay_survives_ctrl_c_and_is_controlled_by_queue_name() {
     assert_contains(&piped, &["Still running."]);
     user.expect_output("pause kr-control", 0, &["is paused: 10 of 30 sent"])
         .await;
+    let why = user.run("why kr-control", 0).await;
+    assert_contains(&why, &["has not ended: paused"]);
+    assert!(!why.contains("kubectl redrive replay"), "{why}");
+    user.expect_output(suggested_command(&why, "status"), 4, &["10 of 30 sent"])
+        .await;
     assert_eq!(
         user.json("rate kr-control 7", 0).await["spec"]["messagesPerSecond"],
         7

@@ -197,6 +197,7 @@ pub enum Command {
     /// Show each cause of the failures, and whether it looks fixed
     ///
     /// After an incident, add --since 24h --include-replayed to see what became of the messages.
+    #[command(mut_arg("limit", |limit| limit.hide(true)))]
     Why(WhyArgs),
     /// List a queue's open messages, newest first
     Messages(MessagesArgs),

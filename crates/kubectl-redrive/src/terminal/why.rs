@@ -1,12 +1,14 @@
 //! The `why` command, which shows each cause of a queue's failures and whether it is fixed.
 
-use super::{Exit, Session};
-use crate::api::{QueueId, causes::in_stable_order};
+use super::{Exit, Session, hints};
+use crate::api::{Cluster, QueueId, QueueView, Scope, causes::in_stable_order, status};
 use crate::args::{TypedFilters, WhyArgs, flag_with_value};
-use crate::failure::Failure;
+use crate::failure::{Failure, unless_forbidden};
 use crate::terminal::{Column::*, Page, Table, Tone};
-use crate::views::{cause_entry::CauseEntry, why::WhyReport};
+use crate::views::{cause_entry::CauseEntry, summary, why::WhyReport};
 use jiff::Timestamp;
+use kube::ResourceExt;
+use redrive_api::DLQReplay;
 use redrive_api::dlq_query::{FailureCause, WhyQuestion};
 use serde_json::json;
 
@@ -41,6 +43,12 @@ pub async fn why(session: &Session, args: &WhyArgs) -> Result<Exit, Failure> {
         command: &command,
     };
     let mut page = page(&report, &suggestions, session.printer.is_wide());
+    if answer.messages > 0 && session.printer.is_text() {
+        match manual_replay(cluster, &view).await? {
+            Some(replay) => add_unfinished(page.blank_line(), cluster, &replay),
+            None => suggestions.add(page.blank_line(), &report),
+        }
+    }
     let has_dead_letters = view.backlog().is_some_and(|backlog| backlog.messages > 0);
     if answer.messages == 0 && !is_filtered && has_dead_letters {
         let earlier = command(&format!("why {queue} --since 24h --include-replayed"));
@@ -48,6 +56,25 @@ pub async fn why(session: &Session, args: &WhyArgs) -> Result<Exit, Failure> {
     }
     session.printer.print(&page, &data, [])?;
     Ok(Exit::Success)
+}
+
+/// Returns a replay or dismissal that a person has started, and that may already cover the listed
+/// messages. An automatic run does not count, because a new replay cancels it.
+async fn manual_replay(cluster: &Cluster, queue: &QueueView) -> Result<Option<DLQReplay>, Failure> {
+    let all = unless_forbidden(cluster.replays(Scope::Namespace).await)?.unwrap_or_default();
+    let is_manual_and_running =
+        |replay: &&DLQReplay| status::is_running(replay) && replay.auto_replay_run().is_none();
+    Ok(queue
+        .replays(&all)
+        .into_iter()
+        .find(is_manual_and_running)
+        .cloned())
+}
+
+fn add_unfinished(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
+    let name = replay.name_any();
+    page.text(format!("{name} has not ended: {}.", summary::brief(replay)));
+    hints::add(page, cluster, &[("Check it", format!("status {name}"))]);
 }
 
 /// Adds one line for each cause.
@@ -107,7 +134,6 @@ fn page(report: &WhyReport<'_>, suggestions: &Suggestions<'_>, is_wide: bool) ->
     for hint in &report.answer.hints {
         page.verbatim(format!("{}   {}", WhyReport::HINT, hint.expression));
     }
-    suggestions.add(page.blank_line(), report);
     page
 }
 
@@ -214,12 +240,10 @@ mod tests {
             command: &command,
         };
         let now = "2026-11-30T08:20:04Z".parse().unwrap();
-        page(
-            &WhyReport::new(&answer, &queue, false, now),
-            &suggestions,
-            is_wide,
-        )
-        .plain()
+        let report = WhyReport::new(&answer, &queue, false, now);
+        let mut page = page(&report, &suggestions, is_wide);
+        suggestions.add(page.blank_line(), &report);
+        page.plain()
     }
 
     #[test]
