@@ -42,10 +42,11 @@ produce() { # COUNT
   done | kafka_tool ConsoleProducer --topic "$topic" --reader-property parse.key=true
 }
 
-until_committed() {
+# The lag may never reach 0, because a queue with automatic replay adds records and transaction markers.
+until_committed() { # COUNT
   for _ in $(seq 60); do
     kafka_tool consumer.group.ConsumerGroupCommand --describe --group "$group" 2>/dev/null |
-      awk -v topic="$topic" '$2 == topic { seen = 1; if ($6 != "0") behind = 1 } END { exit !seen || behind }' && return
+      awk -v topic="$topic" -v count="$1" '$2 == topic { committed += $4 } END { exit committed < count }' && return
     sleep 2
   done
   echo "The group $group did not commit. See $work/$framework.log and $work/$framework.out" >&2
@@ -69,7 +70,7 @@ start_incident() {
     dev.redrive.test.Main "$work/$framework"
   await "$framework" "^started $topic"
   if [ "$framework" = connect ]; then echo "Waiting for Connect to commit, which it does every ${COMMIT_SECONDS:-60} s."; fi
-  until_committed
+  until_committed 200
   cat <<HELP
 $title is running with a bug, and 20 of 200 orders failed.
     Kafka:              $bootstrap
