@@ -452,15 +452,11 @@ async fn declared_queue_with_the_wrong_mapping_is_corrected_in_place() {
         .apply_queue(json!({"format": "Custom", "custom": wrong}))
         .await;
     let advice = scenario.until_reason(name, "Ready", "FormatMismatch").await;
-    assert_contains(
-        &advice,
-        &["kubectl redrive create", "--dead-letter-topic og-wrong-dlt"],
-    );
     let uid = scenario.queue(name).await.metadata.uid;
 
-    let command = format!("create {name} --dead-letter-topic {name}-dlt");
-    let output = shop.user.run(&command, 0).await;
-    assert_contains(&output, &["make the same change in its manifest"]);
+    let (_, command) = advice.split_once("run: ").expect(&advice);
+    let output = shop.user.shell(command, 0).await;
+    assert_contains(&output, &["change only its manifest", "format: Custom"]);
     shop.follow_advice(&output, " patch ", "").await;
     scenario.until_reason(name, "Ready", "Ready").await;
     assert_eq!(scenario.queue(name).await.metadata.uid, uid);

@@ -64,6 +64,28 @@ async fn implicit_consumer_gets_every_message_once() {
 }
 
 #[tokio::test]
+async fn create_corrects_a_mapping_that_parses_but_names_other_records() {
+    let name = "own-swapped";
+    let kafka = Kafka::shared().await;
+    let shop = start(kafka, name, "share-position", READ_COMMITTED).await;
+    let check = format!("create {name} --dead-letter-topic {name}-dlt");
+    let correct = shop.user.run(&check, 0).await;
+    assert_contains(&correct, &["which stays as it is"]);
+
+    let swapped = json!({"partition": {"header": "offset"}, "offset": {"header": "partition"}});
+    shop.patch(json!({"custom": swapped})).await;
+    shop.scenario.until_reason(name, "Ready", "Ready").await;
+    let output = shop.user.run(&check, 0).await;
+    shop.follow_advice(&output, " patch ", "").await;
+    shop.scenario.until_reason(name, "Ready", "Ready").await;
+    assert_eq!(shop.user.run(&check, 0).await, correct);
+
+    shop.fix();
+    shop.replay("", 0).await;
+    shop.assert_received_all_but(&[]);
+}
+
+#[tokio::test]
 async fn implicit_consumer_gets_every_message_once_on_kafka_4_2() {
     let options = KafkaOptions {
         version: KafkaVersion::V4_2,

@@ -2,6 +2,7 @@
 
 mod consumer_group;
 mod detected;
+mod format_change;
 mod names;
 mod protection;
 mod share_group;
@@ -11,6 +12,7 @@ mod tests;
 use super::QueueView;
 use crate::args::{CreateArgs, Retention};
 pub use detected::Detected;
+pub use format_change::FormatChange;
 use names::Names;
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup, TopicHistory};
 use redrive_api::text::is_unsafe_char;
@@ -70,9 +72,8 @@ pub struct Plan {
     pub without_topic: Vec<String>,
     /// The commands that give the named group's existing queues the requested replay topic.
     pub replay_topic_commands: Vec<String>,
-    /// The formats of existing queues that have the wrong one, or were created for an empty topic.
-    /// Each comes with the command that sets it.
-    pub late_formats: Vec<(Detected, String)>,
+    /// The changes for existing queues that have the wrong format, or were created for an empty topic.
+    pub format_changes: Vec<FormatChange>,
 }
 
 pub struct SkippedGroup {

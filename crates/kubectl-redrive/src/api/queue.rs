@@ -9,8 +9,8 @@ use redrive_api::outcome::Reason;
 use redrive_api::{
     Action, Approval, AutoReplay, AutoReplayStatus, Backlog, BrokerStatus, Condition,
     ConsumerGroupDLQ, CopyFidelity, DLQReplay, DLQReplaySpec, DeadLetterFormat, DeadLetterTime,
-    DlqReason, FailureRate, Kafka, PayloadSpec, Provisioner, QueueResource, ReplayTopic,
-    ReplayTopicStatus, Selection, ShareGroupDLQ, ShareGroupDLQStatus, conditions,
+    DlqReason, FailureRate, HeaderMapping, Kafka, PayloadSpec, Provisioner, QueueResource,
+    ReplayTopic, ReplayTopicStatus, Selection, ShareGroupDLQ, ShareGroupDLQStatus, conditions,
 };
 use redrive_payload::Column;
 use serde_json::Value;
@@ -207,10 +207,15 @@ impl QueueView {
         Some(self.object.resource().application()?.format)
     }
 
+    /// Returns `None` for a share group.
+    pub fn mapping(&self) -> Option<HeaderMapping> {
+        Some(self.object.resource().application()?.mapping())
+    }
+
     /// Returns how an application's dead letters relate to the originals, or `None` for a share
     /// group.
     pub fn copy_fidelity(&self) -> Option<CopyFidelity> {
-        Some(self.object.resource().application()?.mapping().copy)
+        Some(self.mapping()?.copy)
     }
 
     /// Whether the dead letters describe their errors, but name no class.

@@ -47,7 +47,7 @@ pub async fn create(session: &Session, args: &CreateArgs) -> Result<Exit, Failur
         plan(cluster, args, &template, local, &discovered),
     )
     .await?;
-    printer.stream().show(&page::plan(cluster, args, &plan))?;
+    printer.stream().show(&page::plan(cluster, args, &plan)?)?;
     if args.dry_run.is_some() || plan.queues.is_empty() {
         print_manifests(*printer, &plan.queues)?;
         return Ok(Exit::Success);

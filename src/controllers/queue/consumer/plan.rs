@@ -7,6 +7,7 @@ mod warnings;
 
 use super::KIND;
 use super::observe::{ConsumerQueueObservation, KafkaState, ObserveError};
+use crate::api::text::shell_quote;
 use crate::api::{
     AutoReplayStatus, Backlog, BrokerStatus, ConsumerGroupDLQ, ConsumerGroupDLQStatus,
     DlqReason as Reason, ReplayTopicStatus, SourceStatus, StrimziCluster, Time, TopicStatus,
@@ -287,8 +288,8 @@ fn check_format(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
             };
             format!(
                 "They have no other known format either. Check {fields}. To infer a mapping for \
-                 format: Custom, run kubectl redrive create for this group, with \
-                 --dead-letter-topic {name}"
+                 format: Custom, run: {}",
+                detect_format_command(object, kafka)
             )
         }
     };
@@ -298,6 +299,16 @@ fn check_format(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
             "the oldest and newest records in {name} do not have format {format} ({cause}). \
              {remedy}"
         ),
+    )
+}
+
+/// For an existing queue, `create` changes nothing and prints the format of its dead letters.
+fn detect_format_command(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> String {
+    format!(
+        "kubectl redrive create {} --dead-letter-topic {} -n {}",
+        shell_quote(object.group_id()),
+        kafka.topic_name,
+        object.queue_namespace()
     )
 }
 

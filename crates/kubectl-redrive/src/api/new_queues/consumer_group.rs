@@ -1,8 +1,8 @@
 //! Plans the queues of a consumer group, which has one for each dead-letter topic.
 
 use super::{
-    CoveredGroup, Detected, Names, NewQueue, Plan, Planner, Settings, SkippedGroup, check_group,
-    check_group_id, full_name, new_group_warning,
+    CoveredGroup, Detected, FormatChange, Names, NewQueue, Plan, Planner, Settings, SkippedGroup,
+    check_group, check_group_id, full_name, new_group_warning,
 };
 use crate::api::QueueView;
 use redrive_api::dlq_query::{DiscoveredGroup, DiscoveredTopic, Inference, TopicContent};
@@ -58,8 +58,8 @@ impl Planner<'_> {
                     group: group.id.clone(),
                     queue: full_name(queue),
                 });
-                if queue.is_format_pending() || queue.has_wrong_format() {
-                    add_late_format(queue, detected, plan);
+                if needs_format(queue, detected.as_ref().ok()) {
+                    add_format_change(queue, detected, plan);
                 }
                 continue;
             }
@@ -192,15 +192,19 @@ fn isolation_warning(group: &str) -> String {
     )
 }
 
-fn add_late_format(queue: &QueueView, detected: Result<Detected, String>, plan: &mut Plan) {
+fn needs_format(queue: &QueueView, detected: Option<&Detected>) -> bool {
+    let is_contradicted = detected
+        .zip(queue.mapping())
+        .is_some_and(|(detected, declared)| detected.contradicts(&declared));
+    queue.is_format_pending() || queue.has_wrong_format() || is_contradicted
+}
+
+fn add_format_change(queue: &QueueView, detected: Result<Detected, String>, plan: &mut Plan) {
     match detected {
         Ok(detected) if detected.is_pending() => plan
             .warnings
             .push(format!("{} is still empty.", detected.topic)),
-        Ok(detected) => {
-            let command = detected.patch_command(queue);
-            plan.late_formats.push((detected, command));
-        }
+        Ok(detected) => plan.format_changes.push(FormatChange::new(detected, queue)),
         Err(cause) => plan.warnings.push(format!(
             "The format of {} is still unknown: {cause}",
             queue.name()

@@ -1,9 +1,7 @@
 //! The part of a consumer group's queue that follows from its dead letters.
 
-use crate::api::QueueView;
 use redrive_api::dlq_query::{DiscoveredTopic, Inference, InferredMapping, TopicContent};
-use redrive_api::text::shell_quote;
-use redrive_api::{DeadLetterFormat, FIELD_MANAGER_FLAG, FORMAT_PENDING, RetryTopic};
+use redrive_api::{DeadLetterFormat, HeaderMapping, RetryTopic};
 use serde_json::{Value, json};
 
 pub struct Detected {
@@ -80,103 +78,22 @@ impl Detected {
         spec
     }
 
-    /// Returns the command that gives the format to a queue whose own is pending or wrong.
-    pub fn patch_command(&self, queue: &QueueView) -> String {
-        let spec = self.spec_patch(&queue.to_json()["spec"], queue.is_format_pending());
-        let patch =
-            json!({"metadata": {"annotations": {FORMAT_PENDING: null}}, "spec": spec}).to_string();
-        let (namespace, name, patch) = (queue.namespace(), queue.name(), shell_quote(&patch));
-        format!(
-            "kubectl -n {namespace} patch consumergroupdlq {name} {FIELD_MANAGER_FLAG} \
-             --type=merge -p {patch}"
-        )
-    }
-
-    /// Returns a merge patch for the `current` spec. If that is not pending, its author chose the
-    /// other settings, and they stay as far as the new format allows them.
-    fn spec_patch(&self, current: &Value, is_pending: bool) -> Value {
-        let mut patch = self.spec();
-        patch["custom"] = replacement(&current["custom"], &patch["custom"]);
-        if is_pending && !self.finds_originals {
-            patch["findOriginals"] = Value::Null;
-        }
-
-        let is_set = |field: &str| !current[field].is_null();
-        if !is_pending && let Some(fields) = patch.as_object_mut() {
-            fields
-                .retain(|field, _| matches!(field.as_str(), "format" | "custom") || !is_set(field));
-        }
-        if is_set("connector") && self.format != DeadLetterFormat::Connect {
-            patch["connector"] = Value::Null;
-        }
-        let allows_retry_topics = matches!(
-            self.format,
-            DeadLetterFormat::SpringRetryTopics | DeadLetterFormat::Custom
-        );
-        if is_set("retryTopics") && !allows_retry_topics {
-            patch["retryTopics"] = Value::Null;
-        }
-        patch
+    /// Whether the originals have shown that `declared` looks in the wrong place for the position or
+    /// the payload. A queue cannot notice that as long as its dead letters parse.
+    pub fn contradicts(&self, declared: &HeaderMapping) -> bool {
+        let Some(InferredMapping { mapping, found, .. }) = &self.inferred else {
+            return false;
+        };
+        let has_other_position = mapping.has_position() && !has_same_position(mapping, declared);
+        let needs_unwrapping = mapping.envelope.is_some() && declared.envelope.is_none();
+        *found > 0 && (has_other_position || needs_unwrapping)
     }
 }
 
-/// Returns the merge patch that turns `old` into `new`. By itself, `new` would leave the fields that
-/// only `old` has.
-fn replacement(old: &Value, new: &Value) -> Value {
-    let mut patch = new.clone();
-    if let (Value::Object(old_fields), Value::Object(_)) = (old, new) {
-        for (name, old_value) in old_fields {
-            patch[name] = replacement(old_value, &new[name]);
-        }
-    }
-    patch
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn detected(format: DeadLetterFormat) -> Detected {
-        let retry = json!({"name": "found-retry", "groupId": "billing"});
-        Detected {
-            group: "billing".into(),
-            topic: "billing-dlt".into(),
-            format,
-            inferred: None,
-            finds_originals: false,
-            retry_topics: match format {
-                DeadLetterFormat::SpringRetryTopics => vec![serde_json::from_value(retry).unwrap()],
-                _ => Vec::new(),
-            },
-        }
-    }
-
-    #[test]
-    fn new_mapping_leaves_nothing_of_the_old_one() {
-        let old =
-            json!({"topic": {"header": "t", "trimPrefix": "k:"}, "strip": ["a"], "copy": "Exact"});
-        let new = json!({"topic": {"value": "orders"}, "strip": ["b"]});
-        assert_eq!(
-            replacement(&old, &new),
-            json!({"topic": {"header": null, "trimPrefix": null, "value": "orders"}, "strip": ["b"], "copy": null})
-        );
-    }
-
-    #[test]
-    fn declared_settings_stay_if_the_format_allows_them() {
-        let retrying = json!({"format": "Custom", "custom": {}, "findOriginals": true, "retryTopics": [{"name": "own"}]});
-        assert_eq!(
-            detected(DeadLetterFormat::SpringRetryTopics).spec_patch(&retrying, false),
-            json!({"format": "SpringRetryTopics", "custom": null})
-        );
-        let spring = detected(DeadLetterFormat::Spring);
-        assert_eq!(
-            spring.spec_patch(&retrying, false),
-            json!({"format": "Spring", "custom": null, "retryTopics": null})
-        );
-        assert_eq!(
-            spring.spec_patch(&json!({"format": "Connect", "connector": "sink"}), false),
-            json!({"format": "Spring", "custom": null, "connector": null})
-        );
-    }
+fn has_same_position(a: &HeaderMapping, b: &HeaderMapping) -> bool {
+    let fields = |mapping: &HeaderMapping| match &mapping.envelope {
+        Some(envelope) => (envelope.partition.clone(), envelope.offset.clone()),
+        None => (None, None),
+    };
+    a.partition == b.partition && a.offset == b.offset && fields(a) == fields(b)
 }

@@ -3,20 +3,23 @@
 use super::mapping;
 use crate::api::{
     Cluster, QueueView,
-    new_queues::{CoveredGroup, Isolation, NewQueue, Plan, Settings},
+    new_queues::{CoveredGroup, FormatChange, Isolation, NewQueue, Plan, Settings},
 };
 use crate::args::{CreateArgs, distinct};
+use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Table, Tone, hints};
 use crate::views::{
     queue::notices,
     text::{ago, counted, number},
+    yaml,
 };
 use jiff::Timestamp;
+use serde_json::json;
 
 /// Limits each list of groups and of problems.
 const MAX_LISTED: usize = 10;
 
-pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
+pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Result<Page, Failure> {
     let mut page = Page::new();
     if plan.queues.is_empty() {
         page.text(nothing_to_create(args, plan));
@@ -50,17 +53,8 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
         add_replay_topic(&mut page, args, plan);
         add_histories(&mut page, plan);
     }
-    for (detected, command) in &plan.late_formats {
-        mapping::add(&mut page, detected);
-        page.text(format!(
-            "To give the existing queue the format of its dead letters ({}):",
-            detected.format
-        ))
-        .verbatim(format!("  {}", cluster.with_connection_flags(command)))
-        .text(
-            "If a chart or Git holds the queue, make the same change in its manifest. A null \
-             removes a field.",
-        );
+    for change in &plan.format_changes {
+        add_format_change(&mut page, cluster, change)?;
     }
     for command in &plan.replay_topic_commands {
         page.text("To give the existing queue that replay topic:")
@@ -99,11 +93,42 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
             cluster.command("create GROUP --dead-letter-topic TOPIC")
         ));
     }
-    page
+    Ok(page)
+}
+
+/// The manifest comes first, because Helm 4 cannot change a field freely once it has been patched.
+fn add_format_change(
+    page: &mut Page,
+    cluster: &Cluster,
+    change: &FormatChange,
+) -> Result<(), Failure> {
+    mapping::add(page, &change.detected);
+    let removal = if change.removed.is_empty() {
+        String::new()
+    } else {
+        format!(" remove {}, and", change.removed.join(" and "))
+    };
+    let fields = yaml::document(&json!({"spec": change.replaced}))?;
+    page.text(format!(
+        "If a chart or Git holds the queue, change only its manifest:{removal} replace these \
+         fields."
+    ))
+    .verbatim(Vec::from_iter(fields.lines().map(|line| format!("  {line}"))).join("\n"))
+    .text("Otherwise, run:")
+    .verbatim(format!(
+        "  {}",
+        cluster.with_connection_flags(&change.command)
+    ));
+    Ok(())
 }
 
 fn nothing_to_create(args: &CreateArgs, plan: &Plan) -> String {
     match plan.covered.first() {
+        Some(CoveredGroup { group, .. }) if !args.all && !plan.format_changes.is_empty() => {
+            format!(
+                "Group {group} already has a queue, which needs the format of its dead letters."
+            )
+        }
         Some(CoveredGroup { group, queue }) if !args.all => format!(
             "Group {group} already has the queue {queue}, which stays as it is. To change its \
              settings, use kubectl edit."

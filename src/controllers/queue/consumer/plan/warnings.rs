@@ -1,7 +1,7 @@
 //! Collects warnings: problems that leave the object Ready but may lose dead letters or surprise a
 //! user.
 
-use super::RENAME;
+use super::{RENAME, detect_format_command};
 use crate::api::{Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reason, QueueResource};
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::Warning;
@@ -128,9 +128,8 @@ fn format_pending(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warni
         reason: Reason::FormatPending,
         message: format!(
             "the queue was created before its first dead letter, so it does not know their \
-             format. To detect it, run kubectl redrive create again for this group, with \
-             --dead-letter-topic {}",
-            kafka.topic_name
+             format. To detect it, run: {}",
+            detect_format_command(object, kafka)
         ),
     })
 }

@@ -10,7 +10,8 @@ pub(super) fn positions_differ(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if_any_of(&input.observed.scan.positions.misplaced, |count| {
         let message = format!(
             "the source <position|positions> in {count} dead <letter does|letters do> not match \
-             the <record|records> there, as after a migration that shifted the offsets. <That \
+             the <record|records> there, as with a wrong mapping or after a migration that shifted \
+             the offsets. <That \
              record is|Those records are> never sent. Redrive uses the dead letter's own copy, if \
              it has one"
         );
@@ -26,7 +27,7 @@ pub(super) fn positions_suspect(input: &RuleInput<'_>) -> Vec<MessageProblem> {
             format!(
                 "{count} dead <letter|letters> may name <a healthy record|healthy records> of \
                  {topic}: <its position|their positions> cannot be proven, and others from the \
-                 same partition and period are wrong, as after a migration"
+                 same partition and period are wrong, as with a wrong mapping or after a migration"
             )
         });
         // `trustSources` overrides this too, but it is not offered, because other positions are
