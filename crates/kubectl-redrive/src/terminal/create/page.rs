@@ -126,12 +126,13 @@ fn nothing_to_create(args: &CreateArgs, plan: &Plan) -> String {
     match plan.covered.first() {
         Some(CoveredGroup { group, .. }) if !args.all && !plan.format_changes.is_empty() => {
             format!(
-                "Group {group} already has a queue, which needs the format of its dead letters."
+                "Group {group} already has a queue, but its format or mapping does not fit the \
+                 dead letters. The following one does."
             )
         }
         Some(CoveredGroup { group, queue }) if !args.all => format!(
             "Group {group} already has the queue {queue}, which stays as it is. To change its \
-             settings, use kubectl edit."
+             settings, edit its manifest."
         ),
         None if plan.skipped.is_empty() && plan.without_topic.is_empty() => {
             "Kafka lists no groups that this Kafka user may describe. To prepare for a new group, \

@@ -140,10 +140,12 @@ fn coordinates_missing(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<
         && *samples(kafka).first()? == FormatSample::WithoutCoordinates;
     is_missing.then(|| Warning {
         reason: Reason::CoordinatesMissing,
-        message: "the newest dead letter does not say where it came from or why it failed, so its \
-                  original may not be found. Set \
-                  errors.deadletterqueue.context.headers.enable=true on the connector"
-            .into(),
+        message: format!(
+            "the newest dead letter does not say where it came from or why it failed, so its \
+             original may not be found. Set errors.deadletterqueue.context.headers.enable=true on \
+             the connector. If no connector writes the topic, run: {}",
+            detect_format_command(object, kafka)
+        ),
     })
 }
 
