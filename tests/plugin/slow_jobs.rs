@@ -1,7 +1,7 @@
 //! What the plugin says about consumers whose jobs take long.
 
 use super::user::{User, contains_phrase};
-use crate::support::{Scenario, ScenarioOptions, until};
+use crate::support::{Scenario, ScenarioOptions, accept, until};
 use serde_json::json;
 
 const MAY_BE_DONE: &str = "work of 1 message may have been done already";
@@ -53,6 +53,16 @@ async fn job_that_outlasts_its_lock_may_have_been_done() {
         "{result}"
     );
     assert!(!result.contains("read_committed"), "{result}");
+
+    // The watch after the run rewrites the report on which that advice depends.
+    scenario.clients.change_rules(name, accept()).await;
+    let replay = scenario
+        .until_replay("try", "the end of the watch", |status| {
+            status.watch.as_ref().is_some_and(|watch| !watch.active)
+        })
+        .await;
+    let report = replay.status.and_then(|status| status.settlement);
+    assert!(report.expect("a report").read_committed);
 }
 
 #[tokio::test]

@@ -445,7 +445,7 @@ impl PostRunWatch {
             .ambiguous_topic
             .clone()
             .or(current.ambiguous_topic.clone());
-        let lag = earlier.lag;
+        let (lag, read_committed) = (earlier.lag, earlier.read_committed);
         let weaker = if current.blind_spot.is_none() && earlier.blind_spot.is_some() {
             earlier
         } else {
@@ -454,6 +454,7 @@ impl PostRunWatch {
         Some(SettlementReport {
             ambiguous_topic,
             lag,
+            read_committed,
             ..weaker
         })
     }

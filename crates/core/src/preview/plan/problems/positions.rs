@@ -11,9 +11,8 @@ pub(super) fn positions_differ(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         let message = format!(
             "the source <position|positions> in {count} dead <letter does|letters do> not match \
              the <record|records> there, as with a wrong mapping or after a migration that shifted \
-             the offsets. <That \
-             record is|Those records are> never sent. Redrive uses the dead letter's own copy, if \
-             it has one"
+             the offsets. <That record is|Those records are> never sent. Redrive uses the dead \
+             letter's own copy, if it has one"
         );
         problem(ProblemType::HeadersLost, count, pluralize(count, &message))
             .with_subtype(ProblemSubtype::PositionsDiffer)
