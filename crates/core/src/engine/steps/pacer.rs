@@ -22,8 +22,11 @@ const NOTICEABLE_WAIT: Millis = 2000;
 const MAX_FIRST_STEP_SECONDS: f64 = 30.0;
 
 pub enum Admission {
-    Begin { size: u64 },
-    Wait,
+    Begin {
+        size: u64,
+    },
+    /// Says what the run waits for.
+    Wait(&'static str),
     End,
 }
 
@@ -180,7 +183,7 @@ impl Pacer {
         if job.start.automatic
             && measured.is_some_and(|step| self.is_consumer_draining(job, step, now))
         {
-            return Admission::Wait;
+            return Admission::Wait("pausing while the consumer catches up");
         }
 
         let has_mostly_returned = 2 * previous.returned > previous.sent;
@@ -194,7 +197,9 @@ impl Pacer {
 
         self.step_limit = (health != StepHealth::Good).then_some(PaceLimit::Failures);
         self.earned_size = match health {
-            StepHealth::Unknown => return Admission::Wait,
+            StepHealth::Unknown => {
+                return Admission::Wait("checking whether more of the live traffic fails");
+            }
             StepHealth::Failing => return Admission::End,
             StepHealth::Returning => proposed.min(previous.size.div_ceil(2)),
             StepHealth::Good if previous.group_was_empty => proposed,

@@ -15,6 +15,7 @@ use crate::ledger::{Intent, LedgerEntry};
 use crate::pace::guard::RunTotals;
 use crate::time::now;
 use futures::FutureExt;
+use std::time::Duration;
 
 const SETTLING: &str = "the step is fully sent; waiting for the group to settle it";
 const WAITING_FOR_MEMORY: &str =
@@ -90,17 +91,16 @@ impl Run {
         if !matches!(action, CanaryAction::Finish(_)) {
             self.record_with_unconfirmed(Vec::new()).await?;
         }
-        let Some(action) = self.pace(action, requests) else {
-            return Ok(());
-        };
-        if let CanaryAction::BeginStep { number, size } = action {
-            self.begin_step(number, size);
-        }
-        self.publish_action(&action);
         match action {
-            CanaryAction::BeginStep { .. } => {}
-            CanaryAction::Send { at_most } => self.send(at_most, requests).await?,
+            CanaryAction::BeginStep { number, size } => {
+                self.pace(number, size, requests, poll_interval).await
+            }
+            CanaryAction::Send { at_most } => {
+                self.publish_action(&action);
+                self.send(at_most, requests).await?
+            }
             CanaryAction::Watch | CanaryAction::Pause | CanaryAction::Hold => {
+                self.publish_action(&action);
                 self.sleep(poll_interval).await
             }
             CanaryAction::Finish(verdict) => self.finish(&verdict),
@@ -108,12 +108,10 @@ impl Run {
         Ok(())
     }
 
-    /// Lets the pacer revise a new step. Returns `None` if the run has ended instead.
-    fn pace(&mut self, action: CanaryAction, requests: Requests) -> Option<CanaryAction> {
-        let (&CanaryAction::BeginStep { number, size }, Some(steps)) =
-            (&action, self.phase.steps_mut())
-        else {
-            return Some(action);
+    /// Begins the proposed step as the pacer revises it, or else waits or ends the run.
+    async fn pace(&mut self, number: u32, size: u64, requests: Requests, poll_interval: Duration) {
+        let Some(steps) = self.phase.steps_mut() else {
+            return;
         };
         let cause = match steps
             .pacer
@@ -121,15 +119,20 @@ impl Run {
         {
             Admission::End => "more of the live traffic fails than usual",
             _ if requests.give_way && number > 1 => "another queue is waiting for its turn",
-            Admission::Wait => return Some(CanaryAction::Watch),
-            Admission::Begin { size } => return Some(CanaryAction::BeginStep { number, size }),
+            Admission::Wait(activity) => {
+                self.publish_step(Reason::Settling, activity, Vec::new());
+                return self.sleep(poll_interval).await;
+            }
+            Admission::Begin { size } => {
+                self.begin_step(number, size);
+                return self.publish_action(&CanaryAction::BeginStep { number, size });
+            }
         };
         tracing::info!("ending the run early, because {cause}");
         self.end_with(
             Reason::Cancelled,
             outcome::ended_early_message(cause, &self.account),
         );
-        None
     }
 
     /// Records a dead-letter topic that the group switched to during the replay, so that the next
@@ -201,24 +204,29 @@ impl Run {
     }
 
     pub fn publish_action(&self, action: &CanaryAction) {
+        let throttled = self.job.queue.throttle_reason().map(String::from);
+        match action {
+            CanaryAction::BeginStep { .. } | CanaryAction::Send { .. } => {
+                let notes = vec![throttled, self.memory_note()];
+                self.publish_step(Reason::Sending, "sending", notes)
+            }
+            CanaryAction::Watch => {
+                let notes = vec![throttled, self.unsettled_note()];
+                self.publish_step(Reason::Settling, SETTLING, notes)
+            }
+            CanaryAction::Pause => {
+                self.publish_step(Reason::Suspended, SUSPENDED_MESSAGE, Vec::new())
+            }
+            CanaryAction::Hold => {
+                self.publish_step(Reason::DLQNotReady, &self.hold_message(), Vec::new())
+            }
+            CanaryAction::Finish(_) => {}
+        }
+    }
+
+    fn publish_step(&self, reason: Reason, activity: &str, mut notes: Vec<Option<String>>) {
         let sent = self.account.sent.count();
         let selected = self.account.selected.count();
-        let throttled = self.job.queue.throttle_reason().map(String::from);
-        let (reason, activity, mut notes) = match action {
-            CanaryAction::BeginStep { .. } | CanaryAction::Send { .. } => (
-                Reason::Sending,
-                "sending".into(),
-                vec![throttled, self.memory_note()],
-            ),
-            CanaryAction::Watch => (
-                Reason::Settling,
-                SETTLING.into(),
-                vec![throttled, self.unsettled_note()],
-            ),
-            CanaryAction::Pause => (Reason::Suspended, SUSPENDED_MESSAGE.into(), Vec::new()),
-            CanaryAction::Hold => (Reason::DLQNotReady, self.hold_message(), Vec::new()),
-            CanaryAction::Finish(_) => return,
-        };
         let counts = self.step_counts();
         let step = counts.step.as_ref().map_or(0, |step| step.number);
         notes.push(
