@@ -6,7 +6,7 @@ use crate::queue::World;
 use crate::replay::helpers::{gate, replay_spec};
 use crate::support::packing::{PACK_AT_ONCE, delete_all_records};
 use crate::support::proxy::{PRODUCE, Side};
-use crate::support::{Operator, Scenario, accept, message, until};
+use crate::support::{Operator, Scenario, accept, message, reason, until};
 use kube::api::{Patch, PatchParams};
 use redrive::ledger::{Claim, LedgerEntry};
 use serde_json::{Value, json};
@@ -85,10 +85,11 @@ async fn two_prefixes_that_claim_a_new_queue_together_send_once() {
             .status
             .unwrap_or_default()
     };
-    until("the rejection", status, |status| {
+    let rejected = until("the rejection", status, |status| {
         message(status).contains("would not fence them")
     })
     .await;
+    assert_ne!(reason(&rejected), "KafkaUnreachable");
     assert_eq!(scenario.until_finished("first").await.0, "AllSettled");
     assert_eq!(
         scenario.clients.read(name, "read_uncommitted").await.len(),

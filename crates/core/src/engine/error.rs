@@ -87,10 +87,17 @@ impl RunError {
         }
     }
 
-    /// Whether the cause lies in the queue's permissions or schemas, rather than in reaching Kafka.
+    /// Whether the cause lies in the queue's permissions, schemas or owner, rather than in reaching
+    /// Kafka.
     pub fn is_about_queue(&self) -> bool {
         self.kind() == ErrorKind::Denied
-            || matches!(self, Self::Batch(BuildBatchError::LoadSchemas(_)))
+            || matches!(
+                self,
+                Self::Batch(BuildBatchError::LoadSchemas(_))
+                    | Self::Ownership(
+                        OwnershipError::OtherInstallation { .. } | OwnershipError::PrefixChanged(_)
+                    )
+            )
     }
 
     pub fn kind(&self) -> ErrorKind {
