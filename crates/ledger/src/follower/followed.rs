@@ -14,6 +14,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// Measuring visits every block, so a ledger that takes this much memory is measured only once in
+/// [`MEASURE_INTERVAL`], however many users read it.
+const LARGE_BYTES: usize = 8 << 20;
+const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
+
 #[derive(Default)]
 pub struct FollowedLedger {
     /// No request is made while this lock is held.
@@ -47,6 +52,7 @@ pub struct FollowedState {
     full_read_time: Option<Duration>,
     /// When the read from the ledger's start began, until it is done.
     full_read_since: Option<Instant>,
+    measured_at: Option<Instant>,
 }
 
 impl FollowedLedger {
@@ -54,13 +60,21 @@ impl FollowedLedger {
         *self.usage.lock()
     }
 
-    /// Updates the usage after a change of the state.
-    pub fn publish_usage(&self, state: &FollowedState) {
-        *self.usage.lock() = LedgerUsage {
-            size_bytes: state.contents.stored_bytes() as u64,
-            memory_bytes: state.contents.memory_bytes(),
-            full_read_time: state.full_read_time,
-        };
+    /// Updates the usage after a change of the state. The sizes of a large ledger may miss the last
+    /// second of changes.
+    pub fn publish_usage(&self, state: &mut FollowedState) {
+        let mut usage = self.usage();
+        usage.full_read_time = state.full_read_time;
+
+        let is_recent = state
+            .measured_at
+            .is_some_and(|at| at.elapsed() < MEASURE_INTERVAL);
+        if usage.memory_bytes < LARGE_BYTES || !is_recent {
+            usage.size_bytes = state.contents.stored_bytes() as u64;
+            usage.memory_bytes = state.contents.memory_bytes();
+            state.measured_at = Some(Instant::now());
+        }
+        *self.usage.lock() = usage;
     }
 }
 

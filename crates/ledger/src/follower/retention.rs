@@ -26,6 +26,8 @@ const PACK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub struct Retention {
+    /// When any user last checked for topics that no user has a queue for.
+    pub other_topics: CheckSchedule,
     packs_checked_at: Option<Instant>,
     packs_evicted_at: Option<Instant>,
     uncompressed: BTreeSet<TopicId>,
@@ -51,7 +53,7 @@ pub enum DeadLetterLog {
     Hidden,
 }
 
-/// When one user last checked the log starts.
+/// When a check was last made.
 #[derive(Default)]
 pub struct CheckSchedule {
     last: Option<Moment>,
@@ -166,11 +168,14 @@ impl Moment {
     }
 }
 
-/// Returns the names of the dead-letter topics whose histories have something to evict.
-pub fn evictable_topics(contents: &Contents) -> BTreeMap<TopicId, String> {
+/// Returns the names of the wanted dead-letter topics whose histories have something to evict.
+pub fn evictable_topics(
+    contents: &Contents,
+    is_wanted: impl Fn(&TopicId) -> bool,
+) -> BTreeMap<TopicId, String> {
     let mut names = BTreeMap::new();
     for (dlq, history) in &contents.histories {
-        if !history.topic.is_empty() && history.has_evictable() {
+        if is_wanted(dlq) && !history.topic.is_empty() && history.has_evictable() {
             names.insert(*dlq, history.topic.clone());
         }
     }

@@ -276,7 +276,7 @@ impl FollowerSession {
             let source = self.source(&state);
             cursor = state.cursor.clone();
             self.proof = Some(ReadProof::new(&cursor));
-            followed.publish_usage(&state);
+            followed.publish_usage(&mut state);
             turn.renew();
             drop(state);
 
@@ -310,14 +310,20 @@ impl FollowerSession {
     /// Asks for the log starts of this user's dead-letter topics, and evicts what is past them.
     async fn evict_if_due(&mut self, max_replays: u64) {
         let evictable = {
-            let state = self.followed.state.lock().await;
-            if !self
-                .checks
-                .start_if_due(state.retention.finished_replays(), max_replays)
-            {
+            let state = &mut *self.followed.state.lock().await;
+            let finished = state.retention.finished_replays();
+            if !self.checks.start_if_due(finished, max_replays) {
                 return;
             }
-            retention::evictable_topics(&state.contents)
+            // One user's look at the other topics stands for all.
+            let checks_others = state
+                .retention
+                .other_topics
+                .start_if_due(finished, max_replays);
+            let served = self.served.lock();
+            retention::evictable_topics(&state.contents, |dlq| {
+                checks_others || served.contains(dlq)
+            })
         };
         let (names, others): (BTreeMap<_, _>, BTreeMap<_, _>) = {
             let served = self.served.lock();

@@ -42,9 +42,9 @@ impl History {
     }
 
     pub(crate) fn loaded_pack_bytes(&self) -> usize {
-        let blocks = self.finished.archive.iter();
-        let packs = blocks.filter(|(_, block)| block.pack().is_some());
-        packs.map(|(_, block)| block.body_bytes()).sum()
+        let archive = &self.finished.archive;
+        let packs = archive.packs().values();
+        packs.map(|block| archive.block(*block).body_bytes()).sum()
     }
 
     pub(crate) fn evict_packs(&mut self) {
