@@ -50,6 +50,14 @@ fn env_number(name: &str, default: usize) -> usize {
         .unwrap_or(default)
 }
 
+fn format_requests(counts: &std::collections::BTreeMap<i16, usize>) -> String {
+    let counts = counts.iter().map(|(key, count)| {
+        let api = kafka_protocol::messages::ApiKey::try_from(*key).expect("a known request");
+        format!("{count} {api:?}")
+    });
+    Vec::from_iter(counts).join(", ")
+}
+
 fn format_seconds(time: Duration) -> String {
     format!("{:.1} s", time.as_secs_f64())
 }

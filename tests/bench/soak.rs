@@ -2,7 +2,7 @@
 //! worth of resyncs, and 240 incidents on ten queues. With each incident, automatic replay also
 //! recovers from a burst of failures on another queue, which has live traffic.
 
-use super::{TIMEOUT, env_number, queues};
+use super::{TIMEOUT, env_number, format_requests, queues};
 use crate::docs::captures;
 use crate::install::alerts::{Prometheus, rule_file};
 use crate::query::round_trip;
@@ -125,12 +125,14 @@ async fn report(
         .await;
     let replays = replays.expect("list the replays").items.len();
     let files = scenario.operator.open_files();
-    let kafka: usize = scenario.kafka.proxy.take_request_counts().values().sum();
+    let requests = scenario.kafka.proxy.take_request_counts();
+    let kafka: usize = requests.values().sum();
     let api = gate.take_requests().len();
     let minutes = elapsed.as_secs() / 60;
     println!(
         "| {minutes} | {incidents} | {memory} MiB | {allocated:.2} MiB | {ledger} KiB | {files} \
-         | {kafka} | {api} | {replays} |"
+         | {kafka} | {api} | {replays} | {} |",
+        format_requests(&requests)
     );
     Usage {
         allocated,
@@ -197,7 +199,7 @@ async fn sustained_load_fires_no_alerts() {
     let start = Instant::now();
     println!(
         "\n| minutes | incidents | peak memory | allocated | of the ledger | open files | requests \
-         to Kafka | to the API server | DLQReplays |"
+         to Kafka | to the API server | DLQReplays | Kafka's requests |"
     );
     let mut periods = Vec::new();
     let mut allocated = Vec::new();

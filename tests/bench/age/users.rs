@@ -3,7 +3,7 @@
 //! The runs are written while no operator is running. An operator then packs and expires them, and
 //! the broker compacts the ledger.
 
-use super::super::{env_number, format_seconds};
+use super::super::{env_number, format_requests, format_seconds};
 use super::{ARGUMENTS, RETAINED_DAYS};
 use crate::docs::captures;
 use crate::queue::World;
@@ -13,11 +13,13 @@ use crate::support::packing::{
 use crate::support::{
     Backfill, DEFAULT_JVM_OPTIONS, Kafka, KafkaOptions, Operator, Tenant, until_within,
 };
+use futures::future::join_all;
 use serde_json::json;
 use std::time::{Duration, Instant};
 
 const NAMESPACE: &str = "bench-users";
 const TIMEOUT: Duration = Duration::from_secs(3600);
+const DECLARED_AT_ONCE: usize = 20;
 const QUEUES_PER_BUSY_QUEUE: usize = 3;
 /// A busy queue has a run every minute, with as many messages as those of the `busy` benchmark have
 /// on an ordinary day.
@@ -67,20 +69,20 @@ impl BusyInstallation {
     /// Declares each queue with its own user, and lets an operator create the dead-letter topics.
     async fn declare(&self) {
         let operator = Operator::start(NAMESPACE, &ARGUMENTS).await;
-        for queue in &self.queues {
-            let topics = [
-                &Operator::ledger(NAMESPACE),
-                queue.as_str(),
-                &format!("dlq.{queue}"),
-            ];
-            let tenant = Tenant::create(self.kafka, queue, &topics).await;
-            self.kafka.clients().create_topic(queue, 1, json!({})).await;
-            let kafka = tenant.store_secret(NAMESPACE, queue).await;
-            let spec = json!({"kafka": kafka, "topic": {"create": "Always"}});
-            self.world.apply(queue, &self.kafka.proxied(), spec).await;
-            self.world.reaches(queue, "Ready").await;
+        for queues in self.queues.chunks(DECLARED_AT_ONCE) {
+            join_all(queues.iter().map(|queue| self.declare_queue(queue))).await;
         }
         stop(&operator).await;
+    }
+
+    async fn declare_queue(&self, queue: &str) {
+        let topics = [&Operator::ledger(NAMESPACE), queue, &format!("dlq.{queue}")];
+        let tenant = Tenant::create(self.kafka, queue, &topics).await;
+        self.kafka.clients().create_topic(queue, 1, json!({})).await;
+        let kafka = tenant.store_secret(NAMESPACE, queue).await;
+        let spec = json!({"kafka": kafka, "topic": {"create": "Always"}});
+        self.world.apply(queue, &self.kafka.proxied(), spec).await;
+        self.world.reaches(queue, "Ready").await;
     }
 
     async fn add_runs(&mut self, runs: usize) {
@@ -160,14 +162,14 @@ impl BusyInstallation {
         let ledger = Operator::ledger(NAMESPACE);
         let meter = self.kafka.meter(&ledger).await;
         meter.take();
+        self.kafka.proxy.take_request_counts();
         let start = Instant::now();
         let operator = Operator::start(NAMESPACE, &ARGUMENTS).await;
-        let counts = async || {
-            let queues = self.world.objects().list(&Default::default()).await;
-            Vec::from_iter(queues.unwrap().into_iter().map(open_count))
-        };
-        let is_counted = |counts: &Vec<usize>| counts.iter().all(|count| *count == day);
-        until_within(TIMEOUT, "the open counts", counts, is_counted).await;
+        // Listing all queues again and again would take a third of a core from the restart.
+        for queue in &self.queues {
+            let count = async || open_count(self.world.objects().get(queue).await.unwrap());
+            until_within(TIMEOUT, "the open count", count, |count| *count == day).await;
+        }
 
         let size = self.kafka.log_bytes(&ledger);
         println!(
@@ -179,6 +181,8 @@ impl BusyInstallation {
             meter.take() as f64 / size as f64,
             operator.peak_memory() >> 20,
         );
+        let requests = self.kafka.proxy.take_request_counts();
+        println!("its requests: {}", format_requests(&requests));
         stop(&operator).await;
 
         // An operator that has run for a minute begins to pack.
