@@ -9,7 +9,7 @@ use self::common::observe::CountService;
 use super::context::Context;
 use super::queue_cache::{QueueIndex, QueueStores};
 use super::runner::Runner;
-use redrive_core::task;
+use crate::kafka::task;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 

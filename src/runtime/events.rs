@@ -74,7 +74,7 @@ impl Events {
             reporter,
             warnings: HashMap::new(),
         };
-        redrive_core::task::spawn(write_all(
+        crate::kafka::task::spawn(write_all(
             recorders,
             tasks,
             pending_receiver,

@@ -106,7 +106,7 @@ fn every_form_of_import_is_seen() {
 fn core_modules_depend_in_one_direction() {
     assert_layered(
         "crates/core/src",
-        "packing → start → query → preview → engine → verify → backlog → originals → scan → past → pace → queue → error → payload → format → message → resolver → leadership → memory → cache → task → typos → time",
+        "packing → start → query → preview → engine → verify → backlog → originals → scan → past → pace → queue → error → payload → format → message → resolver → leadership → memory → cache → typos → time",
     );
 }
 

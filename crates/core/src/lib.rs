@@ -47,7 +47,6 @@ pub mod queue;
 pub mod resolver;
 pub mod scan;
 pub mod start;
-pub mod task;
 pub mod time;
 pub mod typos;
 pub mod verify;

@@ -42,6 +42,7 @@ pub mod record;
 mod secret;
 pub mod sender;
 pub mod settings;
+pub mod task;
 mod throttle;
 mod transport;
 

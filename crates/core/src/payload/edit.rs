@@ -439,7 +439,7 @@ impl Editor {
                 findings.clone(),
                 extract.clone(),
             );
-            crate::task::spawn(async move {
+            crate::kafka::task::spawn(async move {
                 let mut results = Vec::with_capacity(editables.len());
                 for editable in editables {
                     if editable.record.size() > LARGE_RECORD_BYTES {

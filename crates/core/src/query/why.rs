@@ -162,7 +162,7 @@ impl Analyst<'_> {
         };
         // The comparison can take a few hundred milliseconds, which would delay other tasks.
         let ((explanation, mut check), comparison) =
-            crate::task::spawn_blocking(move || (comparison.run(), comparison)).await;
+            crate::kafka::task::spawn_blocking(move || (comparison.run(), comparison)).await;
 
         let grace_period = snapshot
             .scope

@@ -7,11 +7,11 @@ use crate::format::{Format, ParseDeadLetterError};
 use crate::kafka::Span;
 use crate::kafka::reader::{Order, ReadError, Reader};
 use crate::kafka::record::Record;
+use crate::kafka::task::{self, Task};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::memory::{SMALL_JOB, Share};
 use crate::message::resolve::Fingerprint;
 use crate::queue::scope::Scope;
-use crate::task::{self, Task};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::sync::mpsc;
 

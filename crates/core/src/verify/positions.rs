@@ -17,7 +17,7 @@ use crate::format::Format;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
-use crate::kafka::{Coordinates, Span, TopicId, TopicPartition};
+use crate::kafka::{Coordinates, Span, TopicId, TopicPartition, task};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::message::resolve::MAX_CLOCK_SKEW;
 use crate::queue::Queue;
@@ -109,7 +109,9 @@ pub async fn check(request: CheckRequest<'_>) -> Result<Arc<PositionCheck>, Scan
     let _permit = permits.acquire().await;
     let previous = last.as_ref().map(|last| &last.report);
     let read = choose(&request, previous);
-    let report = Box::pin(sample_and_judge(queue, &read, previous)).await?;
+    // Comparing large copies that are not exact can take seconds.
+    let judging = Box::pin(sample_and_judge(queue, &read, previous));
+    let report = task::without_delaying_others(judging).await?;
     if previous.is_none_or(|previous| previous.faults != report.faults) && !report.faults.is_empty()
     {
         tracing::warn!(queue.group, faults = ?report.faults, "sampled dead letters contradict the mapping");

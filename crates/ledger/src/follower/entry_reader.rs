@@ -5,9 +5,8 @@ use crate::LedgerEntry;
 use crate::codec::{self, DecodeError};
 use redrive_kafka::reader::{ReadError, Reader};
 use redrive_kafka::record::Record;
+use redrive_kafka::task::{Task, spawn_blocking};
 use std::collections::VecDeque;
-use tokio::runtime::{Handle, RuntimeFlavor};
-use tokio::task::{JoinError, JoinHandle, spawn_blocking};
 
 /// A smaller batch is not worth another thread.
 const MIN_BYTES_FOR_THREAD: usize = 256 << 10;
@@ -17,7 +16,7 @@ pub type DecodedBatch = VecDeque<(Record, Decoded)>;
 
 pub struct EntryReader {
     reader: Reader,
-    ahead: Option<JoinHandle<DecodedBatch>>,
+    ahead: Option<Task<DecodedBatch>>,
 }
 
 impl EntryReader {
@@ -35,21 +34,19 @@ impl EntryReader {
                 return Ok(Some(decode(records)));
             }
             if let Some(earlier) = self.ahead.replace(spawn_blocking(|| decode(records))) {
-                return Ok(Some(join(earlier).await));
+                return Ok(Some(earlier.await));
             }
         }
 
         let Some(last) = self.ahead.take() else {
             return Ok(None);
         };
-        Ok(Some(join(last).await))
+        Ok(Some(last.await))
     }
 }
 
-/// A single-threaded runtime gets no thread, because the simulation's clock would not wait for it.
 fn needs_thread(records: &[Record]) -> bool {
-    Handle::current().runtime_flavor() != RuntimeFlavor::CurrentThread
-        && records.iter().map(Record::size).sum::<usize>() >= MIN_BYTES_FOR_THREAD
+    records.iter().map(Record::size).sum::<usize>() >= MIN_BYTES_FOR_THREAD
 }
 
 fn decode(records: Vec<Record>) -> DecodedBatch {
@@ -59,14 +56,4 @@ fn decode(records: Vec<Record>) -> DecodedBatch {
         batch.push_back((record, entry));
     }
     batch
-}
-
-async fn join(decoding: JoinHandle<DecodedBatch>) -> DecodedBatch {
-    match decoding.await.map_err(JoinError::try_into_panic) {
-        Ok(batch) => batch,
-        Err(Ok(panic)) => std::panic::resume_unwind(panic),
-        // Only a runtime that is shutting down cancels the work, and it is about to drop the caller
-        // too.
-        Err(Err(_)) => std::future::pending().await,
-    }
 }

@@ -3,13 +3,13 @@
 
 use super::{Content, ScanCandidate, Scanner};
 use crate::error::ScanError;
+use crate::kafka::task::{self, Task};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::message::Message;
 use crate::message::resolve::fingerprint;
 use crate::past::Loaded;
 use crate::scan::classifier::{Fetch, Originals};
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
-use crate::task::{self, Task};
 
 /// Classified candidates, and the records that they were classified with.
 pub(super) struct ClassifiedBatch {

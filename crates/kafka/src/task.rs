@@ -1,8 +1,10 @@
 //! Spawns tasks so that a panic is never lost.
 
-use std::pin::Pin;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::task::block_in_place;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument;
 
@@ -12,7 +14,7 @@ use tracing::Instrument;
 ///
 /// ```
 /// # #[tokio::main] async fn main() {
-/// let task = redrive_core::task::spawn(async { 6 * 7 });
+/// let task = redrive_kafka::task::spawn(async { 6 * 7 });
 /// assert_eq!(task.await, 42);
 /// # }
 /// ```
@@ -24,13 +26,27 @@ pub fn spawn<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) 
     Task(AbortOnDropHandle::new(tokio::spawn(work.in_current_span())))
 }
 
-/// Runs `work` on a thread of its own, where it can't delay other tasks. A single-threaded runtime
-/// runs it as an ordinary task, because the simulation's clock does not wait for other threads.
+/// Runs `work` on a thread of its own, where it can't delay other tasks.
 pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Task<T> {
-    if Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread {
+    if is_single_threaded() {
         return spawn(async { work() });
     }
     Task(AbortOnDropHandle::new(tokio::task::spawn_blocking(work)))
+}
+
+/// Runs `work` that computes for long between its requests. Other tasks move to another thread
+/// meanwhile, so that it can't delay the renewal of the lease.
+pub async fn without_delaying_others<T>(work: impl Future<Output = T>) -> T {
+    if is_single_threaded() {
+        return work.await;
+    }
+    let mut work = pin!(work);
+    poll_fn(|context| block_in_place(|| work.as_mut().poll(context))).await
+}
+
+/// Such a runtime gets no other thread, because the simulation's clock would not wait for it.
+fn is_single_threaded() -> bool {
+    Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread
 }
 
 impl<T> Task<T> {
@@ -70,6 +86,16 @@ mod tests {
     async fn single_threaded_runtime_starts_no_thread() {
         let thread = spawn_blocking(|| std::thread::current().id()).await;
         assert_eq!(thread, std::thread::current().id());
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn other_tasks_run_while_the_only_worker_computes() {
+        let (done, finished) = std::sync::mpsc::channel();
+        let computing = spawn(without_delaying_others(async move {
+            let _other = spawn(async move { done.send(()) });
+            finished.recv_timeout(std::time::Duration::from_secs(60))
+        }));
+        assert_eq!(computing.await, Ok(()));
     }
 
     #[tokio::test(flavor = "multi_thread")]
