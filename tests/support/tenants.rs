@@ -27,7 +27,7 @@ pub struct Tenant {
 impl Tenant {
     pub async fn start_broker(options: KafkaOptions) -> &'static Kafka {
         Kafka::dedicated(KafkaOptions {
-            properties: PROPERTIES.into(),
+            properties: format!("{PROPERTIES}{}", options.properties),
             ..options
         })
         .await

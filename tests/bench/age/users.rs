@@ -30,6 +30,10 @@ const ENTRIES_PER_RUN: usize = 4;
 const RUNS_PER_EXPIRED_DAY: usize = 4;
 /// A run waits up to two hours for its pack, and then up to six for compaction.
 const UNCOMPACTED_HOURS: usize = 8;
+/// With the tests' small buffer, the cleaner would copy a large ledger dozens of times, and keep
+/// each copy for a minute. This size is Kafka's default.
+const CLEANER_PROPERTIES: &str =
+    "log.cleaner.dedupe.buffer.size=134217728\nlog.segment.delete.delay.ms=1000\n";
 
 struct BusyInstallation {
     kafka: &'static Kafka,
@@ -46,6 +50,7 @@ impl BusyInstallation {
     async fn start(busy: usize) -> Self {
         let options = KafkaOptions {
             jvm: &DEFAULT_JVM_OPTIONS,
+            properties: CLEANER_PROPERTIES.into(),
             ..KafkaOptions::default()
         };
         let kafka = Tenant::start_broker(options).await;
