@@ -278,6 +278,20 @@ fn overloaded_service_recovers(case: &Overload, rng: Rng) -> World<Service> {
     world
 }
 
+cases!(pause_between_steps_is_explained, overloads()[..1].to_vec());
+fn pause_between_steps_is_explained(case: &Overload, rng: Rng) -> World<Service> {
+    let mut world = case.setup.deploy(rng);
+    world.declare(json!({"autoReplay": {"delay": case.delay}}));
+    world.run_for(MINUTE);
+    world.start_outage(case.outage);
+
+    world.run_until("a status explains the pause", 15 * MINUTE, |world| {
+        let message = &world.workload.last_run_message;
+        message.contains("pausing while the consumer catches up")
+    });
+    world
+}
+
 cases!(ample_capacity_is_used_after_a_long_outage, BOTH_KINDS);
 fn ample_capacity_is_used_after_a_long_outage(setup: &Setup, rng: Rng) -> World<Service> {
     let mut world = setup.deploy(rng);

@@ -120,7 +120,7 @@ impl Run {
             Admission::End => "more of the live traffic fails than usual",
             _ if requests.give_way && number > 1 => "another queue is waiting for its turn",
             Admission::Wait(activity) => {
-                self.publish_step(Reason::Settling, activity, Vec::new());
+                self.publish_step(Reason::Settling, activity, vec![self.throttle_note()]);
                 return self.sleep(poll_interval).await;
             }
             Admission::Begin { size } => {
@@ -204,14 +204,13 @@ impl Run {
     }
 
     pub fn publish_action(&self, action: &CanaryAction) {
-        let throttled = self.job.queue.throttle_reason().map(String::from);
         match action {
             CanaryAction::BeginStep { .. } | CanaryAction::Send { .. } => {
-                let notes = vec![throttled, self.memory_note()];
+                let notes = vec![self.throttle_note(), self.memory_note()];
                 self.publish_step(Reason::Sending, "sending", notes)
             }
             CanaryAction::Watch => {
-                let notes = vec![throttled, self.unsettled_note()];
+                let notes = vec![self.throttle_note(), self.unsettled_note()];
                 self.publish_step(Reason::Settling, SETTLING, notes)
             }
             CanaryAction::Pause => {
@@ -254,6 +253,10 @@ impl Run {
             note,
             ..self.snapshot(reason, message)
         });
+    }
+
+    fn throttle_note(&self) -> Option<String> {
+        self.job.queue.throttle_reason().map(String::from)
     }
 
     fn memory_note(&self) -> Option<String> {
