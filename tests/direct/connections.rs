@@ -1,9 +1,11 @@
 //! Connects with the files that Java and librdkafka clients use. The stores come from the JDK's and
 //! OpenSSL's own tools.
 
-use super::{CAUSE, Visitor, start_home_made_incident};
+use super::{CAUSE, Visitor, start_home_made_incident, start_share_incident};
 use crate::plugin::user::assert_contains;
+use crate::support::proxy::{FETCH, Gate, Side};
 use crate::support::secured::{PASSWORD, SecuredKafka, USER};
+use crate::support::tokens::{CLIENT_ID, CLIENT_SECRET, TokenServer};
 use crate::support::{Kafka, KafkaOptions, free_port};
 
 const MAKE_STORES: &str = "
@@ -125,6 +127,34 @@ async fn each_store_and_login_connects_or_names_its_fault() {
 }
 
 #[tokio::test]
+async fn oauth_client_logs_in() {
+    let secured = SecuredKafka::shared().await;
+    start_home_made_incident(secured.kafka, "direct-oauth").await;
+    let endpoint = TokenServer::start(&secured.server).await.url("/token");
+    let servers = secured.address("TOKEN");
+    let flags = format!("--bootstrap-server {servers} --command-config client.properties");
+    let visitor = Visitor::with_flags(&flags).with_variables("SSL_CERT_FILE=ca.pem");
+    visitor.user.write("ca.pem", &secured.ca);
+
+    for (secret, code, expected) in [
+        (CLIENT_SECRET, 0, CAUSE),
+        ("bad-secret", 1, "invalid_client"),
+    ] {
+        let file = format!(
+            "security.protocol=SASL_PLAINTEXT
+             sasl.mechanism=OAUTHBEARER
+             sasl.oauthbearer.token.endpoint.url={endpoint}
+             sasl.oauthbearer.client.id={CLIENT_ID}
+             sasl.oauthbearer.client.secret={secret}"
+        );
+        visitor.user.write("client.properties", &file);
+        let output = visitor.run("why direct-oauth", code).await;
+        assert_contains(&output, &[expected]);
+        assert!(!output.contains(secret), "{output}");
+    }
+}
+
+#[tokio::test]
 async fn unreachable_advertised_address_is_named() {
     let options = KafkaOptions {
         listeners: &[("FORWARDED", "PLAINTEXT")],
@@ -150,4 +180,25 @@ async fn silent_bootstrap_server_is_passed_over() {
     let silent = listener.local_addr().expect("an address");
     let visitor = Visitor::with_flags(&format!("--bootstrap-server {silent},{}", kafka.direct()));
     assert_contains(&visitor.run("why direct-silent", 0).await, &[CAUSE]);
+}
+
+#[tokio::test]
+async fn outage_during_the_count_fails_the_list() {
+    let kafka = Kafka::dedicated(KafkaOptions::default()).await;
+    start_share_incident(kafka, "direct-outage").await;
+    let count = kafka.proxy.hold_with_retries(Gate {
+        api: FETCH,
+        contains: Vec::new(),
+        nth: 1,
+        side: Side::Request,
+    });
+    let outage = async {
+        count.reached().await;
+        kafka.kill(0);
+    };
+
+    let visitor = Visitor::with_flags(&format!("--bootstrap-server {}", kafka.proxied()));
+    let (output, ()) = tokio::join!(visitor.run("", 1), outage);
+    assert_contains(&output, &["Kafka is unreachable"]);
+    assert!(!output.contains("No dead letters"), "{output}");
 }

@@ -35,14 +35,21 @@ pub async fn first_to_respond(settings: &Settings) -> Result<(Settings, String),
     Err(error.map(|it| explain(it, settings)).unwrap_or_default())
 }
 
-/// Returns once a broker cannot be reached. Each check has its own connections, because a broker
-/// answers those of the work in turn.
+/// Fails if a broker cannot be reached. The check has its own connections, because a broker answers
+/// those of the work in turn.
+pub async fn check(settings: &Settings) -> Result<(), String> {
+    match Admin::connect(settings).cluster().await {
+        Ok(_) | Err(AdminError::Slow(_)) => Ok(()),
+        Err(error) => Err(explain(&error, settings)),
+    }
+}
+
+/// Returns once a broker cannot be reached.
 pub async fn until_lost(settings: &Settings) -> String {
     loop {
         sleep(CHECK_INTERVAL).await;
-        match Admin::connect(settings).cluster().await {
-            Ok(_) | Err(AdminError::Slow(_)) => {}
-            Err(error) => return explain(&error, settings),
+        if let Err(cause) = check(settings).await {
+            return cause;
         }
     }
 }

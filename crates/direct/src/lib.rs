@@ -159,6 +159,11 @@ impl Direct {
         self.caveat.as_deref()
     }
 
+    /// Fails if a broker cannot be reached.
+    pub fn check_connection(&self) -> BoxFuture<'_, Result<(), String>> {
+        connection::check(&self.settings).boxed()
+    }
+
     /// Returns one page of groups, and how many follow it.
     pub fn discover(
         &self,

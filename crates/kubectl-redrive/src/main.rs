@@ -48,6 +48,10 @@ impl KafkaReader for Reader {
         self.0.caveat()
     }
 
+    fn check_connection(&self) -> BoxFuture<'_, Result<(), String>> {
+        self.0.check_connection()
+    }
+
     fn discover(
         &self,
         question: DiscoverQuestion,

@@ -1,7 +1,8 @@
 //! Logins with a ServiceAccount or an AWS access key, and a rotated password.
 
 use super::{World, with};
-use crate::plugin::user::User;
+use crate::direct::Visitor;
+use crate::plugin::user::{User, assert_contains};
 use crate::support::secured::{SecuredKafka, USER};
 use crate::support::{Operator, Python, accept, free_port, message, until};
 use serde_json::json;
@@ -24,6 +25,21 @@ async fn with_accounts(world: &World) -> User {
     )
     .await;
     user
+}
+
+async fn assert_plugin_logs_in_by_itself(world: &World, group: &str) {
+    let servers = world.secured.address("SCRAM");
+    let flags = format!("--bootstrap-server {servers} --command-config iam.properties");
+    let visitor = Visitor::with_flags(&flags).with_variables(
+        "AWS_REGION=eu-west-1 AWS_ACCESS_KEY_ID=test-id AWS_SECRET_ACCESS_KEY=test-key",
+    );
+    visitor.user.write("ca.pem", &world.secured.ca);
+    visitor.user.write(
+        "iam.properties",
+        "security.protocol=SASL_SSL\nsasl.mechanism=AWS_MSK_IAM\nssl.truststore.location=ca.pem",
+    );
+    let why = visitor.run(&format!("why {group}"), 0).await;
+    assert_contains(&why, &["12 open"]);
 }
 
 #[tokio::test]
@@ -138,6 +154,7 @@ async fn iam_login_survives_the_expiry_of_its_credentials() {
     scenario.clients.request("alterConfigs", earliest).await;
     scenario.clients.produce(name, 12, 2).await;
     scenario.reject_until(12).await;
+    assert_plugin_logs_in_by_itself(&world, name).await;
     scenario.start_consumer(accept()).await;
     let keys = || {
         aws.lines("accepted ")

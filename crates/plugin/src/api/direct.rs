@@ -30,6 +30,9 @@ pub trait KafkaReader: Send + Sync {
     /// Returns what every count leaves out, if anything.
     fn caveat(&self) -> Option<&str>;
 
+    /// Fails if a broker cannot be reached.
+    fn check_connection(&self) -> BoxFuture<'_, Result<(), String>>;
+
     /// Returns one page of groups, and how many follow it.
     fn discover(
         &self,
@@ -95,6 +98,8 @@ impl DirectSource {
             }
             self.report().progress = Some(format!("Counted {} of {total} queues.", queues.len()));
         }
+        // An outage would otherwise pass for slow counts, or for queues that may not be read.
+        self.reader.check_connection().await.map_err(failure)?;
 
         self.report().omissions = omissions(&inferred);
         if queues.is_empty() {
