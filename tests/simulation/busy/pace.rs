@@ -213,7 +213,7 @@ fn fast_consumer_gets_full_steps((setup, unpaced): &(Setup, Millis), rng: Rng) -
     world
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Overload {
     setup: Setup,
     delay: &'static str,
