@@ -244,7 +244,10 @@ impl<R: Reconciler> Running<R> {
         self.reconciler.on_event(watch, &event);
         match event {
             Event::Apply(object) => return vec![Arc::new(object)],
-            Event::InitDone => return self.objects.list(watch),
+            Event::InitDone => {
+                self.objects.mark_listed(watch);
+                return self.objects.list(watch);
+            }
             // This reconcile finds no object, so the state is freed after any reconcile that is
             // still running.
             Event::Delete(object) => self.objects.enqueue(watch, ObjectRef::from_obj(&object)),

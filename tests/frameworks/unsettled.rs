@@ -2,7 +2,7 @@
 
 use super::handmade::{commit, start_consumer};
 use super::stalls::start_with_stuck_consumer;
-use crate::support::{GroupScenario, until};
+use crate::support::{ApiGate, Cluster, GroupScenario, Operator, until};
 use kube::Api;
 use redrive::api::ConsumerGroupDLQ;
 use serde_json::json;
@@ -53,6 +53,32 @@ async fn queue_resumes_the_watch_of_a_deleted_replay() {
         .await;
     start_consumer(&scenario, name, name).await;
     until_counts(&scenario, [2, 0, 0]).await;
+}
+
+#[tokio::test]
+async fn watch_resumes_if_a_new_operator_lists_the_queues_first() {
+    let name = "fw-late-list";
+    let mut scenario = waiting_replay(name).await;
+    let base = &mut scenario.base;
+    base.operator.terminate();
+    base.operator.until_exited().await;
+    base.replays()
+        .delete("try", &Default::default())
+        .await
+        .expect("the replay is deleted");
+
+    let gate = ApiGate::start(Cluster::shared().await);
+    gate.fail_reads(Some(("dlqreplays", 500)));
+    base.operator = Operator::start_behind(&gate, &base.namespace, &[]).await;
+    for resource in ["consumergroupdlqs", "dlqreplays"] {
+        let is_made = |request: &String| request.contains(resource);
+        let requests = async || gate.take_requests();
+        until(resource, requests, |requests| requests.iter().any(is_made)).await;
+    }
+    gate.fail_reads(None);
+
+    let notes = || base.events("WatchResumed");
+    until("the watch to resume", notes, |notes| !notes.is_empty()).await;
 }
 
 async fn reset_without_a_queue(name: &str, deletes_replay: bool) {

@@ -7,6 +7,7 @@ use kube::runtime::controller::ReconcileRequest;
 use kube::runtime::reflector::{ObjectRef, Store};
 use std::sync::Arc;
 use tokio::sync::mpsc::UnboundedSender;
+use tokio::sync::watch;
 
 /// The cached objects of one kind. There is one watch for each watched namespace, or a single one
 /// for all.
@@ -14,6 +15,8 @@ pub struct Objects<K: Supervised> {
     pub stores: Vec<Store<K>>,
     pub backoff: Backoff,
     triggers: Vec<UnboundedSender<ReconcileRequest<K>>>,
+    /// For each watch, whether its store has had a complete list.
+    listed: watch::Sender<Vec<bool>>,
 }
 
 impl<K: Supervised> Default for Objects<K> {
@@ -22,6 +25,7 @@ impl<K: Supervised> Default for Objects<K> {
             stores: Vec::new(),
             backoff: Backoff::default(),
             triggers: Vec::new(),
+            listed: watch::Sender::default(),
         }
     }
 }
@@ -34,6 +38,19 @@ impl<K: Supervised + Clone> Objects<K> {
     ) {
         self.stores.push(store);
         self.triggers.push(trigger);
+        self.listed.send_modify(|listed| listed.push(false));
+    }
+
+    pub(super) fn mark_listed(&self, watch: usize) {
+        self.listed.send_modify(|listed| listed[watch] = true);
+    }
+
+    /// Waits for the first list of every watch. `Store::wait_until_ready` cannot do that, because it
+    /// wakes only the last of several waiters, and kube's own runner is one of them.
+    pub async fn until_listed(&self) {
+        let mut listed = self.listed.subscribe();
+        // This cannot fail, because `self` holds the sender.
+        let _ = listed.wait_for(|listed| !listed.contains(&false)).await;
     }
 
     /// Returns a watch's objects sorted by namespace and name, because the store's order varies

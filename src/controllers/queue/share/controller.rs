@@ -19,10 +19,9 @@ use crate::controllers::queue_cache::{QueueIndex, QueueKey, Target};
 use crate::controllers::runner::{Objects, Reconciler};
 use crate::controllers::supervisor::Supervised;
 use crate::runtime::ReconcileOutcome;
-use futures::future::join_all;
 use kube::core::DeserializeGuard;
 use kube::runtime::controller::Action;
-use kube::runtime::reflector::{ObjectRef, Store};
+use kube::runtime::reflector::ObjectRef;
 use kube::runtime::watcher::Event;
 use kube::{Resource, ResourceExt};
 use std::sync::Arc;
@@ -146,8 +145,10 @@ impl ShareQueueController {
     /// [`SYNC_TIMEOUT`].
     async fn wait_until_synced(&self) {
         let wait = async {
-            let ready = join_all(self.objects.stores.iter().map(Store::wait_until_ready));
-            if timeout(SYNC_TIMEOUT, ready).await.is_err() {
+            if timeout(SYNC_TIMEOUT, self.objects.until_listed())
+                .await
+                .is_err()
+            {
                 tracing::warn!(
                     "cannot list the ShareGroupDLQs of some namespaces; continuing without them"
                 );

@@ -109,13 +109,8 @@ impl ReplayController {
     }
 
     async fn watch_orphans(&self, queue: QueueKey, signal: Arc<Notify>) {
-        for store in &self.objects.stores {
-            // Before the first list, every replay would look deleted. An error means that the
-            // controller has shut down.
-            if store.wait_until_ready().await.is_err() {
-                return;
-            }
-        }
+        // Before the first list, every replay would look deleted.
+        self.objects.until_listed().await;
         let mut orphans = Orphans::default();
         while let Some(dlq) = self.context.queues.get(&queue)
             && unsettled(&*dlq) > 0
