@@ -278,7 +278,9 @@ impl Checks {
             .into_iter()
             .flatten()
             .filter(|check| !check.is_true());
-        let first_failed = failed.min_by_key(|check| check.is_tolerated());
+        // Fixing anything else is pointless in a queue of the wrong kind.
+        let first_failed = failed
+            .min_by_key(|check| (check.is_tolerated(), check.reason != Reason::NotAShareGroup));
         match first_failed {
             Some(first_failed) => Check {
                 status: ConditionStatus::False,

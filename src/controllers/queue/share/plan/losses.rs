@@ -5,6 +5,7 @@ use crate::api::ShareGroupDLQ;
 use crate::controllers::queue::share::observe::snapshot::KafkaState;
 use crate::kafka::admin::ConfigChange;
 use crate::kafka::config;
+use crate::kafka::share_groups::GroupKind;
 use redrive_core::queue::loss::{self, Loss, LossCause, LossInputs};
 
 /// Returns the loss with this cause, given the topic's current configs.
@@ -70,7 +71,7 @@ pub fn remaining(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Check> {
 
 /// A check that waits for a user keeps a new group from getting its dead-letter topic, which matters
 /// more than its own cause.
-pub fn with_unconfigured_group(mut check: Check, kafka: &KafkaState) -> Check {
+pub fn with_unconfigured_group(mut check: Check, group: &str, kafka: &KafkaState) -> Check {
     let blocks_setup = matches!(
         check.reason,
         Reason::InvalidConfig
@@ -78,7 +79,8 @@ pub fn with_unconfigured_group(mut check: Check, kafka: &KafkaState) -> Check {
             | Reason::AdoptionNotAllowed
             | Reason::CreationNotAllowed
     );
-    if has_no_topic(kafka) && blocks_setup {
+    let kind = kafka.cluster.groups.get(group);
+    if has_no_topic(kafka) && blocks_setup && kind.is_none_or(|kind| *kind == GroupKind::Share) {
         check.message +=
             ". Until then, the group has no dead-letter topic, so messages that fail are lost";
     }

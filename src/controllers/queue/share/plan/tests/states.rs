@@ -595,6 +595,19 @@ pub(super) const ROWS: &[Row] = &[
         message_fragment: "Consumer",
     },
     Row {
+        name: "a consumer group, and a topic that may not be created",
+        change: |_, kafka| {
+            missing(kafka);
+            Arc::make_mut(&mut kafka.cluster)
+                .groups
+                .insert("orders".into(), GroupKind::Consumer);
+        },
+        reason: Reason::NotAShareGroup,
+        actions: &[],
+        stalled: true,
+        message_fragment: "use a ConsumerGroupDLQ",
+    },
+    Row {
         name: "a group nobody has joined yet",
         change: |_, kafka| Arc::make_mut(&mut kafka.cluster).groups.clear(),
         reason: Reason::Ready,
