@@ -24,7 +24,10 @@ const SUPPORTED_FILTERS: [&str; 5] = [
 
 /// Replays failed messages automatically, with exponential backoff.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
+#[serde(
+    rename_all = "camelCase",
+    expecting = "its settings, or {} for the defaults"
+)]
 #[schemars(transform = tolerate_returns_by_default, transform = check_delays, transform = reject_switches)]
 pub struct AutoReplay {
     /// How long a message waits after it fails, such as 30s or 5m. Its wait doubles with each

@@ -39,12 +39,12 @@ impl Serialize for Delay {
 
 impl<'de> Deserialize<'de> for Delay {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let duration: SignedDuration = String::deserialize(deserializer)?
-            .parse()
-            .map_err(de::Error::custom)?;
-        u32::try_from(duration.as_secs())
-            .map(Self::from_secs)
-            .map_err(de::Error::custom)
+        let text = String::deserialize(deserializer)?;
+        let duration = text.parse::<SignedDuration>().ok();
+        let seconds = duration.and_then(|duration| u32::try_from(duration.as_secs()).ok());
+        seconds.map(Self::from_secs).ok_or_else(|| {
+            de::Error::custom("write a duration in h, m or s, such as 90s, 5m or 24h")
+        })
     }
 }
 
@@ -65,6 +65,14 @@ mod tests {
                 (delay, json!(delay)),
                 (Delay::from_secs(seconds), json!(written))
             );
+        }
+    }
+
+    #[test]
+    fn error_says_what_to_write() {
+        for text in ["1d", "-5s", "soon"] {
+            let error = serde_json::from_value::<Delay>(json!(text)).expect_err(text);
+            assert!(error.to_string().contains("such as 90s"), "{error}");
         }
     }
 
