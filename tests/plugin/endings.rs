@@ -3,6 +3,7 @@
 
 use super::replaying::{set_up, times_sent};
 use super::user::{User, assert_contains, suggested_command};
+use crate::compat::dashboard::Dashboard;
 use crate::support::{Operator, Scenario, accept, accept_except, message, reason, reject, until};
 use redrive::api::{DLQReplayStatus, NextStepType};
 use serde_json::{Value, json};
@@ -205,10 +206,34 @@ async fn paused_and_canceled() {
     user.run("pause try", 0).await;
     let command = recommended(&scenario, &user, "Suspended", NextStepType::Resume).await;
     user.expect_output(&command, 0, &["try is running"]).await;
-    user.run("cancel try", 0).await;
+    assert!(!user.run("cancel try", 0).await.contains("Automatic"));
     let command = recommended(&scenario, &user, "Cancelled", NextStepType::SendRest).await;
     scenario.start_consumer(accept()).await;
     send_the_rest(&scenario, &user, &command, 15).await;
+}
+
+#[tokio::test]
+async fn canceled_while_automatic_replay_is_on() {
+    const WARNING: &str = "Automatic replay is still on";
+    let name = "end-canceled-auto";
+    let (scenario, user) = set_up(name, 15).await;
+    start_first_step(&scenario).await;
+    scenario.apply_dlq(json!({"autoReplay": {}})).await;
+    let state = async || {
+        let queue = scenario.dlqs().get(name).await.expect("the queue");
+        json!(queue.status)["autoReplay"]["state"].clone()
+    };
+    until("automatic replay", state, Value::is_string).await;
+
+    let output = user.run("cancel try", 0).await;
+    assert_contains(&output, &[WARNING]);
+    let (dashboard, path) = (Dashboard::local(name).await, format!("/replays/{name}/try"));
+    assert_contains(&dashboard.page(&path).await, &[WARNING]);
+
+    let suspend = output.lines().find(|line| line.contains(" patch "));
+    user.shell(suspend.expect("a command"), 0).await;
+    until("the suspension", state, |state| state == "Suspended").await;
+    assert!(!dashboard.page(&path).await.contains(WARNING));
 }
 
 #[tokio::test]

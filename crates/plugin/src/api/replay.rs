@@ -8,8 +8,8 @@ use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use redrive_api::{
-    Action, DLQReplay, DLQReplaySpec, EDITED_BY, Operation, REPLAY_REQUESTED_BY, RESERVE,
-    VERIFY_NAMES,
+    Action, AutoReplayState, DLQReplay, DLQReplaySpec, EDITED_BY, FIELD_MANAGER_FLAG, Operation,
+    REPLAY_REQUESTED_BY, RESERVE, VERIFY_NAMES,
 };
 use serde_json::{Value, json};
 
@@ -255,6 +255,27 @@ impl Cluster {
             Control::Cancel => json!({"cancel": true}),
         };
         self.patch(replay, replay.spec.action, spec, false).await
+    }
+
+    /// Returns the command that stops automatic replay, if that may send what a canceled replay left.
+    pub async fn command_to_suspend_queue(&self, replay: &DLQReplay) -> Option<String> {
+        // The result of an automatic run says that by itself.
+        let is_manual = replay.auto_replay_run().is_none();
+        if !is_manual || !replay.spec.cancel || status::progress(replay).remaining == 0 {
+            return None;
+        }
+        let reference = &replay.spec.dlq_ref;
+        // The queue may be gone, and a user may cancel without the permission to read it.
+        let queue = self.queue(reference).await.ok()?;
+        if queue.auto_replay_status()?.state == AutoReplayState::Suspended {
+            return None;
+        }
+        Some(self.with_connection_flags(&format!(
+            "kubectl -n {} patch {} {} {FIELD_MANAGER_FLAG} --type merge -p 'spec: {{suspend: true}}'",
+            queue.namespace(),
+            reference.kind.singular(),
+            reference.name
+        )))
     }
 
     async fn patch(

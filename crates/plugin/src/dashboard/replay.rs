@@ -42,6 +42,8 @@ struct ReplayPage<'a> {
     earlier: Option<DLQReplay>,
     /// Why it has fewer messages than the user has confirmed.
     overtaken: Option<String>,
+    /// The command that keeps automatic replay from sending what the user has canceled.
+    suspend_queue: Option<String>,
     /// The fragment in which a second person approves.
     review: Option<LiveFragment>,
     counts: Vec<LabeledCount>,
@@ -137,6 +139,7 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         ending,
         earlier: earlier(context, replay).await?,
         overtaken: overtaken(&context.params, replay),
+        suspend_queue: context.cluster.command_to_suspend_queue(replay).await,
         review: awaited.map(|id| LiveFragment {
             url: context
                 .params

@@ -6,7 +6,7 @@ use crate::api::{Cluster, Control, OPERATOR_TIMEOUT, Scope, status};
 use crate::args::TypedName;
 use crate::failure::{Failure, FailureKind};
 use crate::terminal::{Page, Stream, Tone};
-use crate::views::{summary, text::counted};
+use crate::views::{auto_replay::MAY_SEND_THE_REST, summary, text::counted};
 use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay};
 use std::time::Instant;
@@ -24,11 +24,15 @@ pub async fn control(
     while !is_confirmed(&replay, control) && started.elapsed() < OPERATOR_TIMEOUT {
         replay = cluster.wait_for_change(&replay).await?;
     }
-    let page = if status::is_finished(&replay) {
+    let mut page = if status::is_finished(&replay) {
         progress::report(session, &replay, false).await
     } else {
         page(cluster, &replay, control)
     };
+    if let Some(suspend) = cluster.command_to_suspend_queue(&replay).await {
+        page.colored(Tone::Warning, MAY_SEND_THE_REST)
+            .verbatim(format!("  {suspend}"));
+    }
     session.printer.print_object(&page, &replay)?;
     Ok(if is_confirmed(&replay, control) {
         Exit::Success

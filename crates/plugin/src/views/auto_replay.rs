@@ -14,6 +14,8 @@ use redrive_api::{
 /// Keeps a command or a link short enough to use.
 const MAX_RANGES: usize = 50;
 const BLOCKED: &str = "The last run was blocked.";
+pub const MAY_SEND_THE_REST: &str =
+    "Automatic replay is still on, and may send the rest. To stop that too, suspend the queue:";
 
 pub struct AutoReplaySummary {
     pub is_on: bool,
