@@ -62,7 +62,7 @@ use tokio::sync::watch::{Receiver, Sender};
 /// How long to wait before retrying after a Kafka error.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-pub const RECOVERING_MESSAGE: &str = "determining what an earlier owner sent";
+pub const RECOVERING_MESSAGE: &str = "checking what the previous operator process sent";
 
 /// The current or final status of a replay.
 #[derive(Clone, Debug)]
