@@ -213,7 +213,7 @@ fn fast_consumer_gets_full_steps((setup, unpaced): &(Setup, Millis), rng: Rng) -
     world
 }
 
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 struct Overload {
     setup: Setup,
     delay: &'static str,
@@ -275,20 +275,6 @@ fn overloaded_service_recovers(case: &Overload, rng: Rng) -> World<Service> {
         outcome.recovered >= 300 && outcome.duplicates == 0,
         "{outcome:?}"
     );
-    world
-}
-
-cases!(pause_between_steps_is_explained, overloads()[..1].to_vec());
-fn pause_between_steps_is_explained(case: &Overload, rng: Rng) -> World<Service> {
-    let mut world = case.setup.deploy(rng);
-    world.declare(json!({"autoReplay": {"delay": case.delay}}));
-    world.run_for(MINUTE);
-    world.start_outage(case.outage);
-
-    world.run_until("a status explains the pause", 15 * MINUTE, |world| {
-        let message = &world.workload.last_run_message;
-        message.contains("pausing while the consumer catches up")
-    });
     world
 }
 

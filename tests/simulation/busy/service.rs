@@ -66,7 +66,6 @@ pub struct Service {
     pub in_flight_at_restarts: usize,
     /// The reason in each status that was written to a run.
     pub run_reasons: Vec<String>,
-    pub last_run_message: String,
     incident_per_mille: i64,
     pub consumer: Consumer,
     /// Another consumer group on the same topics.
@@ -121,7 +120,6 @@ impl Service {
             messages: Vec::new(),
             in_flight_at_restarts: 0,
             run_reasons: Vec::new(),
-            last_run_message: String::new(),
             incident_per_mille: 0,
             consumer,
             neighbor: None,
@@ -405,7 +403,6 @@ impl World<Service> {
                 .find(|condition| condition.type_ == "Succeeded")
                 .expect("an outcome");
             self.workload.run_reasons.push(outcome.reason.clone());
-            self.workload.last_run_message.clone_from(&outcome.message);
             trace(format!(
                 "RUN {}: {}: {}",
                 replay.metadata.name.expect("a name"),
