@@ -68,12 +68,15 @@ async fn watch_resumes_if_a_new_operator_lists_the_queues_first() {
         .expect("the replay is deleted");
 
     let gate = ApiGate::start(Cluster::shared().await);
-    gate.fail_reads(Some(("dlqreplays", 500)));
+    // Only a watch lists with this page size, so the operator's check at startup still passes.
+    let list_of_replays = "dlqreplays?&limit=500";
+    gate.fail_reads(Some((list_of_replays, 500)));
     base.operator = Operator::start_behind(&gate, &base.namespace, &[]).await;
-    for resource in ["consumergroupdlqs", "dlqreplays"] {
-        let is_made = |request: &String| request.contains(resource);
+    // The queues are listed during the backoff between the two attempts.
+    for attempt in ["a list of the replays", "its retry"] {
+        let is_list = |request: &String| request.contains(list_of_replays);
         let requests = async || gate.take_requests();
-        until(resource, requests, |requests| requests.iter().any(is_made)).await;
+        until(attempt, requests, |requests| requests.iter().any(is_list)).await;
     }
     gate.fail_reads(None);
 

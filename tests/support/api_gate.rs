@@ -121,12 +121,12 @@ impl ApiGate {
         config.to_string()
     }
 
-    /// Fails GET requests whose path contains the string with the given code. `None` lets them
+    /// Fails GET requests whose URI contains the string with the given code. `None` lets them
     /// through again.
     pub fn fail_reads(&self, rule: Option<(&str, u16)>) {
-        let rule = rule.map(|(path, code)| {
+        let rule = rule.map(|(text, code)| {
             (
-                path.into(),
+                text.into(),
                 StatusCode::from_u16(code).expect("a status code"),
             )
         });
@@ -228,8 +228,8 @@ async fn handle(State(state): State<ServerState>, request: Request) -> Response 
         .expect("no panic while locked")
         .clone();
     if head.method == Method::GET
-        && let Some((path, code)) = failing_reads
-        && head.uri.path().contains(&path)
+        && let Some((text, code)) = failing_reads
+        && head.uri.to_string().contains(&text)
     {
         return error_response(code);
     }
