@@ -90,6 +90,12 @@ async fn flags_and_names_are_understood_or_corrected() {
         &["The command preview"],
     )
     .await;
+    user.expect_output(
+        "replay kr-typing --reason fixed in 1.4.2",
+        1,
+        &["Unexpected word 'in'. If it belongs to --reason, put quotes"],
+    )
+    .await;
     user.expect_output("-w", 1, &["Only the command status has --watch"])
         .await;
     for command in ["queues", "log", "show nothing-like-it"] {

@@ -25,11 +25,23 @@ pub fn explain(error: &clap::Error, words: &[String]) -> Option<String> {
                      queues, use the command dashboard."
                         .into(),
                 ),
-                _ => None,
+                word => unquoted_text(word, words),
             }
         }
         _ => None,
     }
+}
+
+/// Explains a stray word after a flag whose value usually has spaces.
+fn unquoted_text(word: &str, words: &[String]) -> Option<String> {
+    let index = words.iter().rposition(|other| other == word)?;
+    let last_flag = words[..=index].iter().rfind(|it| it.starts_with('-'))?;
+    let flag = last_flag.split('=').next()?;
+    ["--reason", "--where"].contains(&flag).then(|| {
+        format!(
+            "Unexpected word '{word}'. If it belongs to {flag}, put quotes around the whole text."
+        )
+    })
 }
 
 fn not_a_command(word: &str, words: &[String]) -> String {
