@@ -233,6 +233,16 @@ async fn outage_stays_one_fixed_cause_through_retries_and_closings() {
     let is_fixed =
         |text: &String| contains_phrase(text, "4 SQLException") && text.contains("Looks fixed");
     until_within(LONG_JOB_TIMEOUT, "the same verdict", why, is_fixed).await;
+
+    // A second replay would only wait behind a paused one.
+    let queue = json!({"kind": "ConsumerGroupDLQ", "name": "kr-retried"});
+    let paused = json!({"dlqRef": queue, "action": "Replay", "suspend": true});
+    scenario.create_replay("paused", paused).await;
+    let shown = user.run("show kr-retried", 0).await;
+    assert_contains(&shown, &["paused has not ended"]);
+    assert!(!shown.contains("--fixed"), "{shown}");
+    user.shell("kubectl delete dlqreplay paused", 0).await;
+
     user.expect_output(
         "replay --fixed --yes",
         0,

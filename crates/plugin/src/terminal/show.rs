@@ -163,8 +163,12 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
         lost::add(&mut page, cluster, &summary, groups.is_ok()).await;
     }
     if outlook == Outlook::SomeAreFixed {
-        let hint = (SEND_FIXED, format!("replay {name} --fixed"));
-        hints::add(page.blank_line(), cluster, &[hint]);
+        if let Some(replay) = why::find_unfinished(&replays) {
+            why::add_unfinished(page.blank_line(), cluster, replay);
+        } else {
+            let hint = (SEND_FIXED, format!("replay {name} --fixed"));
+            hints::add(page.blank_line(), cluster, &[hint]);
+        }
     } else if page.suggestions == 0 && has_messages {
         let hints = [
             ("See the causes", format!("why {name}")),

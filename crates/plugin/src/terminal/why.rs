@@ -79,20 +79,20 @@ pub async fn why(session: &Session, args: &WhyArgs) -> Result<Exit, Failure> {
     Ok(Exit::Success)
 }
 
-/// Returns a replay or dismissal that a person has started, and that may already cover the listed
-/// messages. An automatic run does not count, because a new replay cancels it.
 async fn manual_replay(cluster: &Cluster, queue: &QueueView) -> Result<Option<DLQReplay>, Failure> {
     let all = unless_forbidden(cluster.replays(Scope::Namespace).await)?.unwrap_or_default();
-    let is_manual_and_running =
-        |replay: &&DLQReplay| status::is_running(replay) && replay.auto_replay_run().is_none();
-    Ok(queue
-        .replays(&all)
-        .into_iter()
-        .find(is_manual_and_running)
-        .cloned())
+    Ok(find_unfinished(&queue.replays(&all)).cloned())
 }
 
-fn add_unfinished(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
+/// Returns a replay or dismissal that a person has started, and that may already cover the listed
+/// messages. An automatic run does not count, because a new replay cancels it.
+pub fn find_unfinished<'r>(replays: &[&'r DLQReplay]) -> Option<&'r DLQReplay> {
+    let is_manual_and_running =
+        |replay: &&DLQReplay| status::is_running(replay) && replay.auto_replay_run().is_none();
+    replays.iter().copied().find(is_manual_and_running)
+}
+
+pub fn add_unfinished(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     let name = replay.name_any();
     page.text(format!("{name} has not ended: {}.", summary::brief(replay)));
     hints::add(page, cluster, &[("Check it", format!("status {name}"))]);
