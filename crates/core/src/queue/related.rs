@@ -8,7 +8,7 @@
 pub mod names;
 mod strangers;
 
-pub use self::strangers::{Attempts, Strangers};
+pub use self::strangers::{AttemptClock, Attempts, Strangers};
 
 use self::names::{
     DeadLetterNames, framework_defaults, is_named_for_failures_of, mentions_failures,

@@ -8,6 +8,7 @@ use crate::kafka::admin::{Admin, OffsetSpec};
 use crate::kafka::{Isolation, TopicPartition};
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use tokio::sync::watch;
 use tokio::time::{Duration, Instant, timeout};
 
 const ATTEMPTS: u32 = 2;
@@ -73,6 +74,7 @@ impl Strangers {
             limit: Some(limit),
             progress: None,
             result: None,
+            clock: AttemptClock::default(),
         }
     }
 
@@ -107,9 +109,14 @@ pub struct Attempts<'a> {
     progress: Option<i64>,
     /// The result of the last attempt.
     result: Option<Result<(), String>>,
+    clock: AttemptClock,
 }
 
 impl Attempts<'_> {
+    pub fn clock(&self) -> AttemptClock {
+        self.clock.clone()
+    }
+
     /// Whether to make another attempt. `progress` must rise whenever something is read.
     pub fn is_due(&mut self, progress: i64) -> bool {
         let before = self.progress.replace(progress);
@@ -128,9 +135,12 @@ impl Attempts<'_> {
     ) -> Result<Option<T>, E> {
         let result = match self.limit {
             None => Ok(read.await?),
-            Some(limit) => match timeout(limit, read).await {
-                Ok(result) => result.map_err(|error| error.to_string()),
-                Err(_) => Err(format!("no response within {} s", limit.as_secs())),
+            Some(limit) => tokio::select! {
+                biased;
+                result = read => result.map_err(|error| error.to_string()),
+                () = self.clock.expire(limit) => {
+                    Err(format!("no response within {} s", limit.as_secs()))
+                }
             },
         };
         self.left = self.left.saturating_sub(1);
@@ -156,5 +166,29 @@ impl Attempts<'_> {
             .admin
             .offsets(&partition, OffsetSpec::Latest, Isolation::ReadUncommitted);
         matches!(timeout(OWN_TIMEOUT, end).await, Ok(Ok(_)))
+    }
+}
+
+/// Times an attempt, apart from the requests that do not go to the stranger's topic.
+///
+/// Say that a record there copies a replayed one, and listing the groups that may have written it
+/// takes ten seconds. The topic has responded, and must not become unread because of that.
+#[derive(Clone, Default)]
+pub struct AttemptClock {
+    is_stopped: watch::Sender<bool>,
+}
+
+impl AttemptClock {
+    /// Stops the clock during `lookup`, and restarts it afterward.
+    pub async fn exclude<T>(&self, lookup: impl Future<Output = T>) -> T {
+        self.is_stopped.send_replace(true);
+        let result = lookup.await;
+        self.is_stopped.send_replace(false);
+        result
+    }
+
+    async fn expire(&self, limit: Duration) {
+        let mut is_stopped = self.is_stopped.subscribe();
+        while timeout(limit, is_stopped.changed()).await.is_ok() || *is_stopped.borrow() {}
     }
 }

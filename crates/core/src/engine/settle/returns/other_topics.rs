@@ -127,6 +127,7 @@ impl OtherTopics {
             let mut attempts = self
                 .strangers
                 .attempts(admin, &job.dead_letter_topic, &topic.name);
+            search.clock = attempts.clock();
             while attempts.is_due(cursor.positions.values().sum()) {
                 let read = read_what_is_left(cursor, &job.queue, search, &mut self.missed);
                 attempts.run(Box::pin(read)).await?;

@@ -18,6 +18,7 @@ use crate::ledger::dead_letter::{Cause, DeadLetter, Source};
 use crate::message::Answer;
 use crate::payload::prepare::{DEAD_LETTER, REPLAY};
 use crate::queue::directory::DeclaredQueue;
+use crate::queue::related::AttemptClock;
 use crate::queue::related::names::is_named_for_other;
 use crate::queue::returns::{self, Clues, Place};
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,6 +37,8 @@ pub struct Findings {
 /// The search of one poll.
 pub struct ReturnSearch<'a> {
     pub findings: Findings,
+    /// The clock of the latest attempt to read a stranger's topic.
+    pub clock: AttemptClock,
     poll: &'a ReturnPoll<'a>,
     group: &'a str,
     contents: &'a mut ReplayContents,
@@ -167,6 +170,7 @@ impl<'a> ReturnSearch<'a> {
     pub fn new(poll: &'a ReturnPoll<'a>, group: &'a str, contents: &'a mut ReplayContents) -> Self {
         Self {
             findings: Findings::default(),
+            clock: AttemptClock::default(),
             poll,
             group,
             contents,
@@ -297,7 +301,9 @@ impl<'a> ReturnSearch<'a> {
             copy => copy.flatten(),
         };
         if !self.are_contents_loaded {
-            self.load_contents()
+            let clock = self.clock.clone();
+            clock
+                .exclude(self.load_contents())
                 .await
                 .map_err(WatchError::SentRecordsUnreadable)?;
             self.are_contents_loaded = true;
@@ -353,7 +359,7 @@ impl<'a> ReturnSearch<'a> {
             return Ok(*known);
         }
         let job = self.poll.job;
-        let groups = job.queue.admin.groups().await?;
+        let groups = self.clock.exclude(job.queue.admin.groups()).await?;
         let finder = &job.queue.connector.services.topics;
         let listing = finder.latest(&job.queue.settings);
         let topics = listing.iter().flat_map(|listing| &listing.names);
@@ -381,7 +387,9 @@ impl<'a> ReturnSearch<'a> {
         };
         if self.other_readers.is_none() {
             let job = self.poll.job;
-            let readers = job.queue.admin.readers(&job.targets()).await?.into_iter();
+            let targets = job.targets();
+            let readers = job.queue.admin.readers(&targets);
+            let readers = self.clock.exclude(readers).await?.into_iter();
             let others = readers.filter(|reader| reader.members > 0 && reader.group != self.group);
             self.other_readers = Some(others.map(|reader| reader.group).collect());
         }
