@@ -21,6 +21,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 const MINUTE: i64 = 60_000;
+/// A sample can miss an outage's first and last failures, so its filter reaches this much further.
+const SAMPLED_OUTAGE_MARGIN_SECONDS: i64 = 10;
 
 pub struct Comparison {
     pub choice: Choice,
@@ -94,7 +96,7 @@ impl Comparison {
             unconfirmed: None,
             analyzed_at: Some(time(self.started)),
             estimated: choice.is_estimate,
-            sampled: choice.is_estimate || self.sample_size() < choice.matching,
+            sampled: self.is_sampled(),
             failed: loaded.failed.len() as u64,
             others: loaded.others.len() as u64,
             unreadable: loaded.unreadable.len() as u64,
@@ -130,6 +132,10 @@ impl Comparison {
             .iter()
             .filter(|failed| failed.failure.cause == api::Cause::Rejected);
         (1..failed.len()).contains(&rejects.count())
+    }
+
+    fn is_sampled(&self) -> bool {
+        self.choice.is_estimate || self.sample_size() < self.choice.matching
     }
 
     fn sample_size(&self) -> u64 {
@@ -302,11 +308,16 @@ impl Comparison {
             selection.source_partitions = Vec::from_iter(BTreeSet::from_iter(
                 partitions.iter().map(|at| at.partition),
             ));
+            let margin = if self.is_sampled() {
+                SAMPLED_OUTAGE_MARGIN_SECONDS
+            } else {
+                0
+            };
             // The filters take whole seconds, and `until` is exclusive.
             let seconds = members
                 .iter()
                 .map(|failure| time(failure.time).0.as_second());
-            let [from, until] = [seconds.clone().min()?, seconds.max()? + 1]
+            let [from, until] = [seconds.clone().min()? - margin, seconds.max()? + margin + 1]
                 .map(|second| Some(time(second * 1000)));
             selection.dead_lettered = partitions.is_empty().then_some(Period { from, until });
         }
