@@ -112,7 +112,8 @@ run_shard() { # SHARD
   echo "$verdict $passed $failed $((SECONDS - start))" >"$logs/$1.result"
 }
 
-# Shards that need no servers start at once, and use the CPU time that the others leave.
+# Shards that need no servers start at once, and use the CPU time that the others leave. The controllers of Flux and
+# Argo CD need the cores to themselves, so `gitops` runs last.
 run_shards() {
   local shard with_servers=()
   for shard in "${selected[@]}"; do
@@ -120,10 +121,12 @@ run_shards() {
   done
   (
     for shard in "${with_servers[@]}"; do
+      [ "$shard" != gitops ] || continue
       while [ "$(jobs -pr | wc -l)" -ge "$shards_at_once" ]; do wait -n; done
       run_shard "$shard" &
     done
     wait
+    if contains gitops "${with_servers[@]}"; then run_shard gitops; fi
   )
   wait
 }
