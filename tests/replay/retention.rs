@@ -44,7 +44,11 @@ async fn expired_replays_are_read_again_when_needed() {
         let running: &Operator = operator.as_ref().unwrap_or(&scenario.operator);
         running.terminate();
         running.until_exited().await;
-        operator = Some(Operator::start(name, &[]).await);
+        let started = operator.insert(Operator::start(name, &[]).await);
+        // If a query read the ledger before the queue does, eviction would wait for a later check.
+        let metrics = async || started.get("/metrics").await.expect("the metrics");
+        let has_read = |page: &String| page.contains("redrive_ledger_full_read_seconds{");
+        until("the ledger to be read", metrics, has_read).await;
         let newest = run_query::<ActivityQuestion>(&scenario, json!({"limit": 1})).await;
         assert_eq!(newest.replays.len(), 1);
     };
