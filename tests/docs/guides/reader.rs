@@ -116,6 +116,25 @@ impl Reader {
     }
 
     async fn run(&mut self, example: &Example<'_>) {
+        // On a busy machine, the list of queues can miss its time limit. It changes nothing, so it
+        // may run again.
+        let is_whole = |(_, text): &(i32, String)| !text.contains("could not count quickly");
+        let (code, transcript) = until("a whole output", || self.enter(example), is_whole).await;
+        self.failed_exit_codes
+            .extend(Some(code).filter(|code| *code != 0));
+
+        for pattern in [TOKEN, GENERATED_NAME] {
+            self.note_copied(pattern, &transcript);
+        }
+        let output = self.names.documented(&transcript);
+        println!("--- {}\n$ {}\n{output}\n---", self.path, example.command);
+        if !example.matches(&output) {
+            self.outdated.push(example.command.into());
+        }
+    }
+
+    /// Returns the command's exit code and transcript.
+    async fn enter(&self, example: &Example<'_>) -> (i32, String) {
         let mut terminal = self.user.on_terminal(&self.names.actual(example.command));
         for (answered, answer) in example.answers().enumerate() {
             let transcript = async || terminal.transcript();
@@ -125,21 +144,11 @@ impl Reader {
             .await;
             terminal.press(&format!("{answer}\n"));
         }
-        let code = terminal
-            .exit_code()
-            .await
-            .expect("no signal ends the command");
-        self.failed_exit_codes
-            .extend(Some(code).filter(|code| *code != 0));
-
-        for pattern in [TOKEN, GENERATED_NAME] {
-            self.note_copied(pattern, &terminal.transcript());
-        }
-        let output = self.names.documented(&terminal.transcript());
-        println!("--- {}\n$ {}\n{output}\n---", self.path, example.command);
-        if !example.matches(&output) {
-            self.outdated.push(example.command.into());
-        }
+        let code = terminal.exit_code().await;
+        (
+            code.expect("no signal ends the command"),
+            terminal.transcript(),
+        )
     }
 
     /// A reader copies a token or a name from their own output.
