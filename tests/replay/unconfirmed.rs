@@ -226,13 +226,13 @@ async fn reset_after_the_replay_was_deleted_is_noticed() {
 #[tokio::test]
 async fn copy_in_an_applications_own_topic_may_be_a_return() {
     let kafka = Kafka::dedicated(KafkaOptions::default()).await;
+    kafka.clients().create_topic("other", 1, json!({})).await;
     let scenario =
         Scenario::with_one_partition_on(kafka, "unconfirmed-copy", MESSAGES as usize).await;
     scenario.create_replay("try", replay_spec(json!({}))).await;
     until_reason(&scenario, "try", "Settling").await;
 
     // Asking all these groups what they read takes longer than a similar topic has to respond.
-    scenario.clients.create_topic("other", 1, json!({})).await;
     for number in 0..100 {
         let offsets = json!({"group": format!("other-{number}"), "topic": "other", "partition": 0, "offset": 0});
         scenario.clients.request("alterShareOffsets", offsets).await;
