@@ -27,6 +27,20 @@ add_package() { # NAME
   if [ -e "/usr/share/doc/$1/copyright" ]; then install -D -m 644 {,"$root"}"/usr/share/doc/$1/copyright"; fi
 }
 
+# The image has no ld.so.cache, so each library goes beside the C library. A compiler in /opt, say, has its own libgcc there.
+add_libraries() { # PROGRAM...
+  local files file libc
+  files=$(ldd "$@" | grep -oE '/\S*/(ld-linux[^/ ]*|lib(c|m|dl|rt|pthread|gcc_s))\.so\S*' | sort -u)
+  libc=$(grep '/libc\.so' <<<"$files")
+  for file in $files; do
+    case $file in
+      */ld-linux*) install -D "$file" "$root$file" ;;
+      *) install -D -t "$root${libc%/*}" "$file" ;;
+    esac
+    add_package_of "$file"
+  done
+}
+
 # Builds the bundle from the distribution's own roots, because the machine's bundle may include private CAs.
 add_certificates() {
   local bundle=$root/etc/ssl/certs/ca-certificates.crt
@@ -48,10 +62,7 @@ install -D -t "$root/usr/bin" "$@"
 install -D -m 644 "$repo/LICENSE" "$root/usr/share/doc/redrive/LICENSE"
 install -D -m 644 /etc/os-release "$root/etc/os-release"
 add_certificates
-for file in $(ldd "$@" | grep -oE '/\S*/(ld-linux[^/ ]*|lib(c|m|dl|rt|pthread|gcc_s))\.so\S*' | sort -u); do
-  install -D "$file" "$root$file"
-  add_package_of "$file"
-done
+add_libraries "$@"
 
 mkdir -p "$layout/blobs/sha256"
 pack "$root" . >"$folder/layer.tar"
