@@ -2,12 +2,12 @@
 #
 # BUILD_IMAGE needs Rust, a C compiler and make. RUN_IMAGE needs glibc, libgcc and the public CA certificates, but no shell. Pin
 # both by digest for a reproducible image.
-ARG BUILD_IMAGE=docker.io/library/rust:1.95.0-bookworm
+ARG BUILD_IMAGE=docker.io/library/rust:1.100.1-bookworm
 ARG RUN_IMAGE=gcr.io/distroless/cc-debian12:nonroot
 
 FROM ${BUILD_IMAGE} AS build
 # cargo-auditable embeds the list of crates in each binary, where Syft and Trivy find it.
-RUN cargo install cargo-auditable --locked --version 0.7.7
+RUN cargo install cargo-auditable --locked --version 0.7.8
 ARG SOURCE_DATE_EPOCH=0
 WORKDIR /src
 COPY Cargo.toml Cargo.lock LICENSE ./

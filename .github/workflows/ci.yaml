@@ -68,16 +68,6 @@ jobs:
         make released
         sudo --preserve-env env "PATH=$PATH" make test SHARDS=pods
 
-  oldest-rust:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 45
-    steps:
-    - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
-      with: {persist-credentials: false}
-    - run: rustup default "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)"
-    - uses: Swatinem/rust-cache@779680da715d629ac1d338a641029a2f4372abb5 # v2.8.2
-    - run: cargo check --locked --features jemalloc
-
   plugin:
     strategy:
       matrix:

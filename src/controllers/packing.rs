@@ -22,10 +22,10 @@ use tokio_util::sync::CancellationToken;
 
 /// The first round waits this long, so that the counts after a restart go first.
 const FIRST_DELAY: Duration = Duration::from_secs(60);
-const RETRY_INTERVAL: Duration = Duration::from_secs(600);
+const RETRY_INTERVAL: Duration = Duration::from_mins(10);
 /// A queue with a long unpacked history gives way to the others after this long.
 const TURN: Duration = Duration::from_secs(30);
-const ROUND_TIMEOUT: Duration = Duration::from_secs(600);
+const ROUND_TIMEOUT: Duration = Duration::from_mins(10);
 const MAX_CONCURRENT_ROUNDS: usize = 2;
 /// Packs stay for this many intervals for a queue that cannot be counted.
 const NEIGHBOR_INTERVALS: u32 = 12;

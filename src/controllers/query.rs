@@ -38,7 +38,7 @@ const QUERY_TYPES: [&str; 8] = [
 /// A shorter wait is not worth a status write.
 const SHORT_WAIT: Duration = Duration::from_millis(500);
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
-const READ_TIMEOUT: Duration = Duration::from_secs(120);
+const READ_TIMEOUT: Duration = Duration::from_mins(2);
 /// A query that cannot even connect ends sooner, because waiting is unlikely to help.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);

@@ -275,11 +275,7 @@ fn report_dropped(metrics: &Metrics, reason: &str, object: &ObjectReference, cau
 
 fn truncated(mut note: String) -> String {
     if note.len() > MAX_NOTE_BYTES {
-        let mut end = MAX_NOTE_BYTES - '…'.len_utf8();
-        while !note.is_char_boundary(end) {
-            end -= 1;
-        }
-        note.truncate(end);
+        note.truncate(note.floor_char_boundary(MAX_NOTE_BYTES - '…'.len_utf8()));
         note.push('…');
     }
     note

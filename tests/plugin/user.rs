@@ -7,6 +7,7 @@ use rustix::termios::{Winsize, tcsetwinsize};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::io::{Read, Write};
+use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::{Arc, Mutex};
@@ -197,7 +198,7 @@ impl Terminal {
     }
 
     fn screen(&self) -> String {
-        let mut parser = vt100::Parser::new(24, 80, 0);
+        let mut parser = emulator(24);
         parser.process(self.raw_output().as_bytes());
         parser
             .screen()
@@ -210,7 +211,7 @@ impl Terminal {
 
     /// Returns the screen, with the lines that have scrolled off it.
     pub fn transcript(&self) -> String {
-        let mut parser = vt100::Parser::new(500, 80, 0);
+        let mut parser = emulator(500);
         parser.process(self.raw_output().as_bytes());
         parser.screen().contents().trim_end().into()
     }
@@ -289,4 +290,9 @@ pub fn cause_filters(text: &str) -> &str {
     text.lines()
         .find_map(|line| line.trim().strip_prefix("Filters: "))
         .unwrap_or_else(|| panic!("no filters in:\n{text}"))
+}
+
+fn emulator(rows: u16) -> vt100::Parser {
+    let size = |cells| NonZero::new(cells).expect("a terminal has cells");
+    vt100::Parser::new(size(rows), size(80), 0)
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// With default settings, an entry that is still needed is used more often than this.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(15 * 60);
+const IDLE_TIMEOUT: Duration = Duration::from_mins(15);
 /// How long a fetched value is reused. The time is far below that within which a change must be
 /// noticed.
 const TTL: Duration = Duration::from_secs(1);

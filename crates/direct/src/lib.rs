@@ -44,7 +44,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A command is short, so what it has read once stays valid.
-const MAX_AGE: Duration = Duration::from_secs(3600);
+const MAX_AGE: Duration = Duration::from_hours(1);
 const MEMORY_LIMIT: usize = 256 << 20;
 const DEFAULT_PREFIX: &str = "dlq.";
 

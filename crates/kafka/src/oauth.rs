@@ -25,7 +25,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The lifetime of a token that has no valid `expires_in`.
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(60);
 /// Caps `expires_in`, so that a wrong value cannot keep a token cached forever.
-const MAX_LIFETIME: Duration = Duration::from_secs(24 * 3600);
+const MAX_LIFETIME: Duration = Duration::from_hours(24);
 /// A token must remain valid for this long to be used, because a connection's session ends when its
 /// token expires.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(1);

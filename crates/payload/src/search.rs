@@ -322,7 +322,9 @@ fn parse_hex(text: &str) -> Option<Vec<u8>> {
         .map(|digit| digit.to_digit(16))
         .collect::<Option<Vec<_>>>()?;
     let bytes: Vec<_> = digits
-        .chunks_exact(2)
+        .as_chunks::<2>()
+        .0
+        .iter()
         .map(|pair| (pair[0] * 16 + pair[1]) as u8)
         .collect();
     (bytes.len() >= min_bytes).then_some(bytes)

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 /// The operator answers few queries at once, and others need it too.
 const CONCURRENT_QUEUES: usize = 3;
-const PREVIEW_TIMEOUT: Duration = Duration::from_secs(120);
+const PREVIEW_TIMEOUT: Duration = Duration::from_mins(2);
 /// Leaving out some messages can uncover a problem with others, but not without end.
 const MAX_PREVIEWS: usize = 3;
 

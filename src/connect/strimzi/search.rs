@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// How long a listing is kept after its last use.
-const UNUSED_TIMEOUT: Duration = Duration::from_secs(3600);
+const UNUSED_TIMEOUT: Duration = Duration::from_hours(1);
 
 /// What to search for, and on whose behalf.
 pub struct KafkaTopicSearch<'a> {

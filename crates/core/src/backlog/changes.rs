@@ -11,7 +11,7 @@ use std::time::Duration;
 
 /// Compaction removes records without moving any offset, so the only way to notice is to fetch them
 /// again.
-pub const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_secs(600);
+pub const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_mins(10);
 /// A replay can stay suspended for days, during which the oldest times would be wrong.
 const MAX_ESTIMATE_AGE: Millis = 600_000;
 

@@ -86,8 +86,8 @@ fn last_cause(trace: &[u8]) -> Option<(&str, Option<&[u8]>)> {
 fn python_exception(trace: &[u8]) -> Option<(&str, Option<&[u8]>)> {
     let frames = &trace[LAST_TRACEBACK.rfind(trace)?..];
     let end = frames
-        .windows(2)
-        .position(|pair| pair[0] == b'\n' && !pair[1].is_ascii_whitespace())?;
+        .array_windows()
+        .position(|&[byte, next]| byte == b'\n' && !next.is_ascii_whitespace())?;
     let last = frames[end..].trim_ascii();
     Some(class_and_message(last).unwrap_or(("", Some(last))))
 }

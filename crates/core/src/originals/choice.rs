@@ -71,8 +71,8 @@ impl Wanted {
         }
 
         let differ = possible
-            .windows(2)
-            .any(|pair| pair[0].digest != pair[1].digest);
+            .array_windows()
+            .any(|[one, other]| one.digest != other.digest);
         if candidates.has_overflowed || differ {
             return Err(Miss::Ambiguous);
         }

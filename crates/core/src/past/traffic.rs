@@ -29,9 +29,9 @@ const FAILING_PERCENT: u64 = 45;
 const ELEVATED_PERCENT: u64 = 5;
 /// The bounds of the recent window, which is half of the policy's `delay`.
 const MIN_WINDOW: Duration = Duration::from_secs(10);
-const MAX_WINDOW: Duration = Duration::from_secs(120);
+const MAX_WINDOW: Duration = Duration::from_mins(2);
 /// How long the retry topics are cached, because finding them lists all groups.
-const RETRY_TOPICS_MAX_AGE: Duration = Duration::from_secs(300);
+const RETRY_TOPICS_MAX_AGE: Duration = Duration::from_mins(5);
 
 /// The live records that a group has passed in some time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -20,7 +20,7 @@ const RECORDS_PER_PARTITION: i64 = 50;
 const MAX_BYTES_PER_TOPIC: usize = 8 << 20;
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often the newest records are read while some mask has never matched.
-const CHECK_INTERVAL: Duration = Duration::from_secs(300);
+const CHECK_INTERVAL: Duration = Duration::from_mins(5);
 /// The interval while there are no records to read.
 const EMPTY_INTERVAL: Duration = Duration::from_secs(5);
 

@@ -22,7 +22,7 @@ const RECORDS_PER_END: i64 = 4;
 /// Limits the reads on one connection, because each can hold a megabyte for every partition.
 const MAX_READS: usize = 8;
 /// A busy topic whose samples all have the format is checked only this often.
-const TRUSTED_FOR: Duration = Duration::from_secs(300);
+const TRUSTED_FOR: Duration = Duration::from_mins(5);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FormatSample {

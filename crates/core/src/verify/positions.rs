@@ -39,7 +39,7 @@ const MAX_CHOSEN: usize = 8;
 /// With fewer, each new dead letter is worth a check.
 const ENOUGH: usize = 8;
 /// Copies that cannot be compared are unexpected to every preview, but rarely worth a new search.
-const INCOMPARABLE_FOR: Duration = Duration::from_secs(300);
+const INCOMPARABLE_FOR: Duration = Duration::from_mins(5);
 const MAX_AGE_FOR_PREVIEW: Duration = Duration::from_secs(60);
 
 type Topics = BTreeMap<String, TopicInfo>;

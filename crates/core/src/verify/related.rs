@@ -24,7 +24,7 @@ use tokio::time::{Duration, Instant, timeout};
 
 const MAX_OTHER_TOPICS: usize = 4;
 /// While dead letters arrive and nothing is in doubt, the evidence is read again this often.
-const SETTLED_FOR: Duration = Duration::from_secs(300);
+const SETTLED_FOR: Duration = Duration::from_mins(5);
 /// Leaves time to find out that each of the other topics does not respond.
 const TIMEOUT: Duration = Duration::from_secs(25);
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Caps the lifetime at STS's default, so that a wrong clock cannot keep expired credentials in
 /// use.
-const MAX_LIFETIME: Duration = Duration::from_secs(3600);
+const MAX_LIFETIME: Duration = Duration::from_hours(1);
 const MAX_ERROR_CHARS: usize = 200;
 
 /// Also returns how long the credentials are valid.

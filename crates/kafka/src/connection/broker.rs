@@ -34,7 +34,7 @@ const QUEUE_CAPACITY: usize = 64;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Load balancers drop idle connections without notice, some after four minutes. A request on such
 /// a connection would wait for its whole timeout.
-const MAX_IDLE: Duration = Duration::from_secs(180);
+const MAX_IDLE: Duration = Duration::from_mins(3);
 /// A login takes up to three more requests.
 const PATIENT_LOGIN_TIMEOUT: Duration = Duration::from_secs(15);
 /// The error code of a broker that does not support the requested ApiVersions version.

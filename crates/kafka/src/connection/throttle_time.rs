@@ -7,7 +7,7 @@ use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, ProduceRequest};
 use std::time::Duration;
 
 /// Caps the wait for a throttle time, because the quota may have been raised in the meantime.
-const MAX_THROTTLE: Duration = Duration::from_secs(300);
+const MAX_THROTTLE: Duration = Duration::from_mins(5);
 
 /// Reads a response's throttle time, which is the first field in all but two APIs. The request's
 /// caller reports decoding errors.

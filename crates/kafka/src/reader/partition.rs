@@ -36,7 +36,7 @@ const LARGE_BATCH_BYTES: usize = 16 << 10;
 const INITIAL_BYTES_PER_OFFSET: i64 = 1000;
 /// The idle timeout while throttled. A record batch that is larger than about ten seconds' worth of
 /// the quota never arrives.
-const THROTTLED_IDLE_TIMEOUT: Duration = Duration::from_secs(120);
+const THROTTLED_IDLE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// How to treat requested offsets that are outside the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -13,7 +13,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Duration, Instant, sleep};
 
 /// How long one call of [`expect_rereads`] lasts, and how long an unused connection stays open.
-const IDLE_TIME: Duration = Duration::from_secs(120);
+const IDLE_TIME: Duration = Duration::from_mins(2);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(15);
 const MAX_IDLE_CLIENTS: usize = 4;
 const MAX_TOPIC_BYTES: usize = 4 << 20;

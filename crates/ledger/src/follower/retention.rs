@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 /// Each user checks the log starts this often, or after this many finished replays. A read that is
 /// still going on waits for more of them.
-const CHECK_INTERVAL: Duration = Duration::from_secs(600);
+const CHECK_INTERVAL: Duration = Duration::from_mins(10);
 pub const REPLAYS_PER_CHECK: u64 = 100;
 pub const REPLAYS_PER_CHECK_WHILE_READING: u64 = 10_000;
 /// A topic that no user has seen for this many checks belongs to no queue of this process.

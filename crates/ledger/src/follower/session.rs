@@ -20,7 +20,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// A user who loses Read on the ledger can see what others fetch for at most this long.
-const PROOF_LIFETIME: Duration = Duration::from_secs(300);
+const PROOF_LIFETIME: Duration = Duration::from_mins(5);
 
 pub struct FollowerSession {
     connection: Arc<Connection>,

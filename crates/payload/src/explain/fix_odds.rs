@@ -56,20 +56,19 @@ impl BrokenRate {
     pub fn measure(sample: &Sample<'_>, cause: &Cause, weight: f64) -> Option<Self> {
         let positions = Vec::from_iter(cause.positions(sample));
         let (mut consecutive, mut relapses, mut successes) = (0, 0, 0.0);
-        for pair in positions
-            .windows(2)
-            .filter(|pair| pair[0].partition == pair[1].partition)
+        for &[before, after] in positions
+            .array_windows()
+            .filter(|[before, after]| before.partition == after.partition)
         {
-            if sample.passed.range(pair[0]..pair[1]).next().is_none() {
+            if sample.passed.range(before..after).next().is_none() {
                 consecutive += 1;
                 continue;
             }
-            let failures =
-                (sample.count_failures)(pair[0].partition, pair[0].offset..pair[1].offset);
+            let failures = (sample.count_failures)(before.partition, before.offset..after.offset);
             relapses += 1;
-            successes += pair[1]
+            successes += after
                 .offset
-                .abs_diff(pair[0].offset)
+                .abs_diff(before.offset)
                 .saturating_sub(failures) as f64;
         }
 

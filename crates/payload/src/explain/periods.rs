@@ -105,8 +105,8 @@ impl Chronology {
         let failures = matching.and(isolated);
         let mut gaps: Vec<_> = self
             .sorted(&failures.and(&peak))
-            .windows(2)
-            .map(|pair| self.traffic[pair[1]] - self.traffic[pair[0]])
+            .array_windows()
+            .map(|&[before, after]| self.traffic[after] - self.traffic[before])
             .collect();
         gaps.sort_by(f64::total_cmp);
         let Some(&median) = gaps.get(gaps.len() / 2) else {

@@ -18,7 +18,7 @@ use tokio::time::sleep;
 
 /// The group of a temporary queue, and the start of its name.
 const PROBE: &str = "redrive-probe";
-const READY_TIMEOUT: Duration = Duration::from_secs(120);
+const READY_TIMEOUT: Duration = Duration::from_mins(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 impl QueueView {

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 /// How long the status of an unfinished query may stay the same. The operator enforces the query's
 /// own time limits.
-const STALLED_TIMEOUT: Duration = Duration::from_secs(120);
+const STALLED_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// After this time a search fetches no more pages, unless at most [`FINISH_SEARCH_BELOW`] messages
 /// remain to scan.

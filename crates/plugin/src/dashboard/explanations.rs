@@ -21,7 +21,7 @@ const MAX_CACHED_QUEUES: usize = 50;
 const CURRENT_TTL: Duration = Duration::from_secs(2);
 /// How long they may be reused to choose columns and highlights, which stay useful when the counts
 /// change.
-const RECENT_TTL: Duration = Duration::from_secs(300);
+const RECENT_TTL: Duration = Duration::from_mins(5);
 /// A count, a list or a message does not wait longer than this for findings.
 const RECENT_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -292,8 +292,8 @@ fn table(list: &MessageList<'_>, explains_state: bool, now: Timestamp, printer: 
     let state = Name("STATE").only_if(rows.iter().any(|row| row.label.state.is_some()));
     let hides_topics = rows.iter().all(|row| row.message.origin_ambiguous)
         && rows
-            .windows(2)
-            .any(|pair| pair[0].message.source.topic != pair[1].message.source.topic);
+            .array_windows()
+            .any(|[one, other]| one.message.source.topic != other.message.source.topic);
     // The user needs the first source to recognize a message that has a new dead letter.
     let from = if has_both_addresses && rows.iter().any(|row| row.message.first_source.is_some()) {
         Name("FROM")

@@ -73,7 +73,7 @@ mod tests {
         let step = json!({"number": 1, "size": 9, "sent": 9, "settled": 0, "returned": 0, "deadline": "2026-12-24T13:00:00Z"});
         waiting.status.as_mut().expect("a status").step =
             serde_json::from_value(step).expect("a step");
-        assert!(is_quiet(&waiting, Duration::from_secs(600)));
+        assert!(is_quiet(&waiting, Duration::from_mins(10)));
         for (liveness, time, expected) in [
             (Liveness::Responding, "12:10", false),
             (Liveness::Silent, "12:10", true),

@@ -15,11 +15,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// A sample that is older than this says nothing about the present.
-const MAX_SAMPLE_AGE: Duration = Duration::from_secs(120);
+const MAX_SAMPLE_AGE: Duration = Duration::from_mins(2);
 const MIN_SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// Limits the samples that wait for a count after their grace period.
 const MAX_SAMPLES: usize = 64;
-const KEPT_FOR: Duration = Duration::from_secs(600);
+const KEPT_FOR: Duration = Duration::from_mins(10);
 /// This many records measure a rate of a few percent well enough.
 const SUSTAINED_RECORDS: u64 = 1000;
 /// The usual share of failures is the lowest in any stretch of this many records.

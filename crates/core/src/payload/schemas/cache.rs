@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 const MAX_BYTES: u64 = 32 << 20;
 /// An ID never changes its meaning, unless the whole registry is recreated.
-const FOUND_TTL: Duration = Duration::from_secs(10 * 60);
+const FOUND_TTL: Duration = Duration::from_mins(10);
 /// A missing schema may be imported or restored at any time.
 const NOT_FOUND_TTL: Duration = Duration::from_secs(10);
 

@@ -17,7 +17,7 @@ use tokio::time::{Duration, Instant};
 /// Covers the reconciles of one resync.
 const SHARED_TTL: Duration = Duration::from_secs(10);
 /// The check of one queue's transactional ID cannot be shared, so it is rare.
-const QUEUE_TTL: Duration = Duration::from_secs(600);
+const QUEUE_TTL: Duration = Duration::from_mins(10);
 /// Limits the retries of a check, which blocks all queues. Unlike their other reads, it may need
 /// the Kafka controller.
 const TIMEOUT: Duration = Duration::from_secs(3);

@@ -229,7 +229,7 @@ mod tests {
     fn only_changes_cause_a_count() {
         let now = Instant::now();
         let state = counted(&inputs(5, 0), now);
-        let later = now + Duration::from_secs(86_400);
+        let later = now + Duration::from_hours(24);
         assert!(!state.is_due(&inputs(5, 0), later));
         assert!(!state.is_due(
             &CountInputs {

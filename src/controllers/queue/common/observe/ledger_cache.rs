@@ -20,7 +20,7 @@ use tokio::time::{Duration, Instant};
 const CACHE_TTL: Duration = Duration::from_millis(500);
 /// The delay before retrying a write that Kafka rejected, so that idle objects do not retry on
 /// every reconcile.
-const REJECTED_RETRY_DELAY: Duration = Duration::from_secs(600);
+const REJECTED_RETRY_DELAY: Duration = Duration::from_mins(10);
 /// The delay before retrying a write that got no response. It is short because unrecorded ownership
 /// is lost with the object.
 const UNREACHABLE_RETRY_DELAY: Duration = Duration::from_secs(15);

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 /// Manual offset changes do not bump the group epoch, so entries also expire after this time. With
 /// many groups the TTL grows, so that expiry causes at most one request per
 /// [`MIN_REQUEST_INTERVAL`].
-const CACHE_TTL: Duration = Duration::from_secs(300);
+const CACHE_TTL: Duration = Duration::from_mins(5);
 const MIN_REQUEST_INTERVAL: Duration = Duration::from_secs(3);
 
 struct CacheEntry {

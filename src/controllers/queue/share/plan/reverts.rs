@@ -113,7 +113,10 @@ fn quiet_period(times: &[i64]) -> Option<i64> {
     if times.len() < THRESHOLD || times.last()? - times.first()? > WINDOW_MS {
         return None;
     }
-    let longest_interval = times.windows(2).map(|pair| pair[1] - pair[0]).max()?;
+    let longest_interval = times
+        .array_windows()
+        .map(|[before, after]| after - before)
+        .max()?;
     Some((2 * longest_interval).clamp(MIN_QUIET_MS, WINDOW_MS))
 }
 
