@@ -210,8 +210,8 @@ lint: build helm
 	cargo clippy --test redrive -- -D warnings
 	shellcheck --external-sources --source-path=SCRIPTDIR $(scripts)
 	actionlint .github/workflows/*.yaml
-	ruff check --no-cache --line-length 120 --extend-select ANN,B,E,I,UP tests
-	ruff format --no-cache --line-length 120 --check $(shell find tests -name '*.py')
+	ruff check --no-cache --target-version py314 --line-length 120 --extend-select ANN,B,E,I,UP tests
+	ruff format --no-cache --target-version py314 --line-length 120 --check $(shell find tests -name '*.py')
 	$(tools)/node_modules/.bin/tsc --allowJs --checkJs --strict --noEmit --target es2022 --lib es2022,dom,dom.iterable \
 	  crates/plugin/assets/*.js
 	@generated=$$(mktemp -d); trap 'rm -rf "$$generated"' EXIT; \

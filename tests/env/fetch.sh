@@ -11,11 +11,11 @@ from_conda_forge() { # PROGRAM PACKAGE
   local conda prefix=$cache/${2%%[=>]*} program
   conda=$(command -v micromamba mamba conda | head -n 1)
   [ -n "$conda" ] || return 1
-  if [ ! -e "$prefix/complete" ]; then
+  if [ "$(cat "$prefix/complete" 2>/dev/null)" != "$2" ]; then
     echo "Downloading $2 from conda-forge"
     rm -rf "$prefix"
     "$conda" create -y -q -p "$prefix" --override-channels -c conda-forge "$2" || return 1
-    touch "$prefix/complete"
+    echo "$2" >"$prefix/complete"
   fi
   for program in "$prefix"/{bin,sbin}/"$1"; do
     if [ -x "$program" ]; then ln -sfn "$program" "$cache/bin/$1"; fi
@@ -31,18 +31,20 @@ node_modules() {
   cp "$here/package.json" "$cache/node_modules/complete"
 }
 
-# Installs packages into their own virtual environment. The marker holds the requirements, so that a changed version is installed.
+# Installs packages into their own virtual environment. The marker holds the versions, so that a changed one is installed.
+# .python-version is one release behind because Tink has no build for Python 3.15.
 from_pypi() { # NAME REQUIREMENT...
-  local folder=$cache/$1 requirements=("${@:2}")
-  if [ "$(cat "$folder/complete" 2>/dev/null)" = "${requirements[*]}" ]; then return; fi
+  local folder=$cache/$1 requirements=("${@:2}") version
+  version=$(cat "$here/../../.python-version")
+  if [ "$(cat "$folder/complete" 2>/dev/null)" = "$version ${requirements[*]}" ]; then return; fi
   echo "Downloading ${requirements[*]} from PyPI"
-  # Some distributions ship Python without its venv module.
-  if ! python3 -m venv --clear "$folder" >/dev/null 2>&1; then
-    from_conda_forge python python=3.12 || return 1
-    "$cache/bin/python" -m venv --clear "$folder" || return 1
+  # The distribution may have another Python, or ship it without its venv module.
+  if ! "python$version" -m venv --clear "$folder" >/dev/null 2>&1; then
+    from_conda_forge "python$version" "python=$version" || return 1
+    "$cache/bin/python$version" -m venv --clear "$folder" || return 1
   fi
   "$folder/bin/python" -m pip install --quiet --disable-pip-version-check --only-binary :all: "${requirements[@]}" || return 1
-  echo "${requirements[*]}" >"$folder/complete"
+  echo "$version ${requirements[*]}" >"$folder/complete"
 }
 
 # Unpacks Debian packages into FOLDER, along with the dependencies that this machine lacks. Apt keeps its state there too.
@@ -116,9 +118,9 @@ provide() { # TOOL
     jq) from_conda_forge "$1" 'jq>=1.8' && return ;;
     argocd) from_conda_forge "$1" argocd-cli=3.4.3; return ;;
     # grpcio-tools provides protoc.
-    confluent-kafka) from_pypi "$1" 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2' grpcio-tools==1.86.0 tink==1.16.1; return ;;
+    confluent-kafka) from_pypi "$1" 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2' grpcio-tools==1.86.1 tink==1.16.1; return ;;
     # moto serves STS and Glue through Flask.
-    moto) from_pypi "$1" 'moto[glue]==5.2.5' flask flask-cors aws-msk-iam-sasl-signer-python==1.0.2; return ;;
+    moto) from_pypi "$1" 'moto[glue]==5.2.7' flask flask-cors aws-msk-iam-sasl-signer-python==1.0.2; return ;;
   esac
 
   local installed name=$1
@@ -130,11 +132,11 @@ provide() { # TOOL
 
   case $1 in
     amtool) from_debian "$1" prometheus-alertmanager ;;
-    cargo-auditable) cargo install --quiet --locked --root "$cache" cargo-auditable --version 0.7.7 ;;
+    cargo-auditable) cargo install --quiet --locked --root "$cache" cargo-auditable --version 0.7.8 ;;
     cargo-deny) from_conda_forge "$1" cargo-deny=0.19 ;;
     chromium) chromium_from_debian || chromium_from_playwright ;;
     kcat) kcat_from_debian ;;
-    node | npm) from_conda_forge "$1" 'nodejs>=20' ;;
+    node | npm) from_conda_forge "$1" 'nodejs>=26' ;;
     promtool) from_debian "$1" prometheus ;;
     ruff) from_pypi "$1" ruff==0.17.8 && ln -sfn "$cache/ruff/bin/ruff" "$cache/bin/ruff" ;;
     *) from_conda_forge "$1" "$1" ;;

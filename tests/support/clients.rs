@@ -127,7 +127,7 @@ impl Process {
             .stderr(Stdio::null());
         let mut child = command
             .spawn()
-            .expect("java starts: install a JDK 17 or newer");
+            .expect("java starts: install a JDK 25 or newer");
         let writer = RequestWriter {
             stdin: child.stdin.take().expect("stdin is piped"),
             last_id: 0,

@@ -74,7 +74,7 @@ def handle(message: Message, failure_topic: str, headers: dict[str, str]) -> Non
     order = json.loads(message.value())
     try:
         charge(message, order)
-    except (RuntimeError, ValueError):
+    except RuntimeError, ValueError:
         if STYLE == "traceback":
             headers = {"stacktrace": traceback.format_exc()}
         if STYLE == "late":

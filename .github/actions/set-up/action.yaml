@@ -8,7 +8,7 @@ runs:
   using: composite
   steps:
   - uses: actions/setup-java@dded0888837ed1f317902acf8a20df0ad188d165 # v5.0.0
-    with: {distribution: temurin, java-version: 17, cache: maven}
+    with: {distribution: temurin, java-version: 25, cache: maven}
   - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
   - name: Use the compiler of the Dockerfile
     run: rustup default "$(release/rust-version.sh)" && rustup component add clippy rustfmt

@@ -21,7 +21,7 @@ for framework in "$@"; do
   program="$(sums "${inputs[@]}") $(javac -version 2>&1)"
   if fresh program "$program"; then continue; fi
   rm -rf "$out/classes" "$out/app.jar" "$out/program.stamp"
-  javac -J-XX:TieredStopAtLevel=1 -proc:none -parameters -Xlint:all,-classfile,-path,-try -Werror --release 17 \
+  javac -J-XX:TieredStopAtLevel=1 -proc:none -parameters -Xlint:all,-classfile,-path,-try -Werror --release 25 \
     -cp "$out/libs/*" -d "$out/classes" common/*.java "$framework"/*.java
   if [ -d "$framework/resources" ]; then cp -r "$framework/resources/." "$out/classes"; fi
   jar --create --file "$out/app.jar" -C "$out/classes" .

@@ -15,7 +15,7 @@ if ! command -v go >/dev/null; then
   micromamba create -q -y -p "$out/go" --override-channels -c conda-forge 'go-nocgo>=1.26'
 fi
 # Flux needs Go 1.27, which an older Go downloads as a module.
-export GOTOOLCHAIN=go1.27.3 CGO_ENABLED=0
+export GOTOOLCHAIN=go1.27.5 CGO_ENABLED=0
 
 # The controllers mostly wait, so optimizing them would only lengthen the build.
 build=(nice go build -trimpath -buildvcs=false -gcflags='all=-N -l' -ldflags '-s -w')

@@ -19,7 +19,7 @@ sources=(src/dev/redrive/test/*.java)
 program="$(sums pom.xml) $(sums "${sources[@]}") $(javac -version 2>&1)"
 if ! fresh program "$program"; then
   rm -rf "$out/classes" "$out/test-kafka.jar"
-  javac -Xlint:all,-processing,-classfile,-try -Werror --release 17 -cp "$out/libs/*" -d "$out/classes" "${sources[@]}"
+  javac -Xlint:all,-processing,-classfile,-try -Werror --release 25 -cp "$out/libs/*" -d "$out/classes" "${sources[@]}"
   jar --create --file "$out/test-kafka.jar" -C "$out/classes" .
   rm -rf "$out/classes"
   stamp program "$program"

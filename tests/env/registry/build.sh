@@ -40,7 +40,7 @@ fi
 program="$libs $(sums Serializer.java) $(javac -version 2>&1)"
 if ! fresh program "$program"; then
   rm -rf "$out/classes" "$out/serializer.jar"
-  javac -Xlint:all,-processing,-classfile,-path -Werror --release 17 -cp "$out/libs/*" -d "$out/classes" Serializer.java
+  javac -Xlint:all,-processing,-classfile,-path -Werror --release 25 -cp "$out/libs/*" -d "$out/classes" Serializer.java
   jar --create --file "$out/serializer.jar" -C "$out/classes" .
   rm -rf "$out/classes"
   stamp program "$program"

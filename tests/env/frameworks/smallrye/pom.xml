@@ -11,7 +11,7 @@
       <dependency>
         <groupId>io.quarkus</groupId>
         <artifactId>quarkus-bom</artifactId>
-        <version>3.33.2</version>
+        <version>3.38.3</version>
         <type>pom</type>
         <scope>import</scope>
       </dependency>
@@ -25,7 +25,7 @@
     <dependency>
       <groupId>io.smallrye.reactive</groupId>
       <artifactId>mutiny-reactive-streams-operators</artifactId>
-      <version>3.1.1</version>
+      <version>3.3.0</version>
     </dependency>
     <dependency>
       <groupId>io.smallrye.config</groupId>
@@ -39,12 +39,12 @@
     <dependency>
       <groupId>org.jboss.weld.se</groupId>
       <artifactId>weld-se-core</artifactId>
-      <version>6.0.4.Final</version>
+      <version>6.0.5.Final</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>2.0.17</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>
