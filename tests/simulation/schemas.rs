@@ -3,10 +3,10 @@
 //! into fields of the same names and re-encode to the same bytes.
 
 use super::kafka::Kafka;
-use super::kafka::wire::{RawRequest, api_key, put_length, put_text, with_size_prefix};
+use super::kafka::wire::{RawRequest, api_key, with_size_prefix};
 use super::rng::Rng;
 use crate::support::cache;
-use bytes::{Bytes, BytesMut};
+use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable, Message, Request};
 use redrive::kafka::TopicPartition;
@@ -290,6 +290,16 @@ impl SampleMessage {
         self.fields
             .push(format!(" {}: {shown}", name.to_lowercase()));
     }
+}
+
+/// Writes a compact length that fits in one byte (KIP-482).
+fn put_length(out: &mut Vec<u8>, length: usize) {
+    out.put_i8(i8::try_from(length + 1).expect("a length of one byte"));
+}
+
+fn put_text(out: &mut Vec<u8>, text: &str) {
+    put_length(out, text.len());
+    out.put_slice(text.as_bytes());
 }
 
 /// Returns whether a version range such as `3`, `3-5` or `3+` includes the version.

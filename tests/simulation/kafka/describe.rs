@@ -2,10 +2,13 @@
 
 use super::log::Log;
 use super::share_group::ShareGroup;
-use super::wire::{code, put_length, put_text, text};
+use super::wire::{code, text};
 use super::{CLUSTER, Kafka, TopicFault};
-use bytes::BufMut;
 use kafka_protocol::ResponseError;
+use kafka_protocol::messages::describe_share_group_offsets_response::{
+    DescribeShareGroupOffsetsResponseGroup, DescribeShareGroupOffsetsResponsePartition,
+    DescribeShareGroupOffsetsResponseTopic,
+};
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -13,9 +16,6 @@ use kafka_protocol::messages::share_group_describe_response::{
     Assignment, DescribedGroup, Member, TopicPartitions,
 };
 use kafka_protocol::messages::*;
-
-/// The encoding of a null error message followed by no tagged fields.
-const EMPTY_TRAILER: [u8; 2] = [0, 0];
 
 impl Kafka {
     pub(super) fn metadata(&self, request: &MetadataRequest) -> MetadataResponse {
@@ -157,16 +157,12 @@ impl Kafka {
         (0..self.topics[topic].partitions.len() as i32).collect()
     }
 
-    /// Encodes a DescribeShareGroupOffsets response in version 1, which includes the lag.
     pub(super) fn share_offsets(
         &self,
         broker: i32,
         request: &DescribeShareGroupOffsetsRequest,
-    ) -> Vec<u8> {
-        let mut out = Vec::new();
-        let throttle = 0;
-        out.put_i32(throttle);
-        put_length(&mut out, request.groups.len());
+    ) -> DescribeShareGroupOffsetsResponse {
+        let mut groups = Vec::new();
         for group in &request.groups {
             let topics = match &group.topics {
                 _ if !self.group_ids().contains(&group.group_id.as_str()) => Vec::new(),
@@ -181,39 +177,38 @@ impl Kafka {
                         .collect()
                 }
             };
-            put_text(&mut out, &group.group_id);
-            put_length(&mut out, topics.len());
-            for (name, partitions) in &topics {
-                self.put_share_offsets(&mut out, &group.group_id, name, partitions);
-            }
-            out.put_i16(code(&self.check_coordinator(broker)));
-            out.put_slice(&EMPTY_TRAILER);
+            let topics = topics.iter().map(|(name, partitions)| {
+                self.topic_share_offsets(&group.group_id, name, partitions)
+            });
+            groups.push(
+                DescribeShareGroupOffsetsResponseGroup::default()
+                    .with_group_id(group.group_id.clone())
+                    .with_topics(topics.collect())
+                    .with_error_code(code(&self.check_coordinator(broker))),
+            );
         }
-        out.put_u8(0);
-        out
+        DescribeShareGroupOffsetsResponse::default().with_groups(groups)
     }
 
-    fn put_share_offsets(&self, out: &mut Vec<u8>, group: &str, name: &str, partitions: &[i32]) {
+    fn topic_share_offsets(
+        &self,
+        group: &str,
+        name: &str,
+        partitions: &[i32],
+    ) -> DescribeShareGroupOffsetsResponseTopic {
         let group = self.share_group(group);
         let topic = &self.topics[name];
-        let leader_epoch = 0;
-        let error = 0;
-        put_text(out, name);
-        out.put_slice(topic.id.as_bytes());
-        put_length(out, partitions.len());
-        for &partition in partitions {
-            let (start, lag) = group.offsets(
-                topic.id,
-                partition as usize,
-                &topic.partitions[partition as usize],
-            );
-            out.put_i32(partition);
-            out.put_i64(start);
-            out.put_i32(leader_epoch);
-            out.put_i64(lag);
-            out.put_i16(error);
-            out.put_slice(&EMPTY_TRAILER);
-        }
-        out.put_u8(0);
+        let offsets = |&partition: &i32| {
+            let index = partition as usize;
+            let (start, lag) = group.offsets(topic.id, index, &topic.partitions[index]);
+            DescribeShareGroupOffsetsResponsePartition::default()
+                .with_partition_index(partition)
+                .with_start_offset(start)
+                .with_lag(lag)
+        };
+        DescribeShareGroupOffsetsResponseTopic::default()
+            .with_topic_name(text(name).into())
+            .with_topic_id(topic.id)
+            .with_partitions(partitions.iter().map(offsets).collect())
     }
 }

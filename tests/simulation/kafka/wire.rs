@@ -1,7 +1,7 @@
 //! The wire protocol: decodes a request, dispatches it and encodes the response.
 
 use super::Kafka;
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey::{self, *};
 use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey};
@@ -75,11 +75,7 @@ impl Kafka {
             }
             OffsetFetch => call.serve(|request| self.committed_offsets(broker, &request)),
             ShareGroupDescribe => call.serve(|request| self.describe_group(broker, &request)),
-            DescribeShareGroupOffsets => {
-                // kafka-protocol lacks version 1, but its request is identical to version 0.
-                let request = call.read(0);
-                call.frame(&self.share_offsets(broker, &request))
-            }
+            DescribeShareGroupOffsets => call.serve(|request| self.share_offsets(broker, &request)),
             ListOffsets => call.serve(|request| self.list_offsets(broker, &request)),
             Fetch => call.serve(|request| self.fetch(broker, &request, throttle)),
             InitProducerId => call.serve(|request| self.init_producer(broker, &request)),
@@ -196,14 +192,4 @@ pub fn text(text: &str) -> StrBytes {
 
 pub fn code<T>(result: &Result<T, ResponseError>) -> i16 {
     result.as_ref().err().map_or(0, ResponseError::code)
-}
-
-/// Writes a compact length that fits in one byte (KIP-482).
-pub fn put_length(out: &mut Vec<u8>, length: usize) {
-    out.put_i8(i8::try_from(length + 1).expect("a length of one byte"));
-}
-
-pub fn put_text(out: &mut Vec<u8>, text: &str) {
-    put_length(out, text.len());
-    out.put_slice(text.as_bytes());
 }

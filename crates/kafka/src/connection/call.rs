@@ -1,12 +1,10 @@
 //! Encodes requests and decodes responses. Only flexible versions (KIP-482) are used: Kafka 3.1,
-//! the oldest release that can fetch by topic ID, supports them, and their lengths can be validated
-//! before use (see [`CheckedBuf`]).
+//! the oldest release that can fetch by topic ID, supports them.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::*;
-use kafka_protocol::protocol::{Decodable, Encodable, Message};
+use kafka_protocol::protocol::{Decodable, Encodable};
 
-use super::checked_buf::CheckedBuf;
 use super::field_reader::FieldReader;
 
 /// The ApiVersions version that opens a connection. Kafka has supported it since 2.4.
@@ -28,7 +26,7 @@ pub trait Call: Send + Sync {
     const USES_PRODUCE_CONNECTION: bool = matches!(Self::API, ApiKey::Produce);
 
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), String>;
-    fn read(response: &mut CheckedBuf, version: i16) -> Result<Self::Response, String>;
+    fn read(response: &mut Bytes, version: i16) -> Result<Self::Response, String>;
 
     /// Whether the broker must decompress records to respond, which can take seconds.
     fn searches_log(&self) -> bool {
@@ -41,25 +39,23 @@ pub trait Call: Send + Sync {
     }
 }
 
-/// Implements [`Call`] for a kafka-protocol request, given its response, its first flexible version
-/// and, if later versions change the semantics, the last version to use.
+/// Implements [`Call`] for a kafka-protocol request, given its response and its versions.
+///
+/// The last version is stated, so that an update of the library can't change what a request means.
+/// Version 10 of OffsetFetch, for example, names topics by ID instead of by name.
 macro_rules! calls {
-    ($($api:ident: $request:ty => $response:ty, from $first:literal$( to $last:literal)?$(, searches if $searches:path)?;)*) => {$(
+    ($($api:ident: $request:ty => $response:ty, from $first:literal to $last:literal$(, searches if $searches:path)?;)*) => {$(
         impl Call for $request {
             type Response = $response;
             const API: ApiKey = ApiKey::$api;
-            const VERSIONS: (i16, i16) = {
-                let last = min_version(<$request as Message>::VERSIONS.max, <$response as Message>::VERSIONS.max);
-                $(let last = min_version(last, $last);)?
-                ($first, last)
-            };
+            const VERSIONS: (i16, i16) = ($first, $last);
 
             fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), String> {
                 out.reserve(self.compute_size(version).map_err(|error| error.to_string())?);
                 self.encode(out, version).map_err(|error| error.to_string())
             }
 
-            fn read(response: &mut CheckedBuf, version: i16) -> Result<Self::Response, String> {
+            fn read(response: &mut Bytes, version: i16) -> Result<Self::Response, String> {
                 <$response>::decode(response, version).map_err(|error| error.to_string())
             }
 
@@ -71,18 +67,18 @@ macro_rules! calls {
 }
 
 calls! {
-    ApiVersions: ApiVersionsRequest => ApiVersionsResponse, from 3;
-    SaslAuthenticate: SaslAuthenticateRequest => SaslAuthenticateResponse, from 2;
-    Metadata: MetadataRequest => MetadataResponse, from 12;
-    FindCoordinator: FindCoordinatorRequest => FindCoordinatorResponse, from 4;
-    DescribeConfigs: DescribeConfigsRequest => DescribeConfigsResponse, from 4;
-    DescribeAcls: DescribeAclsRequest => DescribeAclsResponse, from 2;
-    IncrementalAlterConfigs: IncrementalAlterConfigsRequest => IncrementalAlterConfigsResponse, from 1;
-    CreateTopics: CreateTopicsRequest => CreateTopicsResponse, from 7;
-    CreatePartitions: CreatePartitionsRequest => CreatePartitionsResponse, from 2;
-    DeleteTopics: DeleteTopicsRequest => DeleteTopicsResponse, from 6;
-    ListConfigResources: ListConfigResourcesRequest => ListConfigResourcesResponse, from 1;
-    Produce: ProduceRequest => ProduceResponse, from 9;
+    ApiVersions: ApiVersionsRequest => ApiVersionsResponse, from 3 to 4;
+    SaslAuthenticate: SaslAuthenticateRequest => SaslAuthenticateResponse, from 2 to 2;
+    Metadata: MetadataRequest => MetadataResponse, from 12 to 13;
+    FindCoordinator: FindCoordinatorRequest => FindCoordinatorResponse, from 4 to 6;
+    DescribeConfigs: DescribeConfigsRequest => DescribeConfigsResponse, from 4 to 4;
+    DescribeAcls: DescribeAclsRequest => DescribeAclsResponse, from 2 to 3;
+    IncrementalAlterConfigs: IncrementalAlterConfigsRequest => IncrementalAlterConfigsResponse, from 1 to 1;
+    CreateTopics: CreateTopicsRequest => CreateTopicsResponse, from 7 to 7;
+    CreatePartitions: CreatePartitionsRequest => CreatePartitionsResponse, from 2 to 3;
+    DeleteTopics: DeleteTopicsRequest => DeleteTopicsResponse, from 6 to 6;
+    ListConfigResources: ListConfigResourcesRequest => ListConfigResourcesResponse, from 1 to 1;
+    Produce: ProduceRequest => ProduceResponse, from 9 to 13;
     // In these versions the client registers partitions with the coordinator, and an epoch spans
     // several transactions. Every cluster accepts them, regardless of transaction.version
     // (KIP-890).
@@ -90,13 +86,13 @@ calls! {
     AddPartitionsToTxn: AddPartitionsToTxnRequest => AddPartitionsToTxnResponse, from 3 to 3;
     EndTxn: EndTxnRequest => EndTxnResponse, from 3 to 4;
     ListTransactions: ListTransactionsRequest => ListTransactionsResponse, from 0 to 0;
-    ListOffsets: ListOffsetsRequest => ListOffsetsResponse, from 6, searches if searches_by_time;
-    ListGroups: ListGroupsRequest => ListGroupsResponse, from 4;
-    DescribeGroups: DescribeGroupsRequest => DescribeGroupsResponse, from 5;
-    ConsumerGroupDescribe: ConsumerGroupDescribeRequest => ConsumerGroupDescribeResponse, from 0;
-    ShareGroupDescribe: ShareGroupDescribeRequest => ShareGroupDescribeResponse, from 1;
-    OffsetFetch: OffsetFetchRequest => OffsetFetchResponse, from 8;
-    Fetch: FetchRequest => FetchResponse, from 13;
+    ListOffsets: ListOffsetsRequest => ListOffsetsResponse, from 6 to 10, searches if searches_by_time;
+    ListGroups: ListGroupsRequest => ListGroupsResponse, from 4 to 5;
+    DescribeGroups: DescribeGroupsRequest => DescribeGroupsResponse, from 5 to 6;
+    ConsumerGroupDescribe: ConsumerGroupDescribeRequest => ConsumerGroupDescribeResponse, from 0 to 1;
+    ShareGroupDescribe: ShareGroupDescribeRequest => ShareGroupDescribeResponse, from 1 to 1;
+    OffsetFetch: OffsetFetchRequest => OffsetFetchResponse, from 8 to 9;
+    Fetch: FetchRequest => FetchResponse, from 13 to 18;
 }
 
 /// The timestamps -2 and -1 select the start and end of a log, which need no search.
@@ -106,10 +102,6 @@ fn searches_by_time(request: &ListOffsetsRequest) -> bool {
         .iter()
         .flat_map(|topic| &topic.partitions)
         .any(|partition| !matches!(partition.timestamp, -2 | -1))
-}
-
-const fn min_version(a: i16, b: i16) -> i16 {
-    if a < b { a } else { b }
 }
 
 /// Frames a request: its size, a version 2 request header, then the body.
@@ -150,8 +142,7 @@ pub fn frame_header(
 }
 
 /// Decodes everything after a response's correlation ID. Trailing bytes are an error.
-pub fn read_response<C: Call>(response: Bytes, version: i16) -> Result<C::Response, String> {
-    let mut buffer = CheckedBuf::new(response);
+pub fn read_response<C: Call>(mut buffer: Bytes, version: i16) -> Result<C::Response, String> {
     // ApiVersions responses use the oldest header, because the broker may not support the requested
     // version.
     if C::API != ApiKey::ApiVersions {
@@ -160,7 +151,7 @@ pub fn read_response<C: Call>(response: Bytes, version: i16) -> Result<C::Respon
             .map_err(|error| error.to_string())?;
     }
     let response = C::read(&mut buffer, version)?;
-    match bytes::Buf::remaining(&buffer) {
+    match buffer.len() {
         0 => Ok(response),
         rest => Err(format!("{rest} bytes are left over")),
     }
@@ -200,7 +191,6 @@ mod tests {
         all(&InitProducerIdRequest::default());
         all(&AddPartitionsToTxnRequest::default());
         all(&EndTxnRequest::default());
-        assert_eq!(<OffsetFetchRequest as Call>::VERSIONS.1, 9);
     }
 
     #[test]
@@ -208,6 +198,12 @@ mod tests {
         let response = Bytes::from_static(b"\0\0\0\0\0\0\0\x01\0?");
         let read = read_response::<ListGroupsRequest>(response, 5);
         assert_eq!(read.unwrap_err(), "1 bytes are left over");
+    }
+
+    #[test]
+    fn huge_array_length_is_an_error() {
+        let response = Bytes::from_static(b"\0\0\0\0\0\xff\xff\xff\xff\x0f\0\0\0");
+        assert!(read_response::<MetadataRequest>(response, 12).is_err());
     }
 
     /// Garbage that resembles a response: small numbers, varint continuation bytes and text.

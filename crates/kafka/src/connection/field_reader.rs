@@ -1,12 +1,9 @@
-//! Decodes messages that kafka-protocol lacks, field by field, in the flexible (KIP-482) or legacy
-//! encoding.
+//! Decodes the start of a message field by field, where the rest is not needed or may be in a
+//! version that kafka-protocol lacks.
 
 use bytes::{Buf, Bytes, TryGetError};
 use kafka_protocol::protocol::buf::ByteBuf;
 use thiserror::Error;
-use uuid::Uuid;
-
-use super::checked_buf::CheckedBuf;
 
 #[derive(Debug, PartialEq, Eq, Error)]
 pub enum FieldError {
@@ -16,12 +13,10 @@ pub enum FieldError {
     InvalidUtf8,
     #[error("a length of {0} is out of range")]
     InvalidLength(i64),
-    #[error("a required field is null")]
-    UnexpectedNull,
 }
 
 /// Reads fields in order, checking every length against the available bytes.
-pub struct FieldReader<'a>(pub &'a mut CheckedBuf);
+pub struct FieldReader<'a>(pub &'a mut Bytes);
 
 impl FieldReader<'_> {
     pub fn i16(&mut self) -> Result<i16, FieldError> {
@@ -30,35 +25,6 @@ impl FieldReader<'_> {
 
     pub fn i32(&mut self) -> Result<i32, FieldError> {
         Ok(self.0.try_get_i32()?)
-    }
-
-    pub fn i64(&mut self) -> Result<i64, FieldError> {
-        Ok(self.0.try_get_i64()?)
-    }
-
-    pub fn uuid(&mut self) -> Result<Uuid, FieldError> {
-        Ok(Uuid::from_u128(self.0.try_get_u128()?))
-    }
-
-    /// Reads an array in the flexible encoding. Null counts as empty.
-    pub fn compact_array<T>(
-        &mut self,
-        mut element: impl FnMut(&mut Self) -> Result<T, FieldError>,
-    ) -> Result<Vec<T>, FieldError> {
-        let count = self.varint()?.saturating_sub(1);
-        (0..count).map(|_| element(self)).collect()
-    }
-
-    pub fn compact_string(&mut self) -> Result<String, FieldError> {
-        self.compact_nullable_string()?
-            .ok_or(FieldError::UnexpectedNull)
-    }
-
-    pub fn compact_nullable_string(&mut self) -> Result<Option<String>, FieldError> {
-        match self.varint()? {
-            0 => Ok(None),
-            length => Ok(Some(self.text(length as usize - 1)?)),
-        }
     }
 
     /// Skips the tagged fields that end a structure. Brokers may add them without a new API
@@ -125,24 +91,11 @@ mod tests {
         bytes: &[u8],
         read: impl FnOnce(&mut FieldReader) -> Result<T, FieldError>,
     ) -> Result<T, FieldError> {
-        read(&mut FieldReader(&mut CheckedBuf::new(
-            Bytes::copy_from_slice(bytes),
-        )))
+        read(&mut FieldReader(&mut Bytes::copy_from_slice(bytes)))
     }
 
     #[test]
-    fn flexible_fields_are_read() {
-        assert_eq!(read(b"\x03ab", |f| f.compact_string()), Ok("ab".into()));
-        assert_eq!(read(b"\x00", |f| f.compact_nullable_string()), Ok(None));
-        assert_eq!(
-            read(b"\x00", |f| f.compact_string()),
-            Err(FieldError::UnexpectedNull)
-        );
-        assert_eq!(
-            read(b"\x03\x00\x01\x00\x02", |f| f
-                .compact_array(FieldReader::i16)),
-            Ok(vec![1, 2])
-        );
+    fn tags_are_skipped() {
         assert_eq!(
             read(b"\x01\x07\x02xy\x00\x05", |f| f
                 .tags()
@@ -176,9 +129,9 @@ mod tests {
                 .legacy_array(FieldReader::i16))
             .is_err()
         );
-        assert!(read(b"\x09ab", |f| f.compact_string()).is_err());
+        assert!(read(b"\x00\x09ab", |f| f.legacy_string()).is_err());
         assert_eq!(
-            read(b"\x02\xff", |f| f.compact_string()),
+            read(b"\x00\x01\xff", |f| f.legacy_string()),
             Err(FieldError::InvalidUtf8)
         );
     }

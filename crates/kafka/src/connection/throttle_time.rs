@@ -1,7 +1,7 @@
 //! Extracts the throttle time from a response before its caller decodes it.
 
+use super::FieldReader;
 use super::call::read_response;
-use super::{CheckedBuf, FieldReader};
 use bytes::Bytes;
 use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, ProduceRequest};
 use std::time::Duration;
@@ -12,7 +12,7 @@ const MAX_THROTTLE: Duration = Duration::from_mins(5);
 /// Reads a response's throttle time, which is the first field in all but two APIs. The request's
 /// caller reports decoding errors.
 pub(super) fn throttle_time_of(response: &Bytes, api: ApiKey, version: i16) -> Duration {
-    let response = response.clone();
+    let mut response = response.clone();
     let millis = match api {
         ApiKey::Produce => read_response::<ProduceRequest>(response, version)
             .ok()
@@ -20,7 +20,7 @@ pub(super) fn throttle_time_of(response: &Bytes, api: ApiKey, version: i16) -> D
         ApiKey::ApiVersions => read_response::<ApiVersionsRequest>(response, version)
             .ok()
             .map(|decoded| decoded.throttle_time_ms),
-        _ => first_field(&mut FieldReader(&mut CheckedBuf::new(response))),
+        _ => first_field(&mut FieldReader(&mut response)),
     };
     Duration::from_millis(
         millis

@@ -9,12 +9,11 @@ use super::error::RequestError;
 use super::queue::Batches;
 use crate::admin::{ACKS_ALL, Admin, BrokerError};
 use crate::connection::{
-    Backoff, Call, CheckedBuf, Deadline, RetryStep, Route, all_failed, retry_pending_with,
-    topic_name,
+    Backoff, Call, Deadline, RetryStep, Route, all_failed, retry_pending_with, topic_name,
 };
 use crate::settings::Settings;
 use crate::{TopicId, TopicPartition};
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use futures::future::join_all;
 use kafka_protocol::ResponseError::UnknownTopicId;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -185,7 +184,7 @@ impl Call for Produce {
         self.0.write(out, version)
     }
 
-    fn read(response: &mut CheckedBuf, version: i16) -> Result<Self::Response, String> {
+    fn read(response: &mut Bytes, version: i16) -> Result<Self::Response, String> {
         ProduceRequest::read(response, version)
     }
 }

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{GroupKind, by_group, unless_unknown};
 use crate::admin::{Admin, AdminError, BrokerError};
-use crate::connection::{CheckedBuf, Deadline, FieldError, FieldReader, group_id};
+use crate::connection::{Deadline, FieldError, FieldReader, group_id};
 
 /// The protocol type of classic consumer groups. Other types, such as Kafka Connect's, do not
 /// assign partitions.
@@ -305,7 +305,7 @@ fn read_metadata<T>(
     if bytes.is_empty() {
         return Vec::new();
     }
-    read(&mut FieldReader(&mut CheckedBuf::new(bytes.clone()))).unwrap_or_else(|error| {
+    read(&mut FieldReader(&mut bytes.clone())).unwrap_or_else(|error| {
         tracing::debug!(member = %member.member_id, %error, "cannot read the metadata of a group member");
         Vec::new()
     })

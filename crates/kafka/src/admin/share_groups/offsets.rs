@@ -1,21 +1,23 @@
-//! Reads share group offsets and lag. kafka-protocol lacks version 1 of DescribeShareGroupOffsets,
-//! so it is decoded here.
+//! Reads share group offsets and lag.
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::describe_share_group_offsets_request::{
     DescribeShareGroupOffsetsRequestGroup, DescribeShareGroupOffsetsRequestTopic,
 };
-use kafka_protocol::messages::{ApiKey, DescribeShareGroupOffsetsRequest};
-use kafka_protocol::protocol::Encodable;
+use kafka_protocol::messages::describe_share_group_offsets_response::{
+    DescribeShareGroupOffsetsResponseGroup, DescribeShareGroupOffsetsResponsePartition,
+};
+use kafka_protocol::messages::{
+    ApiKey, DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse,
+};
+use kafka_protocol::protocol::{Decodable, Encodable};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::describe_acl;
 use crate::TopicPartition;
 use crate::admin::{Admin, AdminError, BrokerError};
-use crate::connection::{
-    Call, CheckedBuf, Deadline, FieldError, FieldReader, group_id, topic_name,
-};
+use crate::connection::{Call, Deadline, group_id, topic_name};
 
 /// The version that adds lag (KIP-1226).
 const LAG_VERSION: i16 = 1;
@@ -95,7 +97,6 @@ impl Admin {
     }
 }
 
-/// The request is encoded identically in both versions.
 #[derive(Debug)]
 struct DescribeOffsets(DescribeShareGroupOffsetsRequest);
 
@@ -157,75 +158,34 @@ impl Call for DescribeOffsets {
     /// sequentially, at a few thousand per second.
     const MAY_STALL: bool = true;
 
-    fn write(&self, out: &mut BytesMut, _version: i16) -> Result<(), String> {
-        self.0.encode(out, 0).map_err(|error| error.to_string())
+    fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), String> {
+        self.0
+            .encode(out, version)
+            .map_err(|error| error.to_string())
     }
 
-    fn read(response: &mut CheckedBuf, version: i16) -> Result<Self::Response, String> {
-        read_response(&mut FieldReader(response), version).map_err(|error| error.to_string())
+    fn read(response: &mut Bytes, version: i16) -> Result<Self::Response, String> {
+        let response = DescribeShareGroupOffsetsResponse::decode(response, version)
+            .map_err(|error| error.to_string())?;
+        Ok(response.groups.iter().map(GroupOffsets::new).collect())
     }
-}
-
-fn read_response(fields: &mut FieldReader, version: i16) -> Result<Vec<GroupOffsets>, FieldError> {
-    let _throttle_time_ms = fields.i32()?;
-    let groups = fields.compact_array(|fields| read_group(fields, version))?;
-    fields.tags()?;
-    Ok(groups)
-}
-
-fn read_group(fields: &mut FieldReader, version: i16) -> Result<GroupOffsets, FieldError> {
-    let group = fields.compact_string()?;
-    let topics = fields.compact_array(|fields| read_topic(fields, version))?;
-    let broker_error = read_error(fields)?;
-    fields.tags()?;
-    Ok(GroupOffsets {
-        group,
-        partitions: topics.into_iter().flatten().collect(),
-        broker_error,
-    })
-}
-
-fn read_topic(fields: &mut FieldReader, version: i16) -> Result<Vec<PartitionOffset>, FieldError> {
-    let topic = fields.compact_string()?;
-    let _id = fields.uuid()?;
-    let partitions = fields.compact_array(|fields| read_partition(fields, &topic, version))?;
-    fields.tags()?;
-    Ok(partitions)
-}
-
-fn read_partition(
-    fields: &mut FieldReader,
-    topic: &str,
-    version: i16,
-) -> Result<PartitionOffset, FieldError> {
-    let partition = TopicPartition::new(topic, fields.i32()?);
-    let start = fields.i64()?;
-    let _leader_epoch = fields.i32()?;
-    let lag = if version >= LAG_VERSION {
-        fields.i64()?
-    } else {
-        -1
-    };
-    let broker_error = read_error(fields)?;
-    fields.tags()?;
-    let non_negative = |number: i64| Some(number).filter(|number| *number >= 0);
-    Ok(PartitionOffset {
-        partition,
-        offset: ShareOffset {
-            start: non_negative(start),
-            lag: non_negative(lag),
-        },
-        broker_error,
-    })
-}
-
-fn read_error(fields: &mut FieldReader) -> Result<Option<BrokerError>, FieldError> {
-    let code = fields.i16()?;
-    let message = fields.compact_nullable_string()?;
-    Ok(BrokerError::from_code(code, message.as_deref()))
 }
 
 impl GroupOffsets {
+    fn new(group: &DescribeShareGroupOffsetsResponseGroup) -> Self {
+        let partitions = group.topics.iter().flat_map(|topic| {
+            topic
+                .partitions
+                .iter()
+                .map(|partition| PartitionOffset::new(&topic.topic_name, partition))
+        });
+        Self {
+            group: group.group_id.to_string(),
+            partitions: partitions.collect(),
+            broker_error: BrokerError::from_code(group.error_code, group.error_message.as_deref()),
+        }
+    }
+
     /// An error for one partition fails the whole group, unless the partition does not exist.
     fn read(self) -> (String, Result<ShareOffsets, BrokerError>) {
         let offsets = match self.broker_error {
@@ -262,6 +222,21 @@ impl GroupOffsets {
 }
 
 impl PartitionOffset {
+    fn new(topic: &str, partition: &DescribeShareGroupOffsetsResponsePartition) -> Self {
+        let non_negative = |number: i64| Some(number).filter(|number| *number >= 0);
+        Self {
+            partition: TopicPartition::new(topic, partition.partition_index),
+            offset: ShareOffset {
+                start: non_negative(partition.start_offset),
+                lag: non_negative(partition.lag),
+            },
+            broker_error: BrokerError::from_code(
+                partition.error_code,
+                partition.error_message.as_deref(),
+            ),
+        }
+    }
+
     fn read(self) -> Option<Result<(TopicPartition, ShareOffset), BrokerError>> {
         match self.broker_error {
             None => Some(Ok((self.partition, self.offset))),
@@ -274,7 +249,7 @@ impl PartitionOffset {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use bytes::{BufMut, Bytes};
+    use bytes::BufMut;
     use proptest::prelude::*;
 
     #[derive(Clone, Copy)]
@@ -332,9 +307,9 @@ mod tests {
         out.put_u8(0);
         out.put_i16(code);
         out.put_slice(b"\x03no\0\0");
-        let mut buffer = CheckedBuf::new(out.freeze());
+        let mut buffer = out.freeze();
         let read = DescribeOffsets::read(&mut buffer, version).unwrap();
-        assert_eq!(bytes::Buf::remaining(&buffer), 0);
+        assert!(buffer.is_empty());
         read
     }
 
@@ -421,7 +396,7 @@ mod tests {
         #[test]
         fn garbage_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
             for version in 0..=1 {
-                let _unread = DescribeOffsets::read(&mut CheckedBuf::new(Bytes::copy_from_slice(&bytes)), version);
+                let _unread = DescribeOffsets::read(&mut Bytes::copy_from_slice(&bytes), version);
             }
         }
     }
