@@ -301,15 +301,9 @@ async fn morning_after_agrees_with_the_log(name: &str, kind: &str, poison_error:
         (swiss, 4)
     );
     assert!(recovered.median_wait_seconds > Some(0));
-    // The list omits its total if counting takes long.
-    let list = format!("messages {backlog} --include-replayed");
-    let total = format!("{failed} messages, with a row");
-    until(
-        "the total",
-        || user.run(&list, 0),
-        |text| text.contains(&total),
-    )
-    .await;
+    let list = format!("messages {backlog} --include-replayed --limit 500");
+    user.expect_output(&list, 0, &[&format!("{failed} messages, with a row")])
+        .await;
 
     // No live order is among these, so only replayed ones can show the fix.
     until(

@@ -71,10 +71,17 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
             .messages
             .iter()
             .any(|message| message.first_source.is_some());
-    let totals = if is_complete && !lists_attempts {
-        None
+    let counting = GroupsQuestion {
+        selection: selection.clone(),
+        ..GroupsQuestion::default()
+    };
+    let totals = if !is_complete {
+        count_quickly(session, queue, counting).await?
+    } else if lists_attempts {
+        // The list has already waited for a whole scan, and its rows would pass for messages.
+        Some(session.query(queue, counting).await?.0)
     } else {
-        count(session, queue, selection.clone()).await?
+        None
     };
     let matching = if is_complete {
         Some(shown)
@@ -263,18 +270,12 @@ async fn default_columns(
 
 /// Counts the matches if one query page is enough. Listing twenty messages should not wait for a
 /// scan of a million.
-async fn count(
+async fn count_quickly(
     session: &Session,
     queue: &DlqRef,
-    selection: Option<Selection>,
+    question: GroupsQuestion,
 ) -> Result<Option<GroupsAnswer>, Failure> {
-    let mut pager = QueryPager::new(
-        queue.clone(),
-        GroupsQuestion {
-            selection,
-            ..GroupsQuestion::default()
-        },
-    );
+    let mut pager = QueryPager::new(queue.clone(), question);
     let has_more = session.cluster.query_page(&mut pager, |_| ()).await?;
     if has_more {
         return Ok(None);
