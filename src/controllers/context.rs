@@ -11,6 +11,7 @@ use crate::api::{ConsumerGroupDLQ, DlqRef, QueueKind, QueueResource, ShareGroupD
 use crate::connect::{ConnectionResolver, KubeResolver};
 use crate::kafka::settings::Settings;
 use crate::ledger::Follower;
+use crate::runtime::object::if_exists;
 use crate::runtime::{Config, Events, Metrics};
 use kube::core::NamespaceResourceScope;
 use kube::core::error_boundary::InvalidObject;
@@ -138,7 +139,7 @@ impl Context {
             + DeserializeOwned
             + 'static,
     {
-        let queue = self.namespaced::<K>(namespace).get_opt(name).await?;
+        let queue = if_exists(self.namespaced::<K>(namespace).get(name)).await?;
         Ok(queue.map(|queue| Box::new(queue) as Box<dyn QueueResource>))
     }
 

@@ -1,5 +1,6 @@
 //! Why a reconcile failed.
 
+use crate::runtime::object::is_missing;
 use thiserror::Error;
 
 #[derive(Debug, Error)]
@@ -49,7 +50,7 @@ impl ReconcileError {
         let (Self::ApiRequestFailed(error) | Self::FinalizerWriteFailed(error)) = self else {
             return false;
         };
-        matches!(&**error, kube::Error::Api(response) if response.is_conflict() || response.is_not_found())
+        matches!(&**error, kube::Error::Api(response) if response.is_conflict() || is_missing(response))
     }
 
     /// Returns the `kind` label of the error metric. The values are released and alerts depend on

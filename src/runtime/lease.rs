@@ -10,6 +10,7 @@
 //! gets a conflict.
 
 use super::health::Health;
+use super::object::if_exists;
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::api::PostParams;
@@ -132,7 +133,7 @@ impl LeaseCandidate {
     }
 
     async fn read(&self) -> Result<Option<Lease>, LeaseError> {
-        let read = timeout(self.request_timeout(), self.api.get_opt(&self.name)).await;
+        let read = timeout(self.request_timeout(), if_exists(self.api.get(&self.name))).await;
         let lease = read
             .map_err(|_| LeaseError::Timeout(self.request_timeout()))?
             .map_err(LeaseError::ReadFailed)?;

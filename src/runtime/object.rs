@@ -2,7 +2,7 @@
 
 use super::FIELD_MANAGER;
 use kube::api::{ObjectMeta, Patch, PatchParams};
-use kube::core::NamespaceResourceScope;
+use kube::core::{NamespaceResourceScope, Status};
 use kube::{Api, Client, Resource, ResourceExt};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -33,6 +33,24 @@ impl NamespacedName {
             namespace: object.namespace().unwrap_or_default(),
             name: object.name_any(),
         }
+    }
+}
+
+/// Returns whether the API server says that the object doesn't exist.
+///
+/// kube's `is_not_found` and `get_opt` also accept a plain 404, as from a proxy or for an API
+/// version that is not served. Taking that for a deletion could delete a queue's topic.
+pub fn is_missing(status: &Status) -> bool {
+    status.reason == "NotFound"
+}
+
+/// Turns the error for a [missing](is_missing) object into `None`.
+pub async fn if_exists<K>(
+    request: impl Future<Output = kube::Result<K>>,
+) -> kube::Result<Option<K>> {
+    match request.await {
+        Err(kube::Error::Api(status)) if is_missing(&status) => Ok(None),
+        result => result.map(Some),
     }
 }
 

@@ -80,6 +80,16 @@ fn comments_name_their_subject() {
 }
 
 #[test]
+fn plain_404_is_not_taken_for_a_deletion() {
+    reject(
+        &["src", "crates"].map(rust_files).concat(),
+        r"\.(is_not_found|(get|get_metadata|delete)_opt)\(",
+        "api.get_opt(name)",
+        "This accepts any 404, so use `is_missing` or `if_exists` of src/runtime/object.rs",
+    );
+}
+
+#[test]
 fn long_tuples_are_structs() {
     reject(
         &all_files(),

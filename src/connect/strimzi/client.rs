@@ -4,6 +4,7 @@ use super::kafka_topic::{
     CLUSTER_LABEL, DesiredKafkaTopic, KIND, KafkaTopic, field_manager, has_other_spec_managers,
 };
 use crate::connect::strimzi;
+use crate::runtime::object::{if_exists, is_missing};
 use kube::api::{DeleteParams, DynamicObject, ListParams, Patch, PatchParams, Preconditions};
 use kube::{Api, Client, ResourceExt};
 use parking_lot::Mutex;
@@ -77,19 +78,23 @@ impl KafkaTopicClient {
         owner: &str,
     ) -> Result<KafkaTopicLookup, KafkaTopicError> {
         for version in self.versions() {
-            let object =
-                match timeout(API_TIMEOUT, api(client, namespace, version).get_opt(name)).await {
-                    // This 404 means that the version is not served, not that the object is
-                    // missing.
-                    Ok(Err(kube::Error::Api(status))) if status.code == 404 => continue,
-                    Ok(result) => result.map_err(|error| read_error(name, error))?,
-                    Err(_) => {
-                        return Err(KafkaTopicError::ReadFailed {
-                            name: name.into(),
-                            reason: TIMEOUT_MESSAGE.into(),
-                        });
-                    }
-                };
+            let object = match timeout(
+                API_TIMEOUT,
+                if_exists(api(client, namespace, version).get(name)),
+            )
+            .await
+            {
+                // This 404 means that the version is not served, not that the object is
+                // missing.
+                Ok(Err(kube::Error::Api(status))) if status.code == 404 => continue,
+                Ok(result) => result.map_err(|error| read_error(name, error))?,
+                Err(_) => {
+                    return Err(KafkaTopicError::ReadFailed {
+                        name: name.into(),
+                        reason: TIMEOUT_MESSAGE.into(),
+                    });
+                }
+            };
             *self.0.lock() = Some(version);
             return Ok(match object {
                 Some(object) => KafkaTopicLookup::Found {
@@ -243,9 +248,7 @@ pub async fn delete(
     .await
     {
         Ok(Ok(_)) => Ok(()),
-        Ok(Err(kube::Error::Api(status))) if status.is_not_found() || status.is_conflict() => {
-            Ok(())
-        }
+        Ok(Err(kube::Error::Api(status))) if is_missing(&status) || status.is_conflict() => Ok(()),
         Ok(Err(kube::Error::Api(status))) if status.is_forbidden() => {
             Err(KafkaTopicError::Forbidden {
                 verb: "delete",

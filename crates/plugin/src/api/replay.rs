@@ -119,9 +119,9 @@ impl Cluster {
     pub async fn discard(&self, preview: &DLQReplay) -> Result<(), Failure> {
         let name = preview.name_any();
         let api = self.api::<DLQReplay>();
-        let current = call(&format!("get {name}"), api.get_opt(&name)).await?;
-        let Some(current) = current else {
-            return Ok(());
+        let current = match call(&format!("get {name}"), api.get(&name)).await {
+            Err(failure) if failure.kind == FailureKind::NotFound => return Ok(()),
+            result => result?,
         };
         self.ensure_not_started(&current)?;
         // The deletion can be denied, which must not leave the messages reserved.

@@ -27,6 +27,7 @@ use crate::controllers::queue_cache::QueueKey;
 use crate::controllers::replay_cache::ReplayKey;
 use crate::kafka::admin::{Admin, AdminError};
 use crate::runtime::FIELD_MANAGER;
+use crate::runtime::object::{if_exists, is_missing};
 use kube::Api;
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
 use redrive_core::time::now;
@@ -129,7 +130,7 @@ async fn read_replays(
         .read(ReplayKey::Queue(QueueKey::of(object)), summarize);
     if let Some(run) = previous_status(object).and_then(runs::unfinished)
         && replays.iter().all(|replay| replay.name != run.name)
-        && let Some(replay) = api.get_opt(&run.name).await?
+        && let Some(replay) = if_exists(api.get(&run.name)).await?
         && replay.spec.dlq_ref == queue
     {
         replays.extend(summarize(&replay));
@@ -238,7 +239,7 @@ fn requeue_delay(status: &AutoReplayStatus, replays: &[ReplaySummary]) -> Option
 }
 
 fn log_unless_gone(context: &Context, kind: QueueKind, action: &str, error: &kube::Error) {
-    if !matches!(error, kube::Error::Api(response) if response.is_not_found()) {
+    if !matches!(error, kube::Error::Api(response) if is_missing(response)) {
         log_error(context, kind, action, error);
     }
 }

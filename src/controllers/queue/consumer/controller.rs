@@ -13,6 +13,7 @@ use crate::controllers::queue::common::{auto_replay, replay_topic, until_next_re
 use crate::controllers::queue_cache::{QueueIndex, QueueKey};
 use crate::controllers::runner::{CONFLICT_DELAY, Objects, Reconciler};
 use crate::controllers::supervisor::Supervised;
+use crate::runtime::object::is_missing;
 use crate::runtime::{ReconcileOutcome, apply_status};
 use kube::core::DeserializeGuard;
 use kube::runtime::controller::Action;
@@ -175,9 +176,7 @@ impl ConsumerQueueController {
         .await
         {
             Ok(_) => Ok(true),
-            Err(kube::Error::Api(response))
-                if response.is_not_found() || response.is_conflict() =>
-            {
+            Err(kube::Error::Api(response)) if is_missing(&response) || response.is_conflict() => {
                 Ok(false)
             }
             Err(error) => Err(ReconcileError::StatusWriteFailed(Box::new(error))),

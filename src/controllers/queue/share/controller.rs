@@ -19,6 +19,7 @@ use crate::controllers::queue_cache::{QueueIndex, QueueKey, Target};
 use crate::controllers::runner::{Objects, Reconciler};
 use crate::controllers::supervisor::Supervised;
 use crate::runtime::ReconcileOutcome;
+use crate::runtime::object::is_missing;
 use kube::core::DeserializeGuard;
 use kube::runtime::controller::Action;
 use kube::runtime::reflector::ObjectRef;
@@ -318,7 +319,7 @@ impl ShareQueueController {
             }
             Ok(Ok(None)) => Ok(false),
             // The object was deleted or recreated, or has a newer spec. The watch reports that.
-            Ok(Err(kube::Error::Api(status))) if status.is_not_found() || status.is_conflict() => {
+            Ok(Err(kube::Error::Api(status))) if is_missing(&status) || status.is_conflict() => {
                 Ok(false)
             }
             Ok(Err(error)) => Err(ReconcileError::StatusWriteFailed(Box::new(error))),

@@ -8,6 +8,7 @@ use crate::controllers::context::Context;
 use crate::controllers::error::is_rejection;
 use crate::controllers::replay::CONTROLLER;
 use crate::runtime::apply_status;
+use crate::runtime::object::is_missing;
 use futures::FutureExt;
 use jiff::Timestamp;
 use kube::{Resource, ResourceExt};
@@ -164,7 +165,7 @@ impl StatusWriter {
                     return true;
                 }
                 // The object was deleted or recreated.
-                Err(kube::Error::Api(response)) if response.is_not_found() => return false,
+                Err(kube::Error::Api(response)) if is_missing(&response) => return false,
                 Err(kube::Error::Api(response))
                     if response.is_conflict() && !self.object_still_exists().await =>
                 {
@@ -270,7 +271,7 @@ impl StatusWriter {
             .namespaced::<DLQReplay>(&self.object.namespace().unwrap_or_default());
         match api.get_metadata(&self.object.name_any()).await {
             Ok(current) => current.metadata.uid == self.object.metadata.uid,
-            Err(kube::Error::Api(response)) => !response.is_not_found(),
+            Err(kube::Error::Api(response)) => !is_missing(&response),
             Err(_) => true,
         }
     }

@@ -13,6 +13,7 @@ use crate::controllers::queue::share::plan::deletion::{self, DeletionStep};
 use crate::controllers::queue::share::plan::{
     self, Check, KafkaAction, Requeue, format_changes, handover,
 };
+use crate::runtime::object::{if_exists, is_missing};
 use crate::runtime::{ReconcileOutcome, set_finalizers};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Namespace;
@@ -131,7 +132,7 @@ impl ShareQueueController {
         let api = self
             .context
             .namespaced::<ShareGroupDLQ>(&object.namespace().unwrap_or_default());
-        match api.get_metadata_opt(&object.name_any()).await {
+        match if_exists(api.get_metadata(&object.name_any())).await {
             Ok(live) => Ok(live.is_none_or(|live| live.uid() != object.uid())),
             Err(error) => Err(ReconcileError::ExistenceCheckFailed(Box::new(error))),
         }
@@ -302,7 +303,7 @@ impl ShareQueueController {
             return Err(ReconcileError::LeaseLost);
         }
         match Box::pin(set_finalizers(&self.context.client, object, finalizers)).await {
-            Err(kube::Error::Api(status)) if status.is_not_found() => Ok(false),
+            Err(kube::Error::Api(status)) if is_missing(&status) => Ok(false),
             result => result
                 .map(|_| true)
                 .map_err(|error| ReconcileError::FinalizerWriteFailed(Box::new(error))),
