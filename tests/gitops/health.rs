@@ -6,6 +6,7 @@ use crate::support::apply::{Objects, merge_patch};
 use crate::support::gitops::argocd_config;
 use crate::support::{Cluster, tool};
 use futures::future::join_all;
+use futures::{StreamExt, stream};
 use redrive::api::outcome::{self, Reason, Stage};
 use redrive::api::{DLQReplay, Time};
 use serde_json::{Value, json};
@@ -57,7 +58,9 @@ async fn flux_health(project: &Project, object: &Value) -> String {
 
 /// Each case is an object with its health under Argo CD and under Flux.
 async fn assert_health(project: &Project, cases: &[(Value, [&str; 2])]) {
-    let under_flux = join_all(cases.iter().map(|(object, _)| flux_health(project, object))).await;
+    // Each check polls with kubectl, and dozens at once would starve Flux for the other tests too.
+    let checks = stream::iter(cases).map(|(object, _)| flux_health(project, object));
+    let under_flux: Vec<_> = checks.buffered(4).collect().await;
     for ((object, expected), flux) in cases.iter().zip(under_flux) {
         let argo_cd = argo_cd_health(object);
         let name = &object["metadata"]["name"];
