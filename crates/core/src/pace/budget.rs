@@ -9,6 +9,8 @@ const MIN_RATE: f64 = 1.0;
 const GROWTH: f64 = 1.2;
 /// This undoes two increases, so that the queue which the last one has built can drain.
 const BACKOFF: f64 = 0.7;
+/// Full growth would undo a backoff within two steps, and fill the queue again.
+const GROWTH_AFTER_BACKOFF: f64 = 1.05;
 const GROWTH_NEAR_COLLAPSE: f64 = 1.02;
 /// Below this live rate there is almost no traffic to harm, so the budget doubles.
 const IDLE_RATE: f64 = 0.1;
@@ -69,6 +71,8 @@ pub struct RetryBudget {
     average_latency: Option<Millis>,
     best_latency: Option<Millis>,
     slow_steps: u32,
+    /// The rate at which the consumer last fell behind.
+    backoff_rate: Option<f64>,
     collapse_rate: Option<f64>,
     increased_at: Option<Millis>,
     live_rate_at_increase: f64,
@@ -137,6 +141,7 @@ impl RetryBudget {
             && let Some(latency) = step.latency
             && self.is_falling_behind(latency, step.reporting_delay, rate)
         {
+            self.backoff_rate = Some(rate);
             self.learned_rate = Some(rate * BACKOFF);
             return Some("the consumer is falling behind");
         }
@@ -155,11 +160,15 @@ impl RetryBudget {
             return None;
         }
 
+        let is_near_backoff = self
+            .backoff_rate
+            .is_some_and(|backoff| rate < backoff * GROWTH);
         let growth = match self.collapse_rate {
             Some(collapse) if (collapse / 2.0..collapse * GROWTH).contains(&rate) => {
                 GROWTH_NEAR_COLLAPSE
             }
             _ if is_idle => 2.0,
+            _ if is_near_backoff => GROWTH_AFTER_BACKOFF,
             // Such steps are half as frequent, and leave a queue the time to drain.
             _ if step.settling >= STEP_MILLIS => GROWTH * GROWTH,
             _ => GROWTH,
@@ -288,6 +297,15 @@ mod tests {
             steps.map(|(latency, remaining)| step(&mut budget, latency, remaining)),
             [10.0, 12.0, 14.4, 10.1]
         );
+    }
+
+    #[test]
+    fn budget_grows_slowly_until_it_is_well_past_a_backoff() {
+        let mut budget = budget();
+        assert_eq!(step(&mut budget, 900, 9000), 7.0);
+        let rates: Vec<_> = (0..13).map(|_| step(&mut budget, 0, 9000)).collect();
+        assert_eq!(rates[1], 7.7);
+        assert_eq!(rates[10..], [12.0, 12.6, 15.1]);
     }
 
     #[test]
