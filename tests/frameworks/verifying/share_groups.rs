@@ -2,7 +2,7 @@
 
 use super::service::{HeaderStyle, OrderService};
 use super::{VERIFIED, until_contradicted, until_share_reason};
-use crate::plugin::user::assert_contains;
+use crate::plugin::user::{User, assert_contains};
 use crate::queue::KafkaAdmin;
 use crate::support::{GroupScenario, Scenario, reject, until};
 use redrive::api::conditions;
@@ -64,11 +64,15 @@ async fn typo_in_a_group_config_says_that_failures_are_lost() {
     let ready = until_share_reason(&scenario, conditions::READY, "InvalidConfig").await;
     assert_eq!(ready.status, "False");
     assert_contains(&ready.message, &[typo, "are lost"]);
+    let user = User::in_namespace(&scenario.namespace).await;
+    user.expect_output("check", 1, &["queue FAIL vf-config:", typo])
+        .await;
 
     let correct = json!({"groupConfig": {"share.delivery.count.limit": "3"}});
     scenario.apply_dlq(correct).await;
     let ready = until_share_reason(&scenario, conditions::READY, "Ready").await;
     assert!(!ready.message.contains("are lost"), "{}", ready.message);
+    user.run("check", 0).await;
     scenario.clients.produce(&scenario.name, 1, 1).await;
     until(
         "a dead letter",

@@ -26,8 +26,8 @@ impl Cluster {
         Ok(results)
     }
 
-    /// Checks the versions, a test query, the schemas, what Kafka permits and the user's
-    /// permissions on one queue or on all.
+    /// Checks the versions and a test query, and then the conditions of one queue or of all, and
+    /// the user's permissions on them.
     pub async fn check(&self, typed: Option<&TypedName>) -> Result<Vec<CheckResult>, Failure> {
         let mut results = self.versions().await?;
         let (named, queues) = match typed {
@@ -41,6 +41,7 @@ impl Cluster {
         results.push(self.check_query(named.as_ref()).await);
         results.extend(verdicts::schemas(&queues));
         let queues = queues.unwrap_or_default();
+        results.extend(queues.iter().filter_map(verdicts::queue_fault));
         results.extend(verdicts::replayable(&queues));
         let masking = queues.iter().find(|queue| queue.has_masks());
         let approving = queues.iter().find(|queue| queue.approval().is_some());

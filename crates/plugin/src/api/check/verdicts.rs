@@ -5,7 +5,7 @@ use crate::failure::Failure;
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::ResourceExt;
 use redrive_api::text::counted;
-use redrive_api::{QueueKind, conditions};
+use redrive_api::{Condition, QueueKind, conditions};
 use serde::Serialize;
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -72,6 +72,20 @@ pub fn schemas(queues: &Result<Vec<QueueView>, Failure>) -> Vec<CheckResult> {
     }
 }
 
+/// Returns a result if the queue is not Ready, or if Kafka contradicts its spec.
+pub fn queue_fault(queue: &QueueView) -> Option<CheckResult> {
+    let Some(ready) = queue.condition(conditions::READY) else {
+        let message = format!("{}: {}", queue.id().label(), queue.not_ready_message()?);
+        return Some(CheckVerdict::Unknown.of("queue", message));
+    };
+    let fault = if ready.status == "True" {
+        queue.contradiction()?
+    } else {
+        ready
+    };
+    Some(condition_result("queue", queue, fault))
+}
+
 /// Returns one result for all queues that are replayable, and one for each of the others. An older
 /// operator reports none.
 pub fn replayable(queues: &[QueueView]) -> Vec<CheckResult> {
@@ -85,19 +99,7 @@ pub fn replayable(queues: &[QueueView]) -> Vec<CheckResult> {
             passed += 1;
             continue;
         }
-        let verdict = if condition.status == "False" {
-            CheckVerdict::Failed
-        } else {
-            CheckVerdict::Unknown
-        };
-        results.push(verdict.of(
-            "replayable",
-            format!(
-                "{}: {}",
-                queue.id().label(),
-                condition.message.replace('\n', ". ")
-            ),
-        ));
+        results.push(condition_result("replayable", queue, condition));
     }
     if passed > 0 {
         results.push(CheckVerdict::Ok.of(
@@ -110,15 +112,17 @@ pub fn replayable(queues: &[QueueView]) -> Vec<CheckResult> {
 
 fn schemas_result(queue: &QueueView) -> Option<CheckResult> {
     let condition = queue.condition(conditions::SCHEMAS_READY)?;
+    Some(condition_result("schemas", queue, condition))
+}
+
+fn condition_result(name: &str, queue: &QueueView, condition: &Condition) -> CheckResult {
     let verdict = match condition.status.as_str() {
         "True" => CheckVerdict::Ok,
         "False" => CheckVerdict::Failed,
         _ => CheckVerdict::Unknown,
     };
-    Some(verdict.of(
-        "schemas",
-        format!("{}: {}", queue.id().label(), condition.message),
-    ))
+    let message = condition.message.replace('\n', ". ");
+    verdict.of(name, format!("{}: {message}", queue.id().label()))
 }
 
 pub fn operator(deployment: &Deployment) -> CheckResult {
@@ -180,4 +184,33 @@ pub fn operator(deployment: &Deployment) -> CheckResult {
         CheckVerdict::Unknown
     };
     verdict.of("operator", description)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures::{condition, queue};
+    use serde_json::{Value, json};
+
+    #[test]
+    fn only_an_unready_or_contradicted_queue_fails() {
+        let with = |type_, status: &str| {
+            let mut condition = condition(type_, "Any", "");
+            condition["status"] = status.into();
+            condition
+        };
+        let verdict = |conditions: &[Value]| {
+            queue_fault(&queue("orders", json!({"conditions": conditions})))
+                .map(|result| result.verdict)
+        };
+        let ready = || with("Ready", "True");
+        let failed = Some(CheckVerdict::Failed);
+
+        assert_eq!(verdict(&[]), Some(CheckVerdict::Unknown));
+        assert_eq!(verdict(&[with("Ready", "False")]), failed);
+        assert_eq!(verdict(&[ready(), with("Verified", "False")]), failed);
+        assert_eq!(verdict(&[ready(), with("Verified", "Unknown")]), None);
+        // An application may create its topic only when the first message fails.
+        assert_eq!(verdict(&[ready(), with("TopicReady", "False")]), None);
+    }
 }
