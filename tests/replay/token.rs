@@ -168,7 +168,9 @@ async fn replay_recreated_from_the_same_manifest_sends_nothing() {
     scenario
         .create_replay("once", json!({"action": "Replay"}))
         .await;
-    assert_eq!(scenario.until_finished("once").await.0, "AllSettled");
+    let (reason, first) = scenario.until_finished("once").await;
+    assert_eq!(reason, "AllSettled");
+    let ended = first.completion_time.expect("an end time").0;
     delete_and_wait(&scenario, "once").await;
     scenario.clients.stop_share_consumer(name).await;
     scenario.clients.produce(name, 4, 2).await;
@@ -182,10 +184,16 @@ async fn replay_recreated_from_the_same_manifest_sends_nothing() {
         |records| records.len() == 9,
     )
     .await;
+    let second = async || jiff::Timestamp::now().as_second();
+    until("a later second", second, |now| *now > ended.as_second()).await;
     scenario
         .create_replay("once", json!({"action": "Replay"}))
         .await;
-    assert_eq!(scenario.until_finished("once").await.0, "AlreadyReplayed");
+    let (reason, recreated) = scenario.until_finished("once").await;
+    assert_eq!(reason, "AlreadyReplayed");
+    let shown = recreated.completion_time.expect("an end time").0;
+    let started = first.start_time.expect("a start time").0;
+    assert!((started..=ended).contains(&shown), "{shown} is not {ended}");
     assert_eq!(
         scenario
             .replayed(name, "once", "read_uncommitted")

@@ -41,7 +41,7 @@ use crate::preview::plan::{self, PreviewPlan};
 use crate::preview::token;
 use crate::queue::Queue;
 use crate::queue::corrections::Corrections;
-use crate::time::now;
+use crate::time::{Millis, now};
 use crate::verify::positions;
 use serde_json::json;
 
@@ -217,11 +217,19 @@ pub async fn unfinished_job(
     .await
 }
 
-/// Returns the outcome for an object that was recreated from a manifest that has already run.
+/// The outcome for an object that was recreated from a manifest that has already run.
+pub struct EarlierRun {
+    pub reason: Reason,
+    pub message: String,
+    /// `None` if the ledger has no end for that run.
+    pub ended_at: Option<Millis>,
+}
+
+/// Returns `None` unless the object's manifest has already run.
 pub async fn earlier_run(
     queue: &Queue,
     object: &DLQReplay,
-) -> Result<Option<(Reason, String)>, StartError> {
+) -> Result<Option<EarlierRun>, StartError> {
     let is_plain_preview =
         object.spec.action == Action::Preview && object.spec.preview_token.is_none();
     if is_plain_preview || object.auto_replay_run().is_some() {
@@ -259,7 +267,14 @@ pub async fn earlier_run(
                 .as_ref()
                 .is_none_or(|token| *token == start.token)
     });
-    Ok(earlier.map(|earlier| recreated_replay_outcome(&earlier, earlier.start())))
+    Ok(earlier.map(|earlier| {
+        let (reason, message) = recreated_replay_outcome(&earlier, earlier.start());
+        EarlierRun {
+            reason,
+            message,
+            ended_at: earlier.end.as_ref().map(|end| end.at),
+        }
+    }))
 }
 
 /// Records a replay that found nothing to do, so that the ledger recognizes its manifest.

@@ -130,6 +130,10 @@ pub(super) fn ttl_remaining(object: &DLQReplay) -> Option<Duration> {
         None if object.spec.action == api::Action::Preview => &status.preview.as_ref()?.taken_at,
         None => return None,
     };
+    // A recreated object has the end time of its earlier run. If it were deleted at once, a GitOps
+    // tool would recreate it in a tight loop.
+    let created = object.metadata.creation_timestamp.as_ref();
+    let since = created.map_or(since, |created| since.max(created));
     let millis_left =
         since.0.as_millisecond() + i64::from(ttl) * 1000 - Timestamp::now().as_millisecond();
     Some(Duration::from_millis(
@@ -170,6 +174,13 @@ mod tests {
         );
         let just_now = json!({"preview": preview, "completionTime": Timestamp::now().to_string()});
         assert!(left("Preview", &just_now).is_some_and(|left| left > Duration::from_secs(50)));
+    }
+
+    #[test]
+    fn recreated_replay_gets_its_whole_ttl() {
+        let mut recreated = object("Replay", json!({"completionTime": "2026-01-01T00:00:00Z"}));
+        recreated.metadata.creation_timestamp = Some(api::Time(Timestamp::now()));
+        assert!(ttl_remaining(&recreated).is_some_and(|left| left > Duration::ZERO));
     }
 
     #[test]

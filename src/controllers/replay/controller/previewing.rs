@@ -6,6 +6,7 @@ use crate::api::outcome::Reason;
 use crate::api::replay_status;
 use crate::api::{
     Action as ReplayAction, DLQReplay, DLQReplaySpec, DlqReason, Preview, Progress, QueueResource,
+    Time,
 };
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::reference;
@@ -18,13 +19,29 @@ use kube::{Resource, ResourceExt};
 use redrive_core::preview::observe::PreviewObservation;
 use redrive_core::preview::plan::PreviewPlan;
 use redrive_core::queue::Queue;
-use redrive_core::start::{self, FreshScan, PreviewScan, Purpose, StartError};
+use redrive_core::start::{self, EarlierRun, FreshScan, PreviewScan, Purpose, StartError};
+use redrive_core::time::to_second;
 use std::time::Duration;
 
 /// How long the preview for a prompt waits for automatic replay to get out of its way.
 const YIELD_TIMEOUT: SignedDuration = SignedDuration::from_secs(15);
 
 impl ReplayController {
+    /// Gives a recreated object the end time of its earlier run, so that an old result does not
+    /// look like a new one.
+    async fn finish_like(
+        &self,
+        object: &DLQReplay,
+        earlier: EarlierRun,
+    ) -> Result<Action, ReconcileError> {
+        let mut status = object.status.clone().unwrap_or_default();
+        status.completion_time = earlier.ended_at.map(|at| Time(to_second(at)));
+        let object = self
+            .write(object, status, earlier.reason, &earlier.message)
+            .await?;
+        self.clean_up(&object).await
+    }
+
     /// `previous` is an earlier preview of the same object, whose bounds the new one keeps.
     pub(super) async fn take_preview(
         &self,
@@ -49,7 +66,7 @@ impl ReplayController {
         let earlier = Box::pin(start::earlier_run(queue, object)).await;
         let referenced = reference::referenced_from_other(&self.context.replays, object);
         let referenced = match (earlier, referenced) {
-            (Ok(Some((reason, message))), _) => return self.finish(object, reason, &message).await,
+            (Ok(Some(earlier)), _) => return self.finish_like(object, earlier).await,
             (Ok(None), Err(message)) => {
                 return self.finish(object, Reason::TokenUnknown, &message).await;
             }
