@@ -86,11 +86,13 @@ impl ConnectError {
                      permission on it"
                 ),
             },
-            GetError::Transient(reason) => Self::ApiServerUnavailable {
-                field,
-                what,
-                reason,
-            },
+            GetError::NotServed(reason) | GetError::Transient(reason) => {
+                Self::ApiServerUnavailable {
+                    field,
+                    what,
+                    reason,
+                }
+            }
         }
     }
 }

@@ -9,7 +9,7 @@ pub mod search;
 
 use super::error::ConnectError;
 use crate::api::StrimziCluster;
-use crate::runtime::object;
+use crate::runtime::object::{self, GetError};
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
 use kube::{Api, Client, ResourceExt};
 use serde_json::Value;
@@ -62,12 +62,10 @@ pub(crate) async fn find(
 ) -> Result<Option<DynamicObject>, ConnectError> {
     let get_failed = |error| ConnectError::from_get_error(FIELD, format!("Kafka {name}"), error);
     for version in VERSIONS {
-        // If this API version is not served, the next one may be.
-        if let Some(kafka) = object::get(&api(client, namespace, version, "Kafka"), name)
-            .await
-            .map_err(get_failed)?
-        {
-            return Ok(Some(kafka));
+        match object::get(&api(client, namespace, version, "Kafka"), name).await {
+            // If this API version is not served, the next one may be.
+            Ok(None) | Err(GetError::NotServed(_)) => {}
+            result => return result.map_err(get_failed),
         }
     }
     Ok(None)

@@ -59,20 +59,22 @@ pub async fn if_exists<K>(
 pub enum GetError {
     /// The operator has no permission to read it.
     Forbidden(String),
+    /// A 404 that is not about the object. Its API version is not served, or a proxy has no route.
+    NotServed(String),
     /// The API server failed or timed out, which says nothing about the object.
     Transient(String),
 }
 
-/// Returns `None` if the object or its kind doesn't exist.
+/// Returns `None` if the object is [missing](is_missing).
 pub async fn get<K: Clone + Debug + DeserializeOwned>(
     api: &Api<K>,
     name: &str,
 ) -> Result<Option<K>, GetError> {
-    match timeout(REQUEST_TIMEOUT, api.get(name)).await {
-        Ok(Ok(object)) => Ok(Some(object)),
+    match timeout(REQUEST_TIMEOUT, if_exists(api.get(name))).await {
+        Ok(Ok(object)) => Ok(object),
         Ok(Err(kube::Error::Api(status))) => match status.code {
-            404 => Ok(None),
             403 => Err(GetError::Forbidden(status.message)),
+            404 => Err(GetError::NotServed(format!("{} (404)", status.message))),
             code => Err(GetError::Transient(format!("{} ({code})", status.message))),
         },
         Ok(Err(error)) => Err(GetError::Transient(error.to_string())),

@@ -148,6 +148,14 @@ async fn assert_cached_secret_survives_api_errors(
     );
     gate.fail_reads(None);
     world.reaches("bulk-new", "Ready").await;
+
+    // A proxy's 404 does not mean that the Secret is missing.
+    gate.drop_route(Some("/secrets/"));
+    let spec = binding(world, "unrouted", servers).await;
+    world.apply("bulk-unrouted", "", spec).await;
+    world.reaches("bulk-unrouted", "ApiServerUnavailable").await;
+    gate.drop_route(None);
+    world.reaches("bulk-unrouted", "Ready").await;
 }
 
 /// Waits until every object has been reconciled about `times` more times.

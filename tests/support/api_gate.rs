@@ -29,6 +29,8 @@ struct Shared {
     patch_rules: Mutex<Vec<Arc<PatchRule>>>,
     /// While this is set, GET requests whose path contains the string fail with the code.
     failing_reads: Mutex<Option<(String, StatusCode)>>,
+    /// While this is set, requests whose path contains the string get a 404 without a Status.
+    unrouted: Mutex<Option<String>>,
     /// While this is set, status patches that contain the string fail with 503.
     failing_statuses: Mutex<Option<String>>,
     /// The method and URI of each request.
@@ -137,6 +139,11 @@ impl ApiGate {
             .expect("no panic while locked") = rule;
     }
 
+    /// Responds like a proxy that has no route for paths with this text. `None` restores the route.
+    pub fn drop_route(&self, contains: Option<&str>) {
+        *self.shared.unrouted.lock().expect("no panic while locked") = contains.map(str::to_owned);
+    }
+
     /// Fails every status patch that contains the given text. `None` lets them through again.
     pub fn fail_statuses(&self, contains: Option<&str>) {
         *self
@@ -216,6 +223,11 @@ async fn handle(State(state): State<ServerState>, request: Request) -> Response 
     let Ok(body) = to_bytes(body, MAX_BODY_BYTES).await else {
         return StatusCode::BAD_REQUEST.into_response();
     };
+    if let Some(text) = &*shared.unrouted.lock().expect("no panic while locked")
+        && head.uri.path().contains(text)
+    {
+        return (StatusCode::NOT_FOUND, "default backend - 404").into_response();
+    }
     let is_status = head.uri.path().ends_with("/status");
     if head.method == Method::PATCH
         && let Some(code) = shared.match_patch(is_status, &String::from_utf8_lossy(&body))

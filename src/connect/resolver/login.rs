@@ -245,7 +245,7 @@ async fn issue_token(
         Err(kube::Error::Api(status)) if status.code == 403 => Err(TokenError::IdentityRejected(
             not_granted(&namespace, &name, &status.message),
         )),
-        Err(kube::Error::Api(status)) if status.code == 404 => {
+        Err(kube::Error::Api(status)) if object::is_missing(&status) => {
             Err(TokenError::IdentityRejected(no_account(&name)))
         }
         Err(error) => Err(unavailable(error.to_string())),

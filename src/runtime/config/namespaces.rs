@@ -62,7 +62,9 @@ async fn namespace_problem(client: &Client, namespace: &str) -> Option<String> {
     match object::get(&Api::<Namespace>::all(client.clone()), namespace).await {
         Ok(Some(_)) => None,
         Ok(None) => Some(MISSING.into()),
-        Err(GetError::Transient(reason)) => Some(format!("which could not be looked up: {reason}")),
+        Err(GetError::NotServed(reason) | GetError::Transient(reason)) => {
+            Some(format!("which could not be looked up: {reason}"))
+        }
         Err(GetError::Forbidden(_)) => match dry_run_event_status(client, namespace).await? {
             404 => Some(MISSING.into()),
             403 => Some("which does not exist, or in which the operator has no Role".into()),
