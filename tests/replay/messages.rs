@@ -332,12 +332,7 @@ async fn rewound_messages_are_unconfirmed_unless_they_fail_again() {
     let name = "messages-rewound";
     let scenario = Scenario::with_one_partition(name, 4).await;
     until_caught_up(&scenario, name).await;
-    until(
-        "the source's ID",
-        || recorded_sources(&scenario),
-        |sources| !sources.is_empty(),
-    )
-    .await;
+    scenario.until_source_is_known().await;
     scenario.create_replay("before", json!({})).await;
     assert_eq!(scenario.until_previewed("before").await.messages, 4);
     scenario
@@ -371,14 +366,7 @@ async fn rewound_messages_are_unconfirmed_unless_they_fail_again() {
 /// Recreates the source topic of a queue with two dead letters, and lets three new messages fail.
 async fn fail_in_recreated_source(scenario: &Scenario) {
     let name = &scenario.name;
-    // A topic that is recreated within seconds, before the queue has recorded its ID, cannot be
-    // distinguished from the new one.
-    until(
-        "the source's ID",
-        || recorded_sources(scenario),
-        |sources| !sources.is_empty(),
-    )
-    .await;
+    scenario.until_source_is_known().await;
     scenario
         .clients
         .request("deleteTopic", json!({"topic": name}))

@@ -62,26 +62,7 @@ async fn with_recreated_source(name: &str) -> Scenario {
         .await
         .add_dead_letters(4, json!({"copyRecords": true}))
         .await;
-    // A topic that is recreated before the queue has recorded its ID cannot be distinguished from
-    // the new one.
-    let since = async || {
-        Some(
-            scenario
-                .dlqs()
-                .get(name)
-                .await
-                .ok()?
-                .status?
-                .sources
-                .first()?
-                .since
-                .0,
-        )
-    };
-    until("the source's ID", since, |since| {
-        since.is_some_and(|since| since < jiff::Timestamp::now())
-    })
-    .await;
+    scenario.until_source_is_known().await;
     recreate_source(&scenario).await;
     let new: Vec<Value> = (0..4)
         .map(|i| json!({"partition": i % 2, "value": base64(&format!("new{i}"))}))
@@ -445,7 +426,7 @@ async fn return_is_distinct_from_later_failures_at_its_offset() {
         .await;
     let (reason, status) = scenario.until_finished("first").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
-    let before = until_source_status(&scenario, |_| true).await;
+    let before = scenario.until_source_is_known().await;
     scenario.clients.stop_share_consumer("sources-back").await;
     recreate_source(&scenario).await;
     // The second record takes the offset that the replayed record had.
@@ -686,7 +667,7 @@ async fn producer_clock_skew_is_not_mistaken_for_recreation() {
     scenario.apply_dlq(json!({})).await;
     scenario.until_dlq("Ready", "True").await;
     start_consumer(&scenario).await;
-    let source = until_source_status(&scenario, |_| true).await;
+    let source = scenario.until_source_is_known().await;
     scenario.clients.stop_share_consumer("sources-ahead").await;
     let clock = || std::future::ready(now_millis());
     let id_certain_at = source.since.0.as_millisecond() + 10_000;
@@ -723,7 +704,7 @@ async fn producer_clock_skew_is_not_mistaken_for_recreation() {
 #[tokio::test]
 async fn recreation_is_detected_despite_old_timestamps() {
     let scenario = Scenario::with_dead_letters("sources-old", 4).await;
-    let before = until_source_status(&scenario, |_| true).await;
+    let before = scenario.until_source_is_known().await;
     recreate_source(&scenario).await;
     let old: Vec<Value> = (0..4)
         .map(|i| json!({"partition": i % 2, "value": "b3RoZXI=", "timestamp": now_millis() - 3_600_000}))

@@ -5,7 +5,7 @@ use super::proxy::{Gate, PRODUCE, Side};
 use super::{Clients, Cluster, ConsumedRecord, Kafka, Operator, WAIT_TIMEOUT, until, until_within};
 use kube::api::{DynamicObject, Patch, PatchParams};
 use kube::{Api, Client, CustomResourceExt};
-use redrive::api::{DLQReplay, DLQReplayStatus, PartitionRanges, ShareGroupDLQ};
+use redrive::api::{DLQReplay, DLQReplayStatus, PartitionRanges, ShareGroupDLQ, SourceStatus};
 use redrive::kafka::offset_set::OffsetSet;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -376,6 +376,23 @@ impl Scenario {
                 .is_some_and(|actual| actual.status == status)
         };
         until(&format!("{condition}={status}"), get, predicate).await
+    }
+
+    /// Waits until the queue would notice a recreation of the source topic. Its status rounds up
+    /// the time when it saw the topic's ID, and dead letters up to that time belong to that ID.
+    pub async fn until_source_is_known(&self) -> SourceStatus {
+        let source = async || {
+            let queue = self.dlqs().get(&self.name).await.expect("the queue");
+            queue.status?.sources.into_iter().next()
+        };
+        let is_known = |source: &Option<SourceStatus>| {
+            source
+                .as_ref()
+                .is_some_and(|source| source.since.0 < jiff::Timestamp::now())
+        };
+        until("the source's ID", source, is_known)
+            .await
+            .expect("a source")
     }
 
     /// Waits until a queue's status has this open count.

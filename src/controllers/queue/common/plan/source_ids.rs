@@ -56,7 +56,9 @@ fn truncate(mut sources: Vec<SourceStatus>, kafka: &QueueState<'_>) -> Vec<Sourc
 }
 
 fn first_seen(topic: &str, id: TopicId, now: Millis) -> Option<SourceStatus> {
-    // Round up to a whole second, because the ID is certain only from now on.
+    // Round up to a whole second, because the ID is certain only from now on. If the topic is
+    // recreated within that second, its first dead letters count as the old topic's. That is the
+    // safe error, because no record is sent for them.
     let since = to_time(now + 999)?;
     Some(SourceStatus {
         topic: topic.to_owned(),
