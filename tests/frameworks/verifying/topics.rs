@@ -222,3 +222,31 @@ async fn create_declares_the_topic_that_only_failures_pass_through() {
     assert_eq!(names, [&chain.retry]);
     until_verified(scenario, name).await;
 }
+
+#[tokio::test]
+async fn copied_manifest_is_reported_until_one_queue_is_deleted() {
+    let name = "vf-copied";
+    let scenario = GroupScenario::start(name).await;
+    let service = Deployment::of(&scenario, HeaderStyle::Spring, &FAILED).start(&scenario);
+    let queue = with_auto_replay(fast_queue("Spring"));
+    scenario.apply_queue(queue.clone()).await;
+    scenario.apply_named_queue("copy", queue).await;
+    service.take(&scenario, 0..10).await;
+    service.until_processed(0..10).await;
+
+    for (queue, other) in [(name, "copy"), ("copy", name)] {
+        let warning = scenario
+            .until_reason(queue, conditions::DEGRADED, "ResourceConflict")
+            .await;
+        assert!(warning.contains(&format!("{name}/{other} ")), "{warning}");
+    }
+    let user = User::in_namespace(name).await;
+    user.expect_output(&format!("show {name}"), 0, &["does not stop the other"])
+        .await;
+    assert_eq!(replayed_keys(&scenario).await.len(), FAILED.len());
+
+    user.shell("kubectl delete cgdlq copy", 0).await;
+    scenario
+        .until_reason(name, conditions::DEGRADED, "NoWarnings")
+        .await;
+}

@@ -4,13 +4,14 @@ mod evidence;
 
 pub use self::evidence::SpecEvidence;
 use super::KIND;
+use super::plan::duplicates::is_duplicate;
 use crate::api::{ConsumerGroupDLQ, QueueResource};
 use crate::connect::ConnectError;
 use crate::controllers::context::Context;
 use crate::controllers::queue::common::observe::snapshot::{BacklogStats, Denials, QueueState};
 use crate::controllers::queue::common::observe::sources::describe_sources;
 use crate::controllers::queue::common::observe::{CountService, backlog, schema_health};
-use crate::controllers::queue_cache::QueueKey;
+use crate::controllers::queue_cache::{QueueKey, Target};
 use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, TopicLookup};
 use crate::kafka::reader::ReadError;
 use crate::kafka::settings::Settings;
@@ -62,6 +63,8 @@ impl Caches {
 pub struct ConsumerQueueObservation {
     pub kafka: Result<Box<KafkaState>, ObserveError>,
     pub schemas: SchemaHealth,
+    /// `<namespace>/<name>` of another queue for the same dead letters.
+    pub duplicate: Option<String>,
     /// When the last observation of Kafka began that found no source topic recreated.
     pub last_observed_at: Option<Millis>,
     pub now: Millis,
@@ -161,17 +164,36 @@ pub async fn observe(
         observe_kafka(context, caches, object),
         schema_health(context, object)
     );
+    let mut duplicate = None;
     if let Ok(kafka) = &kafka {
         context
             .observations
             .record(object, &kafka.source_ids, started_at);
+        duplicate = find_duplicate(context, object, &kafka.cluster.id);
     }
     ConsumerQueueObservation {
         kafka,
         schemas,
+        duplicate,
         last_observed_at,
         now: now(),
     }
+}
+
+fn find_duplicate(
+    context: &Context,
+    object: &ConsumerGroupDLQ,
+    cluster_id: &str,
+) -> Option<String> {
+    let group = Target::Group(object.spec.group_id.clone());
+    let of_group = context.queues.naming(&[group]);
+    let mut others = of_group.sorted().into_iter();
+    let other = others.find(|&other| is_duplicate(other, object, cluster_id))?;
+    Some(format!(
+        "{}/{}",
+        other.queue_namespace(),
+        other.queue_name()
+    ))
 }
 
 async fn observe_kafka(

@@ -1,6 +1,7 @@
 //! All of the controller's rules. They turn an object and the observed state into a status, without
 //! I/O or a clock.
 
+pub mod duplicates;
 #[cfg(test)]
 mod tests;
 mod verification;

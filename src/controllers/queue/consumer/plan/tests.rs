@@ -112,6 +112,7 @@ fn status_after(
     let observed = ConsumerQueueObservation {
         kafka: Ok(Box::new(kafka)),
         schemas: Default::default(),
+        duplicate: None,
         last_observed_at: None,
         now: 0,
     };

@@ -1,6 +1,7 @@
 //! Collects warnings: problems that leave the object Ready but may lose dead letters or surprise a
 //! user.
 
+use super::duplicates;
 use super::verification::claims;
 use crate::api::{Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reason, QueueResource};
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
@@ -43,6 +44,7 @@ pub fn collect(
         masks::error_text_masked(object),
         masks::less_protected(&observed.schemas),
         masks::unused(&observed.schemas),
+        observed.duplicate.as_deref().map(duplicates::warning),
         size_below_source(kafka),
         backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
         backlog.and_then(|backlog| uncounted::expired(&state, backlog)),
