@@ -41,6 +41,7 @@ async fn release_needs_neither_the_topic_nor_its_format() {
 
     for (command, code, text) in [
         ("log".into(), 0, "No replays or dismissals found."),
+        (format!("check {name}"), 0, "the operator responds"),
         ("find order-1".into(), 0, "topic does not exist yet."),
         (format!("replay {name} --yes"), 1, "Nothing has failed in"),
         (format!("messages {name}"), 1, "Nothing has failed in"),

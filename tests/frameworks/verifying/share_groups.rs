@@ -73,6 +73,10 @@ async fn typo_in_a_group_config_says_that_failures_are_lost() {
     let ready = until_share_reason(&scenario, conditions::READY, "Ready").await;
     assert!(!ready.message.contains("are lost"), "{}", ready.message);
     user.run("check", 0).await;
+    user.expect_output("check vf-confg", 1, &["Did you mean vf-config?"])
+        .await;
+    user.expect_output("check -n vf-confg", 1, &["There is no namespace vf-confg"])
+        .await;
     scenario.clients.produce(&scenario.name, 1, 1).await;
     until(
         "a dead letter",

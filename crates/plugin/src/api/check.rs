@@ -33,12 +33,12 @@ impl Cluster {
         let (named, queues) = match typed {
             Some(typed) => {
                 let id = self.identify_queue(typed).await?;
-                let queues = self.queue(&id).await.map(|queue| vec![queue]);
+                let queues = self.find_queue(typed).await.map(|queue| vec![queue]);
                 (Some(id.dlq_ref), queues)
             }
             None => (None, self.queues(Scope::Namespace).await),
         };
-        results.push(self.check_query(named.as_ref()).await);
+        results.push(self.check_query(named.as_ref(), &queues).await);
         results.extend(verdicts::schemas(&queues));
         let queues = queues.unwrap_or_default();
         results.extend(queues.iter().filter_map(verdicts::queue_fault));
@@ -186,10 +186,25 @@ impl Cluster {
         vec![CheckVerdict::Unknown.of("operator", reason)]
     }
 
-    async fn check_query(&self, queue: Option<&DlqRef>) -> CheckResult {
-        let result = match queue {
-            Some(queue) => self.ping(queue).await,
-            None => self.ping_placeholder(|_| ()).await,
+    async fn check_query(
+        &self,
+        named: Option<&DlqRef>,
+        queues: &Result<Vec<QueueView>, Failure>,
+    ) -> CheckResult {
+        let result = match (named, queues.as_deref()) {
+            (Some(_), Err(failure)) if failure.kind == FailureKind::NotFound => {
+                Err(failure.clone())
+            }
+            // Such a queue cannot be queried, and has its own result if that is a fault.
+            (Some(_), Ok([queue])) if queue.not_ready_message().is_some() => {
+                self.ping_placeholder(|_| ()).await
+            }
+            (Some(queue), _) => self.ping(queue).await,
+            // The placeholder is not found in a missing namespace either.
+            (None, _) => match self.ensure_namespace_exists().await {
+                Ok(()) => self.ping_placeholder(|_| ()).await,
+                missing => missing,
+            },
         };
         let (verdict, message) = match result {
             Err(failure) if failure.kind == FailureKind::Forbidden => (
