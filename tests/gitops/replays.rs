@@ -95,10 +95,15 @@ async fn restored_replay_reports_having_run(tool: Tool) {
     project.remove(FILE);
     project.commit().await;
     project.until_gone("dlqreplay/fix").await;
+    let user = &project.user;
+    user.expect_output("status fix", 1, &["For deleted ones:"])
+        .await;
     project.revert().await;
     project.until_synced("replays").await;
     let (reason, status) = project.scenario.until_finished("fix").await;
     assert_eq!(reason, "AlreadyReplayed", "{}", message(&status));
+    user.expect_output(&format!("show {name}"), 0, &["already ran"])
+        .await;
     project.resync("replays").await;
     project.until_synced("replays").await;
     assert_eq!(
@@ -145,6 +150,13 @@ async fn recreated_replay_keeps_its_failure(tool: Tool) {
     assert_contains(&message, &["has already run"]);
     let expected = ["has already run, so nothing is sent"];
     project.user.expect_output("status fix", 2, &expected).await;
+    let advice = "--remainder-of fix";
+    project.user.expect_output("rest fix", 1, &[advice]).await;
+    let preview = format!("preview {} {advice}", project.name());
+    assert_eq!(
+        project.user.json(&preview, 0).await["status"]["preview"]["messages"],
+        3
+    );
     assert_eq!(sent(&project).await, 3);
 }
 

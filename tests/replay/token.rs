@@ -192,8 +192,10 @@ async fn replay_recreated_from_the_same_manifest_sends_nothing() {
     let (reason, recreated) = scenario.until_finished("once").await;
     assert_eq!(reason, "AlreadyReplayed");
     let shown = recreated.completion_time.expect("an end time").0;
-    let started = first.start_time.expect("a start time").0;
-    assert!((started..=ended).contains(&shown), "{shown} is not {ended}");
+    let started = recreated.start_time.expect("a start time").0;
+    let previewed = first.preview.expect("a preview").taken_at.0;
+    let times = [previewed, started, shown, ended];
+    assert!(times.is_sorted(), "{times:?}");
     assert_eq!(
         scenario
             .replayed(name, "once", "read_uncommitted")

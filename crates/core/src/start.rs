@@ -221,6 +221,7 @@ pub async fn unfinished_job(
 pub struct EarlierRun {
     pub reason: Reason,
     pub message: String,
+    pub started_at: Millis,
     /// `None` if the ledger has no end for that run.
     pub ended_at: Option<Millis>,
 }
@@ -272,6 +273,7 @@ pub async fn earlier_run(
         EarlierRun {
             reason,
             message,
+            started_at: earlier.start().at,
             ended_at: earlier.end.as_ref().map(|end| end.at),
         }
     }))

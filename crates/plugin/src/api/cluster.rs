@@ -254,7 +254,8 @@ impl Cluster {
         }
     }
 
-    /// Suggests a similar name or another namespace. Users who cannot list replays get no hint.
+    /// Suggests a similar name, another namespace or the log. Users who cannot list replays get no
+    /// hint.
     async fn replay_hint(&self, name: &str) -> Option<String> {
         if let Some((queue, _)) = name
             .rsplit_once("-auto-")
@@ -266,10 +267,12 @@ impl Cluster {
             ));
         }
         let local: Vec<DLQReplay> = self.list(Scope::Namespace, "names").await.ok()?;
+        let deleted = format!(" For deleted ones:   {}", self.command("log"));
         if let Some(similar) = closest_match(name, local.iter().map(ResourceExt::name_any)) {
-            return Some(format!(" Did you mean {similar}?"));
+            return Some(format!(" Did you mean {similar}?{deleted}"));
         }
-        self.other_namespace_hint::<DLQReplay>(name).await
+        let elsewhere = self.other_namespace_hint::<DLQReplay>(name).await;
+        elsewhere.or(Some(deleted))
     }
 
     pub(super) async fn other_namespace_hint<K: Object>(&self, name: &str) -> Option<String> {

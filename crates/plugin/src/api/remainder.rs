@@ -85,8 +85,13 @@ impl Cluster {
     /// Returns the spec that was previewed. A replay that uses another object's token takes its
     /// selection and target.
     pub async fn previewed_spec(&self, earlier: &DLQReplay) -> Result<DLQReplaySpec, Failure> {
-        let preview = status::preview(earlier)
-            .ok_or_else(|| unknown_remainder(earlier, "it had no preview"))?;
+        let Some(preview) = status::preview(earlier) else {
+            let name = earlier.name_any();
+            return Err(Failure::new(format!(
+                "This DLQReplay {name} has selected no messages. If it was recreated, replay its \
+                 queue with --remainder-of {name}. Otherwise select the messages again."
+            )));
+        };
         let Some(name) = &preview.quotes else {
             return Ok(earlier.spec.clone());
         };

@@ -27,7 +27,7 @@ use std::time::Duration;
 const YIELD_TIMEOUT: SignedDuration = SignedDuration::from_secs(15);
 
 impl ReplayController {
-    /// Gives a recreated object the end time of its earlier run, so that an old result does not
+    /// Gives a recreated object the times of its earlier run, so that an old result does not
     /// look like a new one.
     async fn finish_like(
         &self,
@@ -35,6 +35,7 @@ impl ReplayController {
         earlier: EarlierRun,
     ) -> Result<Action, ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
+        status.start_time = Some(Time(to_second(earlier.started_at)));
         status.completion_time = earlier.ended_at.map(|at| Time(to_second(at)));
         let object = self
             .write(object, status, earlier.reason, &earlier.message)
