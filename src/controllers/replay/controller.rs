@@ -496,7 +496,7 @@ impl ReplayController {
             )
         {
             return format!(
-                "{name} is a ConsumerGroupDLQ; delete this DLQReplay, and create one with \
+                "queue {name} is a ConsumerGroupDLQ; delete this DLQReplay, and create one with \
                  dlqRef.kind: ConsumerGroupDLQ"
             );
         }

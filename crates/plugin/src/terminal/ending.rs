@@ -330,10 +330,13 @@ fn headline(replay: &DLQReplay, progress: &Progress) -> Option<(Tone, String)> {
             Tone::Good,
             format!("Done: {}.", summary::results(replay, progress)),
         ),
-        Reason::Cancelled if summary::has_given_way(replay) && is_certain => (
-            Tone::Plain,
-            format!("Ended early: {}.", summary::results(replay, progress)),
-        ),
+        // A run that ends by itself has its cause in the status.
+        Reason::Cancelled if summary::has_given_way(replay) && replay.spec.cancel && is_certain => {
+            (
+                Tone::Plain,
+                format!("Ended early: {}.", summary::results(replay, progress)),
+            )
+        }
         Reason::Dismissed => (Tone::Good, summary::dismissed(progress)),
         Reason::Reopened => (
             Tone::Good,

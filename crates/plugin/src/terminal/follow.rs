@@ -8,6 +8,7 @@ use crate::signals::Interrupt;
 use crate::terminal::{LiveView, Page, Tone};
 use jiff::Timestamp;
 use kube::ResourceExt;
+use redrive_api::outcome::Reason;
 use redrive_api::{Action, DLQReplay};
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout, timeout_at};
@@ -97,6 +98,9 @@ pub async fn print_result(session: &Session, replay: &DLQReplay) -> Result<Exit,
                 .text(format!("Watch it:   {watch}")),
             None if progress::pending_request(replay).is_some() => {
                 page.text(format!("Watch it:   {watch}"))
+            }
+            None if status::reason(replay) == Some(Reason::WaitingForDLQ) => {
+                page.text(format!("Still waiting. Watch it:   {watch}"))
             }
             None => page.text(format!("Still running. Watch it:   {watch}")),
         };

@@ -164,7 +164,7 @@ fn table(session: &Session, entries: &[LogEntry], has_several_queues: bool) -> T
         Name("REPLAY"),
         Name("BY"),
         Name("APPROVED BY").only_if(entries.iter().any(|entry| entry.row.approved_by.is_some())),
-        Optional("WHEN"),
+        Name("WHEN"),
         Name("RESULT"),
         Optional("REASON"),
         queue,

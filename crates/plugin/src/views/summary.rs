@@ -87,7 +87,8 @@ pub fn brief_in(replay: &DLQReplay, words: Words) -> String {
     match conditions::find(conditions(replay), conditions::SUCCEEDED) {
         Some(_) if replay.declined().is_some() => DECLINED.into(),
         Some(_) if words == Words::Screen && has_given_way(replay) => {
-            ended_early(progress(replay).sent, progress(replay).selected)
+            let progress = progress(replay);
+            ended_early(progress.sent, progress.selected, progress.returned)
         }
         // An automatic run reports its progress so rarely that the queue's counts would refute it.
         Some(_)
@@ -117,7 +118,10 @@ fn is_sending(replay: &DLQReplay) -> bool {
     matches!(reason(replay), Some(Reason::Sending | Reason::Settling))
 }
 
-fn ended_early(sent: i64, selected: i64) -> String {
+fn ended_early(sent: i64, selected: i64, returned: i64) -> String {
+    if returned > 0 {
+        return format!("{ENDED_EARLY}, {} failed again", number(returned));
+    }
     format!(
         "{ENDED_EARLY}, {} of {} sent",
         number(sent),
@@ -140,13 +144,13 @@ pub fn brief_from_ledger(activity: &Activity, words: Words) -> String {
             number(selected)
         );
     };
-    if words == Words::Screen && activity.automatic && end.reason.parse() == Ok(Reason::Cancelled) {
-        return ended_early(sent, selected);
-    }
     let returned = end
         .counts
         .get("returned")
         .map_or(0, |count| count.cast_signed());
+    if words == Words::Screen && activity.automatic && end.reason.parse() == Ok(Reason::Cancelled) {
+        return ended_early(sent, selected, returned);
+    }
     // The ledger holds the counts from when the replay stopped, so more messages may have returned
     // since.
     let settled = end
@@ -234,6 +238,7 @@ fn describe(reason: &str, progress: &Progress, settled: &str, words: Words) -> S
             Some(count) => format!("stopped, {} unconfirmed", number(count)),
             None => "stopped, some unconfirmed".into(),
         },
+        Ok(Reason::AlreadyReplayed) if words == Words::Screen => "already ran".into(),
         Ok(Reason::AwaitingReplay) => {
             format!("preview of {}", counted(progress.selected, "message"))
         }
@@ -306,6 +311,12 @@ mod tests {
             "stopped, 2 failed again"
         );
         assert_eq!(brief("Cancelled", Words::Script), "stopped, 2 returned");
+    }
+
+    #[test]
+    fn early_end_does_not_hide_failures() {
+        assert_eq!(ended_early(10, 20, 0), "ended early, 10 of 20 sent");
+        assert_eq!(ended_early(10, 20, 7), "ended early, 7 failed again");
     }
 
     #[test]

@@ -453,7 +453,7 @@ pub fn on_hold(check: Check, hold: Option<&Hold>, deviations: &[String]) -> Chec
                 deviations.join(", ")
             };
             let message = format!(
-                "{deviations}. Redrive changes nothing while spec.suspend is true. Remove it to apply this"
+                "{deviations}. Redrive changes nothing while spec.suspend is true. Remove that field to apply this"
             );
             Check::stalled(Reason::Suspended, message)
         }
