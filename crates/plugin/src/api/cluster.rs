@@ -254,8 +254,8 @@ impl Cluster {
         }
     }
 
-    /// Suggests a similar name, another namespace or the log. Users who cannot list replays get no
-    /// hint.
+    /// Suggests a similar name or another namespace, and the log. Users who cannot list replays get
+    /// no hint.
     async fn replay_hint(&self, name: &str) -> Option<String> {
         if let Some((queue, _)) = name
             .rsplit_once("-auto-")
@@ -267,12 +267,15 @@ impl Cluster {
             ));
         }
         let local: Vec<DLQReplay> = self.list(Scope::Namespace, "names").await.ok()?;
-        let deleted = format!(" For deleted ones:   {}", self.command("log"));
-        if let Some(similar) = closest_match(name, local.iter().map(ResourceExt::name_any)) {
-            return Some(format!(" Did you mean {similar}?{deleted}"));
-        }
-        let elsewhere = self.other_namespace_hint::<DLQReplay>(name).await;
-        elsewhere.or(Some(deleted))
+        let guess = match closest_match(name, local.iter().map(ResourceExt::name_any)) {
+            Some(similar) => Some(format!(" Did you mean {similar}?")),
+            None => self.other_namespace_hint::<DLQReplay>(name).await,
+        };
+        let log = self.command("log");
+        Some(format!(
+            "{} For deleted ones:   {log}",
+            guess.unwrap_or_default()
+        ))
     }
 
     pub(super) async fn other_namespace_hint<K: Object>(&self, name: &str) -> Option<String> {
