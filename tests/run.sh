@@ -91,7 +91,7 @@ run_tests() { # SHARD
   case $1 in
     unit) nice cargo test --no-fail-fast ;;
     jq) nice cargo test --no-fail-fast --lib -- --ignored ;;
-    seeds) nice -n 19 "${tests[@]}" ;;
+    seeds | busy) nice -n 19 "${tests[@]}" ;;
     pods) tests/env/node/run.sh "$target/debug" "${tests[@]}" --test-threads=1 ;;
     gitops) tests/env/gitops/isolate.sh "${tests[@]}" --test-threads="$threads" ;;
     memory) REDRIVE_OPERATOR=$target/debug/redrive-jemalloc "${tests[@]}" ;;
@@ -112,12 +112,13 @@ run_shard() { # SHARD
   echo "$verdict $passed $failed $((SECONDS - start))" >"$logs/$1.result"
 }
 
-# Shards that need no servers start at once, and use the CPU time that the others leave. The controllers of Flux and
-# Argo CD need the cores to themselves, so `gitops` runs last.
+# Shards that need no servers start at once, and use the CPU time that the others leave. A simulation has its own clock, so
+# it can wait, whereas it would starve a real operator. The controllers of Flux and Argo CD need the cores to themselves,
+# so `gitops` runs last.
 run_shards() {
   local shard with_servers=()
   for shard in "${selected[@]}"; do
-    if contains "$shard" unit jq seeds; then run_shard "$shard" & else with_servers+=("$shard"); fi
+    if contains "$shard" unit jq seeds busy; then run_shard "$shard" & else with_servers+=("$shard"); fi
   done
   (
     for shard in "${with_servers[@]}"; do
