@@ -1,7 +1,7 @@
 //! Every screen adds up while failures arrive and automatic replay sends them, and both front ends
 //! make the same offer. `REDRIVE_SAMPLES` sets the number of samples of each screen.
 
-use super::user::User;
+use super::user::{User, contains_phrase};
 use crate::compat::dashboard::Dashboard;
 use crate::docs::captures;
 use crate::support::busy::{ClientKind, Load, Service};
@@ -108,12 +108,20 @@ async fn assert_one_truth(namespace: &str, kind: ClientKind) {
     let fragment = format!("{path}/groups");
     let samples = std::env::var("REDRIVE_SAMPLES").map_or(20, |count| count.parse().unwrap());
     let (mut wrong, mut counts, mut with_causes) = (Vec::new(), BTreeSet::new(), [0; 3]);
-    for _ in 0..samples {
-        let (show, why, page) = tokio::join!(
+    let take_sample = async || {
+        tokio::join!(
             user.run(&commands[0], 0),
             user.run(&commands[1], 0),
             dashboard.page(&fragment)
-        );
+        )
+    };
+    // If a batch's transaction stays open for two seconds, a screen says that it has no count.
+    let has_counts = |(show, _, page): &(String, String, String)| {
+        !contains_phrase(show, "Replay states are unknown") && !page.contains("Open count unknown")
+    };
+    for _ in 0..samples {
+        let (show, why, page) =
+            until_within(LONG_JOB_TIMEOUT, "open counts", &take_sample, has_counts).await;
         let screens = [
             ("show", of_show(&show)),
             ("why", of_why(&why)),
