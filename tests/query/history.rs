@@ -2,7 +2,7 @@
 //! deleted.
 
 use super::*;
-use crate::support::until;
+use crate::support::{forged_dead_letter, reject, until};
 use redrive::api::Action;
 use redrive::kafka::offset_set::OffsetSet;
 
@@ -144,4 +144,32 @@ async fn ledger_reports_sent_returned_and_unsent_messages() {
             .expect("the metrics are served")
     };
     until("the queries to be counted", metrics, is_counted).await;
+}
+
+#[tokio::test]
+async fn message_with_attempts_on_two_pages_counts_once() {
+    // A page ends after 1,000 buckets, and each of these dead letters has its own.
+    const BETWEEN: i64 = 1100;
+    let scenario = Scenario::with_one_partition("query-attempts", 1).await;
+    let now = jiff::Timestamp::now().as_millisecond();
+    let dead_letter = |i: i64| {
+        let fields = json!({"partition": 0, "timestamp": now - (BETWEEN - i) * 60_000});
+        forged_dead_letter(&scenario.name, "gone", 0, i, fields)
+    };
+    let records: Value = (0..BETWEEN).map(dead_letter).collect();
+    let request = json!({"topic": scenario.dead_letter_topic(), "records": records});
+    scenario.clients.request("produce", request).await;
+    scenario.start_consumer(reject()).await;
+    let first = json!({"offsets": [{"partition": 0, "ranges": "0"}]});
+    scenario
+        .create_replay("try", json!({"action": "Replay", "selection": first}))
+        .await;
+    assert_eq!(scenario.until_finished("try").await.0, "MessagesReturned");
+
+    let question = json!({"selection": {"includeReplayed": true}, "bucketSeconds": 60});
+    let count = run_query::<GroupsQuestion>(&scenario, question).await;
+    assert_eq!(
+        (count.messages.cast_signed(), count.earlier_attempts),
+        (BETWEEN + 1, 1)
+    );
 }

@@ -26,6 +26,7 @@ mod next_attempts;
 mod ordered_scan;
 mod originals;
 mod page;
+mod partial_counts;
 mod returned;
 mod rows;
 mod sent;
@@ -38,6 +39,7 @@ mod why;
 pub use self::error::QueryError;
 pub use self::page::{Contents, Page};
 
+use self::partial_counts::PartialCounts;
 use self::snapshot::Snapshot;
 use self::superseded::SupersededCache;
 use self::why::SharedAnalyses;
@@ -54,6 +56,7 @@ use jiff::Timestamp;
 pub struct QueryCache {
     superseded: SupersededCache,
     analyses: SharedAnalyses,
+    counts: PartialCounts,
 }
 
 /// Returns one page of any query but `discover`. Payloads are encrypted for the `recipient`, and
@@ -129,7 +132,7 @@ pub async fn answer(
                 ..
             },
             recipient,
-        ) => groups::answer(snapshot, request, recipient).await,
+        ) => groups::answer(snapshot, request, recipient, &cache.counts).await,
         (
             DLQQuerySpec {
                 activity: Some(request),

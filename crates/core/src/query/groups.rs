@@ -3,6 +3,7 @@
 use super::error::QueryError;
 use super::ordered_scan::{OrderedScan, ScanPosition};
 use super::page::{Page, all_ranges, fit};
+use super::partial_counts::PartialCounts;
 use super::snapshot::Snapshot;
 use super::{history, time};
 use crate::api::dlq_query::{Bucket, Group, GroupsAnswer, GroupsQuestion, Order, Recipient};
@@ -25,6 +26,7 @@ pub async fn answer(
     snapshot: &Snapshot<'_>,
     request: &GroupsQuestion,
     recipient: Option<&Recipient>,
+    partial: &PartialCounts,
 ) -> Result<Page, QueryError> {
     let audience = if recipient.is_some() {
         Audience::Sealed
@@ -32,7 +34,7 @@ pub async fn answer(
         Audience::Public
     };
     let (counted, (open, uncertain)) = tokio::join!(
-        count_groups(snapshot, request, audience),
+        count_groups(snapshot, request, audience, partial),
         snapshot.count_open()
     );
     let (answer, end) = counted?;
@@ -55,6 +57,7 @@ async fn count_groups(
     snapshot: &Snapshot<'_>,
     request: &GroupsQuestion,
     audience: Audience,
+    partial: &PartialCounts,
 ) -> Result<(GroupsAnswer, ScanPosition), QueryError> {
     let selection = request.selection.clone().unwrap_or_default();
     let bucket_millis = i64::from(request.bucket_seconds.unwrap_or(DEFAULT_BUCKET_SECONDS)) * 1000;
@@ -67,7 +70,10 @@ async fn count_groups(
     .await?;
     scan.scanner.trace_first_failures();
     let mut answer = GroupsAnswer::default();
-    let mut counted = MessageSet::default();
+    let mut counted = match &request.cursor {
+        Some(cursor) => partial.before(&selection, cursor),
+        None => MessageSet::default(),
+    };
     let mut dead_letters = PartitionSets::new();
     while answer.groups.len() < MAX_GROUPS
         && answer.buckets.len() < MAX_BUCKETS
@@ -98,6 +104,11 @@ async fn count_groups(
     let end = scan.position();
     answer.unsearchable = end.unsearchable;
     answer.filters = scan.scanner.filter_report(audience);
+    if selection.includes_closed()
+        && let Some(cursor) = &end.cursor
+    {
+        partial.save(selection, cursor.clone(), counted);
+    }
     Ok((answer, end))
 }
 

@@ -69,7 +69,7 @@ struct MergedOffset {
 /// The progress of a scan.
 #[derive(Clone)]
 pub struct ScanPosition {
-    cursor: Option<String>,
+    pub cursor: Option<String>,
     scanned: i64,
     remaining: i64,
     pub unsearchable: u64,
