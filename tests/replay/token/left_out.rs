@@ -34,13 +34,6 @@ async fn with_marker_dead_letter(name: &str) -> Scenario {
             json!({"topic": name, "records": records, "transaction": "commit"}),
         )
         .await;
-    // The broker writes the marker asynchronously, and the next record must come after it.
-    until(
-        "the commit marker",
-        || scenario.clients.read(name, "read_committed"),
-        |records| records.len() == 5,
-    )
-    .await;
     scenario
         .clients
         .request("produce", json!({"topic": name, "records": records}))

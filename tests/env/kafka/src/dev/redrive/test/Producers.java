@@ -67,6 +67,11 @@ final class Producers implements AutoCloseable {
             transactions.put(name, producer);
         } else {
             end(producer, outcome.equals("commit"));
+            // The broker writes the markers after it has responded, so the next record could take their offsets. A producer
+            // with the same ID starts only once they are written.
+            try (KafkaProducer<byte[], byte[]> next = producer(transactional)) {
+                next.initTransactions();
+            }
         }
         return sent;
     }
