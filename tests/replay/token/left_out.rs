@@ -5,7 +5,7 @@
 //! marker, that dead letter looks like one for a deleted message, so a plain scan would select it
 //! and the token would no longer match.
 
-use crate::support::{Scenario, base64, forged_dead_letter, message, reason, until};
+use crate::support::{Scenario, base64, forged_dead_letter, message, reason};
 use kube::api::{Patch, PatchParams};
 use redrive::api::{DLQReplayStatus, LeftOut, PartitionRanges};
 use serde_json::{Value, json};
