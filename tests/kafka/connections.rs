@@ -682,7 +682,12 @@ async fn replay_survives_ca_and_password_rotation() {
         .create_replay("try", json!({"action": "Replay", "messagesPerSecond": 4}))
         .await;
     scenario.until_sent("try", 4).await;
+    // The rotation kills the broker, which could leave a commit hanging (docs/limits.md).
+    scenario.pause_between_transactions("try").await;
     world.secured.rotate_credentials("another").await;
+    scenario
+        .patch_replay("try", json!({"suspend": false}))
+        .await;
     let is_waiting = |phrase: &'static str| {
         move |status: &DLQReplayStatus| {
             reason(status) == "KafkaUnreachable" && message(status).contains(phrase)

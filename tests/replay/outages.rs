@@ -131,7 +131,12 @@ async fn replay_waits_for_a_broker_restart() {
         )
         .await;
     scenario.until_sent("patient", 2).await;
+    // A lone broker that is killed during a commit can leave it hanging (docs/limits.md).
+    scenario.pause_between_transactions("patient").await;
     kafka.kill(0);
+    scenario
+        .patch_replay("patient", json!({"suspend": false}))
+        .await;
     until_reason(&scenario, "patient", "KafkaUnreachable").await;
     kafka.restart(0).await;
     scenario

@@ -395,6 +395,29 @@ impl Scenario {
             .expect("a source")
     }
 
+    /// Suspends a replay, and waits until the pause is in the ledger and no commit is under way.
+    pub async fn pause_between_transactions(&self, name: &str) {
+        self.patch_replay(name, json!({"suspend": true})).await;
+        // A busy replay shows Suspended early. The step's progress appears only once the pause is
+        // in the ledger.
+        let is_paused = |status: &DLQReplayStatus| message(status).contains("sent: suspended");
+        self.until_replay(name, "the recorded pause", is_paused)
+            .await;
+
+        let ledger = self.ledger();
+        let last_offset = async |isolation| {
+            let entries = self.clients.read(&ledger, isolation).await;
+            entries.last().map(|entry| entry.offset)
+        };
+        let written = last_offset("read_uncommitted").await;
+        until(
+            "the last commit's marker",
+            || last_offset("read_committed"),
+            |committed| *committed >= written,
+        )
+        .await;
+    }
+
     /// Waits until a queue's status has this open count.
     pub async fn until_open(&self, queue: &str, count: usize) {
         let open = async || {
