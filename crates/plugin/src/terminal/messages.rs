@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Table, Tone};
 use crate::views::{
     application, history,
-    messages::{self, MessageList},
+    messages::{self, MessageLabel, MessageList},
     payload::{self, position},
     text::{age, counted, number, shell_quote, without_unknown_times},
     uncertain,
@@ -66,20 +66,10 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
 
     let shown = answer.messages.len() as u64;
     let is_complete = before.is_none() && args.before.is_none();
-    let lists_attempts = selection.as_ref().is_some_and(Selection::includes_closed)
-        && answer
-            .messages
-            .iter()
-            .any(|message| message.first_source.is_some());
-    let counting = GroupsQuestion {
-        selection: selection.clone(),
-        ..GroupsQuestion::default()
-    };
     let totals = if !is_complete {
-        count_quickly(session, queue, counting).await?
-    } else if lists_attempts {
-        // The list has already waited for a whole scan, and its rows would pass for messages.
-        Some(session.query(queue, counting).await?.0)
+        count_quickly(session, queue, selection.clone()).await?
+    } else if selection.as_ref().is_some_and(Selection::includes_closed) {
+        Some(count_rows(&answer))
     } else {
         None
     };
@@ -268,13 +258,28 @@ async fn default_columns(
     )
 }
 
+/// Counts the messages of a complete list of attempts. A second query could see newer ones.
+fn count_rows(answer: &MessagesAnswer) -> GroupsAnswer {
+    let rows = answer.messages.iter();
+    let addresses = BTreeSet::from_iter(rows.map(|row| MessageLabel::new(row).address));
+    GroupsAnswer {
+        messages: addresses.len() as u64,
+        earlier_attempts: (answer.messages.len() - addresses.len()) as u64,
+        ..GroupsAnswer::default()
+    }
+}
+
 /// Counts the matches if one query page is enough. Listing twenty messages should not wait for a
 /// scan of a million.
 async fn count_quickly(
     session: &Session,
     queue: &DlqRef,
-    question: GroupsQuestion,
+    selection: Option<Selection>,
 ) -> Result<Option<GroupsAnswer>, Failure> {
+    let question = GroupsQuestion {
+        selection,
+        ..GroupsQuestion::default()
+    };
     let mut pager = QueryPager::new(queue.clone(), question);
     let has_more = session.cluster.query_page(&mut pager, |_| ()).await?;
     if has_more {
