@@ -395,7 +395,7 @@ impl Scenario {
             .expect("a source")
     }
 
-    /// Suspends a replay, and waits until the pause is in the ledger and no commit is under way.
+    /// Suspends a replay, and waits until the pause is in the ledger and its commit is complete.
     pub async fn pause_between_transactions(&self, name: &str) {
         self.patch_replay(name, json!({"suspend": true})).await;
         // A busy replay shows Suspended early. The step's progress appears only once the pause is
