@@ -14,9 +14,7 @@ use crate::views::{
     uncertain,
 };
 use jiff::Timestamp;
-use redrive_api::dlq_query::{
-    GroupsAnswer, GroupsQuestion, MessagesAnswer, MessagesQuestion, QueryPager,
-};
+use redrive_api::dlq_query::{GroupsQuestion, MessagesAnswer, MessagesQuestion, QueryPager};
 use redrive_api::{DlqRef, Selection};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
@@ -26,6 +24,13 @@ use tokio::time::timeout;
 const DEFAULT_LIMIT: i32 = 20;
 const FINDINGS_TIMEOUT: Duration = Duration::from_secs(3);
 const HEADER_SAMPLE_SIZE: i32 = 20;
+
+/// The size of a whole list. It has a row for each attempt of a closed message.
+#[derive(Clone, Copy)]
+struct Totals {
+    rows: u64,
+    messages: u64,
+}
 
 pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failure> {
     let now = Timestamp::now();
@@ -66,20 +71,12 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
 
     let shown = answer.messages.len() as u64;
     let is_complete = before.is_none() && args.before.is_none();
-    let totals = if !is_complete {
+    let totals = if is_complete {
+        Some(count_rows(&answer, selection.as_ref()))
+    } else {
         count_quickly(session, queue, selection.clone()).await?
-    } else if selection.as_ref().is_some_and(Selection::includes_closed) {
-        Some(count_rows(&answer))
-    } else {
-        None
     };
-    let matching = if is_complete {
-        Some(shown)
-    } else {
-        totals
-            .as_ref()
-            .map(|totals| totals.messages + totals.earlier_attempts)
-    };
+    let matching = totals.map(|totals| totals.rows);
     let before = if matching == Some(shown) {
         None
     } else {
@@ -133,30 +130,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     if is_for_person {
         page.colored(Tone::Warning, view.contradiction_text().unwrap_or_default());
     }
-    let repeated = totals.filter(|totals| totals.earlier_attempts > 0);
-    if let Some(totals) = &repeated
-        && !session.printer.no_headers
-    {
-        page.text(format!(
-            "{}, with a row for each failed attempt.",
-            counted(totals.messages, "message")
-        ));
-    }
-    if let Some(before) = &before {
-        let unit = if repeated.is_some() {
-            "rows"
-        } else {
-            "matching"
-        };
-        let total = matching.map_or("shown".into(), |all| {
-            format!("of {} {unit}", number(all.cast_signed()))
-        });
-        page.text(format!(
-            "{} {total}. For older messages, add --before={}",
-            number(shown.cast_signed()),
-            shell_quote(before)
-        ));
-    }
+    add_totals(&mut page, session.printer, shown, totals, before.as_deref());
     add_notes(
         &mut page,
         &session.cluster,
@@ -183,6 +157,40 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         .printer
         .print(&page, &data, answer.messages.iter().map(position))?;
     Ok(Exit::Success)
+}
+
+/// Says how many messages match, and how to list the older ones.
+fn add_totals(
+    page: &mut Page,
+    printer: Printer,
+    shown: u64,
+    totals: Option<Totals>,
+    before: Option<&str>,
+) {
+    let repeated = totals.filter(|totals| totals.rows > totals.messages);
+    if let Some(totals) = repeated
+        && !printer.no_headers
+    {
+        page.text(format!(
+            "{}, with a row for each failed attempt.",
+            counted(totals.messages, "message")
+        ));
+    }
+    if let Some(before) = before {
+        let unit = if repeated.is_some() {
+            "rows"
+        } else {
+            "matching"
+        };
+        let total = totals.map_or("shown".into(), |totals| {
+            format!("of {} {unit}", number(totals.rows.cast_signed()))
+        });
+        page.text(format!(
+            "{} {total}. For older messages, add --before={}",
+            number(shown.cast_signed()),
+            shell_quote(before)
+        ));
+    }
 }
 
 /// Says what the list leaves out, and what could mislead in it.
@@ -258,14 +266,17 @@ async fn default_columns(
     )
 }
 
-/// Counts the messages of a complete list of attempts. A second query could see newer ones.
-fn count_rows(answer: &MessagesAnswer) -> GroupsAnswer {
-    let rows = answer.messages.iter();
-    let addresses = BTreeSet::from_iter(rows.map(|row| MessageLabel::new(row).address));
-    GroupsAnswer {
-        messages: addresses.len() as u64,
-        earlier_attempts: (answer.messages.len() - addresses.len()) as u64,
-        ..GroupsAnswer::default()
+/// Counts a complete list from its rows. A second query could see newer ones.
+fn count_rows(answer: &MessagesAnswer, selection: Option<&Selection>) -> Totals {
+    let rows = &answer.messages;
+    let messages = if selection.is_some_and(Selection::includes_closed) {
+        BTreeSet::from_iter(rows.iter().map(|row| MessageLabel::new(row).address)).len()
+    } else {
+        rows.len()
+    };
+    Totals {
+        rows: rows.len() as u64,
+        messages: messages as u64,
     }
 }
 
@@ -275,7 +286,7 @@ async fn count_quickly(
     session: &Session,
     queue: &DlqRef,
     selection: Option<Selection>,
-) -> Result<Option<GroupsAnswer>, Failure> {
+) -> Result<Option<Totals>, Failure> {
     let question = GroupsQuestion {
         selection,
         ..GroupsQuestion::default()
@@ -285,7 +296,10 @@ async fn count_quickly(
     if has_more {
         return Ok(None);
     }
-    Ok(pager.answer)
+    Ok(pager.answer.map(|counted| Totals {
+        rows: counted.messages + counted.earlier_attempts,
+        messages: counted.messages,
+    }))
 }
 
 /// With `explains_state`, the STATE column says how each message was closed.

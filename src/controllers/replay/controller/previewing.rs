@@ -9,7 +9,7 @@ use crate::api::{
     Time,
 };
 use crate::controllers::replay::CONTROLLER;
-use crate::controllers::replay::reference;
+use crate::controllers::replay::reference::{self, ReferencedPreview};
 use crate::controllers::replay::status::report;
 use crate::controllers::replay::status::state::{after_preview, start_instructions};
 use crate::controllers::replay_cache::queue_of;
@@ -100,11 +100,24 @@ impl ReplayController {
             return Ok(Action::requeue(SHORT_REQUEUE));
         }
 
-        let quotes = referenced
-            .as_ref()
-            .and_then(|referenced| referenced.name.clone());
+        let scan = Box::new(FreshScan { observed, planned });
+        Box::pin(self.act_on_preview(object, dlq, queue, referenced.as_ref(), scan, slot)).await
+    }
+
+    /// Stores the preview, and ends the replay if it cannot go on. With a `slot`, it starts at once.
+    async fn act_on_preview(
+        &self,
+        object: &DLQReplay,
+        dlq: &dyn QueueResource,
+        queue: &Queue,
+        referenced: Option<&ReferencedPreview>,
+        scan: Box<FreshScan>,
+        slot: Option<RunSlot>,
+    ) -> Result<Action, ReconcileError> {
+        let FreshScan { observed, planned } = &*scan;
+        let quoted_preview = referenced.map(|referenced| &referenced.preview);
         let preview = Preview {
-            quotes,
+            quotes: referenced.and_then(|referenced| referenced.name.clone()),
             ..planned.preview.clone()
         };
         let running = self
@@ -125,7 +138,7 @@ impl ReplayController {
             match quoted_preview.filter(|quoted_preview| quoted_preview.token != preview.token) {
                 Some(quoted_preview) => (
                     Reason::SelectionChanged,
-                    start::explain_change(quoted_preview, &preview, &observed),
+                    start::explain_change(quoted_preview, &preview, observed),
                 ),
                 None => after_preview(object, &preview),
             };
@@ -152,8 +165,7 @@ impl ReplayController {
                 status: Some(status),
                 ..object.clone()
             });
-            let previewed = (slot, Box::new(FreshScan { observed, planned }));
-            return Box::pin(self.start(&object, dlq, queue, Some(previewed))).await;
+            return Box::pin(self.start(&object, dlq, queue, Some((slot, scan)))).await;
         }
         if reason == Reason::NothingSelected && start::could_run_again(object) {
             // The preview is stored first, because a retry would otherwise take a new one that the
@@ -161,7 +173,7 @@ impl ReplayController {
             let object = self
                 .write(object, status, Reason::Previewing, &message)
                 .await?;
-            let record = start::record_empty_run(queue, &object, &observed, &preview);
+            let record = start::record_empty_run(queue, &object, observed, &preview);
             return match Box::pin(record).await {
                 Ok(()) => self.finish(&object, reason, &message).await,
                 Err(error) => self.report_start_error(&object, &error).await,
