@@ -7,7 +7,7 @@ mod prompts;
 
 use super::user::{User, assert_contains, suggested_command};
 use crate::support::{
-    Cluster, Scenario, ScenarioOptions, accept, accept_except, base64, until, until_within,
+    Cluster, Scenario, ScenarioOptions, accept, accept_except, base64, message, until, until_within,
 };
 use redrive::api::{AutoReplayState as State, AutoReplayStatus, conditions};
 use redrive::kafka::admin::Admin;
@@ -429,6 +429,29 @@ async fn updates_of_one_key_stay_in_order_and_an_oversized_one_is_parked() {
         scenario.clients.accepted(&scenario.name).await,
         ["0", "1", "2", "3", "4", "5"]
     );
+}
+
+#[tokio::test]
+async fn manifest_without_a_token_takes_over_from_a_run() {
+    let scenario = Scenario::with_dead_letters("kr-auto-manifest", 600).await;
+    scenario.start_consumer(accept()).await;
+    apply_policy(
+        &scenario,
+        json!({"delay": "1s", "messagesPerSecond": 10, "selection": {"causes": ["Rejected"]}}),
+    )
+    .await;
+    let replayed = async || {
+        let sent = super::replaying::times_sent(&scenario, 600).await;
+        sent.iter().sum::<usize>()
+    };
+    until("the run to send", replayed, |count| *count > 0).await;
+
+    let spec = json!({"action": "Replay", "messagesPerSecond": 1000});
+    scenario.create_replay("by-hand", spec).await;
+    let (reason, status) = scenario.until_finished("by-hand").await;
+    assert_eq!(reason, "AllSettled", "{}", message(&status));
+    until_recovered(&scenario).await;
+    assert_eq!(super::replaying::times_sent(&scenario, 600).await, [1; 600]);
 }
 
 #[tokio::test]

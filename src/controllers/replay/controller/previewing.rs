@@ -23,7 +23,7 @@ use redrive_core::start::{self, EarlierRun, FreshScan, PreviewScan, Purpose, Sta
 use redrive_core::time::to_second;
 use std::time::Duration;
 
-/// How long the preview for a prompt waits for automatic replay to get out of its way.
+/// How long a user's preview waits for automatic replay to get out of its way.
 const YIELD_TIMEOUT: SignedDuration = SignedDuration::from_secs(15);
 
 impl ReplayController {
@@ -200,13 +200,18 @@ impl ReplayController {
         })
     }
 
-    /// Whether this is a new preview for a prompt, and one of the queue's runs is `in_the_way`.
+    /// Whether this is a new object to which automatic replay yields, and one of the queue's runs
+    /// is `in_the_way`.
     fn awaits_automatic_run(&self, object: &DLQReplay, in_the_way: fn(&DLQReplay) -> bool) -> bool {
         let now = Timestamp::now();
         let is_new = object
             .creation_timestamp()
             .is_some_and(|created| now.duration_since(created.0) < YIELD_TIMEOUT);
-        if !is_new || object.reserved_until(now).is_none() {
+        let is_users_request = object.spec.action != ReplayAction::Preview
+            && !object.spec.suspend
+            && object.auto_replay_run().is_none();
+        let goes_first = is_users_request || object.reserved_until(now).is_some();
+        if !is_new || !goes_first {
             return false;
         }
 
