@@ -3,7 +3,7 @@
 use super::project::{Project, Tool};
 use super::{condition, text};
 use crate::docs::{captures, read};
-use crate::plugin::user::assert_contains;
+use crate::plugin::user::{assert_contains, suggested_command};
 use crate::support::apply::merge_patch;
 use crate::support::gitops::ACCOUNT;
 use crate::support::{accept, message, reason, reject, until};
@@ -150,11 +150,11 @@ async fn recreated_replay_keeps_its_failure(tool: Tool) {
     assert_contains(&message, &["has already run"]);
     let expected = ["has already run, so nothing is sent"];
     project.user.expect_output("status fix", 2, &expected).await;
-    let advice = "--remainder-of fix";
-    project.user.expect_output("rest fix", 1, &[advice]).await;
-    let preview = format!("preview {} {advice}", project.name());
+    let advice = project.user.run("rest fix", 1).await;
+    let preview = suggested_command(&advice, "preview");
+    assert_contains(preview, &["--remainder-of fix"]);
     assert_eq!(
-        project.user.json(&preview, 0).await["status"]["preview"]["messages"],
+        project.user.json(preview, 0).await["status"]["preview"]["messages"],
         3
     );
     assert_eq!(sent(&project).await, 3);

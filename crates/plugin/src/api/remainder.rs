@@ -38,6 +38,9 @@ impl Cluster {
                  unknown.",
             ));
         }
+        if status::preview(earlier).is_none() {
+            return Err(self.failure_without_preview(earlier));
+        }
 
         let previewed = self.previewed_spec(earlier).await?;
         let selection = if self.is_in_ledger(earlier).await? {
@@ -82,16 +85,21 @@ impl Cluster {
         }))
     }
 
+    /// Only the ledger knows the first run of a recreated replay, and it finds that run by name.
+    fn failure_without_preview(&self, earlier: &DLQReplay) -> Failure {
+        let (name, queue) = (earlier.name_any(), self.queue_of(earlier));
+        Failure::new(format!(
+            "This DLQReplay {name} has selected no messages. If it was recreated, preview what \
+             its first run left:\n  {}",
+            self.command(&format!("preview {queue} --remainder-of {name}"))
+        ))
+    }
+
     /// Returns the spec that was previewed. A replay that uses another object's token takes its
     /// selection and target.
     pub async fn previewed_spec(&self, earlier: &DLQReplay) -> Result<DLQReplaySpec, Failure> {
-        let Some(preview) = status::preview(earlier) else {
-            let name = earlier.name_any();
-            return Err(Failure::new(format!(
-                "This DLQReplay {name} has selected no messages. If it was recreated, replay its \
-                 queue with --remainder-of {name}. Otherwise select the messages again."
-            )));
-        };
+        let preview = status::preview(earlier)
+            .ok_or_else(|| unknown_remainder(earlier, "it had no preview"))?;
         let Some(name) = &preview.quotes else {
             return Ok(earlier.spec.clone());
         };
