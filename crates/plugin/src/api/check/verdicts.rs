@@ -99,7 +99,15 @@ pub fn replayable(queues: &[QueueView]) -> Vec<CheckResult> {
             passed += 1;
             continue;
         }
-        results.push(condition_result("replayable", queue, condition));
+        // The queue's own result has that cause.
+        let repeats_ready = queue
+            .condition(conditions::READY)
+            .is_some_and(|ready| ready.status != "True" && ready.message == condition.message);
+        let mut result = condition_result("replayable", queue, condition);
+        if repeats_ready {
+            result.message = format!("{}: the queue is not ready", queue.id().label());
+        }
+        results.push(result);
     }
     if passed > 0 {
         results.push(CheckVerdict::Ok.of(
@@ -191,6 +199,24 @@ mod tests {
     use super::*;
     use crate::api::fixtures::{condition, queue};
     use serde_json::{Value, json};
+
+    #[test]
+    fn cause_is_stated_once() {
+        let failed = |type_, status: &str| {
+            let mut condition = condition(type_, "KafkaUnreachable", "no broker responds");
+            condition["status"] = status.into();
+            condition
+        };
+        let conditions = [failed("Ready", "False"), failed("Replayable", "Unknown")];
+        let queues = [queue("orders", json!({"conditions": conditions}))];
+
+        let has_cause = |result: &CheckResult| result.message.contains("no broker responds");
+        assert!(queue_fault(&queues[0]).is_some_and(|result| has_cause(&result)));
+        assert_eq!(
+            Vec::from_iter(replayable(&queues).iter().map(has_cause)),
+            [false]
+        );
+    }
 
     #[test]
     fn only_an_unready_or_contradicted_queue_fails() {
