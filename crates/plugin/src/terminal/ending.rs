@@ -334,7 +334,11 @@ fn headline(replay: &DLQReplay, progress: &Progress) -> Option<(Tone, String)> {
         Reason::Cancelled if summary::has_given_way(replay) && replay.spec.cancel && is_certain => {
             (
                 Tone::Plain,
-                format!("Ended early: {}.", summary::results(replay, progress)),
+                format!(
+                    "Ended early: {}. Someone canceled the run, stopped automatic replay or began \
+                     to handle the queue's messages.",
+                    summary::results(replay, progress)
+                ),
             )
         }
         Reason::Dismissed => (Tone::Good, summary::dismissed(progress)),
