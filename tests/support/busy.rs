@@ -15,7 +15,7 @@ pub use traffic::Load;
 use super::apply::{Objects, merge_patch};
 use super::frameworks::JavaApplication;
 use super::{Scenario, until};
-use kube::api::{ApiResource, DynamicObject};
+use kube::api::{ApiResource, DynamicObject, Patch, PatchParams};
 use kube::{Api, CustomResourceExt};
 use redrive::api::{ConsumerGroupDLQ, DlqRef, QueueKind, ShareGroupDLQ};
 use serde_json::{Value, json};
@@ -171,6 +171,15 @@ impl Service {
     /// Returns the queue as JSON, in which both kinds look alike.
     pub async fn queue(&self) -> Value {
         self.queues.get(&self.name).await.expect("the queue").data
+    }
+
+    /// Merges the fields into the queue's `autoReplay`.
+    pub async fn patch_policy(&self, policy: Value) {
+        let patch = Patch::Merge(json!({"spec": {"autoReplay": policy}}));
+        self.queues
+            .patch(&self.name, &PatchParams::default(), &patch)
+            .await
+            .expect("the policy is accepted");
     }
 
     async fn until_ready(&self) {

@@ -13,6 +13,10 @@ const LOAD: Load = Load {
     capacity: None,
 };
 
+fn policy() -> Value {
+    json!({"delay": "5s", "maxDelay": "10s", "maxAttempts": 20})
+}
+
 #[tokio::test]
 async fn share_group() {
     assert_person_goes_first("kr-a", ClientKind::Share).await;
@@ -37,9 +41,8 @@ struct PoisonOrder {
 async fn assert_person_goes_first(name: &str, kind: ClientKind) {
     let scenario = Scenario::start(name).await;
     let folder = tempfile::tempdir().unwrap();
-    let policy = json!({"delay": "5s", "maxDelay": "10s", "maxAttempts": 20});
     let on_call = OnCall {
-        service: Service::start(&scenario, kind, 0, LOAD, &policy, folder.path()).await,
+        service: Service::start(&scenario, kind, 0, LOAD, &policy(), folder.path()).await,
         user: User::in_namespace(name).await,
     };
 
@@ -188,6 +191,9 @@ impl OnCall {
     async fn edit_follows_a_retried_message(&self) {
         let order = &self.poison(1).await[0];
         let message = self.command("message", &order.origin);
+        // On a busy machine, a short backoff can be over before a command has shown it.
+        let long_backoff = json!({"delay": "1h", "maxDelay": "1h"});
+        self.service.patch_policy(long_backoff).await;
         assert!(
             self.until_printed(&message, "of 20 is due in")
                 .await
@@ -195,6 +201,7 @@ impl OnCall {
         );
         self.until_printed(&format!("find {}", order.origin), "of 20 is due in")
             .await;
+        self.service.patch_policy(policy()).await;
         self.until_printed(
             &self.command("message", &order.dead_letter),
             "Now: failed again",
