@@ -92,6 +92,7 @@ run_tests() { # SHARD
     unit) nice cargo test --no-fail-fast ;;
     jq) nice cargo test --no-fail-fast --lib -- --ignored ;;
     seeds | busy) nice -n 19 "${tests[@]}" ;;
+    pace) "${tests[@]}" --test-threads=2 ;;
     pods) tests/env/node/run.sh "$target/debug" "${tests[@]}" --test-threads=1 ;;
     gitops) tests/env/gitops/isolate.sh "${tests[@]}" --test-threads="$threads" ;;
     memory) REDRIVE_OPERATOR=$target/debug/redrive-jemalloc "${tests[@]}" ;;
@@ -113,16 +114,17 @@ run_shard() { # SHARD
 }
 
 # Shards that need no servers start at once, and use the CPU time that the others leave. A simulation has its own clock, so
-# it can wait, whereas it would starve a real operator. The controllers of Flux and Argo CD need the cores to themselves,
-# so `gitops` runs last.
+# it can wait, whereas it would starve a real operator. The live services of `pace` and the controllers of Flux and Argo CD
+# need the cores to themselves, so `pace` runs first and `gitops` last.
 run_shards() {
   local shard with_servers=()
   for shard in "${selected[@]}"; do
     if contains "$shard" unit jq seeds busy; then run_shard "$shard" & else with_servers+=("$shard"); fi
   done
   (
+    if contains pace "${with_servers[@]}"; then run_shard pace; fi
     for shard in "${with_servers[@]}"; do
-      [ "$shard" != gitops ] || continue
+      if contains "$shard" pace gitops; then continue; fi
       while [ "$(jobs -pr | wc -l)" -ge "$shards_at_once" ]; do wait -n; done
       run_shard "$shard" &
     done
