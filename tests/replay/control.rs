@@ -1,11 +1,14 @@
 //! Suspending, resuming, cancelling and deleting a replay, and changing its rate.
 
 use super::helpers::{assert_no_duplicates, count_end_entries, sent_count, until_reason};
-use crate::support::proxy::{Gate, PRODUCE, Side};
-use crate::support::{ApiGate, Cluster, Kafka, Operator, Scenario, accept, message, until};
+use crate::support::proxy::{Gate, METADATA, PRODUCE, Side};
+use crate::support::{ApiGate, Cluster, Kafka, Operator, Scenario, accept, message, reason, until};
+use futures::TryStreamExt;
 use k8s_openapi::api::core::v1::Namespace;
+use kube::api::{WatchEvent, WatchParams};
 use redrive::api::DLQReplayStatus;
 use serde_json::json;
+use std::pin::pin;
 
 #[tokio::test]
 async fn suspend_stops_sending_until_resumed() {
@@ -288,6 +291,45 @@ async fn suspend_works_while_a_batch_is_in_flight() {
         .patch_replay("slow", json!({"suspend": false}))
         .await;
     assert_eq!(scenario.until_finished("slow").await.0, "AllSettled");
+}
+
+#[tokio::test]
+async fn suspend_during_a_slow_poll_is_not_taken_back() {
+    let scenario = Scenario::with_one_partition("control-slow-poll", 20).await;
+    scenario
+        .create_replay("slow", json!({"action": "Replay"}))
+        .await;
+    until_reason(&scenario, "slow", "Settling").await;
+    let held = scenario.kafka.proxy.hold_with_retries(Gate {
+        api: METADATA,
+        contains: vec![scenario.name.clone()],
+        nth: 1,
+        side: Side::Request,
+    });
+    let is_blocked = |status: &DLQReplayStatus| message(status).contains("the group's progress");
+    scenario.until_replay("slow", "the stall", is_blocked).await;
+    scenario
+        .patch_replay("slow", json!({"suspend": true}))
+        .await;
+    until_reason(&scenario, "slow", "Suspended").await;
+
+    let version = scenario.replay("slow").await.metadata.resource_version;
+    let (replays, params) = (scenario.replays(), WatchParams::default());
+    let changes = replays.watch(&params, &version.expect("a version")).await;
+    let mut changes = pin!(changes.expect("a watch"));
+    held.release();
+    loop {
+        let change = changes.try_next().await.expect("a change");
+        let WatchEvent::Modified(replay) = change.expect("the run goes on") else {
+            continue;
+        };
+        let status = replay.status.expect("a status");
+        assert_eq!(reason(&status), "Suspended", "{}", message(&status));
+        // Only a run that has read the request reports its step.
+        if message(&status).contains("step 1") {
+            break;
+        }
+    }
 }
 
 #[tokio::test]

@@ -520,7 +520,21 @@ impl Run {
     }
 
     fn publish(&self, reason: Reason, message: String) {
-        self.progress.publish(self.snapshot(reason, message));
+        self.publish_snapshot(self.snapshot(reason, message));
+    }
+
+    /// A suspend can be acknowledged while the run waits for Kafka. The run then still acts on the
+    /// requests that it read earlier, but sends no new batch, so it must not report that it does.
+    fn publish_snapshot(&self, mut snapshot: Snapshot) {
+        if matches!(snapshot.reason, Reason::Sending | Reason::Settling)
+            && self.requests.borrow().suspend
+            && self.progress.reported_reason() == Some(Reason::Suspended)
+        {
+            snapshot.reason = Reason::Suspended;
+            snapshot.message = progress::SUSPENDED_MESSAGE.into();
+            snapshot.note = None;
+        }
+        self.progress.publish(snapshot);
     }
 
     fn snapshot(&self, reason: Reason, message: String) -> Snapshot {

@@ -161,7 +161,7 @@ impl StatusReporter {
         });
     }
 
-    fn reported_reason(&self) -> Option<Reason> {
+    pub fn reported_reason(&self) -> Option<Reason> {
         self.snapshots
             .borrow()
             .as_ref()

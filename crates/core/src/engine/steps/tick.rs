@@ -249,7 +249,7 @@ impl Run {
         }
         let message = [&[routine][..], &notes].concat().join("; ");
         let note = matches!(reason, Reason::Sending | Reason::Settling).then(|| notes.join("; "));
-        self.progress.publish(crate::engine::Snapshot {
+        self.publish_snapshot(crate::engine::Snapshot {
             note,
             ..self.snapshot(reason, message)
         });
