@@ -3,7 +3,7 @@
 use super::helpers::replay_spec;
 use crate::query;
 use crate::support::{
-    ConsumedRecord, Scenario, accept, base64, forged_dead_letter, message, reject, until,
+    ConsumedRecord, Operator, Scenario, accept, base64, forged_dead_letter, message, reject, until,
 };
 use redrive::api::dlq_query::{Message, MessageState, MessagesQuestion};
 use redrive::api::{Preview, Problem, ProblemType, SourceStatus};
@@ -701,18 +701,52 @@ async fn producer_clock_skew_is_not_mistaken_for_recreation() {
     assert_eq!(preview.payload.map(|payload| payload.original), Some(1));
 }
 
-#[tokio::test]
-async fn recreation_is_detected_despite_old_timestamps() {
-    let scenario = Scenario::with_dead_letters("sources-old", 4).await;
-    let before = scenario.until_source_is_known().await;
-    recreate_source(&scenario).await;
+/// Recreates the source with four unrelated records that are an hour old.
+async fn restore_source(scenario: &Scenario) {
+    recreate_source(scenario).await;
     let old: Vec<Value> = (0..4)
         .map(|i| json!({"partition": i % 2, "value": "b3RoZXI=", "timestamp": now_millis() - 3_600_000}))
         .collect();
     scenario
         .clients
-        .request("produce", json!({"topic": "sources-old", "records": old}))
+        .request("produce", json!({"topic": scenario.name, "records": old}))
         .await;
+}
+
+#[tokio::test]
+async fn restore_is_detected_for_failures_after_the_last_check_of_the_id() {
+    let name = "sources-unchecked";
+    let scenario = Scenario::start(name).await;
+    scenario.apply_dlq(json!({})).await;
+    scenario.until_dlq("Ready", "True").await;
+    start_consumer(&scenario).await;
+    let before = scenario.until_source_is_known().await;
+    scenario.clients.stop_share_consumer(name).await;
+    scenario.operator.kill();
+    let clock = || std::future::ready(now_millis());
+    until("the last check to be past", clock, |now| {
+        *now > before.since.0.as_millisecond()
+    })
+    .await;
+    scenario.clients.produce(name, 4, 2).await;
+    scenario.reject_until(4).await;
+    restore_source(&scenario).await;
+    start_consumer(&scenario).await;
+
+    let _operator = Operator::start(&scenario.namespace, &[]).await;
+    until_source_status(&scenario, |source| source.id != before.id).await;
+    scenario.create_replay("plan", json!({})).await;
+    let preview = scenario.until_previewed("plan").await;
+    let recreated = problem(&preview, ProblemType::SourceRecreated);
+    assert_eq!(recreated.messages, 4, "{}", preview.summary);
+    assert!(!recreated.message.contains("trustSources"), "{recreated:?}");
+}
+
+#[tokio::test]
+async fn recreation_is_detected_despite_old_timestamps() {
+    let scenario = Scenario::with_dead_letters("sources-old", 4).await;
+    let before = scenario.until_source_is_known().await;
+    restore_source(&scenario).await;
     for name in ["at-once", "later"] {
         scenario.create_replay(name, json!({})).await;
         let preview = scenario.until_previewed(name).await;

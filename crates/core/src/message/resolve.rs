@@ -164,20 +164,20 @@ pub fn resolve(
     record: Option<&RecordInfo>,
     now: Millis,
 ) -> Resolution {
-    // Right around a known recreation, a newer record is far more likely to be another message than
-    // a sign of clock skew.
-    let skew = if age == Age::DuringRecreation {
-        0
-    } else {
-        MAX_CLOCK_SKEW
+    let is_out_of_order = |record: Millis| match age {
+        Age::Current | Age::Earlier => false,
+        Age::Unknown => is_newer(record, timestamp.saturating_add(MAX_CLOCK_SKEW), now),
+        // The dead letter is the new topic's only if that record was written before it. A timestamp
+        // from the time of the old topic, as after a restore, does not say when that was.
+        Age::DuringRecreation { old_id_seen_at } => {
+            record < old_id_seen_at || is_newer(record, timestamp, now)
+        }
     };
-    let is_too_new = age != Age::Current
-        && claim.timestamp.is_none()
+    let is_another_record = claim.timestamp.is_none()
         && record.is_some_and(|record| {
-            claim.check(record) == Answer::Unknown
-                && is_newer(record.timestamp, timestamp.saturating_add(skew), now)
+            claim.check(record) == Answer::Unknown && is_out_of_order(record.timestamp)
         });
-    claim.choose_payload(record, age == Age::Earlier || is_too_new)
+    claim.choose_payload(record, age == Age::Earlier || is_another_record)
 }
 
 /// Whether a record is newer than the dead letter that names it. An impossible timestamp only shows
@@ -295,6 +295,9 @@ mod tests {
     #[test]
     fn prefers_original_unless_replaced() {
         use PayloadSource::{Embedded, Original, Unavailable};
+        let during_recreation = Age::DuringRecreation {
+            old_id_seen_at: START + 490_000,
+        };
         let rows = [
             (
                 dead_letter(None),
@@ -332,7 +335,7 @@ mod tests {
             (dead_letter(None), None, Unavailable, false),
             (
                 OriginalEvidence {
-                    age: Age::DuringRecreation,
+                    age: during_recreation,
                     ..dead_letter(None)
                 },
                 Some(record(499_000, "a")),
@@ -341,12 +344,30 @@ mod tests {
             ),
             (
                 OriginalEvidence {
-                    age: Age::DuringRecreation,
+                    age: during_recreation,
                     ..dead_letter(None)
                 },
                 Some(record(505_000, "a")),
                 Unavailable,
                 true,
+            ),
+            (
+                OriginalEvidence {
+                    age: during_recreation,
+                    ..dead_letter(None)
+                },
+                Some(record(489_000, "a")),
+                Unavailable,
+                true,
+            ),
+            (
+                OriginalEvidence {
+                    age: during_recreation,
+                    ..dead_letter(Some("a"))
+                },
+                Some(record(489_000, "a")),
+                Original,
+                false,
             ),
             (
                 dead_letter(Some("a")),

@@ -39,7 +39,9 @@ pub enum Age {
     Earlier,
     /// The topic was recreated, and the dead letter was written after the old ID was last seen and
     /// before the new one was.
-    DuringRecreation,
+    DuringRecreation {
+        old_id_seen_at: Millis,
+    },
     Unknown,
 }
 
@@ -131,9 +133,10 @@ impl Timeline {
         if self.is_trusted || since.is_some_and(|since| time >= since + MAX_CLOCK_SKEW) {
             return Age::Current;
         }
-        if self.earlier_until.is_some() && since.is_none_or(|since| time < since + STATUS_PRECISION)
+        if let Some(old_id_seen_at) = self.earlier_until
+            && since.is_none_or(|since| time < since + STATUS_PRECISION)
         {
-            return Age::DuringRecreation;
+            return Age::DuringRecreation { old_id_seen_at };
         }
         Age::Unknown
     }
@@ -196,11 +199,12 @@ mod tests {
     #[test]
     fn time_identifies_a_topic_only_beyond_clock_skew() {
         let nil = TopicId::nil();
+        let old_id_seen_at = 200_000;
         let rows = [
             (50, Age::Earlier, nil, nil),
             (150, Age::Earlier, OLD, nil),
             (195, Age::Earlier, nil, nil),
-            (250, Age::DuringRecreation, nil, nil),
+            (250, Age::DuringRecreation { old_id_seen_at }, nil, nil),
             (305, Age::Unknown, nil, NEW),
             (310, Age::Current, nil, NEW),
         ];

@@ -228,7 +228,7 @@ impl Sources {
                 .timelines
                 .get(name)
                 .map(|timeline| timeline.age(wanted.time));
-            if matches!(age, Some(Age::Earlier | Age::DuringRecreation)) {
+            if matches!(age, Some(Age::Earlier | Age::DuringRecreation { .. })) {
                 return Err(Miss::Deleted);
             }
             complete_since = complete_since

@@ -48,7 +48,7 @@ impl Rules<'_> {
             || may_be_missing()
             || matches!(
                 self.sources.age(self.loaded.links, dead_letter),
-                Age::Unknown | Age::DuringRecreation
+                Age::Unknown | Age::DuringRecreation { .. }
             )
             || self.may_pass_for_handled(dead_letter)
     }

@@ -114,7 +114,7 @@ impl Scanner<'_> {
                 && sources.is_compacted(source);
             if resolution.replaced
                 && resolution.is_original != Answer::No
-                && message.age != Age::Earlier
+                && message.age == Age::Unknown
             {
                 findings.newer_timestamp = source_record.map(|record| record.info.timestamp);
             }
