@@ -169,6 +169,8 @@ stop_jobs() {
 }
 
 select_shards "$@"
+# Optimizing costs more time than it saves in a short run, but less than it saves in a full one.
+if contains all "$@"; then export CARGO_PROFILE_DEV_OPT_LEVEL=1 CARGO_INCREMENTAL=0; fi
 mkdir -p "$logs"
 exec 9<"$logs"
 flock --nonblock 9 || fail "Another test run is using $logs. Wait for it to finish."
