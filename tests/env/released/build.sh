@@ -12,25 +12,13 @@ if ! git cat-file -e "$commit" 2>/dev/null; then
   exit 1
 fi
 echo "Building the released version. This takes a few minutes, once."
-target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
 git archive "$commit" | tar -x -C "$source"
-sed -i '/^\[profile/,$d' "$source/Cargo.toml"
-sed -n '/^\[profile/,$p' Cargo.toml >>"$source/Cargo.toml"
 
-# With the profiles, target directory and flags of `make build`, this reuses the dependencies of that build.
-# The `strip` setting also gives the released crates other file names than the current ones, so neither replaces the other.
-settings=()
-for crate in redrive redrive-api redrive-core redrive-kafka redrive-ledger redrive-payload kubectl-redrive; do
-  settings+=(--config "profile.dev.package.$crate.strip=true")
-done
-CARGO_INCREMENTAL=0 cargo build --quiet --locked --manifest-path "$source/Cargo.toml" --target-dir "$target" "${settings[@]}" \
-  --workspace --bins --examples
-
-# The next cargo command links the current binaries back into place.
-for binary in redrive kubectl-redrive; do
-  install "$target/debug/$binary" "$out/"
-  rm "$target/debug/$binary"
-done
+# It has other versions of most dependencies, so there is no point in sharing a target directory. Few tests run these binaries,
+# so even a full run does not optimize them.
+CARGO_PROFILE_DEV_OPT_LEVEL=0 CARGO_INCREMENTAL=0 cargo build --quiet --locked --manifest-path "$source/Cargo.toml" \
+  --target-dir "$source/target" --workspace --bins
+install "$source"/target/debug/{redrive,kubectl-redrive} "$out/"
 echo "$commit" >"$out/commit"
