@@ -23,8 +23,10 @@ fn main() -> io::Result<ExitCode> {
     let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
     let command = thread.spawn(move || {
         let code = runtime.block_on(redrive_plugin::run(connect));
-        // A DNS lookup or a comparison may still be running, and nothing needs its result.
-        runtime.shutdown_background();
+        // Dropping the runtime would wait for a DNS lookup or a comparison that nothing needs.
+        // `shutdown_background` would detach the threads as they exit, which can crash in glibc
+        // with stacks this large (glibc bug 19951).
+        std::mem::forget(runtime);
         code
     })?;
     Ok(command.join().unwrap_or(ExitCode::FAILURE))
