@@ -2,7 +2,7 @@
 
 use crate::support::apply::merge_patch;
 use crate::support::{
-    Cluster, ConsumedRecord, Kafka, Scenario, WAIT_TIMEOUT, accept_except, base64, until,
+    Cluster, ConsumedRecord, Kafka, LONG_JOB_TIMEOUT, Scenario, accept_except, base64, until,
     until_within,
 };
 use base64::{Engine, prelude::BASE64_STANDARD};
@@ -188,7 +188,7 @@ impl Queue {
         clients.request("stopConsumer", json!({"name": name})).await;
         let application = async {
             // `work` can be a whole session, which runs twenty commands before it sends anything.
-            until_within(4 * WAIT_TIMEOUT, "a new record", &end, |end| *end > next).await;
+            until_within(LONG_JOB_TIMEOUT, "a new record", &end, |end| *end > next).await;
             let failed = async || {
                 self.source_records()
                     .await

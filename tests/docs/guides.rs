@@ -9,7 +9,7 @@ mod transcript;
 use self::reader::Reader;
 use self::shop::{GuideShop, MALFORMED, amount, failing, is_swiss};
 use crate::plugin::user::User;
-use crate::support::{Scenario, WAIT_TIMEOUT, accept, reject, until, until_within};
+use crate::support::{Scenario, accept, reject, until};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -108,7 +108,7 @@ async fn until_automatic(scenario: &Scenario, is_reached: fn(&Value) -> bool) {
         )["status"]["autoReplay"]
             .take()
     };
-    until_within(2 * WAIT_TIMEOUT, "automatic replay", status, is_reached).await;
+    until("automatic replay", status, is_reached).await;
 }
 
 #[tokio::test]

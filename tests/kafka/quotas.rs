@@ -76,12 +76,7 @@ async fn assert_throttled_but_complete(scenario: &Scenario, count: i64, quota: &
         status.completion_time.is_some()
     };
     scenario
-        .until_replay_within(
-            Duration::from_secs(300),
-            "try",
-            "the replay to finish",
-            is_finished,
-        )
+        .until_replay("try", "the replay to finish", is_finished)
         .await;
     assert_delivered_once(scenario, count).await;
     assert!(was_reported.get(), "the status never named {quota}");

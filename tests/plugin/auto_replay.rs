@@ -7,16 +7,13 @@ mod prompts;
 
 use super::user::{User, assert_contains, suggested_command};
 use crate::support::{
-    Cluster, Scenario, ScenarioOptions, accept, accept_except, base64, message, until, until_within,
+    Cluster, Scenario, ScenarioOptions, accept, accept_except, base64, message, until,
 };
 use redrive::api::{AutoReplayState as State, AutoReplayStatus, conditions};
 use redrive::kafka::admin::Admin;
 use redrive::ledger::{Ledger, LedgerSpec};
 use serde_json::{Value, json};
 use std::time::Duration;
-
-/// A recovery takes several replays in a row.
-const RECOVERY_TIMEOUT: Duration = Duration::from_secs(300);
 
 async fn set_up(name: &str) -> (Scenario, User) {
     (Scenario::start(name).await, User::in_namespace(name).await)
@@ -39,7 +36,7 @@ async fn until_status(
             .map(|status| *status)
             .unwrap_or_default()
     };
-    until_within(RECOVERY_TIMEOUT, goal, status, is_reached).await
+    until(goal, status, is_reached).await
 }
 
 async fn apply_policy(scenario: &Scenario, policy: Value) {

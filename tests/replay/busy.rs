@@ -2,10 +2,9 @@
 //! version.
 
 use crate::support::busy::{ClientKind, Load, Service};
-use crate::support::{Scenario, until, until_within};
+use crate::support::{Scenario, until};
 use serde_json::json;
 use std::path::Path;
-use std::time::Duration;
 
 /// Something fails about once a second, which is well within the delay, and yet the service is
 /// healthy.
@@ -16,9 +15,6 @@ const LOAD: Load = Load {
     capacity: None,
 };
 const ORDERS: usize = 800;
-/// Parking poison takes several replays in a row.
-const RECOVERY_TIMEOUT: Duration = Duration::from_secs(300);
-
 #[tokio::test]
 async fn failures_are_retried_while_others_keep_failing() {
     let scenario = Scenario::start("busy").await;
@@ -53,7 +49,7 @@ async fn assert_keeps_up(scenario: &Scenario, kind: ClientKind, folder: &Path) {
         (recovery.remaining(), status)
     };
     let goal = format!("{kind:?} to recover its failures and park poison");
-    until_within(RECOVERY_TIMEOUT, &goal, progress, |(remaining, status)| {
+    until(&goal, progress, |(remaining, status)| {
         *remaining == 0 && status["parked"].as_i64() > Some(0)
     })
     .await;

@@ -3,8 +3,9 @@
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
-/// The default timeout. It is generous so that tests also pass on a heavily loaded machine.
-pub const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
+/// The default timeout. It only ends a test that hangs, so it allows for several replays in a row on
+/// an overloaded machine, where each can take a minute.
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(300);
 /// The timeout for a job that can outlast [`WAIT_TIMEOUT`] while other tests share the cores.
 pub const LONG_JOB_TIMEOUT: Duration = Duration::from_secs(600);
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
