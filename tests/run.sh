@@ -7,6 +7,7 @@ target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 logs=$target/test-logs
 # A link to the test binary, which stays the same if Cargo builds a new one during the run.
 harness=$logs/harness
+unit_tests=(nice cargo test --no-fail-fast)
 
 # End-to-end tests mostly wait for a broker or a consumer, so more run at a time than there are cores. A second shard uses the
 # time in which the first starts its servers or waits for its last test.
@@ -29,7 +30,15 @@ select_shards() { # SHARD...
   done
 }
 
-# Downloads run beside the builds. The builds take turns, because they all write target/debug/redrive.
+# In a full run, optimizing saves more time than it takes, above all in the simulations. The unit tests keep the ordinary build,
+# because they take far longer to optimize than to run.
+optimize() {
+  unit_tests=(env -u CARGO_PROFILE_DEV_OPT_LEVEL -u CARGO_PROFILE_DEV_INCREMENTAL CARGO_TARGET_DIR="$target" "${unit_tests[@]}")
+  target=$target/optimized
+  export CARGO_TARGET_DIR=$target CARGO_PROFILE_DEV_OPT_LEVEL=1 CARGO_PROFILE_DEV_INCREMENTAL=false
+}
+
+# Downloads run beside the builds. The builds take turns, because each uses every core.
 set_up() {
   local shard need downloads=(rust-tools) builds=()
   for need in $(for shard in "${selected[@]}"; do sed -n "s/^\[$shard\]//p" tests/shards.txt; done | xargs -n 1 | sort -u); do
@@ -89,8 +98,8 @@ run_tests() { # SHARD
   if [ -e "$logs/$1.tests" ]; then mapfile -t names <"$logs/$1.tests"; fi
   local tests=("$harness" --include-ignored --exact "${names[@]}")
   case $1 in
-    unit) nice cargo test --no-fail-fast ;;
-    jq) nice cargo test --no-fail-fast --lib -- --ignored ;;
+    unit) "${unit_tests[@]}" ;;
+    jq) "${unit_tests[@]}" --lib -- --ignored ;;
     seeds | busy) nice -n 19 "${tests[@]}" ;;
     pace) "${tests[@]}" --test-threads=2 ;;
     pods) tests/env/node/run.sh "$target/debug" "${tests[@]}" --test-threads=1 ;;
@@ -169,8 +178,7 @@ stop_jobs() {
 }
 
 select_shards "$@"
-# Optimizing costs more time than it saves in a short run, but less than it saves in a full one.
-if contains all "$@"; then export CARGO_PROFILE_DEV_OPT_LEVEL=1 CARGO_INCREMENTAL=0; fi
+if contains all "$@"; then optimize; fi
 mkdir -p "$logs"
 exec 9<"$logs"
 flock --nonblock 9 || fail "Another test run is using $logs. Wait for it to finish."
