@@ -30,8 +30,8 @@ select_shards() { # SHARD...
   done
 }
 
-# In a full run, optimizing saves more time than it takes, above all in the simulations. The unit tests keep the ordinary build,
-# because they take far longer to optimize than to run.
+# A full run is optimized, because its simulations are bound by the CPU. The unit tests keep the ordinary build, because they take
+# far longer to optimize than to run.
 optimize() {
   unit_tests=(env -u CARGO_PROFILE_DEV_OPT_LEVEL -u CARGO_PROFILE_DEV_INCREMENTAL CARGO_TARGET_DIR="$target" "${unit_tests[@]}")
   target=$target/optimized
