@@ -221,7 +221,7 @@ pub(super) fn source_recreated(input: &RuleInput<'_>) -> Vec<Finding> {
     );
     let certain = Finding::if_any(ProblemKind::SourceRecreated, &certain, |count| {
         format!(
-            "{count} dead <letter points|letters point> to a source offset that now holds a \
+            "{count} dead <letter points|letters point> to a source offset that may now hold a \
              different record or none: the topic was recreated or migrated, and <it has|they \
              have> no embedded payload"
         )
