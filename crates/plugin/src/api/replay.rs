@@ -257,11 +257,16 @@ impl Cluster {
         self.patch(replay, replay.spec.action, spec, false).await
     }
 
-    /// Returns the command that stops automatic replay, if that may send what a canceled replay left.
+    /// Returns the command that stops automatic replay, if that may send what a stopped replay left.
     pub async fn command_to_suspend_queue(&self, replay: &DLQReplay) -> Option<String> {
-        // The result of an automatic run says that by itself.
-        let is_manual = replay.auto_replay_run().is_none();
-        if !is_manual || !replay.spec.cancel || status::progress(replay).remaining == 0 {
+        let may_be_sent = if replay.auto_replay_run().is_some() {
+            // Any user's replay or prompt ends a paused run, and the next run is not paused. The
+            // result of a run that has ended says that by itself.
+            replay.spec.suspend && !status::is_finished(replay)
+        } else {
+            replay.spec.cancel && status::progress(replay).remaining > 0
+        };
+        if !may_be_sent {
             return None;
         }
         let reference = &replay.spec.dlq_ref;
