@@ -350,3 +350,21 @@ async fn disabled_partition_verification_blocks() {
             .is_empty()
     );
 }
+
+#[tokio::test]
+async fn wrong_kind_of_queue_is_named() {
+    let name = "preview-wrong-kind";
+    let scenario = Scenario::start(name).await;
+    scenario.apply_dlq(json!({})).await;
+    let queue = json!({"kind": "ConsumerGroupDLQ", "name": name});
+    scenario
+        .create_replay("plan", json!({"dlqRef": queue}))
+        .await;
+    let replay = scenario
+        .until_replay("plan", "WaitingForDLQ", |status| {
+            reason(status) == "WaitingForDLQ"
+        })
+        .await;
+    let advice = message(&replay.status.expect("a status"));
+    assert!(advice.contains("dlqRef.kind: ShareGroupDLQ"), "{advice}");
+}

@@ -482,22 +482,20 @@ impl ReplayController {
 
     async fn explain_missing_queue(&self, object: &DLQReplay) -> String {
         let DlqRef { kind, name } = &object.spec.dlq_ref;
+        let other_kind = match kind {
+            QueueKind::ShareGroupDLQ => QueueKind::ConsumerGroupDLQ,
+            QueueKind::ConsumerGroupDLQ => QueueKind::ShareGroupDLQ,
+        };
         let other = DlqRef {
-            kind: QueueKind::ConsumerGroupDLQ,
+            kind: other_kind,
             name: name.clone(),
         };
+        let namespace = object.namespace().unwrap_or_default();
         // The lookup only improves the hint, so a failure is ignored.
-        if kind.is_default()
-            && matches!(
-                self.context
-                    .get_queue(&object.namespace().unwrap_or_default(), &other)
-                    .await,
-                Ok(Some(_))
-            )
-        {
+        if let Ok(Some(_)) = self.context.get_queue(&namespace, &other).await {
             return format!(
-                "queue {name} is a ConsumerGroupDLQ; delete this DLQReplay, and create one with \
-                 dlqRef.kind: ConsumerGroupDLQ"
+                "queue {name} is a {other_kind}; delete this DLQReplay, and create one with \
+                 dlqRef.kind: {other_kind}"
             );
         }
         format!(
