@@ -83,7 +83,7 @@ pub async fn log(
         page.text(activity::NO_ACTIVITY);
     }
     if entries.iter().any(|entry| entry.row.is_folded()) {
-        page.text("To list each automatic run, add -o wide.");
+        page.text("To list each automatic run and see every column, add -o wide.");
     }
     if has_more {
         page.text("To see older entries, increase --limit.");

@@ -174,8 +174,7 @@ pub fn is_yes(answer: &str) -> bool {
 pub async fn ask(stream: Stream, question: &str) -> Result<String, Failure> {
     if !can_prompt(stream) {
         return Err(Failure::new(
-            "Nothing was changed: there is no terminal for the confirmation prompt. Add --yes to \
-             skip it.",
+            "There is no terminal for the confirmation prompt. Add --yes to skip it.",
         ));
     }
     #[cfg(unix)]

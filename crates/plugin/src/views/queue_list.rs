@@ -343,7 +343,7 @@ impl Health {
                     .into(),
             ),
             Self::Lost => (
-                "Retention has deleted originals".into(),
+                "Originals have been deleted".into(),
                 open::lost(summary.open.as_ref()?.lost),
             ),
             Self::Waiting
