@@ -7,6 +7,9 @@ if [ $# -lt 2 ] || [ ! -e "$1/shop.in" ]; then
 fi
 folder=$1
 shift
+# Commands take turns, or one could print the response to another.
+exec 9<"$folder/shop.out"
+flock 9
 responses=$(grep -c '^\.$' "$folder/shop.out" || true)
 echo "$*" >"$folder/shop.in"
 until [ "$(grep -c '^\.$' "$folder/shop.out")" -gt "$responses" ]; do
