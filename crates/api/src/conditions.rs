@@ -31,9 +31,6 @@ pub const STALLED: &str = "Stalled";
 /// KiB.
 pub const MAX_MESSAGE_CHARS: usize = 2048;
 
-#[deprecated(note = "renamed to `MAX_MESSAGE_CHARS`")]
-pub const LONGEST_MESSAGE: usize = MAX_MESSAGE_CHARS;
-
 /// The three values of a condition's status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::IntoStaticStr)]
 pub enum ConditionStatus {

@@ -242,10 +242,6 @@ pub fn is_finished(conditions: &[Condition]) -> bool {
     conditions::is_true(conditions, conditions::FINISHED)
 }
 
-#[deprecated(note = "renamed to `is_finished`")]
-pub fn is_over(conditions: &[Condition]) -> bool {
-    is_finished(conditions)
-}
 
 #[cfg(test)]
 mod tests {

@@ -6,9 +6,6 @@ use serde::{Deserialize, Serialize};
 
 /// The longest path or reason in a [`FilterReport`].
 pub const MAX_FILTER_REPORT_CHARS: usize = 256;
-const MISSING: &str = "no scanned message has ";
-const CAUTION: &str = "the filter may not match what you intend: ";
-const UNMATCHED: &str = " not match because ";
 
 /// Messages that selection.where and selection.contains could not be applied to, and fields that no
 /// message has.
@@ -84,7 +81,7 @@ impl FilterReport {
                     .nearest
                     .as_ref()
                     .map(|path| format!(" (the nearest that exists is {path})"));
-                format!("{MISSING}{}{}", missing.path, nearest.unwrap_or_default())
+                format!("no scanned message has {}{}", missing.path, nearest.unwrap_or_default())
             });
         let failed = self
             .failed
@@ -97,7 +94,7 @@ impl FilterReport {
         let cautions = self
             .cautions
             .iter()
-            .map(|caution| format!("{CAUTION}{caution}"));
+            .map(|caution| format!("the filter may not match what you intend: {caution}"));
         let hidden = self.hidden.map(|count| {
             let note = "could not be judged and <is|are> left out, because the queue masks values \
                         that the filter reads";
@@ -111,11 +108,6 @@ impl FilterReport {
             .collect()
     }
 
-    /// Whether a part of a summary is one of the [notes](Self::notes).
-    #[deprecated(note = "`status.preview.scope` has the summary without the notes")]
-    pub fn is_note(part: &str) -> bool {
-        part.starts_with(MISSING) || part.starts_with("the filter may ") || part.contains(UNMATCHED)
-    }
 
     /// Adds the report of a query's next page. A path is missing only if it is missing on every
     /// page.
@@ -164,9 +156,9 @@ impl FilterReport {
 impl Unmatched {
     fn describe(&self, cause: &str) -> String {
         match self.messages {
-            1 => format!("1 message does{UNMATCHED}{cause}: {}", self.reason),
+            1 => format!("1 message does not match because {cause}: {}", self.reason),
             count => format!(
-                "{count} messages do{UNMATCHED}{cause}, for example: {}",
+                "{count} messages do not match because {cause}, for example: {}",
                 self.reason
             ),
         }

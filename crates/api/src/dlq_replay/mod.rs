@@ -1,6 +1,5 @@
 //! DLQReplay: previews a replay of dead letters, then runs it at most once.
 
-mod diagnosis;
 mod edit;
 mod filter_report;
 mod next_steps;
@@ -17,7 +16,6 @@ pub mod successor;
 mod tolerance;
 
 pub use crate::queue::DlqRef;
-pub use diagnosis::*;
 pub use edit::*;
 pub use filter_report::*;
 pub use next_steps::*;

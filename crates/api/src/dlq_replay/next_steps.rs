@@ -10,7 +10,7 @@ mod tests;
 
 use super::replay_status::{self as status, ReturnedFilter, progress, reason};
 use super::successor::{Successor, left_over};
-use super::{Action, DLQReplay, Diagnosis, Setting, Tolerance, Watch};
+use super::{Action, DLQReplay, Setting, Tolerance, Watch};
 use crate::outcome::Reason;
 use crate::text::{counted, pluralize};
 use crate::{QueueKind, schema};
@@ -255,42 +255,6 @@ impl Advice {
             .first()
             .into_iter()
             .chain(second.or(self.steps.get(1)))
-    }
-
-    /// Corrects the advice once a query has shown that the returned messages share a cause in these
-    /// `fields` with other open ones.
-    #[deprecated(
-        note = "the `causes` of a `why` query say which other messages fail in the same way"
-    )]
-    pub fn for_other_cause(mut self, queue: &str, returned: i64, fields: &str) -> Self {
-        self.finding = None;
-        let subject = pluralize(
-            returned,
-            "The returned <message also matches|messages also match>",
-        );
-        let remedy = pluralize(
-            returned,
-            "Fix that cause, and replay <it|them> with the other messages that have it",
-        );
-        self.notes
-            .push(format!("{subject} another finding, in {fields}. {remedy}"));
-        self.steps
-            .retain(|step| step.type_ == NextStepType::SendOthers);
-        let (type_, description, command) = (
-            NextStepType::ShowQueue,
-            "See that finding".into(),
-            format!("why {queue}"),
-        );
-        self.steps.push(NextStep {
-            type_,
-            description,
-            command,
-            messages: returned,
-            tolerance: None,
-            recommended: false,
-        });
-        self.steps[0].recommended = true;
-        self
     }
 }
 
@@ -604,7 +568,9 @@ impl Adviser<'_> {
     }
 
     fn next_tolerance(&self) -> Tolerance {
-        Diagnosis::cautious_tolerance(&self.replay.spec, &progress(self.replay))
+        let progress = progress(self.replay);
+        let used = self.replay.spec.canary.max_returned;
+        used.suggest_next(progress.returned, progress.sent)
     }
 
     /// Sends the returned messages together with the unsent ones, which keeps them in order.

@@ -9,6 +9,7 @@ use std::str::FromStr;
 /// small one.
 const MIN_BASE: u64 = 100;
 const MAX_COUNT: u32 = 1_000_000_000;
+const SUGGESTED_PERCENTAGES: [u32; 4] = [5, 10, 20, 50];
 
 /// A count such as `20`, or a percentage of the messages sent such as `5%`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +53,19 @@ impl Tolerance {
 
     pub fn is_percentage(self) -> bool {
         matches!(self, Self::BasisPoints(_))
+    }
+
+    /// The tolerance to suggest once this one has stopped a replay. It is low at first, so that a
+    /// broken consumer still stops the replay early. Once a tolerance has proved too low, it allows
+    /// twice the share that returned, because bad messages are rarely spread evenly.
+    pub(super) fn suggest_next(self, returned: i64, sent: i64) -> Self {
+        let [smallest, .., largest] = SUGGESTED_PERCENTAGES;
+        if self.is_zero() {
+            return Self::BasisPoints(smallest * 100);
+        }
+        let is_enough = |percent: &u32| i64::from(*percent) * sent >= 2 * 100 * returned;
+        let percent = SUGGESTED_PERCENTAGES.into_iter().find(is_enough);
+        Self::BasisPoints(percent.unwrap_or(largest) * 100)
     }
 }
 
@@ -164,6 +178,23 @@ mod tests {
             assert_eq!(
                 serde_json::from_value::<Tolerance>(serde_json::json!(tolerance)).ok(),
                 Some(tolerance)
+            );
+        }
+    }
+
+    #[test]
+    fn exceeded_tolerance_is_not_suggested_again() {
+        for (used, returned, suggested) in [
+            (Tolerance::Count(0), 7, 500),
+            (Tolerance::Count(1), 2, 500),
+            (Tolerance::Count(6), 7, 2000),
+            (Tolerance::BasisPoints(500), 7, 2000),
+            (Tolerance::BasisPoints(500), 100, 5000),
+        ] {
+            assert_eq!(
+                used.suggest_next(returned, 120),
+                Tolerance::BasisPoints(suggested),
+                "{used}, {returned} returned"
             );
         }
     }
