@@ -35,9 +35,6 @@ operator:
   ledgerTopic: redrive.ledger
   ledgerPartitions: 8
   # ledgerReplicationFactor: 3
-  # Packs a ledger that a version before 0.3 has used, so that it stops growing. Set it once every installation on the ledger is
-  # upgraded. It rules out a rollback for good. A new ledger is always packed.
-  # packExistingLedger: true
   # For ACLs that cover only another prefix. It cannot change once a queue has replayed.
   # transactionalIdPrefix: redrive.
   # The audiences for which a queue may have a ServiceAccount token issued as its OAuth client assertion. Never list the API server's.

@@ -29,13 +29,6 @@ const ROUND_TIMEOUT: Duration = Duration::from_mins(10);
 const MAX_CONCURRENT_ROUNDS: usize = 2;
 /// Packs stay for this many intervals for a queue that cannot be counted.
 const NEIGHBOR_INTERVALS: u32 = 12;
-/// Fewer unpacked runs than this, about 10 MB, are not worth an alert.
-const RUNS_WORTH_AN_ALERT: usize = 1000;
-
-const CONSENT_NOTE: &str = "the ledger grows with every automatic run. It is not packed, because an \
-                            older version of Redrive has used it and cannot read packs. Once every \
-                            installation on this ledger is upgraded and you need no rollback, set \
-                            the chart's value operator.packExistingLedger: true";
 
 /// A dead-letter topic. Its queues share their entries, so only one of them packs.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -161,7 +154,6 @@ async fn pack(
         backlogs: &context.backlogs,
         ended_by: now() - context.config.pack_interval().as_millis() as Millis,
         waits_for_neighbors,
-        has_consent: context.config.pack_existing_ledger,
     };
     let round = AssertUnwindSafe(packer.run(should_stop).boxed()).catch_unwind();
     match timeout(ROUND_TIMEOUT, round).await {
@@ -183,46 +175,32 @@ fn report(
     object: &dyn QueueResource,
     result: Result<PackingOutcome, String>,
 ) -> RoundReport {
-    let warn = |reason, note: String| {
-        tracing::warn!(
-            namespace = object.queue_namespace(),
-            queue = object.queue_name(),
-            "{note}"
-        );
-        context
-            .events
-            .warning(&object.object_reference(), reason, "Pack", note);
-    };
     let interval = context.config.pack_interval();
-    let retry_interval = RETRY_INTERVAL.min(interval);
-
-    let (delay, is_stalled) = match result {
-        Ok(PackingOutcome::Stopped) => (FIRST_DELAY.min(interval), false),
-        // The API server keeps an Event for only an hour, so this one is repeated sooner.
-        Ok(PackingOutcome::NeedsConsent { runs }) if object.auto_replay().is_some() => {
-            warn("LedgerNotPacked", CONSENT_NOTE.into());
-            (interval / 2, runs >= RUNS_WORTH_AN_ALERT)
-        }
-        Ok(_) => (interval, false),
+    let (delay, stalled) = match result {
+        Ok(PackingOutcome::Stopped) => (FIRST_DELAY.min(interval), None),
+        Ok(_) => (interval, None),
         Err(cause) => {
-            warn(
-                "PackingFailed",
-                format!("cannot pack or expire old runs, so the ledger grows: {cause}"),
-            );
-            context
-                .metrics
-                .failed(object.queue_kind().singular(), "PackLedger");
-            (retry_interval, true)
+            report_failure(context, object, &cause);
+            let uid = object.object_meta().uid.clone();
+            (RETRY_INTERVAL.min(interval), uid)
         }
     };
-    RoundReport {
-        delay,
-        stalled: if is_stalled {
-            object.object_meta().uid.clone()
-        } else {
-            None
-        },
-    }
+    RoundReport { delay, stalled }
+}
+
+fn report_failure(context: &Context, object: &dyn QueueResource, cause: &str) {
+    let note = format!("cannot pack or expire old runs, so the ledger grows: {cause}");
+    tracing::warn!(
+        namespace = object.queue_namespace(),
+        queue = object.queue_name(),
+        "{note}"
+    );
+    context
+        .events
+        .warning(&object.object_reference(), "PackingFailed", "Pack", note);
+    context
+        .metrics
+        .failed(object.queue_kind().singular(), "PackLedger");
 }
 
 /// The objects on the packer's Kafka cluster.

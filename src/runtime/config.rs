@@ -5,7 +5,7 @@ mod namespaces;
 use crate::kafka::http::Endpoint;
 use crate::kafka::reader::DEFAULT_MAX_DECOMPRESSED_MIB;
 use crate::ledger::{DEFAULT_TRANSACTIONAL_ID_PREFIX, LedgerSpec};
-use clap::{ArgAction, Args, ValueEnum};
+use clap::{Args, ValueEnum};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -36,9 +36,6 @@ pub struct Config {
     /// Replication factor, used when the ledger topic is created. Default: the brokers' default
     #[arg(long, env = "REDRIVE_LEDGER_REPLICATION_FACTOR", value_parser = clap::value_parser!(i16).range(1..=100))]
     pub ledger_replication_factor: Option<i16>,
-    /// Pack a ledger that a version before 0.3 has used. Those versions cannot use it afterward
-    #[arg(long, env = "REDRIVE_PACK_EXISTING_LEDGER", action = ArgAction::Set, num_args = 0..=1, default_value_t = false, default_missing_value = "true")]
-    pub pack_existing_ledger: bool,
     /// Seconds between two packs of a queue, and the age at which a run is packed. For tests
     #[arg(long, env = "REDRIVE_PACK_SECONDS", hide = true, default_value_t = 3600, value_parser = clap::value_parser!(u32).range(1..=86400))]
     pub pack_seconds: u32,

@@ -101,7 +101,6 @@ impl PackedQueue {
             backlogs: &Backlogs::new(&self.ledger.topic),
             ended_by: i64::MAX,
             waits_for_neighbors: true,
-            has_consent: false,
         };
         Box::pin(packer.run(|| false)).await
     }

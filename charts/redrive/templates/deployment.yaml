@@ -63,7 +63,7 @@ spec:
         - {{ printf "--namespaces=%s" (join "," .) | quote }}
         {{- end }}
         {{- with .Values.operator }}
-        {{- range $flag, $value := dict "ledger-topic" .ledgerTopic "ledger-partitions" .ledgerPartitions "ledger-replication-factor" .ledgerReplicationFactor "pack-existing-ledger" .packExistingLedger "resync-seconds" .resyncSeconds "lease-seconds" .leaseSeconds "log-format" .logFormat "transactional-id-prefix" .transactionalIdPrefix "assertion-audiences" (join "," .assertionAudiences) "sts-endpoint" .stsEndpoint "glue-endpoint" .glueEndpoint }}
+        {{- range $flag, $value := dict "ledger-topic" .ledgerTopic "ledger-partitions" .ledgerPartitions "ledger-replication-factor" .ledgerReplicationFactor "resync-seconds" .resyncSeconds "lease-seconds" .leaseSeconds "log-format" .logFormat "transactional-id-prefix" .transactionalIdPrefix "assertion-audiences" (join "," .assertionAudiences) "sts-endpoint" .stsEndpoint "glue-endpoint" .glueEndpoint }}
         {{- if $value }}
         - --{{ $flag }}={{ $value }}
         {{- end }}

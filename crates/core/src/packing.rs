@@ -53,8 +53,6 @@ pub enum PackingOutcome {
     WaitsForNeighbor,
     /// The caller stopped the round, and more may be due.
     Stopped,
-    /// An older operator has written to the ledger, and may still need to read it.
-    NeedsConsent { runs: usize },
 }
 
 /// What the packer needs to know about the objects that this operator serves on its Kafka cluster.
@@ -84,8 +82,6 @@ pub struct Packer<'a> {
     pub ended_by: Millis,
     /// Whether packs stay while a neighbor cannot be counted. Floors make it safe not to wait.
     pub waits_for_neighbors: bool,
-    /// Whether a user has said that every operator on the ledger can read packs.
-    pub has_consent: bool,
 }
 
 impl Packer<'_> {
@@ -122,10 +118,6 @@ impl Packer<'_> {
         }
 
         let history = snapshot.history(self.dlq_id).await?;
-        if snapshot.packing_needs_consent() && !self.has_consent {
-            let runs = history.unpacked_runs();
-            return Ok(PackingOutcome::NeedsConsent { runs });
-        }
         if snapshot.has_format_marker() {
             self.mark(&ledger, &snapshot, [self.dlq_id].into()).await?;
         }

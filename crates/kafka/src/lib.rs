@@ -63,7 +63,7 @@ pub fn topic_id_text(id: TopicId) -> String {
     BASE64_URL_SAFE_NO_PAD.encode(id)
 }
 
-/// Parses the output of [`topic_id_text`], or the standard UUID form that earlier versions wrote.
+/// Parses the output of [`topic_id_text`], or the standard UUID form that a stored status may have.
 pub fn parse_topic_id(text: &str) -> Option<TopicId> {
     let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok();
     bytes

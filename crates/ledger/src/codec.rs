@@ -1,21 +1,15 @@
 //! Encodes and decodes ledger records, as described in `docs/design/ledger.md`. A change that an
 //! older operator would misread needs a new [`VERSION`].
 
-use super::entry::{LedgerEntry, Loss};
-use super::moves::Move;
+use super::entry::LedgerEntry;
 use super::pack::Pack;
 use redrive_kafka::TopicId;
-use redrive_kafka::record::{Header, Headers, Record};
+use redrive_kafka::record::Record;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// The newest format. Each entry is written in the oldest format that holds it, so that a rollback
-/// stays possible for longer.
+/// The format in which every entry is written. All earlier formats are still read.
 pub const VERSION: u32 = 5;
-
-/// The header that names the newest format that an entry's writer can read. Operators that cannot
-/// read packs do not write it.
-pub const READER_HEADER: &str = "redrive.reads";
 
 /// Why a ledger record can't be decoded.
 #[derive(Debug, thiserror::Error)]
@@ -71,103 +65,31 @@ struct Body<T> {
     entry: T,
 }
 
-/// Returns the headers of every entry.
-pub fn headers() -> Headers {
-    Headers::from_iter([Header::new(
-        READER_HEADER,
-        Some(VERSION.to_string().as_bytes()),
-    )])
-}
-
 /// Returns the record value for an entry.
 pub fn encode(entry: &LedgerEntry) -> Vec<u8> {
-    let header = (version_of(entry), entry.kind());
+    let kind = entry.kind();
     match entry {
-        LedgerEntry::Claim(claim) => envelope(header, claim),
-        LedgerEntry::Start(start) => envelope(header, start),
-        LedgerEntry::Intent(intent) => envelope(header, intent),
-        LedgerEntry::Outcome(outcome) => envelope(header, outcome),
-        LedgerEntry::Uncertain(uncertain) => envelope(header, uncertain),
-        LedgerEntry::Unconfirmed(unconfirmed) => envelope(header, unconfirmed),
-        LedgerEntry::Dismissed(entry) | LedgerEntry::Reopened(entry) => envelope(header, entry),
-        LedgerEntry::Release(release) => envelope(header, release),
-        LedgerEntry::End(end) => envelope(header, end),
-        LedgerEntry::Owned(owned) => envelope(header, owned),
-        LedgerEntry::Rewinds(rewinds) => envelope(header, rewinds),
-        LedgerEntry::Evidence(evidence) => envelope(header, evidence),
-        LedgerEntry::Loss(loss) => envelope(header, loss),
-        LedgerEntry::Pack(pack) => envelope(header, pack),
-        LedgerEntry::Digest(digest) => envelope(header, digest),
-        LedgerEntry::Format(marker) => envelope(header, marker),
+        LedgerEntry::Claim(claim) => envelope(kind, claim),
+        LedgerEntry::Start(start) => envelope(kind, start),
+        LedgerEntry::Intent(intent) => envelope(kind, intent),
+        LedgerEntry::Outcome(outcome) => envelope(kind, outcome),
+        LedgerEntry::Uncertain(uncertain) => envelope(kind, uncertain),
+        LedgerEntry::Unconfirmed(unconfirmed) => envelope(kind, unconfirmed),
+        LedgerEntry::Dismissed(entry) | LedgerEntry::Reopened(entry) => envelope(kind, entry),
+        LedgerEntry::Release(release) => envelope(kind, release),
+        LedgerEntry::End(end) => envelope(kind, end),
+        LedgerEntry::Owned(owned) => envelope(kind, owned),
+        LedgerEntry::Rewinds(rewinds) => envelope(kind, rewinds),
+        LedgerEntry::Evidence(evidence) => envelope(kind, evidence),
+        LedgerEntry::Loss(loss) => envelope(kind, loss),
+        LedgerEntry::Pack(pack) => envelope(kind, pack),
+        LedgerEntry::Digest(digest) => envelope(kind, digest),
+        LedgerEntry::Format(marker) => envelope(kind, marker),
     }
 }
 
-/// A reader of format 1 would pair reordered dead letters with the wrong records, count a tolerated
-/// return as settled, and resume an edited replay without its edit.
-fn version_of(entry: &LedgerEntry) -> u32 {
-    if needs_format_5(entry) {
-        return 5;
-    }
-    if needs_format_4(entry) {
-        return 4;
-    }
-    if needs_format_3(entry) {
-        return 3;
-    }
-    let is_reordered = |moves: &[Move]| moves.iter().any(|sent| !sent.dlq_order.is_empty());
-    let needs_format_2 = match entry {
-        LedgerEntry::Outcome(outcome) => is_reordered(&outcome.moves),
-        LedgerEntry::Uncertain(uncertain) => is_reordered(&uncertain.moves),
-        LedgerEntry::Intent(intent) => intent
-            .settled
-            .as_ref()
-            .is_some_and(|settled| !settled.returned.is_empty()),
-        LedgerEntry::Start(start) => start.edit.is_some(),
-        LedgerEntry::Unconfirmed(_) => true,
-        _ => false,
-    };
-    if needs_format_2 { 2 } else { 1 }
-}
-
-/// A reader of format 4 would miss the packed runs, or send a message again through its sibling.
-fn needs_format_5(entry: &LedgerEntry) -> bool {
-    match entry {
-        LedgerEntry::Start(start) => !start.siblings.is_empty(),
-        LedgerEntry::Pack(_) | LedgerEntry::Digest(_) | LedgerEntry::Format(_) => true,
-        _ => false,
-    }
-}
-
-/// A reader of format 3 would send messages that the group has already received, or copies in place
-/// of their originals.
-fn needs_format_4(entry: &LedgerEntry) -> bool {
-    match entry {
-        LedgerEntry::Start(start) => !start.originals.is_empty(),
-        LedgerEntry::Evidence(_)
-        | LedgerEntry::Loss(Loss {
-            accept_with: Some(_),
-            ..
-        }) => true,
-        _ => false,
-    }
-}
-
-/// A reader of format 2 would miss that a message is open again, or that its group got it through
-/// another topic.
-fn needs_format_3(entry: &LedgerEntry) -> bool {
-    match entry {
-        LedgerEntry::Start(start) => {
-            start.reopens
-                || !start.destination.replay_topics.is_empty()
-                || (start.destination.is_elsewhere && start.is_settled_by_own_group())
-        }
-        LedgerEntry::Unconfirmed(entry) => !entry.taken_back.is_empty(),
-        LedgerEntry::Reopened(_) | LedgerEntry::Rewinds(_) | LedgerEntry::Loss(_) => true,
-        _ => false,
-    }
-}
-
-fn envelope<T: Serialize>((v, kind): (u32, &str), entry: &T) -> Vec<u8> {
+fn envelope<T: Serialize>(kind: &str, entry: &T) -> Vec<u8> {
+    let v = VERSION;
     let json = serde_json::to_vec(&Envelope { v, kind, entry });
     json.expect("every entry can be serialized as JSON")
 }
@@ -211,10 +133,11 @@ pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<LedgerEntry, DecodeErr
 /// Reads the kind from a value that starts exactly as [`encode`] writes it, which saves parsing the
 /// JSON twice.
 fn peek_kind(value: &[u8]) -> Option<&str> {
-    let rest = value
-        .strip_prefix(br#"{"v":1,"kind":""#)
-        .or_else(|| value.strip_prefix(br#"{"v":2,"kind":""#))
-        .or_else(|| value.strip_prefix(br#"{"v":5,"kind":""#))?;
+    let (digit, rest) = value.strip_prefix(br#"{"v":"#)?.split_first()?;
+    if !is_readable(char::from(*digit).to_digit(10)?) {
+        return None;
+    }
+    let rest = rest.strip_prefix(br#","kind":""#)?;
     let (kind, rest) = rest.split_at(rest.iter().position(|byte| !byte.is_ascii_lowercase())?);
     if !rest.starts_with(b"\"") {
         return None;
@@ -222,12 +145,16 @@ fn peek_kind(value: &[u8]) -> Option<&str> {
     str::from_utf8(kind).ok()
 }
 
+fn is_readable(version: u32) -> bool {
+    (1..=VERSION).contains(&version)
+}
+
 fn decode_value(value: &[u8]) -> Result<LedgerEntry, DecodeError> {
     if let Some(kind) = peek_kind(value) {
         return decode_kind(kind, value);
     }
     let header: VersionAndKind = serde_json::from_slice(value)?;
-    if !(1..=VERSION).contains(&header.v) {
+    if !is_readable(header.v) {
         return Err(DecodeError::UnsupportedVersion { found: header.v });
     }
     decode_kind(&header.kind, value)

@@ -33,8 +33,6 @@ pub struct Contents {
     pub floors: Arc<Floors>,
     /// The dead-letter topics that have a format marker.
     pub marked: Arc<BTreeSet<TopicId>>,
-    /// Whether an operator that cannot read packs has written an entry.
-    pub has_older_writer: bool,
     /// The dead-letter topics that had entries when the follower saw the ledger lose some, until a
     /// later entry records that.
     pub unrecorded_losses: BTreeSet<TopicId>,

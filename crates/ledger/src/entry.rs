@@ -43,7 +43,7 @@ pub struct Claim {
     pub term: u64,
     /// Milliseconds since the epoch, here and in every entry.
     pub at: i64,
-    /// `None` stands for the default, which released versions always use.
+    /// `None` stands for the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transactional_id_prefix: Option<String>,
 }
@@ -98,7 +98,7 @@ pub struct Start {
     pub siblings: Siblings,
     /// The IDs of the source and target topics, to detect that one was recreated.
     pub topics: BTreeMap<String, TopicId>,
-    /// Older versions omit this even when the target is another topic.
+    /// Entries from older versions omit this even when the target is another topic.
     #[serde(default, skip_serializing_if = "Destination::is_source")]
     pub destination: Destination,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -108,15 +108,15 @@ pub struct Start {
     /// The end offsets of the dead-letter topic before the first send. Returned messages appear
     /// after them.
     pub dead_letter_ends: BTreeMap<i32, i64>,
-    /// Every dead-letter topic that the settling group has used since the first send. Older
-    /// versions write only `dead_letter_ends`.
+    /// Every dead-letter topic that the settling group has used since the first send. Entries
+    /// from older versions have only `dead_letter_ends`.
     #[serde(rename = "tails", default, skip_serializing_if = "Vec::is_empty")]
     pub watch_starts: Vec<WatchStart>,
     /// The other topics in which a failure of the settling group could land, as of the first send.
     #[serde(rename = "other_tails", default, skip_serializing_if = "Vec::is_empty")]
     pub other_watch_starts: Vec<WatchStart>,
-    /// Whether the ledger records which of the sent messages have a verdict. Older versions did
-    /// not.
+    /// Whether the ledger records which of the sent messages have a verdict. Entries from older
+    /// versions do not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tracks_settlement: bool,
     /// The UID of the queue. While a queue is being recreated, nothing watches its messages.
@@ -182,8 +182,8 @@ impl Start {
     }
 
     /// Whether every send counts as one to the source topic, even if it went to another topic than
-    /// the one that it failed in. Older versions omit the destination, but do not track settlement
-    /// either.
+    /// the one that it failed in. Entries from older versions omit the destination, but do not
+    /// track settlement either.
     pub fn stands_for_source(&self) -> bool {
         self.is_settled_by_own_group()
             || (self.tracks_settlement && self.destination.topic.is_none())
@@ -463,8 +463,8 @@ pub struct End {
     pub reason: String,
     pub message: String,
     pub counts: BTreeMap<String, u64>,
-    /// The dead letters whose messages had returned by then. Older versions neither write nor need
-    /// this.
+    /// The dead letters whose messages had returned by then. Empty in entries from older
+    /// versions.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub returned: PartitionSets,
     /// The dead letters whose messages had neither settled nor returned by then.

@@ -107,14 +107,11 @@ impl LedgerEntry {
     }
 
     fn record(&self, to: Arc<TopicPartition>, dlq: TopicId) -> OutgoingRecord {
-        OutgoingRecord {
-            headers: codec::headers(),
-            ..OutgoingRecord::new(
-                to,
-                Some(self.key(dlq).into()),
-                Some(codec::encode(self).into()),
-            )
-        }
+        OutgoingRecord::new(
+            to,
+            Some(self.key(dlq).into()),
+            Some(codec::encode(self).into()),
+        )
     }
 
     /// Returns the record to write outside any transaction, which does not fence a running replay.
@@ -124,7 +121,6 @@ impl LedgerEntry {
             topic_id: ledger.id,
             key: self.key(dlq).into_bytes(),
             value: codec::encode(self),
-            headers: codec::headers(),
             timestamp: now,
         }
     }

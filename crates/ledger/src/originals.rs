@@ -98,7 +98,7 @@ mod tests {
     use crate::{LedgerEntry, Start, codec};
 
     #[test]
-    fn stored_form_is_stable_and_needs_format_4() {
+    fn stored_form_is_stable() {
         let json = r#"[{"source":{"topic":"orders","partition":2},"returns":1,"letters":[[0,3,81],[1,0,7]]}]"#;
         let originals: FoundOriginals = serde_json::from_str(json).unwrap();
         let expected = FoundOriginal {
@@ -118,9 +118,6 @@ mod tests {
             ..Start::default()
         })))
         .unwrap();
-        assert!(
-            entry.starts_with(r#"{"v":4,"#) && entry.contains(json),
-            "{entry}"
-        );
+        assert!(entry.contains(json), "{entry}");
     }
 }

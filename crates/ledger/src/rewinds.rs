@@ -226,11 +226,10 @@ mod tests {
     }
 
     #[test]
-    fn entry_has_format_4_and_its_own_key() {
+    fn entry_round_trips_and_has_its_own_key() {
         let [entry, other] =
             [0, 0].map(|at| Evidence::of_rewind("shop/billing", rewind(7, [1, 2]), at));
         let value = codec::encode(&entry);
-        assert!(value.starts_with(br#"{"v":4,"#));
         assert_eq!(
             codec::decode(entry.key(ID).as_bytes(), Some(&value)).unwrap(),
             entry

@@ -102,7 +102,7 @@ mod tests {
     use crate::{LedgerEntry, Start, codec};
 
     #[test]
-    fn stored_form_is_stable_and_needs_format_5() {
+    fn stored_form_is_stable() {
         let json = "[[[1,7],[0,3],true],[[1,8],[0,3],false]]";
         let siblings: Siblings = serde_json::from_str(json).unwrap();
         let selected = PartitionSets::from_pairs([(0, 3)]);
@@ -117,9 +117,6 @@ mod tests {
             ..Start::default()
         });
         let entry = String::from_utf8(codec::encode(&start)).unwrap();
-        assert!(
-            entry.starts_with(r#"{"v":5,"#) && entry.contains(json),
-            "{entry}"
-        );
+        assert!(entry.contains(json), "{entry}");
     }
 }

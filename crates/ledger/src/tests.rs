@@ -216,7 +216,7 @@ fn keys_identify_topic_kind_and_entry() {
 fn value_matches_the_documented_format() {
     let text = String::from_utf8(codec::encode(&claim("pod-1", 4))).unwrap();
     let expected =
-        r#"{"v":1,"kind":"claim","entry":{"operator":"pod-1","installation":"i","term":4,"at":0}}"#;
+        r#"{"v":5,"kind":"claim","entry":{"operator":"pod-1","installation":"i","term":4,"at":0}}"#;
     assert_eq!(text, expected);
 }
 
@@ -270,11 +270,13 @@ fn invalid_record_names_the_cause() {
         decode(&format!("{DLQ}/start/u"), &valid),
         Err(DecodeError::KeyMismatch { .. })
     ));
-    let newer = valid.replace("\"v\":1", "\"v\":6");
-    assert!(matches!(
-        decode(&key, &newer),
-        Err(DecodeError::UnsupportedVersion { found: 6 })
-    ));
+    for version in [0, 6, 15, 50] {
+        let unknown = valid.replace("\"v\":5", &format!("\"v\":{version}"));
+        assert!(matches!(
+            decode(&key, &unknown),
+            Err(DecodeError::UnsupportedVersion { found }) if found == version
+        ));
+    }
     let other = valid.replace("\"claim\",", "\"future\",");
     assert!(
         matches!(decode(&key, &other), Err(DecodeError::UnknownKind(kind)) if kind == "future")
@@ -653,37 +655,33 @@ fn lineage_pairs_records_with_origins_and_dead_letters() {
 }
 
 #[test]
-fn format_2_is_written_only_where_format_1_would_mislead() {
-    let version = |entry| {
-        serde_json::from_slice::<serde_json::Value>(&codec::encode(&entry)).unwrap()["v"].as_u64()
+fn entries_are_written_in_format_5_and_read_in_every_format() {
+    let reordered = vec![ordered(&[1, 0], "10-11", "100-101")];
+    let checkpoint = Intent {
+        settled: Some(Settled {
+            returned: sets(0, "1"),
+            ..Settled::default()
+        }),
+        ..intent("u", 1, "1")
     };
-    let sent = |dlq_offsets| {
-        LedgerEntry::Outcome(outcome(
-            "u",
-            1,
-            0,
-            vec![ordered(dlq_offsets, "10-11", "100-101")],
-        ))
-    };
-    let checkpoint = |returned| {
-        LedgerEntry::Intent(Intent {
-            settled: Some(Settled {
-                returned,
-                ..Settled::default()
-            }),
-            ..intent("u", 1, "1")
-        })
-    };
-    assert_eq!(
-        [sent(&[0, 1]), checkpoint(PartitionSets::new())].map(version),
-        [Some(1); 2]
-    );
-    let newer = [
-        sent(&[1, 0]),
-        checkpoint(sets(0, "1")),
+    for entry in [
+        claim("a", 1),
+        LedgerEntry::Start(start("u", "g")),
+        LedgerEntry::Intent(checkpoint),
+        LedgerEntry::Outcome(outcome("u", 1, 0, reordered)),
         LedgerEntry::Unconfirmed(Unconfirmed::default()),
-    ];
-    assert_eq!(newer.map(version), [Some(2); 3]);
+    ] {
+        let written = String::from_utf8(codec::encode(&entry)).unwrap();
+        let rest = written.strip_prefix(r#"{"v":5,"#).expect(&written);
+        // With a space, as in a repaired entry, the value takes the slower path.
+        for space in ["", " "] {
+            for version in 1..=5 {
+                let stored = format!(r#"{{"v":{space}{version},{rest}"#);
+                let read = codec::decode(entry.key(DLQ).as_bytes(), Some(stored.as_bytes()));
+                assert_eq!(read.unwrap(), entry, "{stored}");
+            }
+        }
+    }
 }
 
 #[test]

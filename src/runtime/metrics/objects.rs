@@ -385,7 +385,7 @@ fn queue_labels(queue: &dyn QueueResource) -> Labels {
 }
 
 /// OpenShift's and Google's Prometheus overwrite `namespace`, so `queue_namespace` repeats it. A
-/// ShareGroupDLQ has no `kind` label, which released rules rely on.
+/// ShareGroupDLQ has no `kind` label, which users' rules may rely on.
 fn reference_labels(namespace: String, queue: DlqRef) -> Labels {
     let mut labels = vec![
         ("queue_namespace", namespace.clone()),

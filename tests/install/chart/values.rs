@@ -453,6 +453,36 @@ async fn image_is_required_unless_release_uses_old_default() {
 }
 
 #[tokio::test]
+async fn removed_value_stops_an_upgrade_until_it_is_set_to_null() {
+    let name = "chart-removed";
+    let cluster = Cluster::shared().await;
+    cluster.create_namespace(name).await;
+    let chart = chart();
+    let values = format!(
+        "--set=crds.install=false,policies.enabled=false,replicas=0,watchNamespaces={{{name}}},\
+         operator.packExistingLedger=true"
+    );
+    let release = [name, &chart, "-n", name, IMAGE];
+    // Without the schema, the release stores the value as an earlier chart did.
+    let install = ["install", &values, "--skip-schema-validation"];
+    cluster
+        .helm(&[&install[..], &release].concat())
+        .await
+        .expect("helm install");
+
+    let upgrade = [&["upgrade", "--reset-then-reuse-values"][..], &release].concat();
+    let error = cluster
+        .helm(&upgrade)
+        .await
+        .expect_err("the value is unknown");
+    assert!(error.contains("packExistingLedger"), "{error}");
+    cluster
+        .helm(&[&upgrade[..], &["--set=operator.packExistingLedger=null"]].concat())
+        .await
+        .expect("null drops the value");
+}
+
+#[tokio::test]
 async fn invalid_values_are_rejected() {
     let cluster = Cluster::shared().await;
     let schema_error = "don't meet the specifications of the schema";

@@ -23,7 +23,6 @@ pub struct Append {
     pub topic_id: TopicId,
     pub key: Vec<u8>,
     pub value: Vec<u8>,
-    pub headers: Headers,
     /// In milliseconds since the epoch.
     pub timestamp: i64,
 }
@@ -105,7 +104,7 @@ fn batch(records: &[&Append]) -> Bytes {
     let time = records.first().map_or(-1, |record| record.timestamp);
     let mut batch = BatchWriter::new(time, None, 0);
     for record in records {
-        batch.push(Some(&record.key), Some(&record.value), &record.headers);
+        batch.push(Some(&record.key), Some(&record.value), &Headers::default());
     }
     batch.compress();
     batch.finish()
@@ -152,7 +151,6 @@ mod tests {
             topic_id: TopicId::from_u128(1),
             key: key.into(),
             value: b"{}".to_vec(),
-            headers: Headers::default(),
             timestamp: 5,
         };
         let records = [record("a"), record("b"), record("c")];

@@ -2,7 +2,7 @@
 
 use super::{Contents, UncoveredTombstones, UnreadableEntry};
 use crate::archive::key_hash;
-use crate::codec::{self, DecodeError, READER_HEADER};
+use crate::codec::{self, DecodeError};
 use crate::pack::TOMBSTONE_HEADER;
 use crate::{LedgerEntry, Pack};
 use redrive_kafka::record::Record;
@@ -31,10 +31,7 @@ impl Contents {
         let at = || Coordinates::new(ledger_topic, record.partition, record.offset);
         let entry = entry.and_then(|entry| self.check_overwrite(dlq, entry));
         match (entry, pack_of_tombstone(record)) {
-            (Ok(entry), _) => {
-                self.has_older_writer |= record.header(READER_HEADER).is_none();
-                self.add(dlq, entry, record.partition, record.offset);
-            }
+            (Ok(entry), _) => self.add(dlq, entry, record.partition, record.offset),
             (Err(_), Some(pack)) => self.add_tombstone(dlq, key, pack, at()),
             (Err(error), None) => {
                 let entry = UnreadableEntry::new(at(), key, error);

@@ -76,11 +76,6 @@ impl LedgerSnapshot {
         recorded.or(truncated.map(|generation| topic_id_text(generation.id)))
     }
 
-    /// Whether packing would shut out an operator that may still use the ledger.
-    pub fn packing_needs_consent(&self) -> bool {
-        self.contents.has_older_writer && !self.has_format_marker()
-    }
-
     pub fn has_format_marker(&self) -> bool {
         !self.contents.marked.is_empty()
     }

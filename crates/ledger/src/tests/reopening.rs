@@ -128,7 +128,7 @@ fn reopened_message_awaits_its_verdict_again() {
 }
 
 #[test]
-fn reopening_is_written_in_format_3() {
+fn reopening_round_trips() {
     let start = LedgerEntry::Start(Start {
         dismisses: true,
         reopens: true,
@@ -136,7 +136,6 @@ fn reopening_is_written_in_format_3() {
     });
     for entry in [start, entries("r", Step::Reopen).remove(1)] {
         let value = codec::encode(&entry);
-        assert!(value.starts_with(br#"{"v":3,"#));
         assert_eq!(
             codec::decode(entry.key(DLQ).as_bytes(), Some(&value)).unwrap(),
             entry

@@ -38,7 +38,6 @@ fn message_is_unsettled_until_it_has_a_verdict() {
         skipped: sets(0, "3"),
         ..Unconfirmed::default()
     });
-    assert!(codec::encode(&late).starts_with(br#"{"v":2,"#));
     history.add(late);
     assert_eq!(history.unsettled("g"), sets(0, "4"));
     history.add(LedgerEntry::Start(start("d", "g")));
@@ -73,7 +72,6 @@ fn taken_back_message_keeps_its_attempts() {
         taken_back: sets(0, "0-1"),
         ..Unconfirmed::default()
     });
-    assert!(codec::encode(&entry).starts_with(br#"{"v":3,"#));
     history.add(entry);
     let index = ReplayIndex::new(&history, DLQ, "g", None);
     assert_eq!(
