@@ -1,7 +1,7 @@
 //! The lifecycle of an operator process. It waits for the CRDs, runs the controllers whenever it is
 //! the leader, and shuts down gracefully on SIGTERM.
 
-use crate::api::{DLQReplay, ShareGroupDLQ};
+use crate::api::{ConsumerGroupDLQ, DLQQuery, DLQReplay, ShareGroupDLQ};
 use crate::connect::LoginPolicy;
 use crate::connect::{ConnectionResolver, KubeResolver};
 use crate::controllers::context::Context;
@@ -191,7 +191,9 @@ impl Manager {
         let crds_exist = async {
             tokio::join!(
                 self.wait_for_crd::<ShareGroupDLQ>(),
-                self.wait_for_crd::<DLQReplay>()
+                self.wait_for_crd::<ConsumerGroupDLQ>(),
+                self.wait_for_crd::<DLQReplay>(),
+                self.wait_for_crd::<DLQQuery>()
             )
         };
         tokio::select! {

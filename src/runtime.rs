@@ -4,7 +4,6 @@ pub mod backoff;
 pub mod config;
 pub mod events;
 pub mod health;
-mod installed;
 pub mod lease;
 pub mod memory_limit;
 pub mod metrics;
@@ -14,7 +13,6 @@ pub mod telemetry;
 pub use backoff::{Backoff, backoff};
 pub use config::{Config, LogFormat};
 pub use events::Events;
-pub use installed::watch_when_installed;
 pub use metrics::{Metrics, ReconcileOutcome};
 pub use object::{NamespacedName, apply_status, set_finalizers};
 

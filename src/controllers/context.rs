@@ -108,8 +108,7 @@ impl Context {
         Api::namespaced(self.client.clone(), namespace)
     }
 
-    /// Reads the queue that a replay or a query refers to. Returns `None` if it or its CRD does not
-    /// exist.
+    /// Reads the queue that a replay or a query refers to. Returns `None` if it does not exist.
     pub async fn get_queue(
         &self,
         namespace: &str,

@@ -10,7 +10,7 @@ use super::error::ReconcileError;
 use super::supervisor::{Supervised, supervise};
 use crate::api::trim_managed_fields;
 use crate::kafka::task;
-use crate::runtime::{ReconcileOutcome, watch_config, watch_when_installed};
+use crate::runtime::{ReconcileOutcome, watch_config};
 use futures::future::join_all;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
@@ -47,7 +47,7 @@ pub trait Reconciler: Send + Sync + 'static {
     /// Whether only changes to the spec and the annotations trigger a reconcile.
     const IGNORES_STATUS: bool;
     /// Whether an upgrade may install the kind after the operator.
-    const IS_OPTIONAL: bool;
+    const IS_OPTIONAL: bool = false;
 
     fn reconcile(
         &self,
@@ -181,8 +181,8 @@ impl<R: Reconciler> Running<R> {
                 self.reconciler.forget(namespace, &deleted.name);
             }
         });
-        // kube waits for the first list even after a shutdown, and it never arrives if the kind is
-        // not installed.
+        // kube waits for the first list even after a shutdown, and it never arrives if the operator
+        // may not list the namespace.
         let shutdown_before_first_list = async {
             self.shutdown.cancelled().await;
             if matches!(store.wait_until_ready().now_or_never(), Some(Ok(()))) {
@@ -211,12 +211,7 @@ impl<R: Reconciler> Running<R> {
         api: Api<R::Object>,
         writer: Writer<R::Object>,
     ) -> BoxStream<'_, watcher::Result<R::Object>> {
-        let events = if R::IS_OPTIONAL {
-            watch_when_installed(api).boxed()
-        } else {
-            watcher(api, watch_config()).boxed()
-        };
-        let changes = events
+        let changes = watcher(api, watch_config())
             .default_backoff()
             .modify(|object| trim_managed_fields(object.meta_mut()))
             .reflect(writer)

@@ -51,7 +51,6 @@ impl Reconciler for ConsumerQueueController {
     /// The limit is high because Kafka requests are batched together.
     const MAX_RECONCILES: u16 = 500;
     const IGNORES_STATUS: bool = true;
-    const IS_OPTIONAL: bool = true;
 
     async fn reconcile(&self, object: &Guarded) -> Result<Action, ReconcileError> {
         match &object.0 {

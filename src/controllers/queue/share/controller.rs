@@ -75,7 +75,6 @@ impl Reconciler for ShareQueueController {
     /// boxed, or every reconcile would reserve memory for them.
     const MAX_RECONCILES: u16 = 1000;
     const IGNORES_STATUS: bool = true;
-    const IS_OPTIONAL: bool = false;
 
     async fn reconcile(&self, object: &Guarded) -> Result<Action, ReconcileError> {
         match &object.0 {
