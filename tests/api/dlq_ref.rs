@@ -100,7 +100,7 @@ async fn preview_that_ignored_the_kind_cannot_be_written() {
     replays
         .apply_status("share", &status)
         .await
-        .expect("a share group has no format");
+        .expect("every version knows share groups");
     replays
         .apply("consumer", &kind("ConsumerGroupDLQ"))
         .await
@@ -108,11 +108,11 @@ async fn preview_that_ignored_the_kind_cannot_be_written() {
     let error = replays
         .apply_status("consumer", &status)
         .await
-        .expect_err("a preview without a format");
-    assert!(error.contains("ignores dlqRef.kind"), "{error}");
-    status["preview"]["format"] = json!("Spring");
+        .expect_err("a preview without a version");
+    assert!(error.contains("ignores part of this spec"), "{error}");
+    status["preview"]["selectionVersion"] = json!(2);
     replays
         .apply_status("consumer", &status)
         .await
-        .expect("a preview with a format");
+        .expect("version 2 knows consumer groups");
 }

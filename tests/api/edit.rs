@@ -11,7 +11,7 @@ fn spec(action: &str) -> Value {
 
 #[tokio::test]
 async fn edit_is_valid_immutable_and_never_ignored() {
-    const IGNORED: &str = "an operator that ignores spec.edit";
+    const IGNORED: &str = "an operator that ignores part of this spec";
     let cluster = Cluster::shared().await;
     cluster.create_namespace("api-edit").await;
     let objects = Objects::new::<DLQReplay>(cluster.client().await, "api-edit");
@@ -48,8 +48,8 @@ async fn edit_is_valid_immutable_and_never_ignored() {
     ];
     objects.check_updates(&spec("Preview"), updates).await;
 
-    // An operator starts a replay only once its preview is stored, and an older one writes a
-    // preview without `edit`.
+    // An operator starts a replay only once its preview is stored, and one that knows no edits
+    // writes no `selectionVersion`.
     let time = "2026-01-01T00:00:00Z";
     let status = json!({"preview": {
         "token": "pv1-0123456789abcdef", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 1, "entries": 1,

@@ -12,7 +12,7 @@ async fn only_a_preview_that_applied_the_filters_can_be_started() {
     let objects = Objects::new::<DLQReplay>(cluster.client().await, "api-selection");
     let time = "2026-01-01T00:00:00Z";
     for (name, selection, version, can_start) in [
-        ("released-filter", json!({"keys": ["a"]}), None, true),
+        ("first-filter", json!({"keys": ["a"]}), None, true),
         ("ignored-where", json!({"where": [".a"]}), None, false),
         ("ignored-returned", json!({"returned": false}), None, false),
         (
@@ -27,7 +27,25 @@ async fn only_a_preview_that_applied_the_filters_can_be_started() {
             Some(3),
             false,
         ),
+        (
+            "ignored-republished",
+            json!({"skipRepublished": true}),
+            Some(2),
+            false,
+        ),
         ("applied", json!({"minAttempts": 1}), Some(2), true),
+        (
+            "applied-republished",
+            json!({"skipRepublished": true}),
+            Some(3),
+            true,
+        ),
+        (
+            "applied-state",
+            json!({"state": "Dismissed"}),
+            Some(4),
+            true,
+        ),
     ] {
         let spec = |action: &str| json!({"dlqRef": {"name": "orders"}, "action": action, "selection": selection});
         let mut status = json!({"preview": {
@@ -47,11 +65,37 @@ async fn only_a_preview_that_applied_the_filters_can_be_started() {
         match objects.apply(name, &spec("Replay")).await {
             Ok(_) => assert!(can_start, "{name} was started"),
             Err(error) => assert!(
-                !can_start && error.contains("ignores a filter"),
+                !can_start && error.contains("ignores part of this spec"),
                 "{name}: {error}"
             ),
         }
     }
+}
+
+/// Such a replay has no selection of its own, so only `reopen` shows what the operator must know.
+#[tokio::test]
+async fn reopening_by_token_needs_a_preview_that_knows_it() {
+    let cluster = Cluster::shared().await;
+    cluster.create_namespace("api-reopen-token").await;
+    let objects = Objects::new::<DLQReplay>(cluster.client().await, "api-reopen-token");
+    let (token, time) = ("pv1-0123456789abcdef", "2026-01-01T00:00:00Z");
+    let spec = json!({"dlqRef": {"name": "orders"}, "action": "Dismiss", "reopen": true, "previewToken": token});
+    objects.apply("quoting", &spec).await.expect("a valid spec");
+    let status = |version: i32| {
+        json!({"preview": {
+            "token": token, "takenAt": time, "evaluationTime": time, "summary": "", "messages": 1, "entries": 1,
+            "selectionVersion": version,
+        }})
+    };
+    let error = objects
+        .apply_status("quoting", &status(3))
+        .await
+        .expect_err("version 3 would dismiss");
+    assert!(error.contains("ignores part of this spec"), "{error}");
+    objects
+        .apply_status("quoting", &status(4))
+        .await
+        .expect("version 4 reopens");
 }
 
 #[tokio::test]

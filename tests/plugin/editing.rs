@@ -102,7 +102,7 @@ async fn truncated_message_is_repaired_without_exposing_its_value() {
         .json("preview kr-edit --message 0@0 --include-replayed", 4)
         .await;
     assert_eq!(
-        original["status"]["preview"]["problems"][0]["subtype"],
+        original["status"]["preview"]["problems"][0]["type"],
         "OtherVersionSent"
     );
 
@@ -129,7 +129,7 @@ async fn truncated_message_is_repaired_without_exposing_its_value() {
     );
     let ledger = ledger.expect("the ledger is JSON");
     assert!(
-        ledger.contains(r#"{"v":2,"kind":"start""#),
+        ledger.contains(r#"{"v":5,"kind":"start""#),
         "an older operator must refuse the entry: {ledger}"
     );
     assert!(is_in_etcd("sealedValue").await);

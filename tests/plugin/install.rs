@@ -115,7 +115,7 @@ async fn missing_or_old_install_fails_instead_of_dropping_a_filter() {
     user.expect_output(
         "replay orders -n shop --contains EUR --yes",
         1,
-        &["too old"],
+        &["too old", "Upgrade the operator and its CRDs"],
     )
     .await;
     user.expect_output(

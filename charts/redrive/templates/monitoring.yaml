@@ -3,8 +3,8 @@
 {{- $values := .Values.prometheusRule }}
 {{- $losing := list "ShareVersionTooLow" "PrefixMismatch" "InvalidTopicName" "CreationNotAllowed" "TopicMissing"
   "NotEnabledForGroups" "CompactedTopic" "MessageSizeTooSmall" "UnderReplicated" "BrokersNotAuthorized" "ConfigReverted" }}
-{{- /* Some Prometheus setups overwrite the label namespace, and an older operator has no queue_namespace. */}}
-{{- $namespace := "{{ or $labels.queue_namespace $labels.namespace }}" }}
+{{- /* Some Prometheus setups overwrite the label namespace. */}}
+{{- $namespace := "{{ $labels.queue_namespace }}" }}
 {{- $alerts := .Files.Get "files/monitoring/alerts.yaml"
   | replace "LOSING_REASONS" (join "|" $losing)
   | replace "QUEUE_LABELS" "queue_namespace, namespace, name, kind"

@@ -34,6 +34,7 @@ mod source;
 pub mod status;
 mod text;
 mod unmask;
+pub mod version;
 mod watch;
 
 pub use approval::{SharedDiff, names_warning};

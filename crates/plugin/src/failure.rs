@@ -1,5 +1,6 @@
 //! The error type of the plugin and the dashboard.
 
+use crate::api::version;
 use kube::client::AuthError;
 use std::error::Error;
 
@@ -47,29 +48,6 @@ impl Failure {
         matches!(
             self.kind,
             FailureKind::NotFound | FailureKind::NotInstalled | FailureKind::Forbidden
-        )
-    }
-
-    pub fn outdated_crds() -> Self {
-        Self::new("The installed Redrive is too old for one of these options. Upgrade its CRDs.")
-    }
-
-    /// Whether the installed Redrive is too old for a type of query. An older CRD drops the type
-    /// and then rejects the query for having none.
-    pub fn is_unknown_query(&self) -> bool {
-        ["set exactly one of messages", "unknown query type"]
-            .iter()
-            .any(|text| self.message.contains(text))
-    }
-
-    pub fn outdated_operator() -> Self {
-        Self::new("The operator is too old for one of these filters. Upgrade it.")
-    }
-
-    pub fn cannot_edit() -> Self {
-        Self::new(
-            "The installed Redrive is too old to edit messages, so nothing was sent. Upgrade its \
-             CRDs and operator.",
         )
     }
 
@@ -132,6 +110,7 @@ impl Failure {
         let is_unknown_kind =
             message.contains("the requested resource") || message.contains("page not found");
         match code {
+            400 | 422 if version::is_unknown_field(message) => version::outdated(),
             401 => FailureKind::Unauthenticated
                 .with_message("The cluster rejected your credentials. Log in again."),
             403 => FailureKind::Forbidden

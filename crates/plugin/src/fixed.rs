@@ -3,7 +3,7 @@
 use crate::api::{
     Cluster, QueueView,
     causes::{dead_letters, in_stable_order},
-    status,
+    status, version,
 };
 use crate::args::Overrides;
 use crate::failure::Failure;
@@ -158,7 +158,7 @@ impl Previewer<'_> {
         let Some(ready) = ready.transpose()? else {
             return Ok(());
         };
-        status::ensure_spec_applied(&ready)?;
+        version::ensure_spec_applied(&ready)?;
         offer.review(&ready);
         let Some(preview) = offer.preview.as_ref().and_then(status::preview) else {
             return Ok(());

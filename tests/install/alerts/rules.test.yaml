@@ -9,32 +9,32 @@ tests:
   - {series: 'redrive_leader{pod="b"}', values: 0x31 1x30}
   - {series: 'redrive_errors_total{kind="Watch"}', values: 0x10 3x20 5x30}
   # A queue is declared. Later the brokers are restarted one by one.
-  - {series: 'redrive_queue_ready{namespace="shop",name="orders",reason="Creating"}', values: 0 stale}
-  - {series: 'redrive_queue_ready{namespace="shop",name="orders",reason="Ready"}', values: _ 1x38 stale _x3 1x17}
-  - {series: 'redrive_queue_ready{namespace="shop",name="orders",reason="KafkaUnreachable"}', values: _x40 0 0 stale}
-  - {series: 'redrive_queue_ready{namespace="shop",name="orders",reason="UnderReplicated"}', values: _x42 0 0 stale}
-  - {series: 'redrive_queue_degraded{namespace="shop",name="orders",reason="RetentionBelowSource"}', values: 1x39 stale}
-  - {series: 'redrive_queue_degraded{namespace="shop",name="orders",reason="UnderReplicated"}', values: _x40 1x15 stale}
+  - {series: 'redrive_queue_ready{queue_namespace="shop",namespace="shop",name="orders",reason="Creating"}', values: 0 stale}
+  - {series: 'redrive_queue_ready{queue_namespace="shop",namespace="shop",name="orders",reason="Ready"}', values: _ 1x38 stale _x3 1x17}
+  - {series: 'redrive_queue_ready{queue_namespace="shop",namespace="shop",name="orders",reason="KafkaUnreachable"}', values: _x40 0 0 stale}
+  - {series: 'redrive_queue_ready{queue_namespace="shop",namespace="shop",name="orders",reason="UnderReplicated"}', values: _x42 0 0 stale}
+  - {series: 'redrive_queue_degraded{queue_namespace="shop",namespace="shop",name="orders",reason="RetentionBelowSource"}', values: 1x39 stale}
+  - {series: 'redrive_queue_degraded{queue_namespace="shop",namespace="shop",name="orders",reason="UnderReplicated"}', values: _x40 1x15 stale}
   # Another is suspended, and a change waits for that to end.
-  - {series: 'redrive_queue_ready{namespace="shop",name="carts",reason="Suspended"}', values: 0x60}
-  - {series: 'redrive_queue_suspended{namespace="shop",name="carts",reason="Suspended"}', values: 1x60}
+  - {series: 'redrive_queue_ready{queue_namespace="shop",namespace="shop",name="carts",reason="Suspended"}', values: 0x60}
+  - {series: 'redrive_queue_suspended{queue_namespace="shop",namespace="shop",name="carts",reason="Suspended"}', values: 1x60}
   # Dead letters arrive in a topic with one day of retention.
-  - {series: 'redrive_oldest_open_timestamp_seconds{namespace="shop",name="orders"}', values: _x5 300x55}
-  - {series: 'redrive_open_expiry_timestamp_seconds{namespace="shop",name="orders"}', values: _x5 86700x55}
-  - {series: 'redrive_open_expiry_info{namespace="shop",name="orders",topic="dlq.orders"}', values: _x5 1x55}
+  - {series: 'redrive_oldest_open_timestamp_seconds{queue_namespace="shop",namespace="shop",name="orders"}', values: _x5 300x55}
+  - {series: 'redrive_open_expiry_timestamp_seconds{queue_namespace="shop",namespace="shop",name="orders"}', values: _x5 86700x55}
+  - {series: 'redrive_open_expiry_info{queue_namespace="shop",namespace="shop",name="orders",topic="dlq.orders"}', values: _x5 1x55}
   # The new leader counts them again, and an unconfirmed message is soon sent again.
-  - {series: 'redrive_open_count_provisional{namespace="shop",name="orders"}', values: 0x31 1x5 0x23}
-  - {series: 'redrive_unconfirmed_messages{namespace="shop",name="orders"}', values: 0x10 1x7 0x42}
-  - {series: 'redrive_lost_messages{namespace="shop",name="orders"}', values: 0x60}
+  - {series: 'redrive_open_count_provisional{queue_namespace="shop",namespace="shop",name="orders"}', values: 0x31 1x5 0x23}
+  - {series: 'redrive_unconfirmed_messages{queue_namespace="shop",namespace="shop",name="orders"}', values: 0x10 1x7 0x42}
+  - {series: 'redrive_lost_messages{queue_namespace="shop",namespace="shop",name="orders"}', values: 0x60}
   # A later replay with a tolerance makes up for a failed one.
-  - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="mail",state="Failed",reason="MessagesReturned"}', values: _x10 600x50}
-  - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="mail",state="Succeeded",reason="WithinTolerance"}', values: _x18 1080x42}
+  - {series: 'redrive_replay_end_timestamp_seconds{queue_namespace="shop",namespace="shop",name="mail",state="Failed",reason="MessagesReturned"}', values: _x10 600x50}
+  - {series: 'redrive_replay_end_timestamp_seconds{queue_namespace="shop",namespace="shop",name="mail",state="Succeeded",reason="WithinTolerance"}', values: _x18 1080x42}
   # A canary returns, the next replay settles, a stale preview is rejected, and another preview is never started.
-  - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="orders",state="Failed",reason="MessagesReturned"}', values: _x10 600x50}
-  - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="orders",state="Succeeded",reason="AllSettled"}', values: _x18 1080x42}
-  - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="orders",state="Failed",reason="SelectionChanged"}', values: _x20 1200x40}
-  - {series: 'redrive_replays{namespace="shop",name="orders",state="Resting",reason="AwaitingReplay"}', values: 1x60}
-  - {series: 'redrive_replays{namespace="shop",name="orders",state="Working",reason="KafkaUnreachable"}', values: _x40 1x3 stale}
+  - {series: 'redrive_replay_end_timestamp_seconds{queue_namespace="shop",namespace="shop",name="orders",state="Failed",reason="MessagesReturned"}', values: _x10 600x50}
+  - {series: 'redrive_replay_end_timestamp_seconds{queue_namespace="shop",namespace="shop",name="orders",state="Succeeded",reason="AllSettled"}', values: _x18 1080x42}
+  - {series: 'redrive_replay_end_timestamp_seconds{queue_namespace="shop",namespace="shop",name="orders",state="Failed",reason="SelectionChanged"}', values: _x20 1200x40}
+  - {series: 'redrive_replays{queue_namespace="shop",namespace="shop",name="orders",state="Resting",reason="AwaitingReplay"}', values: 1x60}
+  - {series: 'redrive_replays{queue_namespace="shop",namespace="shop",name="orders",state="Working",reason="KafkaUnreachable"}', values: _x40 1x3 stale}
   promql_expr_test:
   - {expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 1h, exp_samples: []}
 
@@ -188,18 +188,18 @@ tests:
   input_series:
   - {series: redrive_leader, values: 1x60}
   # Only the ShareGroupDLQ is suspended, and only a share group's messages are dropped without a topic.
-  - {series: 'redrive_queue_ready{namespace="shop",name="missing",reason="TopicMissing"}', values: 0x60}
-  - {series: 'redrive_queue_suspended{namespace="shop",name="missing",reason="Suspended"}', values: 1x60}
-  - {series: 'redrive_queue_ready{namespace="shop",name="missing",kind="ConsumerGroupDLQ",reason="TopicMissing"}', values: 0x60}
-  - {series: 'redrive_queue_ready{namespace="shop",name="dropping",reason="TopicMissing"}', values: 0x60}
-  - {series: 'redrive_queue_suspended{namespace="shop",name="dropping",kind="ConsumerGroupDLQ",reason="Suspended"}', values: 1x60}
+  - {series: 'redrive_queue_ready{queue_namespace="shop",namespace="shop",name="missing",reason="TopicMissing"}', values: 0x60}
+  - {series: 'redrive_queue_suspended{queue_namespace="shop",namespace="shop",name="missing",reason="Suspended"}', values: 1x60}
+  - {series: 'redrive_queue_ready{queue_namespace="shop",namespace="shop",name="missing",kind="ConsumerGroupDLQ",reason="TopicMissing"}', values: 0x60}
+  - {series: 'redrive_queue_ready{queue_namespace="shop",namespace="shop",name="dropping",reason="TopicMissing"}', values: 0x60}
+  - {series: 'redrive_queue_suspended{queue_namespace="shop",namespace="shop",name="dropping",kind="ConsumerGroupDLQ",reason="Suspended"}', values: 1x60}
   # The other kind's replay does not make up for a failed one.
   - {series: 'redrive_replay_end_timestamp_seconds{name="failed",kind="ConsumerGroupDLQ",state="Failed",reason="Unsettled"}', values: 0x60}
   - {series: 'redrive_replay_end_timestamp_seconds{name="failed",state="Succeeded",reason="AllSettled"}', values: 60x60}
   # Automatic replay takes care of only the ShareGroupDLQ.
-  - {series: 'redrive_oldest_open_timestamp_seconds{namespace="shop",name="old"}', values: -400000x60}
-  - {series: 'redrive_auto_replay_waiting_messages{namespace="shop",name="old"}', values: 5x60}
-  - {series: 'redrive_oldest_open_timestamp_seconds{namespace="shop",name="old",kind="ConsumerGroupDLQ"}', values: -84000x60}
+  - {series: 'redrive_oldest_open_timestamp_seconds{queue_namespace="shop",namespace="shop",name="old"}', values: -400000x60}
+  - {series: 'redrive_auto_replay_waiting_messages{queue_namespace="shop",namespace="shop",name="old"}', values: 5x60}
+  - {series: 'redrive_oldest_open_timestamp_seconds{queue_namespace="shop",namespace="shop",name="old",kind="ConsumerGroupDLQ"}', values: -84000x60}
   # Each has its own deadline and topic.
   - {series: 'redrive_oldest_open_timestamp_seconds{name="expiring"}', values: 0x60}
   - {series: 'redrive_open_expiry_timestamp_seconds{name="expiring"}', values: 3600x60}
@@ -222,12 +222,12 @@ tests:
   - alertname: RedriveDeadLettersLost
     eval_time: 40m
     exp_alerts:
-    - exp_labels: {namespace: shop, name: dropping, reason: TopicMissing, severity: critical}
+    - exp_labels: {queue_namespace: shop, namespace: shop, name: dropping, reason: TopicMissing, severity: critical}
       exp_annotations:
         summary: Brokers are dropping the messages that fail in a share group.
         description: "TopicMissing. For the remedy: kubectl -n shop describe sharegroupdlq dropping"
         runbook_url: "runbook#redrivedeadletterslost"
-    - exp_labels: {namespace: shop, name: missing, reason: TopicMissing, severity: critical}
+    - exp_labels: {queue_namespace: shop, namespace: shop, name: missing, reason: TopicMissing, severity: critical}
       exp_annotations:
         summary: Brokers are dropping the messages that fail in a share group.
         description: "TopicMissing. For the remedy: kubectl -n shop describe sharegroupdlq missing"
@@ -235,7 +235,7 @@ tests:
   - alertname: RedriveQueueNotReady
     eval_time: 40m
     exp_alerts:
-    - exp_labels: {namespace: shop, name: missing, kind: ConsumerGroupDLQ, reason: TopicMissing, severity: warning}
+    - exp_labels: {queue_namespace: shop, namespace: shop, name: missing, kind: ConsumerGroupDLQ, reason: TopicMissing, severity: warning}
       exp_annotations:
         summary: A dead-letter queue does not work as declared.
         description: "TopicMissing. For the remedy: kubectl -n shop describe consumergroupdlq missing"
@@ -243,7 +243,7 @@ tests:
   - alertname: RedriveDeadLettersWaiting
     eval_time: 40m
     exp_alerts:
-    - exp_labels: {namespace: shop, name: old, kind: ConsumerGroupDLQ, severity: warning}
+    - exp_labels: {queue_namespace: shop, namespace: shop, name: old, kind: ConsumerGroupDLQ, severity: warning}
       exp_annotations:
         summary: Dead letters are waiting to be replayed or dismissed.
         description: "The oldest was produced or first failed 1d 0h 0m 0s ago: kubectl redrive show cgdlq/old -n shop"
@@ -263,20 +263,20 @@ tests:
   interval: 1m
   input_series:
   - {series: redrive_leader, values: 1x70}
-  - {series: 'redrive_expired_messages{namespace="shop",name="expired"}', values: 5x70}
-  - {series: 'redrive_last_expired_timestamp_seconds{namespace="shop",name="expired"}', values: 0x70}
-  - {series: 'redrive_expired_messages{namespace="shop",name="long-ago"}', values: 5x70}
-  - {series: 'redrive_last_expired_timestamp_seconds{namespace="shop",name="long-ago"}', values: -86400x70}
-  - {series: 'redrive_unsettled_messages{namespace="shop",name="hung"}', values: 1x70}
-  - {series: 'redrive_unsettled_messages{namespace="shop",name="sending"}', values: 9x70}
-  - {series: 'redrive_replays{namespace="shop",name="sending",state="Working"}', values: 1x70}
-  - {series: 'redrive_held_back_records{namespace="shop",name="hanging"}', values: 6x70}
-  - {series: 'redrive_held_back_records{namespace="shop",name="brief"}', values: 0x60 6x9}
-  - {series: 'redrive_unowned_dead_letters{namespace="shop",name="shared"}', values: 3x70}
-  - {series: 'redrive_queue_replayable{namespace="shop",name="denied",reason="NotAuthorized"}', values: 0x70}
-  - {series: 'redrive_queue_replayable{namespace="shop",name="fine",reason="Replayable"}', values: 1x70}
-  - {series: 'redrive_auto_replay_overdue_timestamp_seconds{namespace="shop",name="late"}', values: 600x70}
-  - {series: 'redrive_auto_replay_overdue_timestamp_seconds{namespace="shop",name="on-time"}', values: 9000x70}
+  - {series: 'redrive_expired_messages{queue_namespace="shop",namespace="shop",name="expired"}', values: 5x70}
+  - {series: 'redrive_last_expired_timestamp_seconds{queue_namespace="shop",namespace="shop",name="expired"}', values: 0x70}
+  - {series: 'redrive_expired_messages{queue_namespace="shop",namespace="shop",name="long-ago"}', values: 5x70}
+  - {series: 'redrive_last_expired_timestamp_seconds{queue_namespace="shop",namespace="shop",name="long-ago"}', values: -86400x70}
+  - {series: 'redrive_unsettled_messages{queue_namespace="shop",namespace="shop",name="hung"}', values: 1x70}
+  - {series: 'redrive_unsettled_messages{queue_namespace="shop",namespace="shop",name="sending"}', values: 9x70}
+  - {series: 'redrive_replays{queue_namespace="shop",namespace="shop",name="sending",state="Working"}', values: 1x70}
+  - {series: 'redrive_held_back_records{queue_namespace="shop",namespace="shop",name="hanging"}', values: 6x70}
+  - {series: 'redrive_held_back_records{queue_namespace="shop",namespace="shop",name="brief"}', values: 0x60 6x9}
+  - {series: 'redrive_unowned_dead_letters{queue_namespace="shop",namespace="shop",name="shared"}', values: 3x70}
+  - {series: 'redrive_queue_replayable{queue_namespace="shop",namespace="shop",name="denied",reason="NotAuthorized"}', values: 0x70}
+  - {series: 'redrive_queue_replayable{queue_namespace="shop",namespace="shop",name="fine",reason="Replayable"}', values: 1x70}
+  - {series: 'redrive_auto_replay_overdue_timestamp_seconds{queue_namespace="shop",namespace="shop",name="late"}', values: 600x70}
+  - {series: 'redrive_auto_replay_overdue_timestamp_seconds{queue_namespace="shop",namespace="shop",name="on-time"}', values: 9000x70}
   promql_expr_test:
   - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
     eval_time: 65m

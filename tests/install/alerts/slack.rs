@@ -85,7 +85,7 @@ async fn alert_reaches_its_team_although_prometheus_overwrites_the_namespace() {
     let posts = until("a message", received, |all| all.iter().any(is_alert)).await;
     let post = posts.into_iter().find(is_alert).expect("the message");
     assert_eq!(post["channel"], "#shop-alerts");
-    // Routes from before `queue_namespace` match too.
+    // Routes that match `namespace` work too.
     prometheus
         .finds(&format!(r#"ALERTS{{namespace="{team}",name="{team}"}}"#))
         .await;

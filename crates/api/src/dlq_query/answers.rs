@@ -49,7 +49,7 @@ pub struct OpenCount {
     pub expiry_time: Option<Time>,
     pub expiry_topic: Option<String>,
     pub size_limited_topic: Option<String>,
-    /// Omitted without automatic replay, and by older operators.
+    /// Omitted without automatic replay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auto_replay: Option<AutoReplayCounts>,
 }
@@ -119,12 +119,11 @@ pub struct Message {
     /// message right now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unconfirmed: Option<UnconfirmedCause>,
-    /// How the group may have received the message again. Older clients know no further causes, so
-    /// theirs is `Ambiguous`.
+    /// How the group may have received the message again. `unconfirmed` is `Ambiguous` then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redelivery: Option<RedeliveryCause>,
-    /// Whether a wrong mapping made a replay send another record in its place. For older clients,
-    /// the cause is `Ambiguous`.
+    /// Whether a wrong mapping made a replay send another record in its place. `unconfirmed` is
+    /// `Ambiguous` then.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub wrong_record_sent: bool,
     /// The send or the dismissal that closed the message. Only a list has it.
@@ -142,7 +141,7 @@ pub struct Message {
     /// `None` if the key is null or no longer available.
     pub key: Option<Content>,
     pub value: Option<Content>,
-    /// `None` if `key` is, or if the operator is too old to decode.
+    /// `None` if `key` is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decoded_key: Option<Decoded>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -179,8 +178,7 @@ pub enum MessageState {
     /// The message was replayed to its source topic.
     Replayed,
     Dismissed,
-    /// The message is unconfirmed, or is being sent. Older clients know no further states, so the
-    /// cause is a separate field.
+    /// The message is unconfirmed, or is being sent.
     Uncertain,
 }
 
@@ -241,7 +239,7 @@ pub struct MessageAnswer {
     /// The replays and dismissals of this dead letter and of those that led to it, oldest first.
     pub attempts: Vec<Attempt>,
     /// Everything that has happened to the message, through any of its dead letters, in order. An
-    /// export omits it, and so does an older operator.
+    /// export omits it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<HistoryEntry>,
     /// The history may lack entries, because it is very long or the search for a later failure ran
@@ -291,8 +289,7 @@ pub struct Attempt {
 }
 
 impl MessageAnswer {
-    /// Returns all payload data, in the order in which a large message is split across pages. The
-    /// bytes come first, because older clients know only those.
+    /// Returns all payload data, in the order in which a large message is split across pages.
     pub fn contents(&mut self) -> impl Iterator<Item = &mut Content> {
         let Message {
             key,

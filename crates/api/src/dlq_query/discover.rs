@@ -35,7 +35,7 @@ pub struct DiscoverAnswer {
     pub cluster_id: String,
     /// Whether the brokers are new enough to write dead letters.
     pub supports_share_group_dlq: bool,
-    /// Whether the operator is new enough for `spec.findOriginals`.
+    /// Always true. It confirms that the operator applies `spec.findOriginals`.
     #[serde(default)]
     pub finds_originals: bool,
     /// What the name of a share group's dead-letter topic must start with.
@@ -173,5 +173,9 @@ impl Question for DiscoverQuestion {
 
     fn join(merged: &mut DiscoverAnswer, page: DiscoverAnswer) {
         merged.groups.extend(page.groups);
+    }
+
+    fn is_outdated(&self, page: &DiscoverAnswer) -> bool {
+        !page.finds_originals
     }
 }

@@ -21,10 +21,9 @@ pub enum PagerError {
         "cannot parse the answer; check that the versions match with kubectl redrive version: {0}"
     )]
     Read(#[from] serde_json::Error),
-    #[error(
-        "the operator is too old to filter by field, by displayed text or by state; upgrade it"
-    )]
-    FilterIgnored,
+    /// See [`Question::is_outdated`].
+    #[error("the operator has ignored part of the query")]
+    Outdated,
 }
 
 /// Runs one query over as many pages as it needs.
@@ -110,8 +109,8 @@ impl<Q: Question> QueryPager<Q> {
             });
         };
         let page = serde_json::from_slice(&self.key.open(sealed)?)?;
-        if self.question.is_filter_ignored(&page) {
-            return Err(PagerError::FilterIgnored);
+        if self.question.is_outdated(&page) {
+            return Err(PagerError::Outdated);
         }
         match &mut self.answer {
             Some(merged) => Q::join(merged, page),
@@ -138,9 +137,9 @@ pub trait Question: Clone + Send + Sync {
     /// Appends a page to the answer.
     fn join(merged: &mut Self::Answer, page: Self::Answer);
 
-    /// Whether the page comes from an operator that predates `selection.where` and
-    /// `selection.contains`.
-    fn is_filter_ignored(&self, _page: &Self::Answer) -> bool {
+    /// Whether the page comes from an operator that does not know all of the question, and so has
+    /// answered another one.
+    fn is_outdated(&self, _page: &Self::Answer) -> bool {
         false
     }
 }
@@ -174,7 +173,10 @@ impl Question for MessagesQuestion {
         FilterReport::join(&mut merged.filters, page.filters);
     }
 
-    fn is_filter_ignored(&self, page: &Self::Answer) -> bool {
+    fn is_outdated(&self, page: &Self::Answer) -> bool {
+        if page.columns.is_empty() && !self.columns.is_empty() {
+            return true;
+        }
         let Some(selection) = &self.selection else {
             return false;
         };
@@ -237,7 +239,7 @@ impl Question for GroupsQuestion {
         FilterReport::join(&mut merged.filters, page.filters);
     }
 
-    fn is_filter_ignored(&self, page: &Self::Answer) -> bool {
+    fn is_outdated(&self, page: &Self::Answer) -> bool {
         page.filters.is_none()
             && self
                 .selection
@@ -300,5 +302,37 @@ fn join_ranges(merged: &mut Vec<PartitionRanges>, page: Vec<PartitionRanges>) {
             Some(last) => last.ranges.extend([",", next.ranges.as_str()]),
             None => merged.push(next),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{DiscoverAnswer, DiscoverQuestion, WhyAnswer, WhyQuestion};
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn answer_that_lacks_what_was_asked_for_is_outdated() {
+        let applied = MessagesAnswer {
+            columns: vec![".a".into()],
+            filters: Some(FilterReport::default()),
+            ..MessagesAnswer::default()
+        };
+        for (question, is_outdated) in [
+            (json!({"selection": {"keys": ["a"]}}), false),
+            (json!({"selection": {"where": [".a"]}}), true),
+            (json!({"columns": [".a"]}), true),
+        ] {
+            let parsed: MessagesQuestion =
+                serde_json::from_value(question.clone()).expect("a question");
+            assert_eq!(
+                parsed.is_outdated(&MessagesAnswer::default()),
+                is_outdated,
+                "{question}"
+            );
+            assert!(!parsed.is_outdated(&applied), "{question}");
+        }
+        assert!(WhyQuestion::default().is_outdated(&WhyAnswer::default()));
+        assert!(DiscoverQuestion::default().is_outdated(&DiscoverAnswer::default()));
     }
 }

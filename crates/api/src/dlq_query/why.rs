@@ -34,7 +34,7 @@ pub struct WhyAnswer {
     /// selection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unconfirmed: Option<u64>,
-    /// When the analysis began. Older operators omit it.
+    /// When the analysis began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub analyzed_at: Option<Time>,
     /// Whether `messages` was extrapolated from a part of the queue.
@@ -55,8 +55,7 @@ pub struct WhyAnswer {
     pub undecodable: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expired_locks: Option<crate::ExpiredLocks>,
-    /// Every message belongs to exactly one. Largest first, but the unexplained come last. Older
-    /// operators send none.
+    /// Every message belongs to exactly one. Largest first, but the unexplained come last.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<FailureCause>,
     /// The failed messages by the application's root exception, largest first. Empty if their dead
@@ -83,13 +82,6 @@ pub struct WhyAnswer {
     /// As in [`MessagesAnswer`](super::MessagesAnswer).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub states_unknown: bool,
-}
-
-impl WhyAnswer {
-    /// Formats the unexplained dead letters as `0@3,0@7-9`.
-    pub fn unexplained_addresses(&self) -> String {
-        crate::addresses(&self.unexplained_offsets)
-    }
 }
 
 /// Failed messages that repeat the ID of an earlier message that did not fail. No filter can select
@@ -186,5 +178,9 @@ impl Question for WhyQuestion {
 
     fn join(merged: &mut WhyAnswer, page: WhyAnswer) {
         *merged = page;
+    }
+
+    fn is_outdated(&self, page: &WhyAnswer) -> bool {
+        page.analyzed_at.is_none()
     }
 }

@@ -11,6 +11,7 @@ mod remedy;
 pub mod replay_status;
 mod reservation;
 mod selection;
+mod selection_version;
 mod status;
 pub mod successor;
 mod tolerance;
@@ -26,6 +27,7 @@ pub use problem::*;
 pub use remedy::*;
 pub use reservation::*;
 pub use selection::*;
+pub use selection_version::SELECTION_VERSION;
 pub use status::*;
 pub use tolerance::*;
 
@@ -49,14 +51,8 @@ use serde::{Deserialize, Serialize};
     derive = "PartialEq",
     shortname = "replay",
     category = "redrive",
-    validation = Rule::new("!has(self.spec.edit) || self.spec.action != 'Replay' || !has(self.status) || !has(self.status.preview) || has(self.status.preview.edit)")
-        .message("the preview comes from an operator that ignores spec.edit, so nothing is sent; upgrade the operator, then create a new DLQReplay"),
-    validation = Rule::new(selection::applied_selection_rule())
-        .message("the preview comes from an operator that ignores a filter in spec.selection, so nothing is sent or dismissed; upgrade the operator, then create a new DLQReplay"),
-    validation = Rule::new("!has(self.spec.reopen) || !self.spec.reopen || !has(self.status) || !has(self.status.preview) || (has(self.status.preview.selectionVersion) && self.status.preview.selectionVersion >= 4)")
-        .message("the preview comes from an operator that ignores spec.reopen, so nothing is changed; upgrade the operator, then create a new DLQReplay"),
-    validation = Rule::new("!has(self.spec.dlqRef.kind) || self.spec.dlqRef.kind == 'ShareGroupDLQ' || !has(self.status) || !has(self.status.preview) || has(self.status.preview.format)")
-        .message("the preview comes from an operator that ignores dlqRef.kind, so nothing is sent or dismissed; upgrade the operator"),
+    validation = Rule::new(selection_version::rule())
+        .message("the preview comes from an operator that ignores part of this spec, so nothing is sent or changed; upgrade the operator, then create a new DLQReplay"),
     printcolumn = r#"{"name": "State", "type": "string", "jsonPath": ".status.conditions[?(@.type==\"Succeeded\")].reason"}"#,
     printcolumn = r#"{"name": "Step", "type": "integer", "jsonPath": ".status.step.number"}"#,
     printcolumn = r#"{"name": "Sent", "type": "integer", "jsonPath": ".status.progress.sent"}"#,

@@ -183,8 +183,6 @@ fn tracks_unconfirmed(replay: &DLQReplay) -> bool {
 /// What a user should know and do after a replay.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Advice {
-    /// Always `None`. It remains for released clients.
-    pub finding: Option<&'static str>,
     /// Things to know or check, as sentences without their periods.
     pub notes: Vec<String>,
     /// The recommended step comes first.

@@ -3,9 +3,6 @@
 use super::{Action, ClosedState, DLQReplaySpec, Selection};
 
 /// `spec.action` and `spec.reopen` together.
-///
-/// Reopening is not a value of [`Action`], because released plugins cannot list DLQReplays while
-/// one has a value that they do not know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
     Preview,

@@ -73,8 +73,8 @@ pub struct Preview {
     #[schemars(length(max = 1024))]
     pub criteria: Option<String>,
 
-    /// The version of the filters that the operator applied. Absent if it knows only those of
-    /// Redrive 0.1.0.
+    /// The version of the spec that the operator applied. Nothing can start from a preview whose
+    /// version is too low for its spec. Absent means 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 2))]
     pub selection_version: Option<i32>,
@@ -321,7 +321,7 @@ pub struct LeftOut {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Hold {
-    /// The subtype or type of the problem, such as TooLarge or NewerRecordSameKey.
+    /// The type of the problem, such as TooLarge or NewerRecordSameKey.
     #[schemars(length(min = 1, max = 64))]
     pub problem: String,
 

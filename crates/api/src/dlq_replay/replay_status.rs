@@ -48,7 +48,7 @@ pub fn was_stopped_by_returns(replay: &DLQReplay) -> bool {
 /// Returns how many messages the replay sent that may never have been processed.
 pub fn unconfirmed(replay: &DLQReplay) -> i64 {
     let progress = progress(replay);
-    // Older operators report only these two parts.
+    // A stored status may have only these two parts.
     progress
         .unconfirmed
         .unwrap_or(progress.uncertain + progress.expired)
@@ -107,10 +107,9 @@ pub fn lacks_coordinates(replay: &DLQReplay) -> bool {
         .replay_topic
         .as_deref()
         .is_some_and(|name| !depends_on_source(name));
-    let all_have_topics = !preview
-        .problems
-        .iter()
-        .any(|problem| problem.is(ProblemKind::NoCoordinates));
+    let all_have_topics = !preview.problems.iter().any(|problem| {
+        problem.is(ProblemKind::NoCoordinates) || problem.is(ProblemKind::FormatPending)
+    });
     (target_topic(replay).is_some() || has_one_replay_topic || all_have_topics)
         && preview.without_coordinates.unwrap_or(0) > 0
 }
@@ -125,7 +124,7 @@ pub fn has_returned_as_new(replay: &DLQReplay) -> bool {
 }
 
 /// Whether the replay closes its messages although it names a target, because its own group settles
-/// them. Older operators closed only those without a source.
+/// them. A stored status without `byOwnGroup` closed only those without a source.
 pub fn target_closes_messages(replay: &DLQReplay) -> bool {
     settlement_report(replay).is_some_and(|report| report.by_own_group)
         || preview(replay).is_some_and(|preview| {
@@ -159,7 +158,7 @@ pub fn is_open_here(replay: &DLQReplay, returned: &Returned) -> bool {
 }
 
 pub fn is_in_same_queue(replay: &DLQReplay, returned: &Returned) -> bool {
-    // Older operators do not set `inSameQueue`.
+    // A stored status may lack `inSameQueue`.
     let went_to_source = || {
         replay
             .spec
@@ -171,7 +170,7 @@ pub fn is_in_same_queue(replay: &DLQReplay, returned: &Returned) -> bool {
     returned.in_same_queue.unwrap_or_else(went_to_source)
 }
 
-/// Returns the message without advice. That of an older operator includes it.
+/// Returns the message without advice, unless a stored status has no separate `cause`.
 pub fn cause(replay: &DLQReplay) -> &str {
     replay
         .status

@@ -6,38 +6,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-/// The version of the filters that this build applies, as in `status.preview.selectionVersion`.
-pub const SELECTION_VERSION: i32 = 4;
-
-/// The fields that version 2 added. An older operator ignores them, and so would send messages that
-/// they exclude.
-const VERSION_2_FIELDS: [&str; 9] = [
-    "sourceOffsets",
-    "excludeSourceOffsets",
-    "remainderOf",
-    "returned",
-    "unconfirmed",
-    "skipSuperseded",
-    "where",
-    "contains",
-    "minAttempts",
-];
-
-/// A CEL rule for a DLQReplay that forbids acting on a preview from an operator that ignored one of
-/// its filters.
-pub(super) fn applied_selection_rule() -> String {
-    let uses_version_2 = VERSION_2_FIELDS
-        .map(|field| format!("has(self.spec.selection.{field})"))
-        .join(" || ");
-    format!(
-        "self.spec.action == 'Preview' || !has(self.spec.selection) || !has(self.status) || \
-         !has(self.status.preview) || (has(self.status.preview.selectionVersion) ? \
-         self.status.preview.selectionVersion : 1) >= (has(self.spec.selection.state) || \
-         has(self.spec.selection.dismissedBy) ? 4 : (has(self.spec.selection.skipRepublished) ? 3 \
-         : (({uses_version_2}) ? 2 : 1)))"
-    )
-}
-
 /// Filters that a message must all match. A list matches if any entry does, except for where,
 /// contains and headers, in which every entry must match.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -235,25 +203,6 @@ impl Selection {
     /// Whether the selection has filters that read decoded payloads.
     pub fn has_payload_filters(&self) -> bool {
         !self.r#where.is_empty() || !self.contains.is_empty()
-    }
-
-    /// The oldest [`SELECTION_VERSION`] that has all of this selection's filters.
-    pub fn required_version(&self) -> i32 {
-        if self.closed_state().is_some() {
-            return 4;
-        }
-        if self.skip_republished {
-            return 3;
-        }
-        let fields = serde_json::json!(self);
-        if VERSION_2_FIELDS
-            .iter()
-            .any(|field| fields.get(field).is_some())
-        {
-            2
-        } else {
-            1
-        }
     }
 
     /// Whether the selection may send messages that were sent before and have not returned.

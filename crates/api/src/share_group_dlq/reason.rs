@@ -181,7 +181,8 @@ impl DlqReason {
     /// Reasons that mean a broker drops or may drop dead letters, so a message that fails is lost.
     /// `UnderReplicated` is not listed because its effect depends on the partition and the
     /// duration; a replay checks that itself.
-    pub const DATA_LOSS: [Self; 12] = [
+    const DATA_LOSS: [Self; 13] = [
+        Self::ConfigReverted,
         Self::ShareVersionTooLow,
         Self::PrefixMismatch,
         Self::InvalidTopicName,
@@ -196,12 +197,10 @@ impl DlqReason {
         Self::TopicOperatorRefused,
     ];
 
-    /// Returns whether a condition's reason is `ConfigReverted` or one of [`Self::DATA_LOSS`],
-    /// whose length is released.
+    /// Returns whether a condition's reason means that a broker drops or may drop dead letters.
     pub fn is_data_loss(reason: &str) -> bool {
         Self::DATA_LOSS
             .iter()
-            .chain(&[Self::ConfigReverted])
             .any(|loss| loss.to_string() == reason)
     }
 }

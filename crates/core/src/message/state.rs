@@ -190,7 +190,7 @@ impl State {
 }
 
 impl Doubt {
-    /// Released plugins cannot parse a new cause, so they see any other doubt as ambiguous.
+    /// The answer tells the kinds of ambiguity apart by `redelivery` and `wrongRecordSent`.
     fn to_answer(&self) -> UnconfirmedCause {
         match self {
             Self::Interrupted => UnconfirmedCause::Interrupted,

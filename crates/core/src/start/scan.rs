@@ -95,7 +95,7 @@ impl PreviewScan<'_> {
         Ok((observed, planned))
     }
 
-    /// The fallback for a preview without `leftOut`, because an older operator stored it or the
+    /// The fallback for a preview without `leftOut`, which was stored before that field or whose
     /// list was too long. Rescans with each guess at what the preview skipped until the token
     /// matches.
     async fn search_unrecorded_skips(

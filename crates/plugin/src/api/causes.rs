@@ -36,8 +36,7 @@ impl Cluster {
             self.masked()
                 .why(&replay.spec.dlq_ref, Some(selection))
                 .await,
-        )?
-        .flatten();
+        )?;
         Ok(answer
             .filter(|answer| answer.causes.iter().any(FailureCause::is_explained))
             .map(in_stable_order))

@@ -4,7 +4,7 @@ use super::direct::{ConnectKafka, DirectSource};
 use super::lookup::AmbiguousNames;
 use super::source::Source;
 use super::text::closest_match;
-use super::{connect, sanitize, status};
+use super::{connect, sanitize, status, version};
 use crate::args::{ConnectionFlags, DirectFlags, NEEDS_OPERATOR};
 use crate::failure::{Failure, FailureKind};
 use futures::StreamExt;
@@ -313,7 +313,8 @@ impl Cluster {
             field_manager: Some(FIELD_MANAGER.into()),
             ..PostParams::default()
         };
-        call(operation, self.api::<K>().create(&params, &object)).await
+        let request = version::create_strictly(self.api(), &params, &object);
+        call(operation, request).await
     }
 
     /// Returns the current object as soon as it changes, or after a few seconds without a change.

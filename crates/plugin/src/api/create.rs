@@ -2,7 +2,7 @@
 
 use super::cluster::{FIELD_MANAGER, encode_segment};
 use super::new_queues::{NewQueue, Template};
-use super::{Cluster, QueueView, Scope, call};
+use super::{Cluster, QueueView, Scope, call, version};
 use crate::args::KafkaFlags;
 use crate::failure::{Failure, FailureKind};
 use kube::api::{ApiResource, DeleteParams, DynamicObject, PostParams};
@@ -161,7 +161,8 @@ impl Cluster {
             field_manager: Some(FIELD_MANAGER.into()),
             dry_run,
         };
-        call(operation, self.queue_api(kind).create(&params, &object)).await
+        let request = version::create_strictly(self.queue_api(kind), &params, &object);
+        call(operation, request).await
     }
 
     fn queue_api(&self, kind: QueueKind) -> Api<DynamicObject> {

@@ -2,7 +2,7 @@
 
 use super::QueueView;
 use super::queue::QueueObject;
-use redrive_api::dlq_query::{MessageAnswer, MessagesAnswer};
+use redrive_api::dlq_query::{Failed, HistoryEntry, MessageAnswer, MessagesAnswer};
 use redrive_api::{DLQReplay, DlqRef, Progress, outcome::Reason};
 use serde_json::{Value, json};
 
@@ -82,7 +82,17 @@ pub fn message(fields: Value) -> MessageAnswer {
         };
         parent[name] = value.clone();
     }
-    serde_json::from_value(answer).expect("a message")
+    let mut answer: MessageAnswer = serde_json::from_value(answer).expect("a message");
+    let message = answer.message.clone();
+    answer.history = vec![HistoryEntry::Failed(Failed {
+        dead_lettered_at: message.dead_lettered_at,
+        partition: message.partition,
+        offset: message.offset,
+        source: message.source,
+        error: message.error,
+        deliveries: message.deliveries,
+    })];
+    answer
 }
 
 /// Builds a list with the dead letter 0@7, whose message was produced as orders-1@5 and replayed as

@@ -1,6 +1,6 @@
 //! Asks about dead letters, with one DLQQuery per page of results.
 
-use super::{Cluster, OPERATOR_TIMEOUT, Permission, QueueView, call};
+use super::{Cluster, OPERATOR_TIMEOUT, Permission, QueueView, call, version};
 use crate::args::{Address, Filters};
 use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
@@ -9,7 +9,6 @@ use redrive_api::dlq_query::{
     MessagesQuestion, PagerError, QueryPager, QueryReason, Question, WhyAnswer, WhyQuestion,
 };
 use redrive_api::{DLQQuery, DlqRef, QUERIED_BY, QueueKind, Selection};
-use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 /// How long the status of an unfinished query may stay the same. The operator enforces the query's
@@ -98,7 +97,6 @@ impl Cluster {
         };
 
         let queue = query.spec.dlq_ref.clone();
-        let requested = optional_fields(&query);
         let created = self
             .create(&format!("query {}", queue.name), &queue.name, query)
             .await;
@@ -112,14 +110,7 @@ impl Cluster {
         }
         let created = created?;
         let name = created.name_any();
-
-        // The API server drops fields that the CRD lacks, and a dropped filter or kind would match
-        // other messages.
-        let result = if optional_fields(&created) == requested {
-            self.wait_for_result(created, on_wait).await
-        } else {
-            Err(Failure::outdated_crds())
-        };
+        let result = self.wait_for_result(created, on_wait).await;
 
         // Deleting early only saves space in etcd. If it fails, the operator deletes the query
         // later.
@@ -169,18 +160,15 @@ impl Cluster {
             })
     }
 
-    /// Compares the selected messages with neighbors that did not fail. Returns `None` if the
-    /// installed Redrive is too old for that. It requires the permission to read messages.
+    /// Compares the selected messages with neighbors that did not fail. It requires the permission
+    /// to read messages.
     pub async fn why(
         &self,
         queue: &DlqRef,
         selection: Option<Selection>,
-    ) -> Result<Option<WhyAnswer>, Failure> {
+    ) -> Result<WhyAnswer, Failure> {
         let shared = self.is_for_dashboard;
-        match self.query(queue, WhyQuestion { selection, shared }).await {
-            Err(failure) if failure.is_unknown_query() => Ok(None),
-            result => result.map(Some),
-        }
+        self.query(queue, WhyQuestion { selection, shared }).await
     }
 
     async fn wait_for_result(
@@ -231,17 +219,6 @@ fn reject_share_group_filters(
     )))
 }
 
-/// Returns the fields that an older CRD may lack.
-fn optional_fields(query: &DLQQuery) -> Value {
-    let spec = &query.spec;
-    json!([
-        spec.dlq_ref,
-        selection(query),
-        spec.unmask,
-        spec.messages.as_ref().map(|question| question.whole_diff)
-    ])
-}
-
 fn selection(query: &DLQQuery) -> Option<&Selection> {
     let of_messages = query
         .spec
@@ -266,6 +243,9 @@ fn selection(query: &DLQQuery) -> Option<&Selection> {
 
 impl From<PagerError> for Failure {
     fn from(error: PagerError) -> Self {
+        if matches!(error, PagerError::Outdated) {
+            return version::outdated();
+        }
         let is_missing =
             matches!(&error, PagerError::Refused { reason, .. } if reason.ends_with("NotFound"));
         let is_slow = matches!(&error, PagerError::Refused { reason, .. } if *reason == QueryReason::KafkaSlow.to_string());

@@ -407,7 +407,7 @@ impl QueueView {
         self.policy.as_ref()
     }
 
-    /// Returns `None` until the operator has seen the policy. An older operator never does.
+    /// Returns `None` until the operator has seen the policy.
     pub fn auto_replay_status(&self) -> Option<&AutoReplayStatus> {
         self.policy
             .as_ref()

@@ -2,7 +2,7 @@
 
 use super::cluster::FIELD_MANAGER;
 use super::queue::names_topics;
-use super::{Cluster, Permission, call, status};
+use super::{Cluster, Permission, call, status, version};
 use crate::args::Overrides;
 use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
@@ -24,18 +24,6 @@ pub enum Control {
     /// Sets the rate limit in messages per second.
     Rate(i32),
     Cancel,
-}
-
-/// Returns the fields that an older CRD may lack.
-fn optional_fields(spec: &DLQReplaySpec) -> Value {
-    json!([
-        spec.dlq_ref,
-        spec.selection,
-        spec.target,
-        spec.canary.max_returned,
-        spec.allow_inexact_copies,
-        spec.allow_uncommitted
-    ])
 }
 
 impl Cluster {
@@ -63,8 +51,7 @@ impl Cluster {
         if let Some(selection) = spec.selection.take() {
             spec.selection = Some(self.without_unmasked_filters(&queue, selection).await?);
         }
-        let edit = spec.edit.clone();
-        let requested = optional_fields(&spec);
+        let has_edit = spec.edit.is_some();
         let ttl_seconds_after_finished = Some(PREVIEW_TTL_SECONDS);
         let mut object = DLQReplay::new(
             "",
@@ -89,7 +76,7 @@ impl Cluster {
                 .insert(VERIFY_NAMES.into(), "true".into());
             object
                 .annotations_mut()
-                .extend(edit.as_ref().map(|_| (EDITED_BY.into(), user.into())));
+                .extend(has_edit.then(|| (EDITED_BY.into(), user.into())));
         }
         let created = self
             .create(
@@ -98,20 +85,8 @@ impl Cluster {
                 object,
             )
             .await;
-        let created = self
-            .explain_denial(created, Permission::Preview, &queue)
-            .await?;
-        // The API server drops fields that the CRD lacks, which would send messages unedited, or
-        // select more of them.
-        if created.spec.edit != edit {
-            self.discard(&created).await?;
-            return Err(Failure::cannot_edit());
-        }
-        if optional_fields(&created.spec) != requested {
-            self.discard(&created).await?;
-            return Err(Failure::outdated_crds());
-        }
-        Ok(created)
+        self.explain_denial(created, Permission::Preview, &queue)
+            .await
     }
 
     /// Deletes a preview. Fails if another user has started it, because deleting it would cancel
@@ -205,7 +180,7 @@ impl Cluster {
     ) -> Result<Value, Failure> {
         self.ensure_not_started(preview)?;
         self.ensure_not_finished(preview)?;
-        status::ensure_spec_applied(preview)?;
+        version::ensure_spec_applied(preview)?;
         // The operator would accept another object's token, and then replay that object's messages.
         if status::preview(preview).is_none_or(|current| current.token != token) {
             let message = format!(
@@ -216,8 +191,6 @@ impl Cluster {
         }
         let mut spec = overrides.patch(&preview.spec);
         spec["action"] = json!(operation.action());
-        // A CRD without this field has no selection of dismissed messages either, so it cannot turn
-        // a reopening into a dismissal.
         if operation == Operation::Reopen {
             if !preview.spec.selects_dismissed() {
                 return Err(Failure::new(format!(
@@ -293,7 +266,7 @@ impl Cluster {
         let params = PatchParams {
             field_manager: Some(FIELD_MANAGER.into()),
             dry_run,
-            ..PatchParams::default()
+            ..PatchParams::default().validation_strict()
         };
         let is_stop = spec["suspend"] == true || spec["cancel"] == true;
         let sends_edit = action == Action::Replay && replay.spec.edit.is_some() && !is_stop;

@@ -5,7 +5,7 @@ use super::causes::{dead_letters, to_ranges};
 use super::{Cluster, columns, error_text, status};
 use crate::failure::Failure;
 use futures::future::try_join;
-use redrive_api::dlq_query::{FailureCause, MAX_LIMIT, Message, MessagesQuestion, WhyAnswer};
+use redrive_api::dlq_query::{FailureCause, MAX_LIMIT, Message, MessagesQuestion};
 use redrive_api::{DLQReplay, DlqRef, Selection};
 use redrive_payload::Column;
 use std::time::Duration;
@@ -66,8 +66,8 @@ impl Cluster {
             ..Selection::default()
         };
         match in_time(try_join(
-            cluster.causes(queue, None),
-            cluster.causes(queue, Some(own)),
+            cluster.why(queue, None),
+            cluster.why(queue, Some(own)),
         ))
         .await
         {
@@ -86,17 +86,6 @@ impl Cluster {
             Err(failure) => returns.failure = Some(failure),
         }
         returns
-    }
-
-    async fn causes(
-        &self,
-        queue: &DlqRef,
-        selection: Option<Selection>,
-    ) -> Result<WhyAnswer, Failure> {
-        match self.why(queue, selection).await? {
-            Some(answer) if answer.messages == 0 || !answer.causes.is_empty() => Ok(answer),
-            _ => Err(Failure::new("The operator is too old for that.")),
-        }
     }
 
     /// Each attempt has the old and the new dead letter. The operator evaluates each cause's

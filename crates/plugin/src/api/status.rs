@@ -10,7 +10,7 @@ use redrive_api::{
     conditions,
 };
 use redrive_api::{
-    Action, Condition, DLQReplay, DLQReplaySpec, DlqReason, Preview, Selection, Step, Strategy,
+    Action, Condition, DLQReplay, DLQReplaySpec, DlqReason, Preview, Step, Strategy,
 };
 use std::time::Duration;
 
@@ -68,31 +68,6 @@ pub fn lacks_schemas(replay: &DLQReplay) -> bool {
         condition.reason == DlqReason::PayloadConfigInvalid.to_string()
             && condition.observed_generation == replay.metadata.generation
     })
-}
-
-/// Fails if the preview comes from an older operator that ignores the edit or a filter, and so
-/// would send other messages than the user asked for.
-pub fn ensure_spec_applied(replay: &DLQReplay) -> Result<(), Failure> {
-    let Some(preview) = preview(replay) else {
-        return Ok(());
-    };
-    if replay.spec.edit.is_some() && preview.edit.is_none() {
-        return Err(Failure::cannot_edit());
-    }
-    if !replay.spec.dlq_ref.kind.is_default() && preview.format.is_none() {
-        return Err(Failure::new(
-            "The operator is too old for a ConsumerGroupDLQ. Upgrade it.",
-        ));
-    }
-    let required = replay
-        .spec
-        .selection
-        .as_ref()
-        .map_or(1, Selection::required_version);
-    if preview.selection_version.unwrap_or(1) < required {
-        return Err(Failure::outdated_operator());
-    }
-    Ok(())
 }
 
 /// Fails on an `allowOtherReaders` entry that was meant as a list or a pattern. Group IDs may
@@ -239,37 +214,4 @@ fn doubling_steps(mut size: i64, max_size: i64, mut remaining: i64) -> impl Iter
         remaining -= step;
         (step > 0).then_some(step)
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::api::fixtures::replay;
-    use serde_json::json;
-
-    #[test]
-    fn preview_that_ignored_a_filter_cannot_be_started() {
-        let time = "2026-12-24T12:00:00Z";
-        for (selection, version, is_ok) in [
-            (json!({"where": [".a"]}), json!(null), false),
-            (json!({"returned": false}), json!(null), false),
-            (json!({"minAttempts": 1}), json!(null), false),
-            (json!({"where": [".a"]}), json!(2), true),
-            (json!({"keys": ["a"]}), json!(null), true),
-        ] {
-            let mut object = replay(
-                "a",
-                json!({"selection": selection}),
-                "AwaitingReplay",
-                json!({}),
-            );
-            let preview = json!({
-                "token": "t", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 3, "entries": 3,
-                "selectionVersion": version,
-            });
-            object.status.as_mut().expect("a status").preview =
-                serde_json::from_value(preview).expect("a preview");
-            assert_eq!(ensure_spec_applied(&object).is_ok(), is_ok, "{selection}");
-        }
-    }
 }

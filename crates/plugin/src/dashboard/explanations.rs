@@ -25,8 +25,7 @@ const RECENT_TTL: Duration = Duration::from_mins(5);
 /// A count, a list or a message does not wait longer than this for findings.
 const RECENT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// `None` if the installed Redrive is too old to explain failures.
-type Explanation = Result<Option<Arc<WhyAnswer>>, Failure>;
+type Explanation = Result<Arc<WhyAnswer>, Failure>;
 type Pending = Shared<BoxFuture<'static, Explanation>>;
 
 /// Oldest first.
@@ -53,8 +52,8 @@ pub enum PromptExplanation {
 impl PromptExplanation {
     pub fn answer(&self) -> Option<&WhyAnswer> {
         match self {
-            Self::Current(Ok(answer)) | Self::Pending(answer) => answer.as_deref(),
-            Self::Current(Err(_)) => None,
+            Self::Current(result) => result.as_deref().ok(),
+            Self::Pending(previous) => previous.as_deref(),
         }
     }
 }
@@ -70,7 +69,7 @@ impl RequestContext {
     pub async fn explanation(
         &self,
         queue: &DlqRef,
-    ) -> Result<(QueueView, Option<Arc<WhyAnswer>>), Failure> {
+    ) -> Result<(QueueView, Arc<WhyAnswer>), Failure> {
         self.explain(queue, None, Reuse::Current).await
     }
 
@@ -103,7 +102,7 @@ impl RequestContext {
     /// which the findings' own fragment reports.
     pub async fn recent_findings(&self, queue: &DlqRef) -> Vec<Finding> {
         match timeout(RECENT_TIMEOUT, self.explain(queue, None, Reuse::Recent)).await {
-            Ok(Ok((_, Some(answer)))) => answer.findings.clone(),
+            Ok(Ok((_, answer))) => answer.findings.clone(),
             _ => Vec::new(),
         }
     }
@@ -113,7 +112,7 @@ impl RequestContext {
         id: &DlqRef,
         period: Option<Period>,
         reuse: Reuse,
-    ) -> Result<(QueueView, Option<Arc<WhyAnswer>>), Failure> {
+    ) -> Result<(QueueView, Arc<WhyAnswer>), Failure> {
         let replays = async { unless_forbidden(self.cluster.replays(Scope::Namespace).await) };
         let (queue, replays, denial) = tokio::try_join!(
             self.cluster.queue(id),
@@ -169,7 +168,7 @@ impl RequestContext {
             cluster
                 .why(&queue, selection)
                 .await
-                .map(|answer| answer.map(in_stable_order).map(Arc::new))
+                .map(|answer| Arc::new(in_stable_order(answer)))
         };
         let result = query.boxed().shared();
         // The query must finish and delete its object even if every request stops waiting for it.
@@ -181,7 +180,7 @@ impl RequestContext {
 impl CachedExplanation {
     fn latest(&self) -> Option<Arc<WhyAnswer>> {
         match self.result.peek() {
-            Some(Ok(answer)) => answer.clone(),
+            Some(Ok(answer)) => Some(answer.clone()),
             _ => self.previous.clone(),
         }
     }

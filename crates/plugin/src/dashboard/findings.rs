@@ -101,14 +101,12 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let table = count.answer.unwrap_or_default();
     let open = OpenSummary::above_table(&queue, &table, count.cursor.is_none());
     let whole_queue = count.cursor.is_none().then_some(&table);
-    let current = answer
-        .as_deref()
-        .map(|answer| CurrentCauses::new(answer, open.as_ref(), whole_queue));
+    let current = CurrentCauses::new(&answer, open.as_ref(), whole_queue);
     let denial = context
         .missing_permission(Permission::Preview, &context.queue)
         .await?;
     let explanation = PromptExplanation::Current(Ok(answer));
-    of_count(&context, &queue, &explanation, current.as_ref(), denial)
+    of_count(&context, &queue, &explanation, Some(&current), denial)
 }
 
 /// Renders the `current` causes, or why there are none.
@@ -122,17 +120,14 @@ pub fn of_count(
     let note = |class, text: &str| render(&NoFindings { class, text });
     let current = match (current, explanation) {
         (Some(current), _) => current,
-        (None, PromptExplanation::Pending(_)) => {
+        (None, PromptExplanation::Current(Err(failure))) => {
+            return note("failure", &format!("No findings. {}", failure.message));
+        }
+        (None, _) => {
             return note(
                 "placeholder",
                 "Comparing the failed messages with their neighbors…",
             );
-        }
-        (None, PromptExplanation::Current(Ok(_))) => {
-            return note("note", "Upgrade Redrive and its CRDs to see findings.");
-        }
-        (None, PromptExplanation::Current(Err(failure))) => {
-            return note("failure", &format!("No findings. {}", failure.message));
         }
     };
     let report = WhyReport::new(&current.answer, queue, false, Timestamp::now());
@@ -165,7 +160,7 @@ pub async fn of_period(context: RequestContext) -> Fragment {
 /// Renders the main cause, for a row in the list of queues.
 pub async fn top(context: RequestContext) -> Fragment {
     render(&match context.explanation(&context.queue).await {
-        Ok((queue, Some(answer))) => {
+        Ok((queue, answer)) => {
             let report = WhyReport::new(&answer, &queue, false, Timestamp::now());
             TopCause::new(&report, ongoing_cause(&queue, &answer))
         }
@@ -267,9 +262,6 @@ impl<'a> Findings<'a> {
 impl ReplayButton {
     /// Like its row, the button disregards the page's filters.
     fn new(answer: &WhyAnswer, index: usize, path: &str) -> Result<Self, &'static str> {
-        if answer.causes.is_empty() {
-            return Err("Filter by this cause to replay it.");
-        }
         let selection = CauseSelection::new(answer, &[index].into())?;
         let filters = Params::default().with_all(&cause_entry::filter_flags(&selection.filters));
         let in_url = if filters.has("message") {

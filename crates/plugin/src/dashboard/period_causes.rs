@@ -45,6 +45,7 @@ pub async fn read(
     context
         .explanation_of_period(selection.dead_lettered.unwrap_or(shown))
         .await
+        .map(Some)
 }
 
 impl CauseColors {

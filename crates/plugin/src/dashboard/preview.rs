@@ -6,7 +6,7 @@ use super::page::{Fragment, Page, render};
 use super::problems::{self, ProblemPanel};
 use super::view::{self, LinkedNote};
 use super::{actions, events, messages};
-use crate::api::{Permission, QueueView, status};
+use crate::api::{Permission, QueueView, status, version};
 use crate::args::OffsetRange;
 use crate::failure::{Failure, unless_forbidden};
 use crate::views::offer::{ProposedTolerance, stop_condition};
@@ -109,7 +109,7 @@ pub async fn page(
     } else {
         problems::list(spec, preview)
     };
-    let outdated = status::ensure_spec_applied(replay)
+    let outdated = version::ensure_spec_applied(replay)
         .err()
         .map(|failure| failure.message);
     let can_read = read_denial.is_none();

@@ -120,8 +120,7 @@ impl ValueView {
     }
 }
 
-/// Returns whether the operator reported no decoding error. An operator that is too old to decode
-/// reports none either.
+/// Returns whether the operator reported no decoding error.
 fn is_decodable(part: Part<'_>) -> bool {
     part.decoded.is_none_or(|decoded| decoded.error.is_none())
 }

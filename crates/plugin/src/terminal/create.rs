@@ -197,17 +197,12 @@ async fn query_groups(
     named: &DiscoverQuestion,
     all: bool,
 ) -> Result<DiscoverAnswer, Failure> {
-    let query = async |question| match session.query(queue, question).await {
-        Err(failure) if failure.is_unknown_query() => Err(Failure::new(
-            "The installed Redrive is too old for this command. Upgrade its CRDs and operator.",
-        )),
-        result => result.map(|(answer, _)| answer),
-    };
-    let mut answer: DiscoverAnswer = query(named.clone()).await?;
+    let (mut answer, _) = session.query(queue, named.clone()).await?;
     if all && named.group_id.is_some() {
-        let others = query(DiscoverQuestion::default()).await?.groups;
+        let (others, _) = session.query(queue, DiscoverQuestion::default()).await?;
         answer.groups.extend(
             others
+                .groups
                 .into_iter()
                 .filter(|group| Some(&group.id) != named.group_id.as_ref()),
         );

@@ -88,9 +88,6 @@ pub async fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failur
             Stream::Err.show(&export.summary()).map(|()| Exit::Success)
         }
         Ok(ControlFlow::Break(())) => Ok(Exit::Success),
-        Err(failure) if failure.is_unknown_query() => Err(Failure::new(
-            "The installed Redrive is too old to export. Upgrade the operator and its CRDs.",
-        )),
         Err(failure) => Err(incomplete(export.progress.messages(), &failure)),
     }
 }

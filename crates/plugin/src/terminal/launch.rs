@@ -38,22 +38,6 @@ pub struct RestOrigin<'a> {
     pub is_filtered: bool,
 }
 
-impl RestOrigin<'_> {
-    /// `rest` selects by UID, because a name can be reused, but the user knows the replay by its
-    /// name.
-    fn name_in_summary(self, ready: &mut DLQReplay) {
-        let preview = ready
-            .status
-            .as_mut()
-            .and_then(|status| status.preview.as_mut());
-        if let (Some(preview), Some(uid)) = (preview, self.earlier.uid()) {
-            for text in preview.scope.iter_mut().chain([&mut preview.summary]) {
-                *text = text.replace(&uid, &self.earlier.name_any());
-            }
-        }
-    }
-}
-
 enum Confirmation {
     Confirmed {
         preview: Box<DLQReplay>,
@@ -187,9 +171,6 @@ impl<'a> Launch<'a> {
             let mut typed = ready.spec.allow_other_readers.clone();
             typed.retain(|entry| !inherited.contains(entry));
             status::ensure_readers_are_groups(&typed, &ready)?;
-        }
-        if let Some(origin) = self.rest_of {
-            origin.name_in_summary(&mut ready);
         }
         if let Some(RestOrigin {
             earlier,

@@ -63,11 +63,6 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         ..MessagesQuestion::default()
     };
     let (answer, before) = session.query(queue, question).await?;
-    if !columns.is_empty() && answer.columns.is_empty() {
-        return Err(Failure::new(
-            "The installed Redrive is too old for --columns. Upgrade the operator and its CRDs.",
-        ));
-    }
 
     let shown = answer.messages.len() as u64;
     let is_complete = before.is_none() && args.before.is_none();
@@ -245,7 +240,7 @@ async fn default_columns(
     if own.is_empty()
         && expressions.is_empty()
         && filters.contains.is_empty()
-        && let Ok(Ok(Some(answer))) =
+        && let Ok(Ok(answer)) =
             timeout(FINDINGS_TIMEOUT, cluster.masked().why(view.id(), None)).await
     {
         expressions.extend(

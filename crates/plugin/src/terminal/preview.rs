@@ -15,7 +15,7 @@ use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::dlq_query::Message;
 use redrive_api::{
-    DLQReplay, DLQReplaySpec, OnUnsendable, Operation, Preview, Problem, ProblemType, Received,
+    DLQReplay, DLQReplaySpec, OnUnsendable, Operation, Preview, Problem, ProblemKind, Received,
     Setting, Strategy, addresses,
 };
 use std::collections::VecDeque;
@@ -108,7 +108,7 @@ pub fn describe(
         for problem in preview
             .problems
             .iter()
-            .filter(|problem| problem.type_ == ProblemType::ExclusionUnused)
+            .filter(|problem| problem.is(ProblemKind::ExclusionUnused))
         {
             add_problem(&mut page, cluster, &ProblemView::new(problem));
         }
@@ -283,8 +283,8 @@ pub fn add_problem(page: &mut Page, cluster: &Cluster, view: &ProblemView<'_>) {
     }
 }
 
-/// Says how many messages go where, and which are skipped. An older operator has only a summary,
-/// which repeats the problems.
+/// Says how many messages go where, and which are skipped. A stored preview may have only a
+/// summary, which repeats the problems.
 fn add_scope(page: &mut Page, cluster: &Cluster, preview: &Preview) {
     page.text(cluster.with_connection_flags(&sentence(
         preview.scope.as_ref().unwrap_or(&preview.summary),
@@ -335,7 +335,7 @@ pub fn confirmation_prompt(
     let has_superseded = preview
         .problems
         .iter()
-        .any(|problem| problem.type_ == ProblemType::Superseded);
+        .any(|problem| problem.is(ProblemKind::Superseded));
     let unless = tolerance_clause(spec);
     let skips_unchanged = spec.edit.as_ref().is_some_and(|edit| edit.skip_unchanged);
     let edited = preview

@@ -1,6 +1,6 @@
 //! Waits for a preview, and deletes one that is not started.
 
-use crate::api::{Cluster, OPERATOR_TIMEOUT, status};
+use crate::api::{Cluster, OPERATOR_TIMEOUT, status, version};
 use crate::failure::{Failure, FailureKind, sentence};
 use crate::signals::Interrupt;
 use crate::terminal::{LiveView, Page, Stream};
@@ -58,7 +58,7 @@ async fn poll_preview(
         }
         object = cluster.wait_for_change(&object).await?;
     }
-    status::ensure_spec_applied(&object)?;
+    version::ensure_spec_applied(&object)?;
     Ok(object)
 }
 

@@ -169,7 +169,7 @@ async fn main_finding(session: &Session, queue: &QueueView) -> Option<MainFindin
     let answer = tokio::time::timeout(FINDING_TIMEOUT, cluster.why(queue.id(), None))
         .await
         .ok()?
-        .ok()??;
+        .ok()?;
     let (largest, last) = (answer.causes.first()?, answer.causes.last()?);
     if !largest.is_explained() || largest.messages < last.messages {
         return None;

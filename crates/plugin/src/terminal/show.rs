@@ -58,8 +58,8 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     let has_messages = result.as_ref().is_ok_and(|(answer, _)| answer.messages > 0);
     let explanation = match explanation {
         _ if !has_messages => Ok(None),
-        Some(explanation) => explanation,
-        None => explain(cluster, name).await,
+        Some(explanation) => explanation.map(Some),
+        None => explain(cluster, name).await.map(Some),
     };
     live.clear()?;
     let all = all?;
@@ -201,9 +201,8 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     )
 }
 
-/// Returns `None` if the operator is too old for this. A user who may count the causes may run this
-/// query too.
-async fn explain(cluster: &Cluster, queue: &QueueId) -> Result<Option<WhyAnswer>, Failure> {
+/// A user who may count the causes may run this query too.
+async fn explain(cluster: &Cluster, queue: &QueueId) -> Result<WhyAnswer, Failure> {
     let too_slow = |_| {
         Failure::new(format!(
             "It takes too long. Run:   {}",

@@ -33,22 +33,11 @@ pub async fn why(session: &Session, args: &WhyArgs) -> Result<Exit, Failure> {
     session
         .warn_about_addresses(&view, &args.filters.message)
         .await?;
-    let too_old = || {
-        Failure::new("The installed Redrive is too old for why. Upgrade its CRDs and its operator.")
+    let question = WhyQuestion {
+        selection,
+        shared: false,
     };
-    let answer = match session
-        .query(
-            queue,
-            WhyQuestion {
-                selection,
-                shared: false,
-            },
-        )
-        .await
-    {
-        Err(failure) if failure.is_unknown_query() => return Err(too_old()),
-        result => result?.0,
-    };
+    let (answer, _) = session.query(queue, question).await?;
     let data = json!(answer);
     let answer = in_stable_order(answer);
     let is_filtered = !args.typed.flags_without(&[]).is_empty();
@@ -315,16 +304,19 @@ Next: kubectl redrive replay billing --fixed"#;
     }
 
     #[test]
-    fn findings_of_an_older_operator_have_quoted_filters() {
-        let findings = json!([{"where": ".name == \"O'Hara\"", "failed": 217, "others": 0}]);
+    fn sampled_cause_has_quoted_filters() {
+        let condition = ".name == \"O'Hara\"";
+        let causes = json!([{
+            "messages": 434, "neighbors": 436, "selection": {"where": [condition]},
+            "condition": {"where": condition, "failed": 217, "others": 0},
+        }]);
         let screen = screen(
-            json!({"messages": 434, "sampled": true, "failed": 217, "others": 436, "findings": findings}),
+            json!({"messages": 434, "sampled": true, "failed": 217, "others": 436, "causes": causes}),
             true,
         );
         for expected in [
             "1  ~434  when",
             r#"Filters: --where '.name == "O'\''Hara"'"#,
-            "Upgrade the operator",
         ] {
             assert!(screen.contains(expected), "{screen}");
         }

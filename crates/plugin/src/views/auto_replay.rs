@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use redrive_api::dlq_query::NextAttempt;
 use redrive_api::{
     AutoReplay, AutoReplayState as State, AutoReplayStatus, DLQReplay, Hold, LedgerGrowth,
-    ProblemKind, ProblemType, addresses,
+    ProblemKind, addresses,
 };
 
 /// Keeps a command or a link short enough to use.
@@ -69,7 +69,7 @@ impl AutoReplaySummary {
         let Some(status) = queue.auto_replay_status() else {
             return Self {
                 value: "not started".into(),
-                note: "the operator may be down or too old".into(),
+                note: "the operator may be down".into(),
                 ..summary
             };
         };
@@ -321,7 +321,7 @@ fn blocked(status: &AutoReplayStatus) -> Option<String> {
             format!("The replay {replay} is paused, and no other can start. Resume or cancel it.")
         }
         (State::Blocked, _) if status.replay.is_none() => sentence(&status.message),
-        (_, Some(cause)) if *cause == ProblemType::OtherReaders.to_string() => {
+        (_, Some(cause)) if *cause == ProblemKind::OtherReaders.name() => {
             "Other groups would receive the messages again. The blocked replay names them, and \
              shows how a replay topic avoids that. If duplicates are safe, add them to the queue's \
              autoReplay.allowOtherReaders."

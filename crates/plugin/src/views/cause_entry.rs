@@ -40,15 +40,9 @@ pub struct CauseEntry {
 
 impl CauseEntry {
     pub fn list(answer: &WhyAnswer, now: Timestamp) -> Vec<Self> {
-        let older = if answer.causes.is_empty() {
-            of_older_operator(answer)
-        } else {
-            Vec::new()
-        };
         answer
             .causes
             .iter()
-            .chain(&older)
             .map(|cause| Self::new(cause, answer.sampled, now))
             .collect()
     }
@@ -330,41 +324,4 @@ fn recovery(recovery: &Recovery, has_kind: bool, now: Timestamp) -> RecoveryWord
             evidence: format!("no such message is known to have succeeded since {since}."),
         },
     }
-}
-
-/// An older operator lists errors and patterns separately, so a message can be in several entries.
-fn of_older_operator(answer: &WhyAnswer) -> Vec<FailureCause> {
-    let sampled = (answer.failed + answer.unreadable).max(1);
-    let of = |failed: u64| FailureCause {
-        messages: failed * answer.messages / sampled,
-        neighbors: answer.others,
-        ..Default::default()
-    };
-    let errors = answer.exceptions.iter().map(|group| FailureCause {
-        exception: Some(group.clone()),
-        ..of(group.failed)
-    });
-    let conditions = answer.findings.iter().map(|finding| FailureCause {
-        selection: Some(Selection {
-            r#where: vec![finding.expression.clone()],
-            ..Selection::default()
-        }),
-        condition: Some(finding.clone()),
-        ..of(finding.failed)
-    });
-    let outages = answer.outages.iter().map(|outage| FailureCause {
-        first: Some(outage.from.clone()),
-        last: Some(outage.until.clone()),
-        outage: Some(outage.clone()),
-        ..of(outage.failed)
-    });
-    let duplicates = answer.duplicates.iter().map(|found| FailureCause {
-        duplicate_of: Some(found.path.clone()),
-        ..of(found.failed)
-    });
-    errors
-        .chain(conditions)
-        .chain(outages)
-        .chain(duplicates)
-        .collect()
 }

@@ -35,8 +35,6 @@ impl CurrentCauses {
             .unwrap_or(analysis.messages);
         let mut answer = analysis.clone();
         match whole_queue.and_then(|table| table.offsets.as_deref()) {
-            // An older operator's causes overlap, and its report says so.
-            _ if answer.causes.is_empty() => answer.messages = answer.messages.min(messages),
             Some(offsets) if !answer.sampled => keep_listed(&mut answer, offsets),
             _ if messages < answer.messages => scale_down(&mut answer, messages),
             _ => {}

@@ -91,10 +91,6 @@ impl FixedOffer {
             offer.obstacle = Some("It is not known which messages were already replayed.".into());
             return offer;
         }
-        if answer.causes.is_empty() && answer.messages > 0 {
-            offer.obstacle = Some("The operator is too old to tell what is fixed.".into());
-            return offer;
-        }
 
         let choice = choose(answer);
         let entries = CauseEntry::list(answer, Timestamp::now());

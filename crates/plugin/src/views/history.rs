@@ -5,7 +5,7 @@ use super::{Words, auto_replay, messages};
 use jiff::Timestamp;
 use redrive_api::QueueKind;
 use redrive_api::dlq_query::{
-    Attempt, Failed, HistoryEntry, Message, MessageAnswer, MessageState, Request, SendOutcome, Sent,
+    Failed, HistoryEntry, Message, MessageAnswer, MessageState, Request, SendOutcome, Sent,
 };
 
 pub struct HistoryEvent {
@@ -44,11 +44,7 @@ pub fn events(
         });
     }
 
-    let entries = if answer.history.is_empty() {
-        from_attempts(answer)
-    } else {
-        answer.history.clone()
-    };
+    let entries = &answer.history;
     let failures = entries
         .iter()
         .filter(|entry| matches!(entry, HistoryEntry::Failed(_)))
@@ -60,7 +56,7 @@ pub fn events(
     };
 
     // The first dead letter may have expired.
-    let has_first_failure = matches!(&entries[0], HistoryEntry::Failed(first) if !is_shown(first, message) || message.first_source.is_none());
+    let has_first_failure = matches!(entries.first(), Some(HistoryEntry::Failed(first)) if !is_shown(first, message) || message.first_source.is_none());
     if message.returns > 0 && !has_first_failure {
         let text = if message.original_timestamp {
             "First produced."
@@ -74,7 +70,7 @@ pub fn events(
         verb = "Failed again";
     }
 
-    for entry in &entries {
+    for entry in entries {
         events.push(match entry {
             HistoryEntry::Failed(failed) => failure(failed, verb, message, kind),
             HistoryEntry::Sent(sent) => send(sent, kind),
@@ -88,70 +84,6 @@ pub fn events(
         verb = "Failed again";
     }
     events
-}
-
-/// An older operator reports only what led to this dead letter and what was done with it.
-fn from_attempts(answer: &MessageAnswer) -> Vec<HistoryEntry> {
-    let Message {
-        dead_lettered_at,
-        partition,
-        offset,
-        source,
-        error,
-        deliveries,
-        ..
-    } = answer.message.clone();
-    let own = HistoryEntry::Failed(Failed {
-        dead_lettered_at,
-        partition,
-        offset,
-        source,
-        error,
-        deliveries,
-    });
-    let (earlier, later): (Vec<_>, Vec<_>) = answer
-        .attempts
-        .iter()
-        .partition(|attempt| attempt.came_back);
-    earlier
-        .into_iter()
-        .map(from_attempt)
-        .chain([own])
-        .chain(later.into_iter().map(from_attempt))
-        .collect()
-}
-
-fn from_attempt(attempt: &Attempt) -> HistoryEntry {
-    let Attempt {
-        replay,
-        by,
-        reason,
-        at,
-        target,
-        came_back,
-        cut_off,
-        ..
-    } = attempt.clone();
-    let request = Request {
-        replay,
-        by,
-        automatic: false,
-        reason,
-        started_at: at,
-    };
-    let outcome = match (came_back, cut_off) {
-        _ if target.is_none() => return HistoryEntry::Dismissed(request),
-        (true, _) => SendOutcome::Returned,
-        (false, true) => SendOutcome::Interrupted,
-        (false, false) => SendOutcome::Unknown,
-    };
-    HistoryEntry::Sent(Sent {
-        request,
-        target,
-        edit: None,
-        outcome,
-        processed_at: None,
-    })
 }
 
 fn failure(failed: &Failed, verb: &str, shown: &Message, kind: QueueKind) -> HistoryEvent {

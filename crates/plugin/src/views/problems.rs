@@ -2,7 +2,7 @@
 
 use super::text::ago;
 use crate::failure::sentence;
-use redrive_api::{Operation, Preview, Problem, ProblemKind, ProblemType, Remedy, SpecField};
+use redrive_api::{Operation, Preview, Problem, ProblemKind, Remedy, SpecField};
 
 pub struct ProblemView<'a> {
     pub problem: &'a Problem,
@@ -91,7 +91,7 @@ pub fn forget_momentary(preview: &mut Preview) {
     preview.last_failure_time = None;
     preview
         .problems
-        .retain(|problem| problem.blocking || problem.type_ != ProblemType::NoLiveConsumers);
+        .retain(|problem| problem.blocking || !problem.is(ProblemKind::NoLiveConsumers));
 }
 
 #[cfg(test)]
@@ -100,15 +100,15 @@ mod tests {
 
     #[test]
     fn sentence_of_another_version_is_shown_as_it_is() {
-        let older = Problem::of(
+        let stored = Problem::of(
             ProblemKind::OtherReaders,
             2,
             "others read it; set spec.allowOtherReaders: [a]",
         );
-        let newer = older
+        let newer = stored
             .clone()
             .with_remedy(Remedy::set("go on", [SpecField::Unknown.to(1)]));
-        for problem in [older, newer] {
+        for problem in [stored, newer] {
             let view = ProblemView::new(&problem);
             assert_eq!((&view.text, view.remedies.len()), (&problem.message, 0));
         }

@@ -33,7 +33,7 @@ pub fn in_preview(strength: SettlementStrength) -> &'static str {
 
 /// Returns `None` if nothing has settled, or if that proves that it was processed.
 pub fn in_result(replay: &DLQReplay) -> Option<String> {
-    // Older operators know only this cause.
+    // A stored status that names no blind spot had this one.
     let cause = status::settlement_report(replay).and_then(|report| report.blind_spot.as_deref());
     let cause =
         cause.unwrap_or("the application can move past a failed message without a dead letter");

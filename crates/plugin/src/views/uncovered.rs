@@ -20,7 +20,7 @@ pub struct Uncovered<'q> {
     /// The first groups, sorted.
     pub names: Vec<&'q str>,
     pub count: usize,
-    /// An operator that predates the count may know more groups.
+    /// A stored status may have no count, and only the first groups.
     is_lower_bound: bool,
 }
 

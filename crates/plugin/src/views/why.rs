@@ -47,21 +47,14 @@ impl<'a> WhyReport<'a> {
         for (entry, cause) in causes.iter_mut().zip(&answer.causes) {
             entry.example = (cause.example.as_ref()).map_or_else(Vec::new, |it| example(it, queue));
         }
-        let explained = causes.len()
-            - answer
-                .causes
-                .iter()
-                .filter(|cause| !cause.is_explained())
-                .count();
+        let explained = answer
+            .causes
+            .iter()
+            .filter(|cause| cause.is_explained())
+            .count();
         let mut warnings = warnings(answer, queue);
         if explained == 0 {
             causes.retain(|cause| !cause.outcome.is_empty());
-        } else if answer.causes.is_empty() {
-            warnings.push(
-                "These causes can overlap. Upgrade the operator to separate them, and to see \
-                 which are fixed."
-                    .into(),
-            );
         } else if queue.has_original_timestamps() {
             warnings.push(application::ORIGINAL_TIMESTAMPS.into());
         }

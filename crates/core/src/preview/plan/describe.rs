@@ -24,8 +24,7 @@ pub fn criteria(spec: &DLQReplaySpec, earlier: Option<&str>, scan: &ScanResult) 
     clip(&filters, MAX_CHARS)
 }
 
-/// Adds the target to the `criteria`. The dashboards of released plugins split the result at ",
-/// back to ".
+/// Adds the target to the `criteria`.
 pub fn selection(
     request: &PreviewRequest<'_>,
     criteria: &str,

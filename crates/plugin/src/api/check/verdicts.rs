@@ -86,8 +86,7 @@ pub fn queue_fault(queue: &QueueView) -> Option<CheckResult> {
     Some(condition_result("queue", queue, fault))
 }
 
-/// Returns one result for all queues that are replayable, and one for each of the others. An older
-/// operator reports none.
+/// Returns one result for all queues that are replayable, and one for each of the others.
 pub fn replayable(queues: &[QueueView]) -> Vec<CheckResult> {
     let mut results = Vec::new();
     let mut passed = 0_u64;

@@ -48,9 +48,8 @@ impl Planner<'_> {
             }
         }
         for topic in &topics {
-            let detected = (self.format(group, topic, is_explicit)).map(|format| {
-                Detected::new(&group.id, topic, format, self.discovered.finds_originals)
-            });
+            let detected = (self.format(group, topic, is_explicit))
+                .map(|format| Detected::new(&group.id, topic, format));
             if let Some(queue) =
                 self.existing_queue(&group.id, QueueKind::ConsumerGroupDLQ, Some(&topic.name))
             {

@@ -15,12 +15,7 @@ pub struct Detected {
 }
 
 impl Detected {
-    pub fn new(
-        group: &str,
-        topic: &DiscoveredTopic,
-        format: DeadLetterFormat,
-        can_find_originals: bool,
-    ) -> Self {
+    pub fn new(group: &str, topic: &DiscoveredTopic, format: DeadLetterFormat) -> Self {
         let inferred = match &topic.inference {
             Some(Inference::Mapping(inferred)) if format == DeadLetterFormat::Custom => {
                 Some((**inferred).clone())
@@ -41,7 +36,7 @@ impl Detected {
             topic: topic.name.clone(),
             format,
             inferred,
-            finds_originals: may_lack_position && can_find_originals,
+            finds_originals: may_lack_position,
             retry_topics: if format == DeadLetterFormat::Connect {
                 Vec::new()
             } else {

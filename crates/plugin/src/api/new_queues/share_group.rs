@@ -22,7 +22,6 @@ impl Planner<'_> {
             }
         };
 
-        // An older operator does not look at a share group's topic, and could not replay it.
         let Some(topic) = group.topics.first() else {
             return false;
         };

@@ -63,16 +63,16 @@ proptest! {
     fn parts_add_up_to_the_open_count(
         [at_status, at_analysis, at_scan, at_count] in
             prop::array::uniform4(prop::collection::btree_set(0..60_i64, 0..40)),
-        is_operator_older: bool,
+        // A large queue lists no offsets, and a live count may lack its parts.
+        is_detailed: bool,
         is_sampled: bool,
     ) {
-        let is_current = !is_operator_older;
         let table = GroupsAnswer {
             messages: at_scan.len() as u64,
-            offsets: is_current.then(|| offsets(&at_scan, |_| true)),
+            offsets: is_detailed.then(|| offsets(&at_scan, |_| true)),
             open: Some(OpenCount {
                 messages: at_count.len() as u64,
-                auto_replay: is_current.then(|| parts(&at_count)),
+                auto_replay: is_detailed.then(|| parts(&at_count)),
                 ..OpenCount::default()
             }),
             ..GroupsAnswer::default()
@@ -89,7 +89,7 @@ proptest! {
         let current = CurrentCauses::new(&analysis, Some(&open), Some(&table));
         let causes: u64 = current.answer.causes.iter().map(|cause| cause.messages).sum();
         prop_assert_eq!(causes + current.unanalyzed, table.messages);
-        if is_current && !is_sampled {
+        if is_detailed && !is_sampled {
             prop_assert_eq!(causes, (&at_analysis & &at_scan).len() as u64);
         }
     }

@@ -175,8 +175,6 @@ fn entry_for(group: &str) -> String {
     }
 }
 
-/// The dashboards of released plugins find single groups in the message by the pattern
-/// ` <group> (`.
 fn describe_groups(input: &RuleInput<'_>, entry: &str, groups: &[&TargetGroup]) -> String {
     let dormant = groups
         .iter()
