@@ -66,51 +66,9 @@ async fn measure(scenario: &GroupScenario, count: usize) {
 }
 
 /// Produces `count` source records and a dead letter of Spring for each, and commits past them.
-pub async fn fill(scenario: &GroupScenario, count: usize) {
+async fn fill(scenario: &GroupScenario, count: usize) {
     let value = Bytes::from(vec![b'v'; VALUE_BYTES]);
     let trace = stack_trace();
-    let failure = |_, partition, offset| dead_letter(scenario, partition, offset, &value, &trace);
-    fill_with(scenario, count, |_| value.clone(), failure).await;
-}
-
-/// Writes home-made dead letters instead, whose copies have another field order and an error.
-pub async fn fill_reserialized(scenario: &GroupScenario, count: usize) {
-    let fields = |id: usize| {
-        let (customer, amount) = (id % 1000, id % 97);
-        [
-            format!(r#""id":"order-{id}""#),
-            format!(r#""customer":"customer-{customer}""#),
-            format!(r#""amount":{amount}.50,"currency":"EUR","items":[1,2,3]"#),
-        ]
-    };
-    let failure = |id, partition: i32, offset: i64| {
-        let [id, customer, rest] = fields(id);
-        let copy = format!(r#"{{{rest},{customer},"error":"no IBAN",{id}}}"#);
-        let position = [
-            ("topic", scenario.base.name.clone()),
-            ("partition", partition.to_string()),
-            ("offset", offset.to_string()),
-        ];
-        let headers = position
-            .iter()
-            .map(|(key, value)| Header::new(key, Some(value.as_bytes())));
-        let to = TopicPartition::new(&scenario.dead_letter_topic, partition);
-        OutgoingRecord {
-            headers: headers.collect(),
-            ..OutgoingRecord::new(to.into(), None, Some(copy.into()))
-        }
-    };
-    let value = |id| format!("{{{}}}", fields(id).join(",")).into();
-    fill_with(scenario, count, value, failure).await;
-}
-
-/// Both functions get the record's number. `failure` also gets its partition and offset.
-async fn fill_with(
-    scenario: &GroupScenario,
-    count: usize,
-    value: impl Fn(usize) -> Bytes,
-    failure: impl Fn(usize, i32, i64) -> OutgoingRecord,
-) {
     let base = &scenario.base;
     let mut sender = Sender::take_over(&base.kafka.settings(), "filling")
         .await
@@ -119,15 +77,15 @@ async fn fill_with(
         let numbers = batch * BATCH_SIZE..(batch + 1) * BATCH_SIZE;
         let record = |number| {
             let to = Arc::new(TopicPartition::new(&base.name, number as i32 % PARTITIONS));
-            OutgoingRecord::new(to, None, Some(value(number)))
+            OutgoingRecord::new(to, None, Some(value.clone()))
         };
         let (next_sender, positions, _) = sender
-            .transact(numbers.clone().map(record).collect(), |_| Vec::new())
+            .transact(numbers.map(record).collect(), |_| Vec::new())
             .await
             .expect("the records are sent");
-        let dead_letters = numbers
-            .zip(positions.iter())
-            .map(|(number, position)| failure(number, position.to.partition, position.offset))
+        let dead_letters = positions
+            .iter()
+            .map(|sent| dead_letter(scenario, sent.to.partition, sent.offset, &value, &trace))
             .collect();
         sender = next_sender
             .transact(dead_letters, |_| Vec::new())

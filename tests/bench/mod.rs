@@ -17,7 +17,6 @@ mod originals;
 mod painting;
 mod querying;
 mod queues;
-mod regression;
 mod reordering;
 mod sending;
 mod soak;
