@@ -3,10 +3,7 @@
 
 use super::plugin::current_plugin;
 use super::queue::Queue;
-use super::{
-    C4CC839, CONSUMER_GROUP_13D845B1, CONSUMER_GROUP_675E2EE2, EXTENDED, ExtendedSession,
-    R13D845B1, R675E2EE2, Release, assert_preserved,
-};
+use super::{CONSUMER_GROUP_4FB64C40, R4FB64C40, Release, assert_preserved};
 use crate::support::{Cluster, free_port, until};
 use serde_json::json;
 use std::process::Stdio;
@@ -177,39 +174,11 @@ async fn assert_routes_preserved(release: Release) {
 }
 
 #[tokio::test]
-async fn routes_of_c4cc839_are_preserved() {
-    assert_routes_preserved(C4CC839).await;
-}
-
-#[test]
-fn extended_routes_include_the_older_ones() {
-    for ExtendedSession { old, new } in EXTENDED {
-        let mut later_rows = new.rows("routes.tsv").into_iter();
-        for row in old.rows("routes.tsv") {
-            assert!(
-                later_rows.any(|later| later == row),
-                "{new:?} lacks {row:?}"
-            );
-        }
-    }
-}
-
-#[tokio::test]
-async fn routes_of_675e2ee2_are_preserved() {
-    assert_routes_preserved(R675E2EE2).await;
+async fn routes_of_a_share_group_are_preserved() {
+    assert_routes_preserved(R4FB64C40).await;
 }
 
 #[tokio::test]
 async fn routes_of_a_consumer_group_are_preserved() {
-    assert_routes_preserved(CONSUMER_GROUP_675E2EE2).await;
-}
-
-#[tokio::test]
-async fn routes_of_13d845b1_are_preserved() {
-    assert_routes_preserved(R13D845B1).await;
-}
-
-#[tokio::test]
-async fn routes_of_a_consumer_group_of_13d845b1_are_preserved() {
-    assert_routes_preserved(CONSUMER_GROUP_13D845B1).await;
+    assert_routes_preserved(CONSUMER_GROUP_4FB64C40).await;
 }

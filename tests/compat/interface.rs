@@ -1,39 +1,35 @@
-//! Manifests, chart values, flags, alerts and runbooks written for a released version keep working.
+//! Manifests, chart values, flags, alerts and runbooks written for the last release keep working.
 
+use super::breaks::{delete_removed_names, uses_removed_name};
 use super::plugin::current_plugin;
-use super::{
-    C4CC839, C810515B, FE5CB2A, R1A606706, R13D845B1, R675E2EE2, RELEASES, assert_preserved,
-};
+use super::{R4FB64C40, assert_preserved};
 use crate::install::chart::{chart, documents};
 use crate::support::{Cluster, Scenario, accept, message, reason, until};
-use redrive::api::{self, DlqReason, ProblemType, outcome::Reason};
+use redrive::api;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
 use std::process::{Command, Output};
 
 #[tokio::test]
 async fn example_manifests_apply() {
-    for release in RELEASES {
-        let path = release.path("examples.yaml");
-        let apply = [
-            "apply",
-            "--validate=strict",
-            "--dry-run=server",
-            "-o",
-            "name",
-            "-f",
-            &path,
-        ];
-        let applied = Cluster::shared()
-            .await
-            .kubectl(&apply)
-            .await
-            .expect("the examples are accepted");
-        assert_eq!(
-            applied.lines().count(),
-            documents(&release.read("examples.yaml")).len()
-        );
-    }
+    let path = R4FB64C40.path("examples.yaml");
+    let apply = [
+        "apply",
+        "--validate=strict",
+        "--dry-run=server",
+        "-o",
+        "name",
+        "-f",
+        &path,
+    ];
+    let applied = Cluster::shared()
+        .await
+        .kubectl(&apply)
+        .await
+        .expect("the examples are accepted");
+    assert_eq!(
+        applied.lines().count(),
+        documents(&R4FB64C40.read("examples.yaml")).len()
+    );
 }
 
 fn is_subset(subset: &Value, superset: &Value) -> bool {
@@ -47,10 +43,7 @@ fn is_subset(subset: &Value, superset: &Value) -> bool {
 fn crd_fields_are_backward_compatible() {
     let crds = json!(api::crds());
     let crds = crds.as_array().expect("a list");
-    for row in RELEASES
-        .iter()
-        .flat_map(|release| release.rows("fields.tsv"))
-    {
+    for row in R4FB64C40.rows("fields.tsv") {
         let field = &row[0];
         let old: Value = serde_json::from_str(&row[1]).expect("JSON");
         let (kind, path) = field.split_once('.').expect("a field path");
@@ -85,35 +78,29 @@ fn crd_fields_are_backward_compatible() {
 /// A changed name or selector would make `helm upgrade` fail or start a second leader.
 #[tokio::test]
 async fn chart_values_render_the_same_objects() {
-    for release in RELEASES {
-        let file = if release.0 == FE5CB2A.0 {
-            "deployment.yaml"
-        } else {
-            "rendered.yaml"
-        };
-        let template = [
-            "template",
-            "dead",
-            &chart(),
-            "-f",
-            &release.path("values.yaml"),
-        ];
-        let rendered = documents(
-            &Cluster::shared()
-                .await
-                .helm(&template)
-                .await
-                .expect("the values are accepted"),
+    let mut values = documents(&R4FB64C40.read("values.yaml")).remove(0);
+    delete_removed_names(&mut values);
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&file, values.to_string()).expect("the values are written");
+    let template = [
+        "template",
+        "dead",
+        &chart(),
+        "-f",
+        &file.path().to_string_lossy(),
+    ];
+    let rendered = Cluster::shared().await.helm(&template).await;
+    let rendered = documents(&rendered.expect("the values are accepted"));
+
+    for mut old in documents(&R4FB64C40.read("rendered.yaml")) {
+        delete_removed_names(&mut old);
+        let id = |object: &Value| format!("{} {}", object["kind"], object["metadata"]["name"]);
+        let new = rendered.iter().find(|new| id(new) == id(&old));
+        assert_preserved(
+            &old,
+            new.unwrap_or_else(|| panic!("{} is no longer rendered", id(&old))),
+            &id(&old),
         );
-        for old in documents(&release.read(file)) {
-            let id = |object: &Value| format!("{} {}", object["kind"], object["metadata"]["name"]);
-            let new = rendered.iter().find(|new| id(new) == id(&old));
-            assert_preserved(
-                &old,
-                new.unwrap_or_else(|| panic!("{} is no longer rendered", id(&old))),
-                &id(&old),
-            );
-        }
     }
 }
 
@@ -134,13 +121,11 @@ fn run_with_help(command_line: &str) -> Output {
 
 #[test]
 fn commands_and_flags_are_accepted() {
-    let commands = [C4CC839, R1A606706, R675E2EE2, C810515B, R13D845B1]
-        .map(|release| release.read("commands.txt"))
-        .concat();
-    for command_line in BTreeSet::from_iter(commands.lines()) {
+    for command_line in R4FB64C40.read("commands.txt").lines() {
         let output = run_with_help(command_line);
-        assert!(
+        assert_eq!(
             output.status.success(),
+            !uses_removed_name(command_line),
             "{command_line}: {}",
             String::from_utf8_lossy(&output.stderr)
         );
@@ -162,11 +147,12 @@ fn commands_and_flags_are_accepted() {
 #[test]
 fn operator_flags_keep_their_variables_and_defaults() {
     let help = String::from_utf8(run_with_help("redrive run").stdout).expect("UTF-8");
-    for row in RELEASES
-        .iter()
-        .flat_map(|release| release.rows("flags.tsv"))
-    {
+    for row in R4FB64C40.rows("flags.tsv") {
         let variable = format!("[env: {}=", row[1]);
+        if uses_removed_name(&variable) {
+            assert!(!help.contains(&variable), "{help}");
+            continue;
+        }
         let entry = help
             .split("\n      --")
             .find(|entry| entry.contains(&variable))
@@ -180,56 +166,14 @@ fn operator_flags_keep_their_variables_and_defaults() {
     }
 }
 
-/// These are the names of fe5cb2a. The programs that use `redrive-api` check those of later
-/// releases.
-#[test]
-fn reasons_and_annotations_keep_their_names() {
-    macro_rules! assert_named {
-        ($kind:ident: $($name:ident)*) => { $(assert_eq!($kind::$name.to_string(), stringify!($name));)* };
-    }
-    assert_named!(Reason: Previewing WaitingForDLQ WaitingForReplay Sending Settling Dismissing DLQNotReady
-        KafkaUnreachable Recovering AwaitingReplay Suspended AllSettled SentWithoutCheck NothingSelected Dismissed
-        AlreadyReplayed Cancelled MessagesReturned NoneSettled Unsettled Expired Interrupted Blocked TokenUnknown
-        SelectionChanged TargetChanged DLQGone LedgerLost Failed);
-    assert_named!(DlqReason: Supported ShareVersionTooLow KafkaUnreachable KafkaAuthFailed KafkaRefused SecretMissing
-        SecretInvalid ApiServerUnavailable ClusterChanged Created Exists Creating Changing PrefixMismatch
-        InvalidTopicName CreationNotAllowed TopicMissing NotEnabledForGroups AdoptionNotAllowed NotAuthorized
-        PartitionDecreaseNotSupported ReplicationFactorDiffers CompactedTopic MessageSizeTooSmall SameAsSource
-        TopicOperatorSilent TopicOperatorRefused Enforced DriftCorrected InvalidConfig WaitingForTopic NotAShareGroup
-        Ready ResourceConflict DeletionBlocked Suspended NotSuspended MessageSizeBelowSource RetentionBelowSource
-        UnderReplicated BrokersNotAuthorized PrefixDiffersBetweenBrokers DeadLetterCycle SharedTopic
-        BacklogExpiresSoon LedgerLost NoWarnings Progressing UpToDate NotStalled);
-    assert_named!(ProblemType: TargetMissing NotAuthorized PayloadUnavailable TooLarge KeyRequired OtherReaders
-        DeadLettersWouldBeLost GroupNotInitialised NotFenceable SourceRecreated UnknownSource NoSettlingGroup
-        TargetIsDeadLetterTopic NoLiveConsumers AlreadyReplayed HeadersLost PayloadExpiresSoon DuplicateEntries
-        StepTimeoutShort PartitionsDiffer TimestampsImplausible NewerRecordSameKey AbortedOriginal);
-    let annotations = [
-        "accept-cluster",
-        "accept-ledger",
-        "orphan",
-        "replay-requested-by",
-    ];
-    assert_eq!(
-        annotations.map(|name| format!("redrive.dev/{name}")),
-        [
-            api::ACCEPT_CLUSTER,
-            api::ACCEPT_LEDGER,
-            api::ORPHAN,
-            api::REPLAY_REQUESTED_BY
-        ]
-    );
-}
-
-/// `redrive-api` does not export these names, and some take a rare failure to provoke. This catches
-/// a rename, but not a name that is used in the wrong place.
+/// Some of these names take a rare failure to provoke. This catches a rename, but not a name that
+/// is used in the wrong place.
 #[test]
 fn operator_contains_released_names() {
     let operator = std::fs::read(env!("CARGO_BIN_EXE_redrive")).expect("the operator");
-    for row in BTreeSet::from_iter(
-        [R1A606706, R675E2EE2, C810515B, R13D845B1]
-            .map(|release| release.rows("literals.tsv"))
-            .concat(),
-    ) {
+    let mut rows = R4FB64C40.rows("literals.tsv");
+    rows.retain(|row| !uses_removed_name(&row[1]));
+    for row in rows {
         assert!(
             memchr::memmem::find(&operator, row[1].as_bytes()).is_some(),
             "the {} {} is gone",

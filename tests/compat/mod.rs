@@ -1,30 +1,16 @@
 //! Checks the promises of docs/reference/compatibility.md against fixtures that released versions
 //! produced.
 
+mod breaks;
 pub mod dashboard;
 mod interface;
-pub mod mixed_versions;
 mod packs;
 pub mod plugin;
 pub mod queue;
-#[rustfmt::skip]
-mod released_api;
-#[rustfmt::skip]
-#[path = "fixtures/13d845b1/api.rs"]
-mod released_api_13d845b1;
-#[rustfmt::skip]
-#[path = "fixtures/1a606706/api.rs"]
-mod released_api_1a606706;
-#[rustfmt::skip]
-#[path = "fixtures/675e2ee2/api.rs"]
-mod released_api_675e2ee2;
-#[rustfmt::skip]
-#[path = "fixtures/c810515b/api.rs"]
-mod released_api_c810515b;
-mod requests;
 mod snapshot;
 mod states;
 mod stored;
+mod upgrade;
 
 pub use self::plugin::current_plugin;
 
@@ -42,7 +28,8 @@ const R1A606706: Release = Release("1a606706");
 const R675E2EE2: Release = Release("675e2ee2");
 const C810515B: Release = Release("c810515b");
 const R13D845B1: Release = Release("13d845b1");
-const RELEASES: [Release; 6] = [FE5CB2A, C4CC839, R1A606706, R675E2EE2, C810515B, R13D845B1];
+/// The last release, and the only one whose interface is recorded too.
+const R4FB64C40: Release = Release("4fb64c40");
 
 const AUTOMATIC: Release = Release("1a606706/automatic");
 const CONSUMER_GROUP: Release = Release("1a606706/consumer-group");
@@ -53,31 +40,26 @@ const CONSUMER_GROUP_C810515B: Release = Release("c810515b/consumer-group");
 const ORIGINALS: Release = Release("c810515b/originals");
 const CONSUMER_GROUP_13D845B1: Release = Release("13d845b1/consumer-group");
 const SIBLINGS: Release = Release("13d845b1/siblings");
+const CONSUMER_GROUP_4FB64C40: Release = Release("4fb64c40/consumer-group");
 
-/// A fixture whose plugin session and routes include those of an older one, which therefore needs
-/// no run of its own.
-struct ExtendedSession {
-    old: Release,
-    new: Release,
-}
-
-const EXTENDED: [ExtendedSession; 4] = [
-    ExtendedSession {
-        old: R1A606706,
-        new: R675E2EE2,
-    },
-    ExtendedSession {
-        old: CONSUMER_GROUP,
-        new: CONSUMER_GROUP_675E2EE2,
-    },
-    ExtendedSession {
-        old: C810515B,
-        new: R13D845B1,
-    },
-    ExtendedSession {
-        old: CONSUMER_GROUP_C810515B,
-        new: CONSUMER_GROUP_13D845B1,
-    },
+const ALL_FIXTURES: [Release; 17] = [
+    FE5CB2A,
+    C4CC839,
+    R1A606706,
+    AUTOMATIC,
+    CONSUMER_GROUP,
+    EDITS,
+    EXPIRED,
+    R675E2EE2,
+    CONSUMER_GROUP_675E2EE2,
+    C810515B,
+    CONSUMER_GROUP_C810515B,
+    ORIGINALS,
+    R13D845B1,
+    CONSUMER_GROUP_13D845B1,
+    SIBLINGS,
+    R4FB64C40,
+    CONSUMER_GROUP_4FB64C40,
 ];
 
 impl Release {

@@ -1,5 +1,5 @@
-//! A released version's packs are read whole. A ledger from before packs is packed only with
-//! consent, and keeps its answers.
+//! A released version's packs are read whole. Packing a stored ledger changes none of its
+//! answers.
 
 use super::plugin::{Session, current_plugin};
 use super::queue::Queue;
@@ -7,9 +7,9 @@ use super::stored::{dead_letter_topic_id, expand_offset_sets, restore_ledger, st
 use super::{CONSUMER_GROUP_13D845B1, R13D845B1, Release, SIBLINGS, assert_preserved};
 use crate::queue::World;
 use crate::replay::cost::empty_queue;
+use crate::support::Kafka;
 use crate::support::packing::InMemory;
 use crate::support::packing::PACK_AT_ONCE;
-use crate::support::{Kafka, until};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use redrive::api::{DLQReplay, replay_status};
 use redrive::kafka::TopicId;
@@ -172,51 +172,19 @@ async fn delete_replays(queue: &Queue) -> Vec<DLQReplay> {
     applied
 }
 
-/// Packs all runs of a queue with automatic replay, whose ledger comes from a fixture before
-/// 13d845b1.
+/// Packs all runs of a queue with automatic replay, and compacts the ledger.
 pub async fn assert_packing_changes_nothing(queue: &mut Queue) {
     let applied = delete_replays(queue).await;
     let before = states_and_log(queue).await;
 
     let scenario = &mut queue.scenario;
     scenario.restart_with(&PACK_AT_ONCE).await;
-    let events = async || scenario.events("LedgerNotPacked").await.concat();
-    until("the request for consent", events, |note| {
-        note.contains("operator.packExistingLedger")
-    })
-    .await;
-    let records = scenario
-        .clients
-        .read(&scenario.ledger(), "read_committed")
-        .await;
-    assert!(
-        records
-            .iter()
-            .flat_map(|record| &record.value)
-            .all(|value| !value.starts_with(br#"{"v":5"#))
-    );
-
-    let arguments = [&PACK_AT_ONCE[..], &["--pack-existing-ledger=true"]].concat();
-    pack_and_compact(queue, &arguments).await;
-    assert_eq!(states_and_log(queue).await, before);
-    assert_nothing_is_sent_again(queue, applied).await;
-}
-
-/// Like [`assert_packing_changes_nothing`], for a ledger that has packs and so needs no consent.
-pub async fn assert_further_packing_changes_nothing(queue: &mut Queue) {
-    let applied = delete_replays(queue).await;
-    let before = states_and_log(queue).await;
-    pack_and_compact(queue, &PACK_AT_ONCE).await;
-    assert_eq!(states_and_log(queue).await, before);
-    assert_nothing_is_sent_again(queue, applied).await;
-}
-
-async fn pack_and_compact(queue: &mut Queue, arguments: &[&str]) {
-    let scenario = &mut queue.scenario;
-    scenario.restart_with(arguments).await;
     scenario.operator.until_packed().await;
     scenario.compact_ledger().await;
     scenario.restart_with(&[]).await;
+
+    assert_eq!(states_and_log(queue).await, before);
+    assert_nothing_is_sent_again(queue, applied).await;
 }
 
 /// Applies the deleted manifests again, as a GitOps tool does.
@@ -234,7 +202,7 @@ async fn assert_nothing_is_sent_again(queue: &Queue, applied: Vec<DLQReplay>) {
     }
 }
 
-/// Versions before 0.3 refuse a queue that has an entry in format 5.
+/// This marker makes an operator that cannot read packs refuse the queue.
 #[tokio::test]
 async fn every_queue_of_a_packed_ledger_has_an_entry_in_format_5() {
     let (name, neighbor) = ("compat-packed", "compat-packed-neighbor");

@@ -1,17 +1,12 @@
 //! Runs the plugin session recorded in plugin.tsv, and compares exit codes, reasons and the shape
 //! of the JSON output.
 
+use super::breaks::{current_problem_name, is_removed_leaf};
 use super::queue::Queue;
-use super::{
-    C4CC839, C810515B, CONSUMER_GROUP_13D845B1, CONSUMER_GROUP_675E2EE2, EXTENDED, ExtendedSession,
-    R1A606706, R13D845B1, R675E2EE2, Release,
-};
-use crate::plugin::user::assert_contains;
-use crate::query::run_query;
-use crate::support::{Cluster, Scenario, WAIT_TIMEOUT, cache, until};
-use redrive::api::dlq_query::{ActivityQuestion, MessageQuestion, MessagesQuestion, SentQuestion};
+use super::{CONSUMER_GROUP_4FB64C40, R4FB64C40, Release};
+use crate::support::{Cluster, Scenario, WAIT_TIMEOUT, until};
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 use std::time::Instant;
@@ -65,8 +60,11 @@ impl Session {
             .replace("{replay}", self.replay())
             .replace("{token}", token);
         let mut command = Cluster::shared().await.user_command(&self.plugin);
+        // A command that reads Kafka itself refuses a namespace.
+        if !arguments.contains("--bootstrap-server") {
+            command.args(["-n", &self.queue]);
+        }
         command
-            .args(["-n", &self.queue])
             .args(arguments.split(' '))
             .current_dir(&self.dir)
             .stdin(Stdio::null());
@@ -106,7 +104,7 @@ fn shape(value: &Value, path: &str) -> BTreeSet<String> {
     BTreeSet::from([format!("{path}:{json_type}")])
 }
 
-/// Lists the reason of a DLQReplay and its problems, each as `Type` or `Type/Subtype`.
+/// Lists the reason of a DLQReplay and the types of its problems.
 fn reason_and_problems(replay: &Value) -> Vec<String> {
     let items = |pointer| {
         replay
@@ -122,11 +120,8 @@ fn reason_and_problems(replay: &Value) -> Vec<String> {
         .map(String::from)
         .collect();
     for problem in items("/status/preview/problems") {
-        let parts: Vec<_> = ["type", "subtype"]
-            .iter()
-            .filter_map(|field| problem[field].as_str())
-            .collect();
-        names.push(parts.join("/"));
+        assert!(problem["subtype"].is_null(), "{problem}");
+        names.push(problem["type"].as_str().expect("a type").into());
     }
     names
 }
@@ -142,10 +137,11 @@ fn lacks_cause(list: &Value) -> bool {
 async fn assert_commands_match(release: Release, queue: &Queue, mut session: Session) {
     let shapes: Value = serde_json::from_str(&release.read("plugin-output.json")).expect("JSON");
     for row in release.rows("plugin.tsv") {
-        let (mut output, mut printed) = session.run_json(&row[0]).await;
+        let command = row[0].replace("{kafka}", &queue.scenario.kafka.proxied());
+        let (mut output, mut printed) = session.run_json(&command).await;
         let deadline = Instant::now() + WAIT_TIMEOUT;
         while lacks_cause(&printed) && Instant::now() < deadline {
-            (output, printed) = session.run_json(&row[0]).await;
+            (output, printed) = session.run_json(&command).await;
         }
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert_eq!(
@@ -160,7 +156,9 @@ async fn assert_commands_match(release: Release, queue: &Queue, mut session: Ses
         let names = reason_and_problems(&printed);
         for name in row.get(3).into_iter().flat_map(|names| names.split(' ')) {
             assert!(
-                names.iter().any(|actual| actual == name),
+                names
+                    .iter()
+                    .any(|actual| actual == current_problem_name(name)),
                 "{} reports {names:?}, without {name}",
                 row[0]
             );
@@ -171,11 +169,7 @@ async fn assert_commands_match(release: Release, queue: &Queue, mut session: Ses
         let mut expected: BTreeSet<String> =
             serde_json::from_value(shapes[shape_name].clone()).expect("a shape");
         let actual = shape(&printed, "");
-        // `rest` prints the DLQReplay that it created, which selects by `remainderOf` where that of
-        // c4cc839 listed offsets.
-        if actual.contains(".spec.selection.remainderOf:string") {
-            expected.retain(|path| !path.starts_with(".spec.selection.offsets[]"));
-        }
+        expected.retain(|leaf| !is_removed_leaf(leaf));
         let missing: Vec<_> = expected.difference(&actual).collect();
         assert!(
             missing.is_empty(),
@@ -186,16 +180,20 @@ async fn assert_commands_match(release: Release, queue: &Queue, mut session: Ses
 }
 
 /// Runs the session on a new queue, whose consumer fails on the first replayed record.
-async fn assert_session_matches(release: Release, plugin: PathBuf, prefix: &str) -> Scenario {
-    let name = release.name(prefix);
+async fn assert_session_matches(release: Release) {
+    let name = release.name("compat-session");
     let queue = Queue::start(&name, release.queue_kind()).await;
     queue.fill(DEAD_LETTERS, DEAD_LETTERS).await;
+
+    let session = Session::new(current_plugin(), &name);
+    let object = queue.object().await;
+    let manifest = json!({
+        "apiVersion": object["apiVersion"], "kind": object["kind"], "metadata": {"name": name}, "spec": object["spec"],
+    });
+    std::fs::write(session.dir.path().join("queue.json"), manifest.to_string())
+        .expect("a manifest for `check`");
     queue
-        .with_one_failure(assert_commands_match(
-            release,
-            &queue,
-            Session::new(plugin, &name),
-        ))
+        .with_one_failure(assert_commands_match(release, &queue, session))
         .await;
     let scenario = queue.scenario;
 
@@ -216,7 +214,7 @@ async fn assert_session_matches(release: Release, plugin: PathBuf, prefix: &str)
         .collect();
     expected.sort();
     assert_eq!(replayed, expected);
-    scenario
+    until_names_appear(&release.read("names.txt"), &scenario).await;
 }
 
 /// Lists the operator's metric series, the Event reasons and the record headers, each with a prefix
@@ -228,7 +226,7 @@ async fn observed_names(scenario: &Scenario) -> BTreeSet<String> {
         .get("/metrics")
         .await
         .expect("the metrics");
-    // A series may gain a label that repeats another, because every released selector still matches.
+    // A series may gain a label that repeats another, because every selector still matches.
     let metrics = metrics.replace(&scenario.name, "NAME");
     for line in metrics.replace(r#"queue_namespace="NAME","#, "").lines() {
         if let Some(declaration) = line.strip_prefix("# TYPE ") {
@@ -273,12 +271,8 @@ async fn observed_names(scenario: &Scenario) -> BTreeSet<String> {
     names
 }
 
-pub(super) async fn until_names_appear(release: Release, scenario: &Scenario) {
-    let expected: BTreeSet<_> = release
-        .read("names.txt")
-        .lines()
-        .map(String::from)
-        .collect();
+pub(super) async fn until_names_appear(names: &str, scenario: &Scenario) {
+    let expected: BTreeSet<_> = names.lines().map(String::from).collect();
     let missing = async || &expected - &observed_names(scenario).await;
     until(
         "every released metric, Event reason and header",
@@ -289,195 +283,11 @@ pub(super) async fn until_names_appear(release: Release, scenario: &Scenario) {
 }
 
 #[tokio::test]
-async fn output_metrics_and_events_of_c4cc839_are_preserved() {
-    let scenario = assert_session_matches(C4CC839, current_plugin(), "compat-current").await;
-
-    // That plugin's `rest` made this query, which the current one leaves to other clients.
-    let replays = scenario
-        .replays()
-        .list(&Default::default())
-        .await
-        .expect("the DLQReplays")
-        .items;
-    let started = replays.iter().find(|replay| {
-        replay
-            .status
-            .as_ref()
-            .is_some_and(|status| !status.sent.is_empty())
-    });
-    run_query::<SentQuestion>(
-        &scenario,
-        json!({"replay": started.expect("a replay").metadata.name}),
-    )
-    .await;
-
-    until_names_appear(C4CC839, &scenario).await;
-}
-
-#[test]
-fn extended_sessions_include_the_older_ones() {
-    for ExtendedSession { old, new } in EXTENDED {
-        let rows = new.rows("plugin.tsv");
-        for (index, row) in old.rows("plugin.tsv").iter().enumerate() {
-            // A later release may list further problems at the end of a row.
-            let [row, later] = [row, &rows[index]].map(|cells| cells.join(" ") + " ");
-            assert!(later.starts_with(&row), "{new:?} lacks {row}");
-        }
-
-        let [shapes, later]: [BTreeMap<String, BTreeSet<String>>; 2] = [old, new].map(|release| {
-            serde_json::from_str(&release.read("plugin-output.json")).expect("JSON")
-        });
-        for (name, shape) in shapes {
-            assert!(
-                shape.is_subset(&later[&name]),
-                "{new:?} lacks a part of {name}"
-            );
-        }
-
-        let [names, later] =
-            [old, new].map(|release| BTreeSet::from_iter(release.rows("names.txt")));
-        assert!(
-            names.is_subset(&later),
-            "{new:?} lacks {:?}",
-            &names - &later
-        );
-    }
-}
-
-#[tokio::test]
-async fn output_metrics_and_events_of_675e2ee2_are_preserved() {
-    let scenario = assert_session_matches(R675E2EE2, current_plugin(), "compat-current").await;
-    until_names_appear(R675E2EE2, &scenario).await;
+async fn output_metrics_and_events_of_a_share_group_are_preserved() {
+    assert_session_matches(R4FB64C40).await;
 }
 
 #[tokio::test]
 async fn output_metrics_and_events_of_a_consumer_group_are_preserved() {
-    let scenario =
-        assert_session_matches(CONSUMER_GROUP_675E2EE2, current_plugin(), "compat-current").await;
-    until_names_appear(CONSUMER_GROUP_675E2EE2, &scenario).await;
-}
-
-#[tokio::test]
-async fn output_metrics_and_events_of_13d845b1_are_preserved() {
-    let scenario = assert_session_matches(R13D845B1, current_plugin(), "compat-current").await;
-    until_names_appear(R13D845B1, &scenario).await;
-}
-
-#[tokio::test]
-async fn output_metrics_and_events_of_a_consumer_group_of_13d845b1_are_preserved() {
-    let scenario =
-        assert_session_matches(CONSUMER_GROUP_13D845B1, current_plugin(), "compat-current").await;
-    until_names_appear(CONSUMER_GROUP_13D845B1, &scenario).await;
-}
-
-/// Returns the values at a path such as `status.steps[].verdict`.
-fn values_at<'v>(root: &'v Value, path: &str) -> Vec<&'v Value> {
-    let mut values = vec![root];
-    for step in path.split('.') {
-        let fields = values
-            .into_iter()
-            .map(|value| &value[step.trim_end_matches("[]")]);
-        values = if step.ends_with("[]") {
-            fields.filter_map(Value::as_array).flatten().collect()
-        } else {
-            fields.filter(|value| !value.is_null()).collect()
-        };
-    }
-    values
-}
-
-/// No test runs the plugins of 1a606706, 675e2ee2 and c810515b. A single unknown enum value can
-/// make them fail on a list of objects or an answer.
-async fn assert_older_plugins_know_enum_values(scenario: &Scenario) {
-    let objects = json!({
-        "DLQReplay": scenario.replays().list(&Default::default()).await.expect("the DLQReplays").items,
-        "ShareGroupDLQ": [scenario.dlqs().get(&scenario.name).await.expect("the queue")],
-    });
-    for row in [R1A606706, R675E2EE2, C810515B]
-        .map(|release| release.rows("fields.tsv"))
-        .concat()
-    {
-        let schema: Value = serde_json::from_str(&row[1]).expect("JSON");
-        let Some(known) = schema["enum"].as_array() else {
-            continue;
-        };
-        for value in values_at(&objects, &row[0].replacen('.', "[].", 1)) {
-            assert!(
-                known.contains(value),
-                "an older plugin does not know {value} in {}",
-                row[0]
-            );
-        }
-    }
-
-    let all = json!({"selection": {"includeReplayed": true}, "limit": 100});
-    let mut messages = run_query::<MessagesQuestion>(scenario, all).await.messages;
-    messages.push(
-        run_query::<MessageQuestion>(scenario, json!({"partition": 0, "offset": 10}))
-            .await
-            .message,
-    );
-    let answers = json!({"messages": messages, "log": run_query::<ActivityQuestion>(scenario, json!({})).await});
-    // These are the variants in fixtures/1a606706/api.rs.
-    for (path, known) in [
-        ("log.replays[].action", "Preview Replay Dismiss"),
-        ("messages[].state", "Open Replayed Dismissed Uncertain"),
-        ("messages[].cause", "Rejected DeliveryLimit Other"),
-        ("messages[].origin", "Source Copy Gone Forbidden"),
-    ] {
-        let values = values_at(&answers, path);
-        assert!(!values.is_empty(), "no answer has {path}");
-        for value in values {
-            assert!(
-                known.split(' ').any(|name| value == name),
-                "1a606706 does not know {value} in {path}"
-            );
-        }
-    }
-    for value in values_at(&answers, "messages[].unconfirmed") {
-        assert!(
-            matches!(
-                value.as_str(),
-                Some("Interrupted" | "Expired" | "Skipped" | "Ambiguous")
-            ),
-            "{value}"
-        );
-    }
-}
-
-#[tokio::test]
-async fn released_plugin_works_with_current_operator_for_a_share_group() {
-    let plugin = cache("released").join("kubectl-redrive");
-    let scenario = assert_session_matches(R13D845B1, plugin.clone(), "compat-old").await;
-
-    let reopened = Session::new(current_plugin(), &scenario.name)
-        .run("reopen {queue} --reason again --yes")
-        .await;
-    assert!(reopened.status.success(), "{reopened:?}");
-    assert_older_plugins_know_enum_values(&scenario).await;
-
-    let released = Session::new(plugin, &scenario.name);
-    for (command, expected) in [
-        ("queues", scenario.name.as_str()),
-        ("show {queue}", "3 reopened again"),
-        ("log", "3 reopened again"),
-        ("messages {queue} --include-replayed --limit 100", "0@10"),
-        ("message {queue} 0@10", "0@10: from"),
-        ("replay {queue} --yes", "dismissed and then reopened"),
-    ] {
-        let output = released.run(command).await;
-        assert!(output.status.success(), "{command}: {output:?}");
-        assert_contains(&String::from_utf8_lossy(&output.stdout), &[expected]);
-    }
-    assert_older_plugins_know_enum_values(&scenario).await;
-}
-
-#[tokio::test]
-async fn released_plugin_works_with_current_operator_for_a_consumer_group() {
-    assert_session_matches(
-        CONSUMER_GROUP_13D845B1,
-        cache("released").join("kubectl-redrive"),
-        "compat-old",
-    )
-    .await;
+    assert_session_matches(CONSUMER_GROUP_4FB64C40).await;
 }

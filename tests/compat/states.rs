@@ -1,14 +1,16 @@
 //! Every message keeps the state and history that a release since 675e2ee2 gave it, and unfinished
 //! replays continue. fixtures/README.md says what happened to each offset.
 
-use super::packs::{assert_further_packing_changes_nothing, assert_packing_changes_nothing};
+use super::breaks::{WRITTEN_FORMAT, rename_problems};
+use super::packs::assert_packing_changes_nothing;
 use super::plugin::{Session, current_plugin};
 use super::queue::Queue;
 use super::snapshot::Snapshot;
 use super::stored::{assert_ledger_queries_match, ids_in, parse_objects, string_at};
 use super::{
-    C810515B, CONSUMER_GROUP_13D845B1, CONSUMER_GROUP_675E2EE2, CONSUMER_GROUP_C810515B, ORIGINALS,
-    R13D845B1, R675E2EE2, Release, SIBLINGS, assert_preserved,
+    C810515B, CONSUMER_GROUP_4FB64C40, CONSUMER_GROUP_13D845B1, CONSUMER_GROUP_675E2EE2,
+    CONSUMER_GROUP_C810515B, ORIGINALS, R4FB64C40, R13D845B1, R675E2EE2, Release, SIBLINGS,
+    assert_preserved,
 };
 use crate::support::{Cluster, ConsumedRecord, WAIT_TIMEOUT, message, reason, until};
 use redrive::api::{ACCEPT_LEDGER, AUTO_REPLAY_RUN};
@@ -87,7 +89,8 @@ impl Upgraded {
     async fn assert_answers_match(&mut self, file: &str) {
         for row in self.snapshot.read(file).lines() {
             let cells: Vec<_> = row.split('\t').collect();
-            let recorded: Value = serde_json::from_str(cells[2]).expect("JSON");
+            let mut recorded: Value = serde_json::from_str(cells[2]).expect("JSON");
+            rename_problems(&mut recorded);
             let (mut output, mut printed) = self.session.run_json(cells[0]).await;
             let deadline = Instant::now() + WAIT_TIMEOUT;
             while output.status.success()
@@ -264,7 +267,10 @@ impl Upgraded {
                 .rfind(|entry| entry["kind"] == "start" && entry["entry"]["name"] == name);
             let approver = preview.get("approvalId").map(|_| "bob");
             let expected = json!({"token": preview["token"], "spec_digest": preview["specDigest"], "approved_by": approver});
-            assert_preserved(&expected, &start.expect("a start entry")["entry"], &name);
+            let start = start.expect("a start entry");
+            assert_preserved(&expected, &start["entry"], &name);
+            // Only a paused replay has the start entry that the release wrote.
+            assert!(name == "paused" || start["v"] == WRITTEN_FORMAT, "{start}");
         }
     }
 }
@@ -455,7 +461,7 @@ async fn assert_packed_runs_still_count(release: Release) {
     // The message below the digest's floor stays unconfirmed.
     upgraded.assert_next_run_sends("15-16", 1).await;
     upgraded.assert_continued_like_the_release().await;
-    assert_further_packing_changes_nothing(&mut upgraded.queue).await;
+    assert_packing_changes_nothing(&mut upgraded.queue).await;
 }
 
 #[tokio::test]
@@ -476,4 +482,44 @@ async fn siblings_keep_the_state_of_their_selected_dead_letter() {
         .assert_sends("previewed", "stored-siblings", "4")
         .await;
     upgraded.assert_continued_like_the_release().await;
+}
+
+/// Automatic replay has held 0, and its delay is one second. Without that hold, it would start
+/// another run at once.
+async fn assert_hold_lasts_until_a_user_replays(release: Release, still_open: i64) {
+    let mut upgraded = Upgraded::start(release).await;
+    upgraded.until_auto_replay_matches().await;
+
+    let scenario = &upgraded.queue.scenario;
+    let source = scenario.name.clone();
+    let resumed = json!({"suspend": false, "messagesPerSecond": 1000});
+    scenario.patch_replay("paused", resumed).await;
+    upgraded.assert_sends("paused", &source, "6-13").await;
+    upgraded.start_with_token("previewed").await;
+    upgraded.assert_sends("previewed", &source, "14-15").await;
+    upgraded
+        .queue
+        .until_backlog("notReplayed", still_open + 1)
+        .await;
+    upgraded.until_auto_replay_matches().await;
+
+    // This preview's problem has a type and a subtype.
+    upgraded.start_with_token("held").await;
+    upgraded.assert_sends("held", &source, "0").await;
+    upgraded
+        .queue
+        .until_backlog("notReplayed", still_open)
+        .await;
+    upgraded.assert_continued_like_the_release().await;
+    assert_packing_changes_nothing(&mut upgraded.queue).await;
+}
+
+#[tokio::test]
+async fn share_group_keeps_its_hold_on_a_reopened_message() {
+    assert_hold_lasts_until_a_user_replays(R4FB64C40, 2).await;
+}
+
+#[tokio::test]
+async fn consumer_group_keeps_its_hold_on_a_tombstone() {
+    assert_hold_lasts_until_a_user_replays(CONSUMER_GROUP_4FB64C40, 1).await;
 }

@@ -5,9 +5,9 @@ use super::packs::assert_packing_changes_nothing;
 use super::plugin::until_names_appear;
 use super::queue::{Queue, order};
 use super::{
-    AUTOMATIC, C4CC839, CONSUMER_GROUP, CONSUMER_GROUP_13D845B1, CONSUMER_GROUP_675E2EE2,
-    CONSUMER_GROUP_C810515B, EDITS, EXPIRED, FE5CB2A, ORIGINALS, R1A606706, R675E2EE2, RELEASES,
-    Release, SIBLINGS, assert_preserved,
+    ALL_FIXTURES, AUTOMATIC, C4CC839, CONSUMER_GROUP, CONSUMER_GROUP_4FB64C40,
+    CONSUMER_GROUP_675E2EE2, CONSUMER_GROUP_C810515B, EDITS, EXPIRED, FE5CB2A, ORIGINALS,
+    R1A606706, R4FB64C40, R675E2EE2, Release, assert_preserved,
 };
 use crate::query::{round_trip, run_query};
 use crate::support::packing::InMemory;
@@ -19,7 +19,8 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams};
 use redrive::api::dlq_query::MessagesQuestion;
 use redrive::api::{
-    ConsumerGroupDLQ, DLQQuery, DLQReplay, PartitionRanges, QueueKind, ShareGroupDLQ,
+    AutomaticHandling, ConsumerGroupDLQ, DLQQuery, DLQReplay, PartitionRanges, Problem,
+    ProblemKind, QueueKind, ShareGroupDLQ,
 };
 use redrive::kafka::TopicId;
 use redrive::kafka::admin::Admin;
@@ -197,17 +198,7 @@ pub fn ids_in(topic: &str, ranges: &[&str]) -> Vec<String> {
 
 #[tokio::test]
 async fn objects_round_trip_without_loss() {
-    for release in RELEASES.into_iter().chain([
-        AUTOMATIC,
-        CONSUMER_GROUP,
-        EDITS,
-        EXPIRED,
-        CONSUMER_GROUP_675E2EE2,
-        CONSUMER_GROUP_C810515B,
-        ORIGINALS,
-        CONSUMER_GROUP_13D845B1,
-        SIBLINGS,
-    ]) {
+    for release in ALL_FIXTURES {
         let namespace = release.name("released-objects");
         Cluster::shared().await.create_namespace(&namespace).await;
         for object in parse_objects(&release.read("objects.json")) {
@@ -239,6 +230,50 @@ async fn objects_round_trip_without_loss() {
             }
         }
     }
+}
+
+#[test]
+fn stored_subtype_still_names_its_problem() {
+    for (release, stored_type, kind) in [
+        (R4FB64C40, "AlreadyReplayed", ProblemKind::Reopened),
+        (
+            CONSUMER_GROUP_4FB64C40,
+            "HeadersLost",
+            ProblemKind::Tombstones,
+        ),
+    ] {
+        let mut replay = find_replay(&release.read("objects.json"), "held");
+        let problems: Vec<Problem> =
+            serde_json::from_value(replay["status"]["preview"]["problems"].take())
+                .expect("problems");
+        let problem = problems.iter().find(|problem| problem.is(kind));
+        assert_eq!(problem.expect(kind.name()).type_, stored_type);
+    }
+}
+
+#[test]
+fn stored_holds_name_problems_that_still_hold() {
+    let mut held = BTreeSet::new();
+    for release in ALL_FIXTURES {
+        for object in parse_objects(&release.read("objects.json")) {
+            let lists =
+                ["autoReplay", "preview"].map(|part| object["status"][part]["holds"].as_array());
+            for hold in lists.into_iter().flatten().flatten() {
+                let name = string_at(hold, "/problem");
+                let kind = ProblemKind::named(name).expect(name);
+                assert_eq!(
+                    kind.automatic_handling(),
+                    AutomaticHandling::Holds,
+                    "{name}"
+                );
+                held.insert(kind.name());
+            }
+        }
+    }
+    assert_eq!(
+        Vec::from_iter(held),
+        ["InexactCopy", "LedgerWasLost", "Reopened"]
+    );
 }
 
 /// Restores the fixture's ledger to a new topic, and reads it.
@@ -949,7 +984,7 @@ async fn automatic_replay_continues_and_skips_parked_messages() {
         json!(queue.scenario.replay(run).await.metadata.labels)["redrive.dev/auto-replay-run"],
         "2"
     );
-    until_names_appear(AUTOMATIC, &queue.scenario).await;
+    until_names_appear(&R4FB64C40.read("auto-replay-names.txt"), &queue.scenario).await;
     assert_packing_changes_nothing(&mut restored.queue).await;
 }
 

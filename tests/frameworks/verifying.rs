@@ -2,6 +2,7 @@
 //! The services' own logs are the judge.
 
 mod copies;
+mod correction;
 mod discretion;
 mod positions;
 mod screens;
@@ -9,7 +10,6 @@ pub mod service;
 mod share_groups;
 mod shared_topics;
 mod topics;
-mod upgrade;
 
 use super::incident::fast_queue;
 use crate::plugin::user::assert_contains;

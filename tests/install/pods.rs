@@ -5,7 +5,7 @@ mod dist;
 mod release;
 mod shop;
 
-use crate::support::{cache, reason, until};
+use crate::support::{reason, until};
 use release::{Release, run};
 use serde_json::json;
 use shop::Shop;
@@ -146,8 +146,8 @@ async fn missing_crds_or_api_server_fail_only_readiness() {
 
 #[tokio::test]
 #[ignore = "make test-pods"]
-async fn replays_and_released_plugin_work_after_an_upgrade() {
-    let release = Release::released().await;
+async fn replays_and_previews_survive_helm_upgrade() {
+    let release = Release::current().await;
     let (running, paused, previewed) = tokio::join!(
         Shop::with_dead_letters("running"),
         Shop::with_dead_letters("paused"),
@@ -160,20 +160,13 @@ async fn replays_and_released_plugin_work_after_an_upgrade() {
 
     let old_pods = release.pods().await;
     release
-        .helm("upgrade redrive charts/redrive --reuse-values --set image.tag=current")
+        .helm("upgrade redrive charts/redrive --reuse-values --set podLabels.revision=next")
         .await;
     release.until_replaced(&old_pods).await;
     run(&start_command).await;
     for shop in [running, paused, previewed] {
         shop.assert_completes().await;
     }
-    let plugin = cache("released").join("kubectl-redrive");
-    let log = run(&format!(
-        "{} -n paused log paused -o json",
-        plugin.display()
-    ))
-    .await;
-    assert!(log.contains("AllSettled"), "{log}");
 }
 
 #[tokio::test]

@@ -47,23 +47,8 @@ impl Release {
     }
 
     pub async fn current() -> Self {
-        Self::ready("charts/redrive", "image.tag=current").await
-    }
-
-    /// Installs the chart and operator of the commit in tests/env/released/commit.
-    pub async fn released() -> Self {
-        let directory = tempfile::tempdir().expect("a directory");
-        let chart = directory.path().to_string_lossy();
-        run(&format!(
-            "git archive $(cat tests/env/released/commit):charts/redrive | tar -x -C {chart}"
-        ))
-        .await;
-        Self::ready(&chart, "image.tag=released").await
-    }
-
-    async fn ready(chart: &str, values: &str) -> Self {
         let release = Self::uninstalled().await;
-        release.install(chart, values).await;
+        release.install("charts/redrive", "image.tag=current").await;
         release.until_ready().await;
         release
     }

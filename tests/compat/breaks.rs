@@ -1,0 +1,67 @@
+//! Everything in which the current version differs from the fixtures on purpose. CHANGELOG.md tells
+//! users of each. The recordings themselves never change.
+
+use serde_json::Value;
+
+/// Every entry is now written in this format. The releases chose the oldest that could hold it, so
+/// the same entry differs from theirs only in its `v`.
+pub const WRITTEN_FORMAT: u32 = 5;
+
+/// The consent to pack is gone, and with it its flag, variable, chart value and Event, and the
+/// ledger header that told which operators could read packs.
+const REMOVED: [&str; 5] = [
+    "pack-existing-ledger",
+    "REDRIVE_PACK_EXISTING_LEDGER",
+    "packExistingLedger",
+    "LedgerNotPacked",
+    "redrive.reads",
+];
+
+pub fn uses_removed_name(text: &str) -> bool {
+    REMOVED.iter().any(|name| text.contains(name))
+}
+
+/// Deletes each field and list item that uses a removed name, such as a container's argument.
+pub fn delete_removed_names(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.retain(|name, _| !uses_removed_name(name));
+            fields.values_mut().for_each(delete_removed_names);
+        }
+        Value::Array(items) => {
+            items.retain(|item| !item.as_str().is_some_and(uses_removed_name));
+            items.iter_mut().for_each(delete_removed_names);
+        }
+        _ => {}
+    }
+}
+
+/// A problem's `type` is now its own name. That is its subtype if it had one, so the recorded
+/// `HeadersLost/Tombstones` becomes `Tombstones`.
+pub fn current_problem_name(recorded: &str) -> &str {
+    match recorded.split_once('/') {
+        // This warning shared its subtype with the problem that blocks.
+        Some(("HeadersLost", "InexactCopy")) => "InexactCopyAllowed",
+        Some((_, subtype)) => subtype,
+        None => recorded,
+    }
+}
+
+/// Applies [`current_problem_name`] to the preview of a recorded DLQReplay.
+pub fn rename_problems(replay: &mut Value) {
+    let problems = replay
+        .pointer_mut("/status/preview/problems")
+        .and_then(Value::as_array_mut);
+    for problem in problems.into_iter().flatten() {
+        let fields = problem.as_object_mut().expect("a problem");
+        if let Some(Value::String(subtype)) = fields.remove("subtype") {
+            let recorded = format!("{}/{subtype}", fields["type"].as_str().expect("a type"));
+            fields.insert("type".into(), current_problem_name(&recorded).into());
+        }
+    }
+}
+
+/// Whether this leaf of plugin-output.json is gone. New previews have no `subtype`.
+pub fn is_removed_leaf(leaf: &str) -> bool {
+    leaf.ends_with(".preview.problems[].subtype:string")
+}
